@@ -3,7 +3,6 @@
 
 import FoundationEssentials
 import LocalNode
-import YAML
 
 /// The result of `muster doctor`.
 package struct Diagnosis: Sendable {
@@ -67,10 +66,7 @@ package struct Diagnosis: Sendable {
   /// Returns the diagnosis as JSON or YAML.
   /// - Throws: `Failure` if it cannot be encoded.
   package func rendered(yaml: Bool) throws -> String {
-    let report = Report(good: isGood, findings: findings)
-    return yaml
-      ? try YAMLEncoder().encode(report)
-      : String(decoding: try JSON.encode(report, pretty: true), as: UTF8.self) + "\n"
+    try Report(good: isGood, findings: findings).rendered(yaml: yaml)
   }
 }
 

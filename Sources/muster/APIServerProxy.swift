@@ -3,7 +3,7 @@ import ArgumentParser
 import LocalNode
 import WorkerProxy
 
-struct APIServerProxy: AsyncParsableCommand {
+struct APIServerProxy: AsyncParsableCommand, TakesAgentOptions {
   static let configuration = CommandConfiguration(
     commandName: "apiserver-proxy",
     abstract: "Run the worker's proxy on its own, for the API servers that a file lists.",
@@ -57,7 +57,8 @@ struct APIServerProxy: AsyncParsableCommand {
   @Option(
     help: ArgumentHelp("Clients at one time; further ones wait (default: 8192).", valueName: "n"))
   var maxConnections: Int?
-  @OptionGroup var log: LogOptions
+  @OptionGroup var log: AgentFlags<Self>
+  static let definitions = OptionDefinition.logging
 
   func validate() throws {
     for (name, value) in [
@@ -85,8 +86,10 @@ struct APIServerProxy: AsyncParsableCommand {
     proxy.firstByteTimeout = firstByteTimeout
     proxy.drainGrace = drain
     proxy.maxConnections = maxConnections
-    proxy.logLevel = log.level
-    proxy.logFormat = log.format
+    var logging = log.given
+    try logging.fill(Self.definitions, environment: environment)
+    proxy.logLevel = logging.logLevel
+    proxy.logFormat = logging.logFormat
     try await proxy.run()
   }
 }

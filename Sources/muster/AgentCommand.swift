@@ -2,7 +2,7 @@ import Agent
 import ArgumentParser
 import LocalNode
 
-struct AgentCommand: AsyncParsableCommand {
+struct AgentCommand: AsyncParsableCommand, TakesAgentOptions {
   static let configuration = CommandConfiguration(
     commandName: "agent", abstract: "Run a node in the foreground.",
     discussion: """
@@ -18,32 +18,11 @@ struct AgentCommand: AsyncParsableCommand {
         muster agent --name n1 --address 10.0.0.1 --failure-domain rack-7
       """)
 
-  @OptionGroup var agent: LocalAgent
-  @OptionGroup var node: NodeOptions
-  @OptionGroup var log: LogOptions
-  @Option(
-    help: ArgumentHelp(
-      "How long one program in DATA_DIR/hooks.d may take (default: 60s).", valueName: "duration"))
-  var hookTimeout: String?
-  @Option(
-    help: ArgumentHelp(
-      "How often the datastore tells silent watches the current revision (default: 5s).",
-      valueName: "duration"))
-  var watchProgress: String?
-  @Option(
-    help: ArgumentHelp(
-      "Serve metrics to Prometheus here, over plain HTTP (default: nowhere). Clients of other "
-        + "machines need the token in DATA_DIR/metrics-token.", valueName: "host:port"))
-  var metrics: String?
+  static let definitions = OptionDefinition.all
 
-  func run() async throws {
-    var options = node.options(agent)
-    options.hookTimeout = hookTimeout
-    options.watchProgress = watchProgress
-    options.metrics = metrics
-    options.logLevel = log.logLevel
-    options.logFormat = log.logFormat
-    try options.fill(environment: environment)
-    try await Daemon.run(options)
-  }
+  @OptionGroup var agent: LocalAgent
+  @OptionGroup var file: ConfigFileOption
+  @OptionGroup var flags: AgentFlags<Self>
+
+  func run() async throws { try await Daemon.run(file.options(agent, flags: flags.given)) }
 }

@@ -5,12 +5,12 @@ import LocalNode
 struct Config: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "config",
-    abstract: "Print this node's kubeconfig.",
+    abstract: "Print this node's kubeconfig; config show: its options.",
     discussion: """
       On a control-plane node it holds the administrator's certificate and key and can be used \
       anywhere: keep it secret. On a worker it uses the worker's proxy and the node's own key, so \
       it works only on that machine.
-      """)
+      """, subcommands: [ConfigShow.self])
 
   @OptionGroup var agent: LocalAgent
 

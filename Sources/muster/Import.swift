@@ -3,7 +3,7 @@ import ArgumentParser
 import LocalNode
 import Membership
 
-struct Import: AsyncParsableCommand {
+struct Import: AsyncParsableCommand, TakesAgentOptions {
   static let configuration = CommandConfiguration(
     commandName: "import",
     abstract: "Create a log from an exported file, to read it or to start a new cluster.",
@@ -27,6 +27,8 @@ struct Import: AsyncParsableCommand {
         muster import /var/lib/muster.old --seed
       """)
 
+  static let definitions = OptionDefinition.node
+
   @OptionGroup var agent: LocalAgent
   @Argument(help: ArgumentHelp("What muster export wrote.", valueName: "file"), completion: .file())
   var file: String
@@ -38,13 +40,14 @@ struct Import: AsyncParsableCommand {
   var seed = false
   @Option(help: ArgumentHelp("Why, for the event that records it.", valueName: "text"))
   var reason: String?
-  @OptionGroup var node: NodeOptions
+  @OptionGroup var optionsFile: ConfigFileOption
+  @OptionGroup var node: AgentFlags<Self>
 
   func validate() throws {
     if seed == (folder != nil) {
       throw ValidationError("give a folder to create, or --seed to start a new cluster")
     }
-    if !seed, node.given != AgentOptions() || reason != nil {
+    if !seed, node.given != AgentOptions() || optionsFile.config != nil || reason != nil {
       throw ValidationError("--reason and the options about the node need --seed")
     }
   }
@@ -55,8 +58,7 @@ struct Import: AsyncParsableCommand {
       return Terminal.out(
         "imported \(count) events into \(folder); look at them with --file \(folder)\n")
     }
-    var options = node.options(agent)
-    try options.fill(environment: environment)
+    let options = try optionsFile.options(agent, flags: node.given)
     let result = try await Seeding(options, from: file).createCluster(
       reason: reason ?? "", report: Terminal.note)
     if result.uncommitted > 0 {

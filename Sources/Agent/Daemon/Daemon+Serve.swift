@@ -242,7 +242,9 @@ extension Daemon {
   }
 
   private var optionProblems: [NodeProblem] {
-    settings.unknownOptions.map { NodeProblem(name: settings.name, recorded: nil, observed: $0) }
+    settings.options.unknownKeys.map {
+      NodeProblem(name: settings.name, recorded: nil, observed: $0)
+    }
   }
 
   func nodes(_ query: Query) async throws -> Response {

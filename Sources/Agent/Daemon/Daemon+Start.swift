@@ -42,7 +42,7 @@ extension Daemon {
     try Formation.recover(directory)
     var recorded = try NodeFile.load(directory)
     var settings = try await options.resolvedOnceAvailable(recorded: recorded, logger: logger)
-    settings.unknownOptions = options.unknownKeys
+    (settings.givenOptions, settings.options) = (givenOptions, options)
     if let old = recorded, old.name != settings.name {
       recorded = try Formation.rename(old, settings)
       logger.notice(

@@ -287,6 +287,9 @@ struct Routes: Sendable {
     route(router, .get, "/v1/node/waiting") { _, _ in
       AgentResponse.text(await daemon.missingLeaderReason ?? "")
     }
+    route(router, .get, "/v1/node/options") { _, _ in
+      try AgentResponse.json(OptionsReport(running: daemon.settings, recorded: daemon.file))
+    }
     route(router, .post, "/v1/node/join") { request, context in
       let body = try await decode(LocalJoin.self, request, context)
       return progress { report in try await daemon.join(body, report: report) }

@@ -6,7 +6,6 @@ import Hummingbird
 import LocalNode
 import Membership
 package import Projections
-import YAML
 
 extension Routes {
   /// Returns the health of the cluster. A worker asks a control-plane node for it.
@@ -97,12 +96,4 @@ package struct HealthAnswer: Codable, Sendable {
 
   /// The summary after these lines.
   package var verdict: String { health.verdict }
-
-  /// Returns the answer as JSON or YAML.
-  /// - Throws: `Failure` if it cannot be encoded.
-  package func rendered(yaml: Bool) throws -> String {
-    yaml
-      ? try YAMLEncoder().encode(self)
-      : String(decoding: try JSON.encode(self, pretty: true), as: UTF8.self) + "\n"
-  }
 }

@@ -4,7 +4,7 @@ import FoundationEssentials
 import Membership
 import NIOCore
 
-/// Options as given by flags or environment; nil if not given.
+/// Options as given by flags or environment; nil if not given. `OptionDefinition` describes them.
 package struct AgentOptions: Equatable, Sendable {
   package var dataDirectory = "/var/lib/muster"
   package var config: String?
@@ -25,6 +25,10 @@ package struct AgentOptions: Equatable, Sendable {
   /// A duration like 5s or 10m.
   package var watchProgress: String?
   package var metrics: String?
+  /// The folder with the programs of Kubernetes.
+  package var kubernetes: String?
+  /// A schedule like `every 6h, keep 12, to FOLDER`.
+  package var backup: String?
   package var acceptsMicroK8s: Bool?
   package var hasNoProxy: Bool?
   package var logLevel: String?
@@ -33,21 +37,37 @@ package struct AgentOptions: Equatable, Sendable {
   package var unknownKeys: [String] = []
   /// The file and line of each option from the file, by name.
   var locations: [String: String] = [:]
+  /// The names of the options from the environment.
+  var fromEnvironment: Set<String> = []
 
   package init() {}
+
+  /// The path of `agent.yaml`.
+  var file: String { config ?? DataDirectory(dataDirectory).configFile }
 
   /// Returns the options with missing ones from `agent.yaml` (or `--config FILE`).
   /// - Throws: `Failure` with file and line.
   package func merged() throws -> AgentOptions {
-    let directory = DataDirectory(dataDirectory)
-    let path = config ?? directory.configFile
-    guard let bytes = try directory.read(path) else {
-      if config != nil { throw Failure("cannot read \(path): no such file", exitCode: 2) }
-      return self
-    }
     var out = self
-    try out.fill(from: bytes, file: path)
+    let current = FileManager.default.currentDirectoryPath
+    out.makeFoldersAbsolute(in: current)
+    if let bytes = try DataDirectory(dataDirectory).read(file) {
+      try out.fill(from: bytes, file: file)
+      let path = URL(filePath: file.hasPrefix("/") ? file : current + "/" + file)
+      out.makeFoldersAbsolute(in: path.deletingLastPathComponent().path)
+    } else if config != nil {
+      throw Failure("cannot read \(file): no such file", exitCode: 2)
+    }
     return out
+  }
+
+  /// An empty path stands for none.
+  private mutating func makeFoldersAbsolute(in base: String) {
+    for case .folder(let property) in OptionDefinition.all.map(\.property) {
+      guard let path = self[keyPath: property], !path.hasPrefix("/") else { continue }
+      let parts = (base + "/" + path).split(separator: "/").filter { $0 != "." }
+      self[keyPath: property] = path.isEmpty ? nil : "/" + parts.joined(separator: "/")
+    }
   }
 
   private func domain() throws -> String? {
@@ -86,11 +106,12 @@ package struct AgentOptions: Equatable, Sendable {
     let settings = Settings(
       dataDirectory: DataDirectory(dataDirectory), name: name, address: host,
       isAddressChosen: choice?.isChosen, listen: listen, extraAddresses: extra,
-      clusterPort: try Self.port(clusterPort ?? recorded?.clusterPort, 25000, "--cluster-port"),
+      clusterPort: try Self.port(
+        clusterPort ?? recorded?.clusterPort, OptionDefault.clusterPort, "--cluster-port"),
       datastorePort: try Self.port(
-        datastorePort ?? recorded?.datastorePort, 19001, "--datastore-port"),
+        datastorePort ?? recorded?.datastorePort, OptionDefault.datastorePort, "--datastore-port"),
       apiserverPort: try Self.port(
-        apiserverPort ?? recorded?.apiserverPort, 16443, "--apiserver-port"),
+        apiserverPort ?? recorded?.apiserverPort, OptionDefault.apiserverPort, "--apiserver-port"),
       apiserverEndpoint: try apiserverEndpoint.map {
         try Self.address($0, "--apiserver-endpoint")
       },
@@ -98,7 +119,8 @@ package struct AgentOptions: Equatable, Sendable {
         try DatastoreAPIAddress(parsing: text)
       },
       metrics: try metrics.map { try Self.address($0, "--metrics") },
-      watchProgress: try Self.seconds(watchProgress, "--watch-progress", default: 5),
+      watchProgress: try Self.seconds(
+        watchProgress, "--watch-progress", default: OptionDefault.watchProgress),
       failureDomain: try domain(), peers: try peerAddresses(),
       hookTimeout: try hookSeconds(), acceptsMicroK8s: acceptsMicroK8s ?? false,
       hasProxy: !(hasNoProxy ?? false))
@@ -129,7 +151,8 @@ package struct AgentOptions: Equatable, Sendable {
   }
 
   private func hookSeconds() throws -> Int64 {
-    let seconds = try Self.seconds(hookTimeout, "--hook-timeout", default: 60)
+    let seconds = try Self.seconds(
+      hookTimeout, "--hook-timeout", default: OptionDefault.hookTimeout)
     guard seconds <= 86_400 else {
       throw Failure(
         "--hook-timeout \(hookTimeout ?? ""): a hook may take a day at most", exitCode: 2)

@@ -7,53 +7,32 @@ import Membership
 import YAML
 
 extension AgentOptions {
-  private typealias Path<Value> = any WritableKeyPath<AgentOptions, Value> & Sendable
-
-  private static let texts: [String: Path<String?>] = [
-    "name": \.name, "address": \.address, "listen": \.listen,
-    "apiserver-endpoint": \.apiserverEndpoint, "datastore-api": \.datastoreAPI,
-    "failure-domain": \.failureDomain,
-    "hook-timeout": \.hookTimeout, "watch-progress": \.watchProgress, "metrics": \.metrics,
-    "log-level": \.logLevel, "log-format": \.logFormat,
-  ]
-  private static let numbers: [String: Path<Int?>] = [
-    "cluster-port": \.clusterPort, "datastore-port": \.datastorePort,
-    "apiserver-port": \.apiserverPort,
-  ]
-  private static let booleans: [String: Path<Bool?>] = [
-    "accept-microk8s": \.acceptsMicroK8s, "no-proxy": \.hasNoProxy,
-  ]
-  private static let lists: [String: Path<[String]>] = [
-    "extra-address": \.extraAddresses, "peer": \.peers,
-  ]
-
-  /// The names of all options.
-  package static let names: [String] =
-    (Array(texts.keys) + Array(numbers.keys) + Array(booleans.keys) + Array(lists.keys)).sorted()
+  private static let names = OptionDefinition.all.map(\.name).sorted()
 
   /// Fills in missing options from variables like `MUSTER_CLUSTER_PORT`.
   /// - Throws: `Failure` (exit code 2) that names the variable.
-  package mutating func fill(environment: (String) -> String?) throws(Failure) {
-    for name in Self.names {
-      let variable = "MUSTER_" + name.uppercased().replacing("-", with: "_")
-      guard let text = environment(variable) else { continue }
-      if let path = Self.texts[name] {
-        _ = fill(path, text)
-      } else if let path = Self.numbers[name], self[keyPath: path] == nil {
-        guard let number = Int(text) else {
-          throw Failure("\(variable) is \"\(text)\", a number is expected", exitCode: 2)
-        }
+  package mutating func fill(
+    _ options: [OptionDefinition] = OptionDefinition.all, environment: (String) -> String?
+  ) throws(Failure) {
+    for option in options where option.text(in: self) == nil {
+      guard let text = environment(option.variable) else { continue }
+      func wrong(_ expected: String) -> Failure {
+        Failure("\(option.variable) is \"\(text)\", \(expected) is expected", exitCode: 2)
+      }
+      switch option.property {
+      case .text(let path, _), .folder(let path): self[keyPath: path] = text
+      case .list(let path, _): self[keyPath: path] = text.split(separator: ",").map(String.init)
+      case .number(let path, _):
+        guard let number = Int(text) else { throw wrong("a number") }
         self[keyPath: path] = number
-      } else if let path = Self.booleans[name], self[keyPath: path] == nil {
+      case .boolean(let path):
         switch text {
         case "1", "true", "yes": self[keyPath: path] = true
         case "0", "false", "no": self[keyPath: path] = false
-        default:
-          throw Failure("\(variable) is \"\(text)\", true or false is expected", exitCode: 2)
+        default: throw wrong("true or false")
         }
-      } else if let path = Self.lists[name], self[keyPath: path].isEmpty {
-        self[keyPath: path] = text.split(separator: ",").map(String.init)
       }
+      fromEnvironment.insert(option.name)
     }
   }
 
@@ -86,28 +65,29 @@ extension AgentOptions {
       let given = value.text.map { " \(quoted($0))," } ?? ""
       return TextError(line: field.line, "\(field.key):\(given) \(expected) is expected")
     }
-    if let path = Self.texts[field.key] {
+    switch OptionDefinition.all.first(where: { $0.name == field.key })?.property {
+    case nil: return false
+    case .text(let path, _), .folder(let path):
       guard let text = value.text else { throw wrong("one value") }
       return fill(path, text)
-    }
-    if let path = Self.numbers[field.key] {
+    case .number(let path, _):
       guard let number = value.text.flatMap({ Int($0.filter { $0 != "_" }) }) else {
         throw wrong("a number")
       }
       return fill(path, number)
-    }
-    if let path = Self.booleans[field.key] {
+    case .boolean(let path):
       guard let truth = value.bool else { throw wrong("true or false") }
       return fill(path, truth)
+    case .list(let path, _):
+      guard self[keyPath: path].isEmpty else { return false }
+      let texts = (value.list ?? [value]).compactMap(\.text)
+      guard texts.count == value.list?.count ?? 1 else { throw wrong("a list of texts") }
+      self[keyPath: path] = texts
+      return true
     }
-    guard let path = Self.lists[field.key], self[keyPath: path].isEmpty else { return false }
-    let texts = (value.list ?? [value]).compactMap(\.text)
-    guard texts.count == value.list?.count ?? 1 else { throw wrong("a list of texts") }
-    self[keyPath: path] = texts
-    return true
   }
 
-  private mutating func fill<Value>(_ path: Path<Value?>, _ value: Value) -> Bool {
+  private mutating func fill<Value>(_ path: OptionDefinition.Path<Value?>, _ value: Value) -> Bool {
     guard self[keyPath: path] == nil else { return false }
     self[keyPath: path] = value
     return true

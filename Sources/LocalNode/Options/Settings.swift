@@ -26,19 +26,21 @@ package struct Settings: Sendable {
   /// Where the metrics are served to clients without a node's key; nil for nowhere.
   package var metrics: Address?
   /// Seconds after which a silent watch of the datastore gets the current revision.
-  package var watchProgress: Int64 = 5
+  package var watchProgress: Int64 = OptionDefault.watchProgress
   /// The failure domain as the operator typed it; nil if none was given.
   package var failureDomain: String?
   /// Addresses from `--peer`, by node name: they are tried before the recorded ones.
   package var peers: [String: Host] = [:]
   /// Seconds after which a hook times out.
-  package var hookTimeout: Int64 = 60
+  package var hookTimeout: Int64 = OptionDefault.hookTimeout
   /// Whether MicroK8s workers may join even if no real API server is known.
   package var acceptsMicroK8s = false
   /// Whether this node forwards connections to the API servers.
   package var hasProxy = true
-  /// Messages about unknown keys in `agent.yaml`.
-  package var unknownOptions: [String] = []
+  /// The options from flags and environment.
+  package var givenOptions: AgentOptions = AgentOptions()
+  /// Those, merged with `agent.yaml` as it was at the start.
+  package var options: AgentOptions = AgentOptions()
 
   package var clusterAddress: Address { Self.at(address, clusterPort) }
   package var datastoreAddress: Address { Self.at(address, datastorePort) }

@@ -1,0 +1,86 @@
+// The answer of `config show`.
+
+import Membership
+import Projections
+
+/// An agent's options, each with its origin.
+package struct OptionsReport: Codable, Sendable {
+  enum Origin: String, Codable {
+    case flag, environment, file, recorded, `default`
+  }
+
+  struct Row: Codable {
+    var name: String
+    /// Nil if the default applies.
+    var value: String?
+    var `default`: String?
+    var origin = Origin.default
+    /// The variable, or the file and line.
+    var location: String?
+  }
+
+  var schemaVersion = 1
+  /// Whether these are the options of a running agent.
+  package private(set) var running = false
+  var file: String
+  var options: [Row]
+  var unknownKeys: [String]
+  /// How the next start will differ, because the file has changed.
+  var afterRestart: [String] = []
+
+  /// Describes options that were merged with their file.
+  package init(_ merged: AgentOptions, recorded: NodeFile?) {
+    file = merged.file
+    unknownKeys = merged.unknownKeys
+    options = OptionDefinition.all.map { option in
+      var row = Row(name: option.name, value: option.text(in: merged), default: option.defaultText)
+      let remembered = recorded.flatMap { option.recorded?($0) }
+      // The name from `join --name` takes precedence over the one that it replaced.
+      if option.name == "name", row.value?.lowercased() == recorded?.earlierName { row.value = nil }
+      if row.value == nil {
+        if let remembered, remembered != row.default {
+          (row.value, row.origin) = (remembered, .recorded)
+        }
+      } else if let location = merged.locations[option.name] {
+        (row.origin, row.location) = (.file, location)
+      } else if merged.fromEnvironment.contains(option.name) {
+        (row.origin, row.location) = (.environment, option.variable)
+      } else {
+        row.origin = .flag
+      }
+      return row
+    }
+  }
+
+  /// Describes a running agent, and compares its options with the file as it is now.
+  package init(running settings: Settings, recorded: NodeFile) {
+    self.init(settings.options, recorded: recorded)
+    running = true
+    do {
+      let next = OptionsReport(try settings.givenOptions.merged(), recorded: recorded)
+      unknownKeys = next.unknownKeys
+      for (old, new) in zip(options, next.options)
+      where old.value ?? old.default != new.value ?? new.default {
+        afterRestart.append("\(new.name) is \(new.value ?? "at its default")")
+      }
+    } catch {
+      afterRestart = ["the agent fails: \(error)"]
+    }
+  }
+
+  /// A table of the options, and a line for each remark.
+  package var text: String {
+    let fileName = file.split(separator: "/").last ?? ""
+    let rows = options.map { row -> [String] in
+      [
+        row.name, row.location?.replacing(file + ":", with: fileName + ":") ?? row.origin.rawValue,
+        escapedForDisplay(row.value ?? row.default ?? "-"),
+      ]
+    }
+    let remarks =
+      ["file: \(file)"] + unknownKeys.map { "unknown key: \($0)" }
+      + afterRestart.map { "after a restart: \($0)" }
+    return TextTable(header: ["OPTION", "ORIGIN", "VALUE"], rows: rows).render() + "\n"
+      + remarks.map { escapedForDisplay($0) + "\n" }.joined()
+  }
+}
