@@ -14,7 +14,10 @@ let settings: [SwiftSetting] = [
 let package = Package(
   name: "muster",
   platforms: [.macOS(.v15)],
-  products: [.executable(name: "muster", targets: ["muster"])],
+  products: [
+    .executable(name: "muster", targets: ["muster"]),
+    .library(name: "Raft", targets: ["Raft"]),
+  ],
   dependencies: [
     .package(url: "https://github.com/apple/swift-argument-parser.git", from: "1.8.2"),
     .package(url: "https://github.com/apple/swift-collections.git", from: "1.3.0"),
@@ -236,9 +239,15 @@ let package = Package(
     .executableTarget(
       name: "muster-sim", dependencies: ["Simulator", "Raft"], swiftSettings: settings),
 
+    // Without package access, it sees Raft as other packages do.
+    .executableTarget(
+      name: "raft-example", dependencies: ["Raft"], path: "Examples/ThreeNodes",
+      packageAccess: false, swiftSettings: settings),
+
     // Laws.
     .testTarget(name: "TidyTests", swiftSettings: settings),
-    .testTarget(name: "RaftTests", dependencies: ["Raft"], swiftSettings: settings),
+    .testTarget(
+      name: "RaftTests", dependencies: ["Raft", "raft-example"], swiftSettings: settings),
     .testTarget(
       name: "PeerDataTests", dependencies: ["EventLog", "Raft"], swiftSettings: settings),
     .testTarget(

@@ -167,28 +167,30 @@ package struct ConfigurationChanger: Sendable, Equatable {
 
 extension Configuration {
   /// All nodes that receive the log, sorted.
-  package var members: [PeerID] {
+  public var members: [PeerID] {
     var all = voters
     for id in outgoing + learners + learnersNext { all.insertSorted(id) }
     return all
   }
 
   /// The voters of both halves, sorted.
-  package var allVoters: [PeerID] {
+  public var allVoters: [PeerID] {
     var all = voters
     for id in outgoing { all.insertSorted(id) }
     return all
   }
 
-  package func isVoter(_ id: PeerID) -> Bool { voters.contains(id) || outgoing.contains(id) }
+  /// Returns whether the node votes in either half.
+  public func isVoter(_ id: PeerID) -> Bool { voters.contains(id) || outgoing.contains(id) }
 
-  package func contains(_ id: PeerID) -> Bool {
+  /// Returns whether the node is a voter or a learner.
+  public func contains(_ id: PeerID) -> Bool {
     isVoter(id) || learners.contains(id) || learnersNext.contains(id)
   }
 
   /// Why this configuration is illegal; nil if it is legal. An empty one is legal: a new node has
   /// it until it receives the log.
-  package var inconsistency: String? {
+  public var inconsistency: String? {
     for list in [voters, outgoing, learners, learnersNext] {
       if list.contains(0) { return "0 is not a member" }
       if zip(list, list.dropFirst()).contains(where: { $0 >= $1 }) {

@@ -2,27 +2,27 @@
 
 /// Entries and hard state to store in one transaction, and the messages that may leave after that.
 /// The host completes all jobs, in the order in which they were handed out.
-package struct AppendJob: Sendable, Equatable {
+public struct AppendJob: Sendable, Equatable {
   /// Contiguous entries. They replace everything from the first one's index on.
-  package var entries: [Entry]
+  public var entries: [Entry]
   /// The hard state; nil if it did not change.
-  package var hardState: HardState?
+  public var hardState: HardState?
   /// Replaces the whole log and state. Entries handed out earlier that are not yet applied are
   /// void.
-  package var snapshot: Snapshot?
+  public var snapshot: Snapshot?
   /// Whether `released` must wait for a sync. False if only the commit index changed.
-  package var mustSync: Bool
+  public var mustSync: Bool
   /// Messages to send once the job is durable.
-  package var released: [Message]
+  public var released: [Message]
   /// To be returned with `Input.appended` after `released` is sent.
-  package var ack: AppendAck
+  public var ack: AppendAck
 }
 
 /// Identifies an append job that became durable. The core hands it out with the job.
 ///
 /// It names the last entry by index and term. So it has no effect if that entry was replaced
 /// meanwhile (the ABA problem of asynchronous appends).
-package struct AppendAck: Sendable, Equatable {
+public struct AppendAck: Sendable, Equatable {
   package let term: Term
   /// The last entry that this job proves durable; 0 if all were durable before.
   package let lastIndex: Index
@@ -55,9 +55,9 @@ package struct AppendAck: Sendable, Equatable {
 }
 
 /// A confirmed read. Answer it once everything up to `index` is applied.
-package struct ReadState: Sendable, Equatable {
-  package var index: Index
-  package var context: UInt64
+public struct ReadState: Sendable, Equatable {
+  public var index: Index
+  public var context: UInt64
 
   package init(index: Index, context: UInt64) {
     self.index = index
@@ -66,27 +66,29 @@ package struct ReadState: Sendable, Equatable {
 }
 
 /// Everything the core wants done since the last call of `takeEffects`.
-package struct Effects: Sendable {
+public struct Effects: Sendable {
   /// Messages that may leave now.
-  package var messages: [Message] = []
+  public var messages: [Message] = []
   /// The changes of all inputs since then, merged into one job.
-  package var append: AppendJob?
+  public var append: AppendJob?
   /// Committed entries, durable here. Apply them in order, then report `Input.applied`.
-  package var committed: [Entry] = []
-  package var reads: [ReadState] = []
+  public var committed: [Entry] = []
+  /// The reads that were confirmed.
+  public var reads: [ReadState] = []
   /// The reason why the node must stop, after an impossible state.
-  package var halt: String?
+  public var halt: String?
 
   package init() {}
 
-  package var isEmpty: Bool {
+  /// Whether there is nothing to do.
+  public var isEmpty: Bool {
     messages.isEmpty && append == nil && committed.isEmpty && reads.isEmpty && halt == nil
   }
 }
 
 /// The durable log, as the core reads it. A job's entries are readable here before its ack is
 /// returned.
-package protocol StableLog: Sendable {
+public protocol StableLog: Sendable {
   /// The index of the first entry; `lastIndex + 1` if there is none.
   var firstIndex: Index { get }
   /// The index of the last entry, or of the state before the first one.

@@ -1,28 +1,29 @@
 // The basic types of the log.
 
 /// The id of a member. Never 0, which means none, and never reused.
-package typealias PeerID = UInt64
+public typealias PeerID = UInt64
 /// A Raft term; 0 before the first election.
-package typealias Term = UInt64
+public typealias Term = UInt64
 /// A position in the log. The first entry has index 1; 0 is the position before it.
-package typealias Index = UInt64
+public typealias Index = UInt64
 
 /// The time of an input. The core has no clock.
-package struct Time: Equatable, Sendable {
+public struct Time: Equatable, Sendable {
   /// Nanoseconds of a monotonic clock, for elections and heartbeats.
-  package var monotonic: UInt64
+  public var monotonic: UInt64
   /// The timestamp for entries that the core creates, in milliseconds since 1970 UTC.
-  package var stamp: Int64
+  public var stamp: Int64
 
-  package init(monotonic: UInt64, stamp: Int64) {
+  public init(monotonic: UInt64, stamp: Int64 = 0) {
     self.monotonic = monotonic
     self.stamp = stamp
   }
 }
 
 /// One entry of the replicated log. The core does not interpret `payload`.
-package struct Entry: Equatable, Sendable {
-  package enum Kind: UInt8, Sendable {
+public struct Entry: Codable, Equatable, Sendable {
+  /// Who created an entry, and why.
+  public enum Kind: UInt8, Codable, Sendable {
     /// An entry that the host proposed.
     case normal = 0
     /// The first entry of a term. It commits the entries of earlier terms.
@@ -31,14 +32,14 @@ package struct Entry: Equatable, Sendable {
     case change = 2
   }
 
-  package var index: Index
-  package var term: Term
-  package var kind: Kind
+  public var index: Index
+  public var term: Term
+  public var kind: Kind
   /// Set exactly if `kind` is `.change`.
-  package var change: ConfigurationChange?
-  package var payload: [UInt8]
+  public var change: ConfigurationChange?
+  public var payload: [UInt8]
 
-  package init(
+  public init(
     index: Index = 0, term: Term = 0, kind: Kind = .normal, change: ConfigurationChange? = nil,
     payload: [UInt8] = []
   ) {
@@ -52,8 +53,9 @@ package struct Entry: Equatable, Sendable {
 
 /// A configuration change, in one step or through a joint configuration (dissertation §4.3; etcd's
 /// ConfChangeV2). Without steps it leaves the joint configuration.
-package struct ConfigurationChange: Equatable, Sendable {
-  package enum Transition: UInt8, Sendable {
+public struct ConfigurationChange: Codable, Equatable, Sendable {
+  /// Whether the change passes through a joint configuration.
+  public enum Transition: UInt8, Codable, Sendable {
     /// One step if at most one voter changes, otherwise as `jointImplicit`.
     case automatic = 0
     /// Through a joint configuration, which the leader leaves once it is applied.
@@ -61,7 +63,8 @@ package struct ConfigurationChange: Equatable, Sendable {
     /// Through a joint configuration, until the host proposes an empty change.
     case jointExplicit = 2
   }
-  package enum Step: Equatable, Sendable {
+  /// The change for one member.
+  public enum Step: Codable, Equatable, Sendable {
     case addVoter(PeerID)
     case addLearner(PeerID)
     case remove(PeerID)
@@ -69,30 +72,30 @@ package struct ConfigurationChange: Equatable, Sendable {
     case update(PeerID)
   }
 
-  package var transition: Transition
-  package var steps: [Step]
+  public var transition: Transition
+  public var steps: [Step]
 
-  package init(transition: Transition = .automatic, steps: [Step] = []) {
+  public init(transition: Transition = .automatic, steps: [Step] = []) {
     self.transition = transition
     self.steps = steps
   }
 
   /// Whether this change leaves a joint configuration.
-  package var leavesJoint: Bool { transition == .automatic && steps.isEmpty }
+  public var leavesJoint: Bool { transition == .automatic && steps.isEmpty }
 }
 
 /// The voters and learners. `outgoing` is empty unless the configuration is joint. All lists are
 /// sorted, without duplicates.
-package struct Configuration: Equatable, Sendable {
-  package var voters: [PeerID]
-  package var outgoing: [PeerID]
-  package var learners: [PeerID]
+public struct Configuration: Codable, Equatable, Sendable {
+  public var voters: [PeerID]
+  public var outgoing: [PeerID]
+  public var learners: [PeerID]
   /// Voters of the outgoing half that become learners when the joint configuration is left.
-  package var learnersNext: [PeerID]
+  public var learnersNext: [PeerID]
   /// Whether the leader leaves the joint configuration by itself.
-  package var autoLeave: Bool
+  public var autoLeave: Bool
 
-  package init(
+  public init(
     voters: [PeerID] = [], outgoing: [PeerID] = [], learners: [PeerID] = [],
     learnersNext: [PeerID] = [], autoLeave: Bool = false
   ) {
@@ -103,17 +106,18 @@ package struct Configuration: Equatable, Sendable {
     self.autoLeave = autoLeave
   }
 
-  package var isJoint: Bool { !outgoing.isEmpty }
+  /// Whether decisions need majorities of both `voters` and `outgoing`.
+  public var isJoint: Bool { !outgoing.isEmpty }
 }
 
 /// The state that must be durable before messages that depend on it leave (Raft paper, figure 2).
-package struct HardState: Equatable, Sendable {
-  package var term: Term
+public struct HardState: Codable, Equatable, Sendable {
+  public var term: Term
   /// The node that got this node's vote in `term`; 0 for none.
-  package var vote: PeerID
-  package var commit: Index
+  public var vote: PeerID
+  public var commit: Index
 
-  package init(term: Term = 0, vote: PeerID = 0, commit: Index = 0) {
+  public init(term: Term = 0, vote: PeerID = 0, commit: Index = 0) {
     self.term = term
     self.vote = vote
     self.commit = commit
@@ -121,13 +125,13 @@ package struct HardState: Equatable, Sendable {
 }
 
 /// A state that replaces the log up to `index`.
-package struct Snapshot: Equatable, Sendable {
-  package var index: Index
-  package var term: Term
-  package var configuration: Configuration
-  package var data: [UInt8]
+public struct Snapshot: Codable, Equatable, Sendable {
+  public var index: Index
+  public var term: Term
+  public var configuration: Configuration
+  public var data: [UInt8]
 
-  package init(index: Index, term: Term, configuration: Configuration, data: [UInt8] = []) {
+  public init(index: Index, term: Term, configuration: Configuration, data: [UInt8] = []) {
     self.index = index
     self.term = term
     self.configuration = configuration

@@ -1,7 +1,7 @@
 // The inputs of the core, and its reasons to reject one.
 
 /// An input of the core. Its time is passed to `Machine.step` with it.
-package enum Input: Sendable {
+public enum Input: Sendable {
   /// Time passed. Due at `Machine.deadline` at the latest.
   case tick
   /// A message arrived. The host has authenticated its sender.
@@ -37,7 +37,7 @@ package enum Input: Sendable {
 }
 
 /// The reason why a proposal or another request was rejected. Nothing was appended.
-package enum Rejection: Error, Equatable, Sendable {
+public enum Rejection: Error, Equatable, Sendable {
   /// This node does not lead. `leader` is the current leader, if known.
   case notLeader(leader: PeerID?)
   /// This node is not a member of the configuration.

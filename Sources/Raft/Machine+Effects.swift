@@ -4,7 +4,7 @@ extension Machine {
   private var hardState: HardState { HardState(term: term, vote: vote, commit: log.committed) }
 
   /// Whether `takeEffects` would return anything.
-  package var hasEffects: Bool {
+  public var hasEffects: Bool {
     if haltReason != nil { return true }
     if !outbox.isEmpty || !afterAppend.isEmpty || !confirmedReads.isEmpty { return true }
     if hardState != handedOutState || log.hasUnstableToHandOut { return true }
@@ -15,7 +15,7 @@ extension Machine {
   }
 
   /// Returns everything to be done since the last call. All appended entries are in one job.
-  package mutating func takeEffects() -> Effects {
+  public mutating func takeEffects() -> Effects {
     var effects = Effects()
     guard haltReason == nil else {
       effects.halt = haltReason
@@ -102,21 +102,21 @@ extension Machine {
 
   /// What this leader knows about all members, including itself, sorted by id; empty if it does not
   /// lead.
-  package var progress: [Progress] {
+  public var progress: [Progress] {
     if case .leader(let state) = roleState { state.members } else { [] }
   }
 
   /// Returns what this leader knows about a member; nil without a leader's role or for other nodes.
-  package func progress(of peer: PeerID) -> Progress? {
+  public func progress(of peer: PeerID) -> Progress? {
     if case .leader(let state) = roleState { state.members.member(peer) } else { nil }
   }
 
   /// Returns when the member's last message arrived, in nanoseconds of `Time.monotonic`; nil if
   /// none did while this node led.
-  package func lastContact(of peer: PeerID) -> UInt64? { progress(of: peer)?.lastContact }
+  public func lastContact(of peer: PeerID) -> UInt64? { progress(of: peer)?.lastContact }
 
   /// The target of a leadership transfer.
-  package var transferTarget: PeerID? {
+  public var transferTarget: PeerID? {
     if case .leader(let state) = roleState { state.transferee } else { nil }
   }
 
@@ -127,7 +127,7 @@ extension Machine {
   }
 
   /// The payload proposed in this term and not yet applied, in bytes.
-  package var uncommittedBytes: Int {
+  public var uncommittedBytes: Int {
     if case .leader(let state) = roleState { state.uncommittedBytes } else { 0 }
   }
 }

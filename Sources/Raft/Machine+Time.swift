@@ -10,7 +10,7 @@ extension Machine {
   }
 
   /// Whether this node leads, or has heard from a leader within an election timeout.
-  package var hasLeaderContact: Bool { roleState.isLeader || isInLease }
+  public var hasLeaderContact: Bool { roleState.isLeader || isInLease }
 
   /// Whether this node may lead: a voter that neither abstains nor waits for a snapshot to be
   /// stored.

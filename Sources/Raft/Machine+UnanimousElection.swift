@@ -70,7 +70,7 @@ extension Machine {
 
   /// Whether this node agreed to the current leader in a unanimous election, and has durably stored
   /// all that the leader began with.
-  package var hasLogOfUnanimousLeader: Bool {
+  public var hasLogOfUnanimousLeader: Bool {
     guard let vote = unanimousVote, vote.term == term, leader == vote.candidate else {
       return false
     }

@@ -27,20 +27,21 @@
 ///   leader sends nothing else to that member.
 /// - transfers leadership before the leader is removed or demoted. Otherwise only that leader may
 ///   know that its removal is committed, and the others keep waiting for it.
-package struct Machine: Sendable {
-  package let id: PeerID
+public struct Machine: Sendable {
+  /// This node's id.
+  public let id: PeerID
   let options: Options
   let payload: @Sendable (Entry.Kind, Term, Index, Time) -> [UInt8]
 
   var log: LogView
   /// The current term.
-  package internal(set) var term: Term
+  public internal(set) var term: Term
   /// The node that got this node's vote in `term`; 0 for none.
-  package internal(set) var vote: PeerID
+  public internal(set) var vote: PeerID
   /// The current leader, as far as this node knows.
-  package internal(set) var leader: PeerID?
+  public internal(set) var leader: PeerID?
   /// The configuration in force, set by the last applied change.
-  package internal(set) var configuration: Configuration
+  public internal(set) var configuration: Configuration
   var roleState: RoleState = .follower
 
   var now: Time
@@ -55,13 +56,13 @@ package struct Machine: Sendable {
   var random: SplitMix64
   /// Whether this node may have forgotten votes or acknowledgements. It then neither votes nor
   /// campaigns, and its messages say so.
-  package internal(set) var abstains = false
+  public internal(set) var abstains = false
   /// The number of changes of `abstains`.
   var abstentionEpoch: UInt32 = 0
   /// The last vote that this node granted in a unanimous election.
   var unanimousVote: UnanimousVote?
   /// The peer whose committed entries contradict this log, found by the last unanimous election.
-  package internal(set) var contradictedBy: PeerID?
+  public internal(set) var contradictedBy: PeerID?
 
   /// Messages that may leave now.
   var outbox: [Message] = []
@@ -77,18 +78,19 @@ package struct Machine: Sendable {
   /// Creates a node from its durable state.
   ///
   /// - Parameters:
+  ///   - options: The node's id, timeouts and limits.
   ///   - configuration: The configuration as of `applied`.
   ///   - hardState: The stored hard state; all zero for a new node.
   ///   - applied: The last index that the host has durably applied.
-  ///   - log: The durable log.
+  ///   - stable: The durable log.
   ///   - payload: Returns the payload of an entry that the core creates: the first entry of a term
   ///     (`.newTerm`) or the change that leaves a joint configuration (`.change`). Must be a pure
   ///     function.
   ///   - time: The current time. The first election is due one timeout later.
-  package init(
+  public init(
     options: Options, configuration: Configuration, hardState: HardState, applied: Index,
     log stable: any StableLog,
-    payload: @escaping @Sendable (Entry.Kind, Term, Index, Time) -> [UInt8],
+    payload: @escaping @Sendable (Entry.Kind, Term, Index, Time) -> [UInt8] = { _, _, _, _ in [] },
     at time: Time
   ) {
     id = options.id
@@ -117,12 +119,11 @@ package struct Machine: Sendable {
 
   // MARK: Input
 
-  /// Processes one input.
+  /// Processes one input. Its time is never before that of an earlier one.
   ///
-  /// - Parameter time: The time of the input, never before that of an earlier one.
   /// - Throws: Why the request was rejected. Nothing has changed then, except that a message with a
   ///   higher term may have ended an election.
-  package mutating func step(_ input: Input, at time: Time) throws(Rejection) {
+  public mutating func step(_ input: Input, at time: Time) throws(Rejection) {
     guard haltReason == nil else { return }
     advanceClock(to: time)
     switch input {
@@ -147,11 +148,13 @@ package struct Machine: Sendable {
 
   /// Appends entries to the leader's log: all of them or none.
   ///
-  /// - Parameter entries: Entries of kind `.normal` or `.change`. The core sets index and term.
+  /// - Parameters:
+  ///   - entries: Entries of kind `.normal` or `.change`. The core sets index and term.
+  ///   - time: The current time.
   /// - Returns: The indexes of the entries; empty if they were forwarded to the leader.
   /// - Throws: Why the proposal was rejected. Nothing was appended then.
   @discardableResult
-  package mutating func propose(_ entries: [Entry], at time: Time) throws(Rejection) -> Range<Index>
+  public mutating func propose(_ entries: [Entry], at time: Time) throws(Rejection) -> Range<Index>
   {
     guard haltReason == nil else { throw .notLeader(leader: nil) }
     advanceClock(to: time)
@@ -164,8 +167,8 @@ package struct Machine: Sendable {
   /// - Returns: The configuration now in force. If a snapshot waits to be stored, this is the
   ///   snapshot's, and the change has no effect.
   /// - Throws: `Rejection.invalidChange` if the result would be illegal. The configuration then
-  ///   stays. With `Options.validatesChanges` no leader proposes such a change.
-  package mutating func apply(_ change: ConfigurationChange) throws(Rejection) -> Configuration {
+  ///   stays. No correct leader proposes such a change.
+  public mutating func apply(_ change: ConfigurationChange) throws(Rejection) -> Configuration {
     guard log.pendingSnapshot == nil else { return configuration }
     let next = try configurationChanger.applying(change)
     switchConfiguration(to: next)
@@ -184,31 +187,36 @@ package struct Machine: Sendable {
 
   // MARK: State to read
 
-  package var role: Role { roleState.role }
-  package var commitIndex: Index { log.committed }
-  package var appliedIndex: Index { log.applied }
-  package var firstIndex: Index { log.firstIndex }
-  package var lastIndex: Index { log.lastIndex }
+  /// This node's current role.
+  public var role: Role { roleState.role }
+  /// The last index known to be committed.
+  public var commitIndex: Index { log.committed }
+  /// The last index that the host reported as applied.
+  public var appliedIndex: Index { log.applied }
+  /// The index of the first entry that the log still has.
+  public var firstIndex: Index { log.firstIndex }
+  /// The index of the last entry, durable or not.
+  public var lastIndex: Index { log.lastIndex }
   /// The term of the last entry; 0 for an empty log.
-  package var lastTerm: Term { log.lastTerm }
+  public var lastTerm: Term { log.lastTerm }
   /// The first index that is not known to be durable here; `lastIndex + 1` if all are.
   package var firstUnstableIndex: Index { log.firstUnstableIndex }
 
   /// Returns the term of the entry at `index`, or nil if it is not in the log.
-  package func term(at index: Index) -> Term? { log.term(at: index) }
+  public func term(at index: Index) -> Term? { log.term(at: index) }
 
   /// Returns the entries from `start` up to, but not including, `end`, durable or not. Returns at
   /// least one, then as many as fit into `maxBytes`; nil if the log does not hold the first.
-  package func entries(from start: Index, to end: Index = .max, maxBytes: Int = .max) -> [Entry]? {
+  public func entries(from start: Index, to end: Index = .max, maxBytes: Int = .max) -> [Entry]? {
     log.entries(from: start, to: end, maxSize: maxBytes)
   }
 
   /// The reason why this node must stop; nil while it may continue.
-  package var halted: String? { haltReason }
+  public var halted: String? { haltReason }
 
   /// The latest time for the next `Input.tick`, in nanoseconds of `Time.monotonic`; `UInt64.max` if
   /// nothing is due.
-  package var deadline: UInt64 {
+  public var deadline: UInt64 {
     if haltReason != nil { return .max }
     if case .leader(let leaderState) = roleState {
       return min(

@@ -2,7 +2,7 @@
 
 extension Message {
   /// The reason why no correct member can have sent a message.
-  package enum Inconsistency: String, Sendable, CaseIterable {
+  public enum Inconsistency: String, Sendable, CaseIterable {
     case termOutOfRange = "term-out-of-range"
     case termMissing = "term-missing"
     case indexOutOfRange = "index-out-of-range"
@@ -20,7 +20,7 @@ extension Message {
   static let limit: UInt64 = 1 << 62
 
   /// The reason why no correct member can have sent this message; nil if one can.
-  package var inconsistency: Inconsistency? {
+  public var inconsistency: Inconsistency? {
     if term >= Self.limit { return .termOutOfRange }
     switch body {
     case .append(let append): return inconsistency(of: append)

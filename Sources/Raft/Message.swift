@@ -1,19 +1,20 @@
 // The messages between nodes. Each kind has only the fields that it uses.
 
 /// A message between two members.
-package struct Message: Equatable, Sendable {
-  package var from: PeerID
-  package var to: PeerID
+public struct Message: Codable, Equatable, Sendable {
+  public var from: PeerID
+  public var to: PeerID
   /// The sender's term; 0 for `propose` and `readIndex`.
-  package var term: Term
+  public var term: Term
   /// The sender may have forgotten votes or acknowledgements. No majority may count this message.
-  package var abstains = false
+  public var abstains = false
   /// How often the sender has changed `abstains` since its start. A message with a higher number
   /// voids those with a lower one.
-  package var standing: UInt32 = 0
-  package var body: Body
+  public var standing: UInt32 = 0
+  public var body: Body
 
-  package enum Body: Equatable, Sendable {
+  /// The kind of a message, with its fields.
+  public enum Body: Codable, Equatable, Sendable {
     case append(Append)
     case appendResponse(AppendResponse)
     case vote(Vote)
@@ -32,13 +33,13 @@ package struct Message: Equatable, Sendable {
   }
 
   /// Entries that follow (`previousIndex`, `previousTerm`).
-  package struct Append: Equatable, Sendable {
-    package var previousIndex: Index
-    package var previousTerm: Term
-    package var commit: Index
-    package var entries: [Entry]
+  public struct Append: Codable, Equatable, Sendable {
+    public var previousIndex: Index
+    public var previousTerm: Term
+    public var commit: Index
+    public var entries: [Entry]
 
-    package init(
+    public init(
       previousIndex: Index, previousTerm: Term, commit: Index, entries: [Entry] = []
     ) {
       self.previousIndex = previousIndex
@@ -50,13 +51,13 @@ package struct Message: Equatable, Sendable {
 
   /// The response to an append message. If accepted, the log matches up to `index`. If rejected, it
   /// does not match at `index`, and (`hint`, `hintTerm`) is the best guess where it does.
-  package struct AppendResponse: Equatable, Sendable {
-    package var index: Index
-    package var rejected: Bool
-    package var hint: Index
-    package var hintTerm: Term
+  public struct AppendResponse: Codable, Equatable, Sendable {
+    public var index: Index
+    public var rejected: Bool
+    public var hint: Index
+    public var hintTerm: Term
 
-    package init(index: Index, rejected: Bool = false, hint: Index = 0, hintTerm: Term = 0) {
+    public init(index: Index, rejected: Bool = false, hint: Index = 0, hintTerm: Term = 0) {
       self.index = index
       self.rejected = rejected
       self.hint = hint
@@ -64,15 +65,16 @@ package struct Message: Equatable, Sendable {
     }
   }
 
-  package struct Vote: Equatable, Sendable {
+  /// A candidate's request for a vote.
+  public struct Vote: Codable, Equatable, Sendable {
     /// Whether this only asks if the candidate could win an election (dissertation §9.6).
-    package var isPreVote: Bool
-    package var lastIndex: Index
-    package var lastTerm: Term
+    public var isPreVote: Bool
+    public var lastIndex: Index
+    public var lastTerm: Term
     /// Whether the leader asked for this election, so that leader stickiness does not apply.
-    package var isTransfer: Bool
+    public var isTransfer: Bool
 
-    package init(isPreVote: Bool, lastIndex: Index, lastTerm: Term, isTransfer: Bool = false) {
+    public init(isPreVote: Bool, lastIndex: Index, lastTerm: Term, isTransfer: Bool = false) {
       self.isPreVote = isPreVote
       self.lastIndex = lastIndex
       self.lastTerm = lastTerm
@@ -80,14 +82,15 @@ package struct Message: Equatable, Sendable {
     }
   }
 
-  package struct VoteResponse: Equatable, Sendable {
-    package var isPreVote: Bool
-    package var rejected: Bool
+  /// Grants or rejects a vote.
+  public struct VoteResponse: Codable, Equatable, Sendable {
+    public var isPreVote: Bool
+    public var rejected: Bool
     /// A committed entry of the rejecting node; 0 if it sends none.
-    package var commit: Index
-    package var commitTerm: Term
+    public var commit: Index
+    public var commitTerm: Term
 
-    package init(
+    public init(
       isPreVote: Bool, rejected: Bool = false, commit: Index = 0, commitTerm: Term = 0
     ) {
       self.isPreVote = isPreVote
@@ -97,25 +100,27 @@ package struct Message: Equatable, Sendable {
     }
   }
 
-  package struct Heartbeat: Equatable, Sendable {
+  /// The leader's periodic message, which prevents elections.
+  public struct Heartbeat: Codable, Equatable, Sendable {
     /// Never above the receiver's acknowledged index.
-    package var commit: Index
+    public var commit: Index
     /// The latest read that a response confirms; 0 for none.
-    package var context: UInt64
+    public var context: UInt64
 
-    package init(commit: Index, context: UInt64 = 0) {
+    public init(commit: Index, context: UInt64 = 0) {
       self.commit = commit
       self.context = context
     }
   }
 
-  package struct HeartbeatResponse: Equatable, Sendable {
-    package var context: UInt64
+  /// Confirms that the sender follows the leader.
+  public struct HeartbeatResponse: Codable, Equatable, Sendable {
+    public var context: UInt64
 
-    package init(context: UInt64 = 0) { self.context = context }
+    public init(context: UInt64 = 0) { self.context = context }
   }
 
-  package init(from: PeerID, to: PeerID, term: Term = 0, _ body: Body) {
+  public init(from: PeerID, to: PeerID, term: Term = 0, _ body: Body) {
     self.from = from
     self.to = to
     self.term = term

@@ -2,7 +2,7 @@
 
 extension Machine {
   /// How a leader confirms reads.
-  package enum ReadMode: Sendable {
+  public enum ReadMode: Sendable {
     /// The leader asks a majority. Does not depend on clocks.
     case safe
     /// The leader relies on its lease. Reads may be stale if clocks drift. Needs `checkQuorum`.
@@ -10,29 +10,29 @@ extension Machine {
   }
 
   /// The options of a node. The defaults are for production.
-  package struct Options: Sendable {
-    package var id: PeerID
+  public struct Options: Sendable {
+    public var id: PeerID
     /// In units of `Time.monotonic`. Each election waits for a random time in [T, 2T).
-    package var electionTimeout: UInt64 = 1_000_000_000
+    public var electionTimeout: UInt64 = 1_000_000_000
     /// In units of `Time.monotonic`. Must be well below the election timeout.
-    package var heartbeatInterval: UInt64 = 100_000_000
+    public var heartbeatInterval: UInt64 = 100_000_000
     /// Whether a candidate runs a pre-vote before the election.
-    package var preVote = true
+    public var preVote = true
     /// A leader without contact to a majority steps down after an election timeout. Voters reject
     /// candidates while they are in contact with a leader.
-    package var checkQuorum = true
+    public var checkQuorum = true
     /// A leader steps down when a change that takes away its vote is applied.
-    package var stepDownOnRemoval = true
+    public var stepDownOnRemoval = true
     /// The size of the entries in one append message. At least one entry is always sent.
-    package var maxMessageBytes = 1 << 20
+    public var maxMessageBytes = 1 << 20
     /// The number of unacknowledged append messages to one follower.
-    package var maxInflightMessages = 64
+    public var maxInflightMessages = 64
     /// The payload in unacknowledged append messages to one follower.
-    package var maxInflightBytes = 8 << 20
+    public var maxInflightBytes = 8 << 20
     /// The payload in a leader's log that is not yet applied. One proposal is always accepted.
-    package var maxUncommittedBytes = 16 << 20
+    public var maxUncommittedBytes = 16 << 20
     /// The size of the entries that the host is applying. At least one entry is always handed out.
-    package var maxCommittedBytes = 4 << 20
+    public var maxCommittedBytes = 4 << 20
     /// A node that rejects a candidate for its shorter log also sends its commit index, as in
     /// tikv/raft-rs. Otherwise a sole voter that crashed before it stored its configuration would
     /// ask the former voters forever: their logs may be longer, and they do not campaign
@@ -45,22 +45,22 @@ extension Machine {
     /// Entries are applied only once they are durable here. If false, the host stores and applies
     /// everything it is given before it asks again.
     package var asyncStorageWrites = true
-    package var readOnly = ReadMode.safe
+    public var readOnly = ReadMode.safe
     /// After a start, voters campaign one after another, about this far apart. They retry with
     /// growing delays until the election timeout takes over. If nil, they wait for the election
     /// timeout. Needs `preVote`, which protects an existing leader.
-    package var firstElectionDelay: UInt64?
+    public var firstElectionDelay: UInt64?
     /// Whether a leader rejects configuration changes that are illegal at this point.
     package var validatesChanges = true
     /// Whether a follower forwards proposals to the leader.
-    package var forwardsProposals = false
+    public var forwardsProposals = false
     /// After voters forget their leader, they campaign one after another, about this far apart. If
     /// nil, they wait for the election timeout.
-    package var forgottenLeaderDelay: UInt64? = 20_000_000
+    public var forgottenLeaderDelay: UInt64? = 20_000_000
     /// Must differ between nodes and between starts.
-    package var seed: UInt64
+    public var seed: UInt64
 
-    package init(id: PeerID, seed: UInt64) {
+    public init(id: PeerID, seed: UInt64) {
       self.id = id
       self.seed = seed
     }

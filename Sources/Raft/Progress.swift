@@ -10,30 +10,30 @@
 ///
 /// Invariant: `match < next`. `match` never falls during a term, because acknowledged entries are
 /// durable, unless the member reports that it may have forgotten them.
-package struct Progress: Sendable, Equatable {
-  package enum State: Sendable, Equatable {
+public struct Progress: Sendable, Equatable {
+  public enum State: Sendable, Equatable {
     case probe
     case replicate
     case snapshot
   }
 
-  package let id: PeerID
-  package internal(set) var state: State = .probe
+  public let id: PeerID
+  public internal(set) var state: State = .probe
   /// The highest index known to be durable on the member.
-  package internal(set) var match: Index = 0
+  public internal(set) var match: Index = 0
   /// The index of the next entry to send.
-  package internal(set) var next: Index
+  public internal(set) var next: Index
   /// The index of the snapshot on its way; 0 if there is none.
-  package internal(set) var pendingSnapshot: Index = 0
+  public internal(set) var pendingSnapshot: Index = 0
   /// Whether a message from it arrived since the last quorum check.
-  package internal(set) var isActive = false
-  package internal(set) var isLearner: Bool
+  public internal(set) var isActive = false
+  public internal(set) var isLearner: Bool
   /// When its last message arrived, in nanoseconds of `Time.monotonic`; nil if none did in this
   /// term.
-  package internal(set) var lastContact: UInt64?
+  public internal(set) var lastContact: UInt64?
 
   /// Whether its last message said that it may have forgotten votes or acknowledgements.
-  package private(set) var abstains = false
+  public private(set) var abstains = false
 
   /// Whether sending waits for a response, to an append message or to the next heartbeat.
   var flowPaused = false
@@ -49,11 +49,11 @@ package struct Progress: Sendable, Equatable {
   }
 
   /// The number of unacknowledged append messages.
-  package var inflight: Int { inflights.count }
+  public var inflight: Int { inflights.count }
   /// Whether the next append message must wait for an acknowledgement.
   package var inflightIsFull: Bool { inflights.isFull }
   /// Whether nothing is sent for now.
-  package var isPaused: Bool { state == .snapshot || flowPaused }
+  public var isPaused: Bool { state == .snapshot || flowPaused }
 
   /// The value of `match` at the last quorum check.
   var checkedMatch: Index = 0

@@ -1,7 +1,7 @@
 // The roles of a node, and the state that each role needs.
 
 /// The role of a node.
-package enum Role: Sendable, Equatable {
+public enum Role: Sendable, Equatable {
   case follower
   /// Asks whether it could win an election, without starting one (dissertation §9.6).
   case preCandidate

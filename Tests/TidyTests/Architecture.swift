@@ -87,6 +87,9 @@ enum Architecture {
     "LocalNode", "WorkerProxy", "Hooks", "Doctor", "Agent", "Simulator", "muster", "muster-sim",
   ]
 
+  /// The targets that other packages can use. Only they have public declarations.
+  static let libraries: Set<String> = ["Raft"]
+
   /// The targets that wrap C libraries, and the modules that they wrap.
   static let wrappers: [String: String] = ["LMDB": "CLMDB", "YAML": "CYAML"]
 

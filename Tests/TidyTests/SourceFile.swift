@@ -80,8 +80,8 @@ enum PackageFiles {
   static let root = URL(filePath: #filePath)
     .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
 
-  /// The Swift files in Sources and Tests, except generated code.
-  static let swiftFiles: [SourceFile] = files(below: ["Sources", "Tests"]).filter {
+  /// The Swift files in Sources, Tests and Examples, except generated code.
+  static let swiftFiles: [SourceFile] = files(below: ["Sources", "Tests", "Examples"]).filter {
     $0.isSwift && !$0.isGenerated
   }
 

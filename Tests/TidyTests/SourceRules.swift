@@ -94,7 +94,7 @@ enum SourceRules {
   }
 
   static func access(_ file: SourceFile) -> [RuleViolation] {
-    guard file.target != nil else { return [] }
+    guard let target = file.target, !Architecture.libraries.contains(target) else { return [] }
     return file.lines.filter { line in
       let words = line.code.split(separator: " ")
       return words.contains("public") || words.starts(with: ["open", "class"])
