@@ -35,6 +35,8 @@ extension EventPhrasing {
     case .policyChanged(let event): event.summary
     case .certificateIssued(let event):
       "\(name(event.node)) has a certificate for \(event.subject) until \(event.expires.rfc3339)"
+    case .backupTaken(let event):
+      "\(name(event.node)) wrote a backup up to index \(event.index) to \(event.destination)"
     case .datastoreFounded(let event):
       "the datastore begins on \(joinedList(event.voters.map(name), "and"))"
     }
@@ -89,6 +91,11 @@ extension Event {
           ("certificate", .text(issued.certificate.description)),
           ("serial", .text(hex(issued.serial))), ("expires", .text(issued.expires.rfc3339)),
         ]
+      case .backupTaken(let taken):
+        [
+          node(taken.node), ("upTo", .number(taken.index)), ("size", .number(taken.size)),
+          ("upToHash", .text(taken.hash.description)), ("destination", .text(taken.destination)),
+        ]
       case .datastoreFounded(let founded):
         [("voters", .texts(founded.voters.map(\.description)))]
       }
@@ -109,7 +116,7 @@ extension History {
     }
     switch recorded.envelope.event {
     case .clusterFormed, .clusterImported, .leaderElected, .tokenIssued, .nodeSuspected,
-      .replicaLost, .policyChanged, .datastoreFounded:
+      .replicaLost, .policyChanged, .backupTaken, .datastoreFounded:
       break
     case .maintenanceEntered(let entered):
       guard before.node(entered.node)?.maintenance != nil else { break }

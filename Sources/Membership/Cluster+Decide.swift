@@ -44,6 +44,7 @@ extension Cluster {
       case .changePolicy(let change): try decide(change, context)
       case .issueCertificate(let issued): try issue(issued, context)
       case .foundDatastore: try foundDatastore(context)
+      case .recordBackup(let taken): try record(taken, context)
       }
     if case .append(let envelope, _) = decision {
       try requireReaders(of: envelope.event.type, context)

@@ -98,6 +98,7 @@ extension Cluster {
       return members[exited.node]?.maintenance == nil ? "it is not in maintenance" : nil
     case .policyChanged(let change): return policy.changed(by: change).invalidReason
     case .certificateIssued(let issued): return contradiction(issued)
+    case .backupTaken(let taken): return contradiction(taken)
     case .datastoreFounded(let founded): return contradiction(founded)
     }
   }
@@ -226,6 +227,7 @@ extension Cluster {
       members.update(exited.node) { $0.maintenance = nil }
     case .policyChanged(let change): apply(change, recorded)
     case .certificateIssued(let issued): apply(issued, recorded)
+    case .backupTaken: lastBackup = recorded.envelope.time
     case .datastoreFounded(let founded): apply(founded, recorded)
     }
   }

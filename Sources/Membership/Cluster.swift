@@ -25,6 +25,8 @@ package struct Cluster: Equatable, Sendable {
   package internal(set) var policyIndex: UInt64
   /// The founding of the Kubernetes datastore; nil if the cluster has none.
   package internal(set) var datastore: DatastoreFounding?
+  /// When the newest backup was recorded; nil if none was.
+  package internal(set) var lastBackup: Timestamp?
   /// The event schema that a version of muster needs to read this log, imported events included.
   package internal(set) var eventFormat: Int
   /// The index and time of the last applied event; 0 before the first.
@@ -51,7 +53,7 @@ package struct Cluster: Equatable, Sendable {
     id: ClusterID, incarnation: UInt64, formed: Timestamp, nodes: [Member] = [],
     departed: [DepartedNode] = [], tokens: [Token] = [], leader: NodeID? = nil, term: UInt64 = 0,
     joint: JointConfiguration? = nil, departure: Departure? = nil, policy: Policy = Policy(),
-    policyIndex: UInt64 = 1, datastore: DatastoreFounding? = nil,
+    policyIndex: UInt64 = 1, datastore: DatastoreFounding? = nil, lastBackup: Timestamp? = nil,
     eventFormat: Int = EventType.formatVersion,
     lastIndex: UInt64 = 0, lastTime: Timestamp = Timestamp(milliseconds: 0),
     endpointIndex: UInt64 = 0,
@@ -75,6 +77,7 @@ package struct Cluster: Equatable, Sendable {
     self.policy = policy
     self.policyIndex = policyIndex
     self.datastore = datastore
+    self.lastBackup = lastBackup
     self.eventFormat = eventFormat
     self.lastIndex = lastIndex
     self.lastTime = lastTime

@@ -30,6 +30,8 @@ package enum Command: Hashable, Sendable {
   case issueCertificate(CertificateIssued)
   /// Begins the Kubernetes datastore.
   case foundDatastore
+  /// A control-plane node wrote a backup.
+  case recordBackup(BackupTaken)
 
   /// A node asks to join.
   package struct Join: Hashable, Sendable {

@@ -65,7 +65,7 @@ package enum EventType: Int, Sendable, CaseIterable {
     case .certificateIssued: ("certificate.issued", 1, [])
     case .kubernetesCARotated: ("kubernetes-ca.rotated", nil, [])
     case .noteAttached: ("note.attached", nil, [])
-    case .backupTaken: ("backup.taken", nil, [])
+    case .backupTaken: ("backup.taken", 2, [])
     case .clusterRecovered: ("cluster.recovered", nil, [])
     case .formatRaised: ("format.raised", nil, [])
     case .datastoreFounded: ("datastore.founded", 2, [])
@@ -133,6 +133,7 @@ package enum Event: Hashable, Sendable {
   case maintenanceExited(MaintenanceExited)
   case policyChanged(PolicyChanged)
   case certificateIssued(CertificateIssued)
+  case backupTaken(BackupTaken)
   case datastoreFounded(DatastoreFounded)
 
   package var type: EventType {
@@ -159,6 +160,7 @@ package enum Event: Hashable, Sendable {
     case .maintenanceExited: .maintenanceExited
     case .policyChanged: .policyChanged
     case .certificateIssued: .certificateIssued
+    case .backupTaken: .backupTaken
     case .datastoreFounded: .datastoreFounded
     }
   }
@@ -189,6 +191,7 @@ extension Event {
     case .maintenanceEntered(let entered): [entered.node]
     case .maintenanceExited(let exited): [exited.node]
     case .certificateIssued(let issued): [issued.node]
+    case .backupTaken(let taken): [taken.node]
     case .datastoreFounded(let founded): founded.voters
     case .tokenIssued, .tokenRevoked, .rolesSettled, .policyChanged: []
     }
@@ -205,7 +208,7 @@ extension Event {
     case .leaderElected, .tokenIssued, .tokenRevoked, .nodeJoined, .nodeLeft, .nodeRemoved,
       .nodePromoted, .nodeDemoted, .endpointRefreshed, .nodeSuspected, .nodeRecovered, .replicaLost,
       .replicaRefetched, .maintenanceEntered, .maintenanceExited, .policyChanged,
-      .certificateIssued, .datastoreFounded:
+      .certificateIssued, .backupTaken, .datastoreFounded:
       nil
     }
   }
@@ -235,6 +238,9 @@ extension Event {
     case .endpointRefreshed(var event):
       event.endpoints = transform(event.endpoints)
       return .endpointRefreshed(event)
+    case .backupTaken(var event):
+      event.destination = Envelope.redactedText
+      return .backupTaken(event)
     case .leaderElected, .tokenIssued, .tokenRevoked, .nodeLeft, .nodeRemoved, .roleAssigned,
       .rolesSettled, .nodeSuspected, .nodeRecovered, .replicaLost, .replicaRefetched,
       .maintenanceEntered, .maintenanceExited, .policyChanged, .certificateIssued,

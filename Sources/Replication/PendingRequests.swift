@@ -105,7 +105,7 @@ extension Command {
     switch self {
     case .issueToken, .revokeToken, .join, .leave, .removeNode, .changeRole, .refreshEndpoints,
       .loseReplica, .refetchReplica, .enterMaintenance, .exitMaintenance, .changePolicy,
-      .issueCertificate, .foundDatastore:
+      .issueCertificate, .foundDatastore, .recordBackup:
       true
     case .assignRoles, .settle, .suspect, .recover: false
     }
@@ -119,7 +119,7 @@ extension Command {
     case .join(let join): join.replaces != nil
     case .issueToken, .revokeToken, .refreshEndpoints, .suspect, .recover, .loseReplica,
       .refetchReplica, .enterMaintenance, .exitMaintenance, .changePolicy, .issueCertificate,
-      .foundDatastore:
+      .foundDatastore, .recordBackup:
       false
     }
   }

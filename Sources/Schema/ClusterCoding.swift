@@ -7,7 +7,7 @@ package import Membership
 extension Cluster {
   /// The version of the format. Raise it whenever the bytes or the meaning of an event change:
   /// checkpoints of other versions are not used.
-  private static let checkpointVersion: UInt64 = 6
+  private static let checkpointVersion: UInt64 = 7
 
   /// Returns the state without its commands. Reading it takes about a tenth of the time that
   /// replaying its events takes.
@@ -43,6 +43,7 @@ extension Cluster {
       out.put(datastore.index)
       out.put(datastore.voters) { $0.putFixed($1.rawValue) }
     }
+    out.put(lastBackup) { $0.put($1) }
     out.put(UInt64(eventFormat))
     out.put(lastIndex)
     out.put(lastTime)
@@ -92,6 +93,7 @@ extension Cluster {
     let policy = try input.policy()
     let policyIndex = try input.number()
     let datastore = try input.flag() ? try input.datastore() : nil
+    let lastBackup = try input.flag() ? try input.time() : nil
     let eventFormat = try input.eventFormat()
     let lastIndex = try input.number()
     let lastTime = try input.time()
@@ -105,10 +107,9 @@ extension Cluster {
       id: id, incarnation: incarnation, formed: formed, nodes: nodes,
       departed: commands ? try input.records(departed) : [],
       tokens: commands ? try input.records(tokens) : [], leader: leader, term: term, joint: joint,
-      departure: departure,
-      policy: policy, policyIndex: policyIndex, datastore: datastore, eventFormat: eventFormat,
-      lastIndex: lastIndex, lastTime: lastTime, endpointIndex: endpointIndex,
-      recentCommands: sessions,
+      departure: departure, policy: policy, policyIndex: policyIndex, datastore: datastore,
+      lastBackup: lastBackup, eventFormat: eventFormat, lastIndex: lastIndex, lastTime: lastTime,
+      endpointIndex: endpointIndex, recentCommands: sessions,
       unread: commands ? nil : (input.unread(departed), input.unread(tokens)))
   }
 }

@@ -61,6 +61,7 @@ extension WireEnvelope.OneOf_Event {
       self = .maintenanceExited(.with { $0.node = event.node.rawValue })
     case .policyChanged(let event): self = .policyChanged(WirePolicyChanged(event))
     case .certificateIssued(let event): self = .certificateIssued(WireCertificateIssued(event))
+    case .backupTaken(let event): self = .backupTaken(WireBackupTaken(event))
     case .datastoreFounded(let event):
       self = .datastoreFounded(.with { $0.voters = event.voters.map(\.rawValue) })
     }
@@ -113,13 +114,13 @@ extension Event {
         MaintenanceExited(node: try nodeID(wire.node, "MaintenanceExited.node")))
     case .policyChanged(let wire): self = .policyChanged(PolicyChanged(wire))
     case .certificateIssued(let wire): self = .certificateIssued(try CertificateIssued(wire))
+    case .backupTaken(let wire): self = .backupTaken(try BackupTaken(wire))
     case .datastoreFounded(let wire): self = .datastoreFounded(try DatastoreFounded(wire))
     // The catalogue reserves these kinds; this version does not implement them.
     case .endpointPinned: throw MalformedData.unknown(.endpointPinned)
     case .endpointUnpinned: throw MalformedData.unknown(.endpointUnpinned)
     case .kubernetesCaRotated: throw MalformedData.unknown(.kubernetesCARotated)
     case .noteAttached: throw MalformedData.unknown(.noteAttached)
-    case .backupTaken: throw MalformedData.unknown(.backupTaken)
     case .clusterRecovered: throw MalformedData.unknown(.clusterRecovered)
     case .formatRaised: throw MalformedData.unknown(.formatRaised)
     }

@@ -46,6 +46,8 @@ extension Request {
     case .exitMaintenance(let target):
       try checkText(target, upTo: Limit.target, "Command.ExitMaintenance.target")
     case .issueCertificate(let issued): try issued.checkLimits()
+    case .recordBackup(let taken):
+      try checkText(taken.destination, upTo: Limit.path, "BackupTaken.destination")
     case .revokeToken, .leave, .settle, .suspect, .recover, .loseReplica, .refetchReplica,
       .changePolicy, .foundDatastore:
       break
@@ -86,6 +88,7 @@ private enum Limit {
   static let reason = 1024
   /// A name, or an address with brackets and port.
   static let target = 300
+  static let path = 4096
   static let addresses = 64
   static let secrets = 8
 }
@@ -197,6 +200,7 @@ extension WireCommand {
     case .issueCertificate(let issued):
       command = .issueCertificate(WireCertificateIssued(issued))
     case .foundDatastore: command = .foundDatastore(WireCommand.FoundDatastore())
+    case .recordBackup(let taken): command = .recordBackup(WireBackupTaken(taken))
     }
   }
 }
@@ -244,6 +248,7 @@ extension Command {
             ? nil : try digest(wire.bundle, "Command.ChangeRole.bundle")))
     case .issueCertificate(let wire): self = .issueCertificate(try CertificateIssued(wire))
     case .foundDatastore: self = .foundDatastore
+    case .recordBackup(let wire): self = .recordBackup(try BackupTaken(wire))
     case nil: throw .missing("Command.command")
     }
   }

@@ -31,7 +31,9 @@ import Testing
     mutating func step() {
       stepCount += 1
       if stepCount.isMultiple(of: 100) {
-        _ = try? harness.submit(.foundDatastore)
+        let backup = harness.cluster.voters.first.map { Command.backup(by: $0, upTo: 1) }
+        let isDue = stepCount.isMultiple(of: 200)
+        _ = try? harness.submit((isDue ? backup : nil) ?? .foundDatastore)
         return
       }
       // Up to 5 s in most steps, up to 12 h in a few.
@@ -302,7 +304,8 @@ import Testing
       id: c.id, incarnation: c.incarnation, formed: c.formed, nodes: c.nodes, departed: c.departed,
       tokens: c.tokens, leader: c.leader, term: c.term, joint: c.joint, departure: c.departure,
       policy: c.policy,
-      policyIndex: c.policyIndex, datastore: c.datastore, eventFormat: c.eventFormat,
+      policyIndex: c.policyIndex, datastore: c.datastore, lastBackup: c.lastBackup,
+      eventFormat: c.eventFormat,
       lastIndex: c.lastIndex, lastTime: c.lastTime,
       endpointIndex: c.endpointIndex,
       recentCommands: RecentCommands(

@@ -66,7 +66,8 @@ struct CheckpointTests {
       policy: Policy(
         voters: 7, standbys: 0, suspectAfter: 3000, recoverAfter: 4000, spread: false),
       policyIndex: 5,
-      datastore: DatastoreFounding(index: 7, voters: [NodeID(2), NodeID(0xfeed)]), eventFormat: 2,
+      datastore: DatastoreFounding(index: 7, voters: [NodeID(2), NodeID(0xfeed)]),
+      lastBackup: Timestamp(milliseconds: 1_700_000_000_123), eventFormat: 2,
       lastIndex: 1 << 40, lastTime: time, endpointIndex: 9,
       recentCommands: RecentCommands(
         restoring: [

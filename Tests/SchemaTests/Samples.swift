@@ -59,6 +59,10 @@ enum Samples {
     node: n3, subject: "/CN=system:node:worker-3.lan/O=system:nodes", certificate: digest(0xa0),
     serial: [0x6d, 0x75, 0x73, 0x74], expires: Timestamp(milliseconds: 2_075_360_000_000))
 
+  static let backup = BackupTaken(
+    node: n1, index: 1041, hash: digest(0xb0), destination: "/mnt/backups/cluster.backup",
+    size: 5_000_000_000)
+
   private static func imported(file: Digest?) -> ClusterImported {
     ClusterImported(
       cluster: ClusterID(0xc2), first: controlPlane, source: cluster, sourceIndex: 1042,
@@ -144,6 +148,7 @@ enum Samples {
           voters: 5, standbys: 0, suspectAfter: 20_000, recoverAfter: 5000, spread: false))
     ),
     ("certificate.issued", .certificateIssued(certificate)),
+    ("backup.taken", .backupTaken(backup)),
     ("datastore.founded", .datastoreFounded(DatastoreFounded(voters: [n1, n2, n3]))),
   ]
 
@@ -189,6 +194,7 @@ enum Samples {
     ("change-policy", request(.changePolicy(PolicyChanged(voters: 5)))),
     ("issue-certificate", request(.issueCertificate(certificate))),
     ("found-datastore", request(.foundDatastore)),
+    ("record-backup", request(.recordBackup(backup))),
   ]
 
   static func request(_ command: Command, reason: String = "drill") -> Request {
