@@ -2,7 +2,7 @@
 
 import DatastoreNode
 import EtcdAPI
-import Foundation
+import FoundationEssentials
 import LocalNode
 import Logging
 import Membership
