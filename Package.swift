@@ -232,7 +232,8 @@ let package = Package(
     .executableTarget(
       name: "muster",
       dependencies: [
-        "Agent", "DatastoreCopy", "Doctor", "History", "LocalNode", "Membership", "WorkerProxy",
+        "Agent", "DatastoreCopy", "Doctor", "History", "LocalNode", "Membership", "Projections",
+        "WorkerProxy",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: settings),

@@ -3,6 +3,7 @@
 
 import FoundationEssentials
 import LocalNode
+package import Projections
 
 /// The result of `muster doctor`.
 package struct Diagnosis: Sendable {
@@ -10,6 +11,15 @@ package struct Diagnosis: Sendable {
     case pass, warn, fail
     /// The check could not run, or does not apply to this node.
     case skip
+
+    fileprivate var mark: ScreenMark {
+      switch self {
+      case .pass: .good
+      case .warn: .warning
+      case .fail: .failed
+      case .skip: .neutral
+      }
+    }
   }
 
   /// The result of one check.
@@ -38,8 +48,8 @@ package struct Diagnosis: Sendable {
   private func count(_ level: Level) -> Int { findings.count { $0.level == level } }
 
   /// Returns the findings as text: problems first, the worst at the top, then a summary line.
-  /// - Parameter showsAll: whether passed and skipped checks have a line each, too.
-  package func text(showsAll: Bool) -> String {
+  /// With `showsAll`, passed and skipped checks have a line each, too.
+  package func text(showsAll: Bool, on screen: Screen = .pipe) -> String {
     let order = showsAll ? [Level.fail, .warn, .pass, .skip] : [.fail, .warn]
     let shown = order.flatMap { level in findings.filter { $0.level == level } }
     let width = findings.map(\.id.count).max() ?? 0
@@ -47,13 +57,18 @@ package struct Diagnosis: Sendable {
     for finding in shown {
       let gap = String(repeating: " ", count: width - finding.id.count)
       let result = "\(finding.title): \(finding.finding)"
-      text += "\(finding.level.rawValue)  \(finding.id)\(gap)  \(result)\n"
-      if let fix = finding.fix { text += "      \(finding.isFix ? "fix" : "next"): \(fix)\n" }
+      let level = screen.marked(finding.level.rawValue, finding.level.mark)
+      text += screen.wrapped("\(level)  \(finding.id)\(gap)  \(result)\n", indent: 8)
+      // A command stays one line, so that it can be copied.
+      guard let fix = finding.fix else { continue }
+      let margin = String(repeating: " ", count: screen.isTerminal ? 8 : 6)
+      text += margin + screen.painted(finding.isFix ? "fix:" : "next:", .cyan) + " \(fix)\n"
     }
     if findings.count == 1 { return text }
     let summary = "\(count(.pass)) checks pass, \(count(.skip)) were skipped"
     let isGood = count(.fail) + count(.warn) == 0
-    return text + (text.isEmpty ? "" : "\n") + (isGood ? "nothing is wrong: " : "") + summary
+    return text + (text.isEmpty ? "" : "\n")
+      + (isGood ? screen.marked("nothing is wrong: ", .good) : "") + summary
       + (showsAll ? "\n" : " (--all shows them)\n")
   }
 
@@ -133,6 +148,9 @@ extension Diagnosis {
 
   /// Returns whether there is a check with that id.
   package static func hasCheck(_ id: String) -> Bool { !checks(id).isEmpty }
+
+  /// The ids of all checks.
+  package static var ids: [String] { DoctorCheck.all.map(\.id) }
 
   /// The ids and titles of all checks, one per line.
   package static var list: String {

@@ -4,26 +4,14 @@
 // cut to its width. A narrow screen shows dates on lines of their own, and no actors.
 
 import Membership
+package import Projections
 
 /// Events with lanes, as `muster events --graph` prints them.
 package struct EventGraph: Sendable {
   package let text: String
 
-  /// How to format the graph.
-  package struct Style: Sendable {
-    /// The width of the terminal in columns; nil without a terminal.
-    package var width: Int?
-    /// Whether to use terminal colours.
-    package var isColoured: Bool
-
-    package init(width: Int? = nil, isColoured: Bool = false) {
-      self.width = width
-      self.isColoured = isColoured
-    }
-  }
-
   /// - Parameter lines: the events to draw, in order.
-  package init(_ history: History, _ lines: [EventLine], style: Style = Style()) throws {
+  package init(_ history: History, _ lines: [EventLine], style: Screen = .pipe) throws {
     guard let first = lines.first?.recorded.index, let last = lines.last?.recorded.index else {
       text = ""
       return
@@ -40,7 +28,7 @@ package struct EventGraph: Sendable {
       guard let line = wanted[recorded.index] else { return true }
       let touched = recorded.envelope.event.nodes
       let marks = lanes.map { id in
-        GraphMark(before.node(id), after.node(id), leads: after.leader == id, touched.contains(id))
+        ScreenMark(before.node(id), after.node(id), leads: after.leader == id, touched.contains(id))
       }
       sheet.rows.append((marks, line, Facts.canLose(after)))
       return true
@@ -49,22 +37,9 @@ package struct EventGraph: Sendable {
   }
 }
 
-/// The mark in a node's lane beside an event.
-private enum GraphMark: String {
-  case leader = "◆"
-  case voter = "●"
-  case standby = "◐"
-  case other = "○"
-  case suspected = "✕"
-  case joins = "╷"
-  case leaves = "╵"
-  case leads = "┃"
-  case votes = "│"
-  case follows = "┊"
-  case staysSuspected = "┆"
-  case nothing = " "
-
-  init(_ before: Member?, _ after: Member?, leads: Bool, _ isTouched: Bool) {
+extension ScreenMark {
+  /// Creates the mark in a node's lane beside an event.
+  fileprivate init(_ before: Member?, _ after: Member?, leads: Bool, _ isTouched: Bool) {
     let wasActive = before?.isActive == true
     guard let after, after.isActive else {
       self = wasActive ? .leaves : .nothing
@@ -73,32 +48,20 @@ private enum GraphMark: String {
     switch after.datastoreRole {
     case nil where !wasActive: self = .joins
     case _ where !wasActive: self = .leader
-    case _ where after.isSuspected: self = isTouched ? .suspected : .staysSuspected
+    case _ where after.isSuspected: self = isTouched ? .failed : .staysSuspected
     case _ where leads: self = isTouched ? .leader : .leads
     case .voter: self = isTouched ? .voter : .votes
     case .standby: self = isTouched ? .standby : .follows
     case .spare, nil: self = isTouched ? .other : .follows
     }
   }
-
-  /// The ANSI colour code.
-  var colour: Int? {
-    switch self {
-    case .leader, .leads: 35
-    case .voter, .votes: 34
-    case .standby, .follows: 36
-    case .suspected, .staysSuspected: 31
-    case .other, .joins, .leaves: 33
-    case .nothing: nil
-    }
-  }
 }
 
 /// The rows of the graph, which become text once the names of all lanes are known.
 private struct GraphSheet {
-  var style: EventGraph.Style
+  var style: Screen
   var names: [String] = []
-  var rows: [(marks: [GraphMark], line: EventLine, canLose: Int)] = []
+  var rows: [(marks: [ScreenMark], line: EventLine, canLose: Int)] = []
 
   private var isNarrow: Bool { (style.width ?? .max) < 120 }
   /// Whether lanes are labelled with letters, explained at the end, because names would take more
@@ -117,7 +80,7 @@ private struct GraphSheet {
     let lanes = headings.map { $0.count }
     let words = EventText(isJSON: false)
     var out = line(
-      "LOSE  ", 0, headings.joined(separator: " "), nil,
+      "LOSE  ", nil, headings.joined(separator: " "), nil,
       isNarrow ? "INDEX  TIME      EVENT" : words.header?.trimmed ?? "")
     var day = ""
     for row in rows {
@@ -127,13 +90,13 @@ private struct GraphSheet {
         out += "── \(day) ──\n"
       }
       let cells = zip(row.marks, lanes).map { mark, width in
-        painted(mark.rawValue, mark.colour) + String(repeating: " ", count: width - 1)
+        style.painted(mark.rawValue, mark.colour) + String(repeating: " ", count: width - 1)
       }
       let missing = lanes.dropFirst(row.marks.count).map { String(repeating: " ", count: $0) }
       let band = String(repeating: "█", count: min(row.canLose, 3))
       out += line(
         "\(row.canLose) \(band)" + String(repeating: " ", count: 4 - band.count),
-        row.canLose > 0 ? 32 : 33, (cells + missing).joined(separator: " "), lanes,
+        row.canLose > 0 ? .green : .yellow, (cells + missing).joined(separator: " "), lanes,
         isNarrow ? narrow(row.line) : words.line(row.line).trimmed)
     }
     return out + legend
@@ -142,13 +105,13 @@ private struct GraphSheet {
   /// - Parameter lanes: the widths of the lanes if `cells` contains colour codes; nil if it is
   ///   plain text.
   private func line(
-    _ band: String, _ colour: Int, _ cells: String, _ lanes: [Int]?, _ words: String
+    _ band: String, _ colour: Screen.Colour?, _ cells: String, _ lanes: [Int]?, _ words: String
   ) -> String {
     let width = lanes.map { $0.reduce(0, +) + max(0, $0.count - 1) } ?? cells.count
     let room = (style.width ?? .max) - 6 - width - 2
     var words = words
     if words.count > room { words = String(words.prefix(max(0, room - 1))) + "…" }
-    return painted(band, colour == 0 ? nil : colour) + cells + "  " + words + "\n"
+    return style.painted(band, colour) + cells + "  " + words + "\n"
   }
 
   private func narrow(_ line: EventLine) -> String {
@@ -161,19 +124,14 @@ private struct GraphSheet {
       + EventText.printable("\(envelope.event.type.name)  \(effect)")
   }
 
-  private func painted(_ text: String, _ colour: Int?) -> String {
-    guard style.isColoured, let colour else { return text }
-    return "\u{1B}[\(colour)m\(text)\u{1B}[0m"
-  }
-
   private var legend: String {
     var text = "\n"
     if hasLetters {
       text += wrapped(zip(headings, names).map { "\($0) \($1)" }) + "\n"
     }
-    let marks: [(GraphMark, String)] = [
+    let marks: [(ScreenMark, String)] = [
       (.leader, "leader"), (.voter, "voter"), (.standby, "standby"), (.other, "spare or none"),
-      (.suspected, "suspected"), (.joins, "joins"), (.leaves, "goes"), (.leads, "leads on"),
+      (.failed, "suspected"), (.joins, "joins"), (.leaves, "goes"), (.leads, "leads on"),
       (.votes, "votes on"), (.follows, "follows on"), (.staysSuspected, "still suspected"),
     ]
     return text

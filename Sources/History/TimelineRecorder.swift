@@ -21,7 +21,7 @@ package struct TimelineRecorder: Sendable {
   /// Keys: `i` index, `t` milliseconds since 1970, `a` actor, `y` type, `e` effect, `r` reason; `m`
   /// a node and the mark on its lane. If they changed: `n` nodes (id, name, code, address), `h`
   /// (how many voters may fail, whether there is a quorum, a text), `p` the API servers for
-  /// workers.
+  /// workers. `g` marks an election after a long gap, in which there may have been no leader.
   package mutating func record(
     _ recorded: RecordedEvent, before: Cluster, after: Cluster
   ) -> Document {
@@ -35,6 +35,11 @@ package struct TimelineRecorder: Sendable {
     if !envelope.reason.isEmpty { fields.append(("r", .text(envelope.reason))) }
     if let mark = envelope.event.mark {
       fields.append(("m", .texts([mark.node.description, mark.kind])))
+    }
+    if case .leaderElected = envelope.event, before.leader != nil,
+      History.quietPeriod(from: before.lastTime, to: envelope.time) != nil
+    {
+      fields.append(("g", .bool(true)))
     }
     let nodes = changes(envelope.event, before, after)
     if !nodes.isEmpty { fields.append(("n", .list(nodes))) }

@@ -28,6 +28,17 @@ package struct Age: Hashable, Sendable, CustomStringConvertible {
     milliseconds < 1000 ? "\(max(0, milliseconds))ms" : description
   }
 
+  /// A past moment in one unit: `3 min ago`; `now` within a second.
+  var ago: String {
+    switch milliseconds / 1000 {
+    case ..<1: "now"
+    case ..<120: "\(milliseconds / 1000) s ago"
+    case ..<7200: "\(milliseconds / 60_000) min ago"
+    case ..<172_800: "\(milliseconds / 3_600_000) h ago"
+    default: "\(milliseconds / 86_400_000) days ago"
+    }
+  }
+
   private func pair(_ value: Int64, _ unit: String, _ rest: Int64, _ smaller: String) -> String {
     rest == 0 ? "\(value)\(unit)" : "\(value)\(unit)\(rest)\(smaller)"
   }

@@ -300,6 +300,13 @@ extension Health.Assertion {
     "waiting for \(what): \(holds ? "OK" : "FAIL")\(detail.isEmpty ? "" : " (\(detail))")"
   }
 
+  /// Returns the result for a screen: `✓ a leader: n1, term 2` on a terminal.
+  package func line(on screen: Screen) -> String {
+    guard screen.isTerminal else { return line }
+    let title = holds ? screen.marked(what, .good) : screen.marked("waiting for \(what)", .failed)
+    return screen.wrapped(title + (detail.isEmpty ? "" : ": \(detail)"))
+  }
+
   /// The line while the command still waits.
   package var progressLine: String { "waiting for \(what): \(holds ? "OK" : detail)" }
 }

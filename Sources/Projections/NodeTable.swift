@@ -50,6 +50,8 @@ package struct NodeRow: Hashable, Sendable {
   package var index: UInt64?
   /// The number of entries that it lacks; nil if unknown.
   package var lag: UInt64?
+  /// The milliseconds since `suspectedSince`.
+  var suspicionAge: Int64?
 
   /// kubectl's column ROLES.
   package var roles: String { role == .controlPlane ? "control-plane" : "<none>" }
@@ -98,7 +100,8 @@ package struct NodeTable: Hashable, Sendable {
         failureDomain: member.record.failureDomain, apiserverReady: member.apiserverReady,
         suspectedSince: member.suspectedSince, joinIndex: member.joinIndex,
         contactAge: observation?.contactAge, index: index,
-        lag: index.map { cluster.lastIndex > $0 ? cluster.lastIndex - $0 : 0 })
+        lag: index.map { cluster.lastIndex > $0 ? cluster.lastIndex - $0 : 0 },
+        suspicionAge: member.suspectedSince.map { now.milliseconds - $0.milliseconds })
     }
   }
 

@@ -17,17 +17,22 @@ extension StatusReport {
     (basis == .replayed ? "as of \(place)\n" : "") + headline
   }
 
-  /// The full text for people.
-  package var pretty: String {
+  /// The full text as a pipe gets it.
+  package var pretty: String { text(on: .pipe) }
+
+  /// Returns the full text for people.
+  package func text(on screen: Screen) -> String {
     func list(_ addresses: [Address]) -> String {
       addresses.isEmpty ? "none" : addresses.map(\.description).joined(separator: " ")
     }
     var text = headline
     text += "  datastore master nodes: \(list(datastore.masters))\n"
     text += "  datastore standby nodes: \(list(datastore.standbys))\n"
-    text += highAvailability.sentence + "\n"
+    let mark: ScreenMark =
+      !highAvailability.quorumHeld ? .failed : highAvailability.canLose > 0 ? .good : .warning
+    text += screen.marked(highAvailability.sentence, mark) + "\n"
     if let reason = stalledElection { text += "  \(reason)\n" }
-    for alert in alerts { text += "\(alert.text)\n" }
+    for alert in alerts { text += screen.marked(alert.text, .warning) + "\n" }
     for trouble in problems { text += "  \(trouble.sentence)\n" }
     if let timeAhead {
       let age = Age(milliseconds: timeAhead)
@@ -37,9 +42,11 @@ extension StatusReport {
     }
     text += "kubernetes: \(kubernetesText)\n"
     if let pending { text += "under way: \(pending)\n" }
-    text += "\n" + nodeTable.render(indent: 2) + "\n"
-    if let next { text += "next: \(next)\n" }
-    return text + basisText + "\n"
+    let table =
+      screen.isTerminal
+      ? nodes.decorated(nodeTable, on: screen, width: screen.width) : nodeTable.render(indent: 2)
+    let advice = next.map { "\(screen.painted("next:", .cyan)) \($0)\n" } ?? ""
+    return screen.wrapped(text) + "\n" + table + "\n" + screen.wrapped(advice + basisText) + "\n"
   }
 
   private var kubernetesText: String {

@@ -13,6 +13,10 @@ struct APIServerProxy: AsyncParsableCommand, TakesAgentOptions {
       is invalid, the last valid list is used. With --kubeconfig the proxy also updates the file \
       with the list that the API servers report; otherwise it never writes it. A worker's agent \
       runs the same proxy by itself.
+
+      Examples:
+
+        muster apiserver-proxy --provider provider.yaml --listen 127.0.0.1:16443
       """)
 
   @Option(help: ArgumentHelp("The file of API servers.", valueName: "file"), completion: .file())

@@ -11,6 +11,10 @@ struct Bundle: AsyncParsableCommand {
       It holds the log's events, what the commands find in them and, if an agent runs, its present \
       state; the list of contents is printed first. No secret and no key is in it; with --redact \
       no address and no reason either.
+
+      Examples:
+
+        muster bundle support.tar
       """)
 
   @OptionGroup var origin: HistoryOrigin

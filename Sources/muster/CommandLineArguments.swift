@@ -10,6 +10,8 @@ enum CommandLineArguments {
   /// Returns the command line in the order that the parser expects: the command, then its options.
   /// - Throws: `ValidationError` with the nearest command if there is none of that name.
   static func normalized(_ typed: [String]) throws -> [String] {
+    // The shell asks for completions.
+    if typed.first == "---completion" { return typed }
     let arguments = Array(typed.map(plainDashes).drop { ["muster", "microk8s"].contains($0) })
     var commands = Muster.configuration.subcommands
     var path: [String] = []

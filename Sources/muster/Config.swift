@@ -10,6 +10,11 @@ struct Config: ParsableCommand {
       On a control-plane node it holds the administrator's certificate and key and can be used \
       anywhere: keep it secret. On a worker it uses the worker's proxy and the node's own key, so \
       it works only on that machine.
+
+      Examples:
+
+        muster config > kubeconfig
+        muster config show
       """, subcommands: [ConfigShow.self])
 
   @OptionGroup var agent: LocalAgent

@@ -4,6 +4,7 @@
 import Agent
 import ArgumentParser
 import LocalNode
+import Projections
 
 #if canImport(Glibc)
   import Glibc

@@ -25,6 +25,10 @@ struct DatastoreCommand: AsyncParsableCommand {
       discussion: """
         LAG is the number of log entries that a node lacks; the leader knows it. Exits 0 whenever \
         the agent answers.
+
+        Examples:
+
+          muster datastore status -o json
         """)
 
     @OptionGroup var agent: LocalAgent
@@ -45,6 +49,10 @@ struct DatastoreCommand: AsyncParsableCommand {
         Creates ca.crt, client.crt and client.key, and prints the options of kube-apiserver that \
         use them. Keep the key secret: with it, a client can read and change every object. Clients \
         on this machine can use the socket datastore.sock, which needs no certificate.
+
+        Examples:
+
+          muster datastore credentials datastore-client
         """)
 
     @OptionGroup var agent: LocalAgent

@@ -21,6 +21,10 @@ struct ExportDatastore: AsyncParsableCommand {
       Without a leader, or without an agent, the command reads the files of this node. It says so, \
       because other nodes may have later changes. If the files are damaged, it names the keys that \
       it leaves out (exit code 65).
+
+      Examples:
+
+        muster datastore export objects.export
       """)
 
   @OptionGroup var agent: LocalAgent
@@ -73,6 +77,10 @@ struct ImportDatastore: AsyncParsableCommand {
       the datastore refuses clients until it gets a backup or --empty.
 
       If the files of the only control-plane node are damaged, --force sets them aside.
+
+      Examples:
+
+        muster datastore import objects.export
       """)
 
   @OptionGroup var agent: LocalAgent

@@ -22,9 +22,10 @@ struct Diff: AsyncParsableCommand {
 
   @OptionGroup var origin: HistoryOrigin
   @OptionGroup var output: OutputOptions
-  @Argument(help: ArgumentHelp("The first side.", valueName: "a"))
+  @Argument(help: ArgumentHelp("The first side.", valueName: "a"), completion: .file())
   var one: String
-  @Argument(help: ArgumentHelp("The other side (default: HEAD).", valueName: "b"))
+  @Argument(
+    help: ArgumentHelp("The other side (default: HEAD).", valueName: "b"), completion: .file())
   var other = "HEAD"
   @Flag(help: "Exit with 1 if they differ.")
   var exitCode = false

@@ -9,11 +9,18 @@ struct DoctorCommand: AsyncParsableCommand, ReportsFaultTolerance {
       Works with and without a running agent, takes five seconds at most, and changes nothing. \
       Each problem has a stable id, a finding with values, and a command that fixes it or is the \
       next one to type. Exits 0 if no check fails (warnings do not count), else 1.
+
+      Examples:
+
+        muster doctor
+        muster doctor --check MU-NET-03
       """)
 
   @OptionGroup var agent: LocalAgent
   @OptionGroup var output: OutputOptions
-  @Option(help: ArgumentHelp("Only this check, like MU-NET-03.", valueName: "id"))
+  @Option(
+    help: ArgumentHelp("Only this check, like MU-NET-03.", valueName: "id"),
+    completion: .list(Diagnosis.ids))
   var check: String?
   @Flag(help: "List the checks without running them.")
   var list = false
@@ -30,7 +37,7 @@ struct DoctorCommand: AsyncParsableCommand, ReportsFaultTolerance {
     if list { return Terminal.out(Diagnosis.list) }
     let diagnosis = await Diagnosis.examine(agent.directory, only: check)
     switch output.format {
-    case .pretty: Terminal.out(diagnosis.text(showsAll: all || check != nil))
+    case .pretty: Terminal.out(diagnosis.text(showsAll: all || check != nil, on: Terminal.screen))
     case .json: Terminal.out(try diagnosis.rendered(yaml: false))
     case .yaml: Terminal.out(try diagnosis.rendered(yaml: true))
     }

@@ -33,6 +33,7 @@ struct Events: AsyncParsableCommand {
   var format = Format.pretty
   @Option(
     help: ArgumentHelp("Only this type, like node.joined, or kind, like node.", valueName: "type"),
+    completion: .list(EventType.allCases.map(\.name)),
     transform: { try EventFilter.validatedType($0) })
   var type: String?
   @Option(help: ArgumentHelp("Only events about this node.", valueName: "name"), completion: .nodes)
@@ -173,7 +174,7 @@ struct Events: AsyncParsableCommand {
       filter, of: history, limit: limit.map { Int($0) } ?? (range == nil ? 1000 : .max),
       newest: range?.from == nil
     ) { lines.append($0) }
-    let style = EventGraph.Style(width: Terminal.width, isColoured: Terminal.isColoured)
+    let style = Terminal.screen
     Terminal.out(try EventGraph(history, lines, style: style).text)
   }
 }

@@ -9,6 +9,11 @@ struct Export: AsyncParsableCommand {
     discussion: """
       The file holds events as they were written, with their hashes: readers detect every changed \
       byte. It contains no secret; with --redact no address and no reason either.
+
+      Examples:
+
+        muster export cluster.muster
+        muster export redacted.muster --redact
       """)
 
   @OptionGroup var origin: HistoryOrigin

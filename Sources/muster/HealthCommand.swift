@@ -1,10 +1,7 @@
 import Agent
 import ArgumentParser
 import LocalNode
-
-#if canImport(Glibc)
-  import Glibc
-#endif
+import Projections
 
 struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
   static let configuration = CommandConfiguration(
@@ -16,6 +13,11 @@ struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
       other cluster continues this one's history, roles are at their target, clocks agree, there \
       is disk space, no node is suspected, and workers have the current endpoints. Exits 0 if all \
       of this holds, else 1; with --wait it waits for each, and exits 7 after --timeout.
+
+      Examples:
+
+        muster health
+        muster health --wait --timeout 2m
       """)
 
   @OptionGroup var agent: LocalAgent
@@ -45,7 +47,7 @@ struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
       }
       if answer.healthy { return }
       guard wait else { throw ExitCode.failure }
-      let pending = answer.lines.filter { !$0.holds }.map(\.what)
+      let pending = answer.health.assertions.filter { !$0.holds }.map(\.what)
       throw Failure("timed out waiting for \(pending.joined(separator: "; for "))", exitCode: 7)
     }
   }
@@ -65,7 +67,7 @@ struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
   /// being waited for, as it changes.
   private struct HealthPrinter {
     let isSpoken: Bool
-    private let isTerminal = isatty(STDOUT_FILENO) == 1
+    private let screen = Terminal.screen
     private var printed = 0
     private var isOpen = false
 
@@ -73,16 +75,20 @@ struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
 
     mutating func show(_ answer: HealthAnswer, isLast: Bool) {
       guard isSpoken else { return }
-      let lines = answer.lines
+      let lines = answer.health.assertions
       erase()
       while printed < lines.count, isLast || lines[printed].holds {
-        Terminal.out(lines[printed].text + "\n")
+        Terminal.out(lines[printed].line(on: screen) + "\n")
         printed += 1
       }
-      if isLast { return Terminal.out(answer.verdict + "\n") }
+      if isLast {
+        return Terminal.out(
+          screen.marked(answer.health.verdict, answer.healthy ? .good : .failed) + "\n")
+      }
       // A condition that held before may fail now.
-      if let open = lines.first(where: { !$0.holds }), isTerminal {
-        Terminal.out(open.open)
+      if let open = lines.first(where: { !$0.holds }), let width = screen.width {
+        // Only one row of the terminal can be erased.
+        Terminal.out(open.progressLine.shortened(to: width - 1))
         isOpen = true
       }
     }

@@ -13,6 +13,10 @@ struct Kubectl: AsyncParsableCommand {
     discussion: """
       All arguments go to the kubectl in PATH, except --data-dir, which selects the local agent. \
       If kubectl is not installed, get nodes works all the same.
+
+      Examples:
+
+        muster kubectl get nodes
       """)
 
   @Argument(parsing: .captureForPassthrough, help: "Arguments for kubectl.")

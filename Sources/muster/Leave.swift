@@ -10,6 +10,11 @@ struct Leave: AsyncParsableCommand {
       Refused (exit code 3) if the other nodes could not stay available, and without --force while \
       an API server on this machine uses the datastore. A node that was removed by others runs \
       this to become a fresh cluster. The old cluster's log is archived.
+
+      Examples:
+
+        muster leave --dry-run
+        muster leave
       """)
 
   @OptionGroup var agent: LocalAgent

@@ -11,7 +11,9 @@ struct LocalAgent: ParsableArguments {
     help: ArgumentHelp(
       "The node's data directory, which selects its agent (MUSTER_DATA_DIR).",
       valueName: "dir"), completion: .directory)
-  var path = environment("MUSTER_DATA_DIR") ?? DataDirectory.defaultPath
+  var path = Self.defaultPath
+
+  static let defaultPath = environment("MUSTER_DATA_DIR") ?? DataDirectory.defaultPath
 
   var directory: DataDirectory { DataDirectory(path) }
   var client: LocalClient { LocalClient(directory) { Terminal.note($0) } }
@@ -33,16 +35,4 @@ struct TimeoutOption: ParsableArguments {
 /// `--format` and `-o` are one option.
 func formatNames() -> NameSpecification {
   [.customLong("format"), .customShort("o"), .customLong("output")]
-}
-
-extension CompletionKind {
-  /// The names of the cluster's nodes.
-  static var nodes: CompletionKind { firstColumn(of: "nodes") }
-  /// The ids of the cluster's invitations.
-  static var invitations: CompletionKind { firstColumn(of: "token list") }
-
-  /// What the shell completes from the table that a command of muster prints.
-  private static func firstColumn(of command: String) -> CompletionKind {
-    .shellCommand("muster \(command) 2>/dev/null | sed \"1d; s/ .*//\"")
-  }
 }

@@ -51,7 +51,12 @@ struct Maintenance: AsyncParsableCommand {
   struct Exit: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
       commandName: "exit",
-      abstract: "End a node's maintenance and return its vote.")
+      abstract: "End a node's maintenance and return its vote.",
+      discussion: """
+        Examples:
+
+          muster maintenance exit n2
+        """)
 
     @OptionGroup var agent: LocalAgent
     @OptionGroup var patience: TimeoutOption

@@ -65,7 +65,7 @@ struct Muster: AsyncParsableCommand {
     var warns = false
     do {
       let words = try CommandLineArguments.normalized(Array(CommandLine.arguments.dropFirst()))
-      var command = try parseAsRoot(words.map(Self.escapedTime))
+      var command = try await asyncParseAsRoot(words.map(Self.escapedTime))
       warns = !(type(of: command) is any ReportsFaultTolerance.Type)
       if var command = command as? any AsyncParsableCommand {
         try await command.run()

@@ -2,11 +2,18 @@ import Agent
 import ArgumentParser
 import History
 import LocalNode
+import Projections
 
 struct Nodes: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "nodes",
-    abstract: "List the nodes, as kubectl get nodes does.")
+    abstract: "List the nodes, as kubectl get nodes does.",
+    discussion: """
+      Examples:
+
+        muster nodes -o wide
+        muster nodes --at -15m
+      """)
 
   enum Format: String, ExpressibleByArgument, CaseIterable {
     case pretty, wide, json, yaml
@@ -31,7 +38,8 @@ struct Nodes: AsyncParsableCommand {
   func run() async throws {
     if isHistorical {
       let reader = try await origin.open()
-      return Terminal.out(try reader.nodes(moment.state(reader), format: format.rawValue))
+      return Terminal.out(
+        try reader.nodes(moment.state(reader), format: format.rawValue, on: Terminal.screen))
     }
     let text = try await answer()
     Terminal.out(text)
@@ -47,8 +55,11 @@ struct Nodes: AsyncParsableCommand {
 
   private func answer() async throws -> String {
     let name = format == .pretty ? "table" : format.rawValue
+    // Rows that come later must match the header, so no column is fitted.
+    let screen = watch ? Screen.pipe : Terminal.screen
     return String(
-      decoding: try await origin.agent.client.raw("GET", "/v1/nodes?format=\(name)"), as: UTF8.self)
+      decoding: try await origin.agent.client.raw("GET", "/v1/nodes?format=\(name)\(screen.query)"),
+      as: UTF8.self)
   }
 
   /// Returns each row, with the cells that do not change with time alone: name, status, roles,

@@ -11,7 +11,12 @@ struct PolicyCommand: AsyncParsableCommand {
   struct ShowPolicy: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
       commandName: "show",
-      abstract: "Show how many nodes vote and stand by, and when an unreachable voter is replaced.")
+      abstract: "Show how many nodes vote and stand by, and when an unreachable voter is replaced.",
+      discussion: """
+        Examples:
+
+          muster policy show -o yaml
+        """)
 
     enum Format: String, ExpressibleByArgument, CaseIterable {
       case pretty, json, yaml

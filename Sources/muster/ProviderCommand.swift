@@ -4,7 +4,12 @@ import ArgumentParser
 struct ProviderCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "provider",
-    abstract: "Print the provider.yaml that workers get.")
+    abstract: "Print the provider.yaml that workers get.",
+    discussion: """
+      Examples:
+
+        muster provider --at -15m
+      """)
 
   @OptionGroup var origin: HistoryOrigin
   @OptionGroup var moment: AtOption

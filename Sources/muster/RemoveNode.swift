@@ -10,6 +10,11 @@ struct RemoveNode: AsyncParsableCommand {
       A node that left or has been unreachable for 30 s needs no --force; one that is alive should \
       run muster leave itself. A node without which the quorum would be lost is not removed even \
       with --force.
+
+      Examples:
+
+        muster remove-node n3
+        muster remove-node n3 --force --reason "disk died"
       """)
 
   @OptionGroup var agent: LocalAgent

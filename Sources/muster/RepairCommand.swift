@@ -14,6 +14,11 @@ struct RepairCommand: AsyncParsableCommand {
       While the agent runs, the command says why the nodes find no leader although they are there, \
       as after disks were restored from older copies. With --accept-loss --yes they go on with the \
       newest log that one of them has: events that only missing nodes have are lost for good.
+
+      Examples:
+
+        muster repair
+        muster repair --yes
       """)
 
   @OptionGroup var agent: LocalAgent

@@ -10,6 +10,10 @@ struct Replay: AsyncParsableCommand {
     discussion: """
       Recomputes every hash, and decodes and applies every event. The result is compared with a \
       running agent's views at the same index, and with the states that the log stores.
+
+      Examples:
+
+        muster replay --file cluster.muster
       """)
 
   @OptionGroup var origin: HistoryOrigin

@@ -11,6 +11,11 @@ struct RoleCommand: AsyncParsableCommand {
       cluster. A worker that is promoted must be reachable; it fetches the log and gets a vote if \
       one is needed. A demotion is refused (exit code 3) if the others could not stay available. \
       To remove a node that is gone, use muster remove-node.
+
+      Examples:
+
+        muster role w1 control-plane
+        muster role n3 worker
       """)
 
   @OptionGroup var agent: LocalAgent

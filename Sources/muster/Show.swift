@@ -5,7 +5,13 @@ import History
 struct Show: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "show",
-    abstract: "Show one event: what it changed, what caused it and what it caused.")
+    abstract: "Show one event: what it changed, what caused it and what it caused.",
+    discussion: """
+      Examples:
+
+        muster show 12
+        muster show last:node.joined
+      """)
 
   @OptionGroup var origin: HistoryOrigin
   @OptionGroup var output: OutputOptions

@@ -2,6 +2,7 @@ import Agent
 import ArgumentParser
 import History
 import LocalNode
+import Projections
 
 #if canImport(Glibc)
   import Glibc
@@ -62,7 +63,8 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
     if isHistorical {
       let reader = try await origin.open()
       return Terminal.out(
-        try await reader.status(moment.state(reader), at: moment.at, format: format.rawValue))
+        try await reader.status(
+          moment.state(reader), at: moment.at, format: format.rawValue, on: Terminal.screen))
     }
     if waitAvailable { try await waitUntilAvailable() }
     do {
@@ -90,7 +92,7 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
     let limit = self.timeout.flatMap { $0 == 0 ? nil : $0 } ?? 10
     let path =
       "/v1/status?format=\(format.rawValue)\(consistent ? "&consistent=1&timeout=\(limit)" : "")"
-      + (isInteractive ? "&outage=1" : "")
+      + (isInteractive ? "&outage=1" + Terminal.screen.query : "")
     let bytes = try await agent.client.raw(
       "GET", path + more, timeout: timeout + .seconds(consistent ? limit : 0))
     return String(decoding: bytes, as: UTF8.self)

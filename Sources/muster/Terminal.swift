@@ -5,6 +5,7 @@ import ArgumentParser
 import History
 import LocalNode
 import Membership
+import Projections
 
 #if canImport(Glibc)
   import Glibc
@@ -15,16 +16,15 @@ enum Terminal {
   static func prepare() { signal(SIGPIPE, SIG_IGN) }
 
   /// The width of the terminal on standard output; nil if it is no terminal.
-  static var width: Int? {
+  private static var width: Int? {
     guard isatty(STDOUT_FILENO) == 1 else { return nil }
     var size = winsize()
     guard ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_col >= 40 else { return 80 }
     return Int(size.ws_col)
   }
 
-  /// Whether results may be coloured: standard output is a capable terminal, and NO_COLOR is not
-  /// set.
-  static var isColoured: Bool { hasColours(STDOUT_FILENO) }
+  /// Standard output. It has colours if it is a capable terminal and NO_COLOR is not set.
+  static var screen: Screen { Screen(width: width, isColoured: hasColours(STDOUT_FILENO)) }
 
   private static func hasColours(_ descriptor: Int32) -> Bool {
     isScreen(descriptor) && environment("NO_COLOR") == nil
@@ -35,13 +35,8 @@ enum Terminal {
     isatty(descriptor) == 1 && environment("TERM") != nil && environment("TERM") != "dumb"
   }
 
-  enum Colour: Int {
-    case red = 31
-    case yellow = 33
-  }
-
   /// Returns the text in bold and in that colour, if the terminal has colours.
-  static func coloured(_ text: String, _ colour: Colour, on descriptor: Int32) -> String {
+  static func coloured(_ text: String, _ colour: Screen.Colour, on descriptor: Int32) -> String {
     hasColours(descriptor) ? "\u{1b}[1;\(colour.rawValue)m\(text)\u{1b}[0m" : text
   }
 
@@ -72,7 +67,8 @@ enum Terminal {
 
   /// Prints the agent's warning, if any, as the last line of a command.
   static func warn() {
-    if let warning = LocalClient.warning { note("warning: \(warning)") }
+    guard let warning = LocalClient.warning else { return }
+    note((isScreen(STDERR_FILENO) ? screen : .pipe).wrapped("warning: \(warning)"))
   }
 
   /// Events of an exported file are lost.

@@ -10,7 +10,12 @@ struct TokenCommand: AsyncParsableCommand {
 
   struct ListTokens: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-      commandName: "list", abstract: "List invitations, without their secrets.")
+      commandName: "list", abstract: "List invitations, without their secrets.",
+      discussion: """
+        Examples:
+
+          muster token list -o json
+        """)
 
     enum Format: String, ExpressibleByArgument, CaseIterable {
       case pretty, json, yaml
@@ -33,7 +38,12 @@ struct TokenCommand: AsyncParsableCommand {
 
   struct RevokeToken: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-      commandName: "revoke", abstract: "Revoke an invitation: it admits nobody any more.")
+      commandName: "revoke", abstract: "Revoke an invitation: it admits nobody any more.",
+      discussion: """
+        Examples:
+
+          muster token revoke 3f9a1c07be
+        """)
 
     @OptionGroup var agent: LocalAgent
     @OptionGroup var patience: TimeoutOption

@@ -12,6 +12,11 @@ struct Verify: AsyncParsableCommand {
       With --cluster the agent also asks every control-plane node to recompute all hashes of its \
       own log, and compares their hashes at the lowest index that all have. It names the nodes \
       whose log is damaged or differs. Exit code 65 if something is wrong.
+
+      Examples:
+
+        muster verify --cluster
+        muster verify --file cluster.muster
       """)
 
   @OptionGroup var origin: HistoryOrigin

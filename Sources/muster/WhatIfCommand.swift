@@ -23,7 +23,8 @@ struct WhatIfCommand: AsyncParsableCommand {
   @OptionGroup var origin: HistoryOrigin
   @OptionGroup var moment: AtOption
   @OptionGroup var output: OutputOptions
-  @Argument(help: ArgumentHelp("The change to simulate.", valueName: "change"))
+  @Argument(
+    help: ArgumentHelp("The change to simulate.", valueName: "change"), completion: .changes)
   var words: [String]
 
   func run() async throws {

@@ -22,7 +22,7 @@ struct WhyCommand: AsyncParsableCommand {
   @Argument(
     help: ArgumentHelp(
       "ha, leader, endpoints, policy, a node's name, or an invitation's id.",
-      valueName: "question"))
+      valueName: "question"), completion: .questions)
   var question: String
 
   func run() async throws {

@@ -123,7 +123,9 @@ struct OutageTests {
     }
     elect(3, after: 9)
     #expect(try told().isEmpty)
+    #expect(try !TimelinePage(story.history).html.contains("\"g\":"))
     elect(1, after: 53)
+    #expect(try TimelinePage(story.history).html.contains("\"g\":"))
     let index = story.history.head
     let times = try [index - 1, index].map {
       try story.history.event(at: $0).envelope.time.rfc3339

@@ -5,6 +5,7 @@ import Crypto
 import Foundation
 import History
 import Membership
+import Projections
 import Testing
 
 @Suite("The page of history")

@@ -47,7 +47,51 @@ extension Program {
             #expect(status.contains("\n\(line)\n"))
           }
           try self.checkKeyboard(browser, last: try #require(events.last).index)
+          try self.checkPictures(browser)
           #expect(browser.requests.allSatisfy { $0.hasPrefix("file://\(file)") })
+        }
+      }
+    }
+
+    /// Continues the history with an outage of 95 s, a year later, and a node with a long name.
+    private func checkPictures(_ browser: Browser) throws {
+      let legend = "by('legend').textContent"
+      #expect(try browser.evaluate(legend).contains("removed by force"))
+      #expect(try !browser.evaluate(legend).contains("suspected"))
+      let seconds = try browser.evaluate(
+        """
+        (() => {
+          const t = timeOf(last()) + 3e10, name = 'rack' + 'x'.repeat(50) + '-07';
+          take({ i: last() + 1, t, n: [['id', name, 'v', '']] });
+          take({ i: last() + 1, t: t + 95e3, g: true });
+          by('span').value = 600; paint(); show(last()); recordedVerdict();
+          return Math.round(clock.querySelector('.gap').getBBox().width / scale.width * 600);
+        })()
+        """)
+      #expect(seconds == "95")
+      #expect(try browser.evaluate(legend).contains("suspected"))
+      #expect(try browser.evaluate("/rackx*…x*-07/.test(svg.textContent)") == "true")
+      #expect(try browser.evaluate("by('verdict').textContent").hasSuffix("x-07 is missing."))
+    }
+
+    @Test("The live page's first sentence follows losses that the log cannot record")
+    func verdict() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(3)
+        let link = try await nodes[0].succeed("ui").trimmingCharacters(in: .whitespacesAndNewlines)
+        try await withBrowser(sandbox) { browser in
+          func wait(for state: String, _ end: String) async throws {
+            try await eventually("the page says: \(end)") {
+              try browser.evaluate("by('verdict').dataset.state") == state
+                && browser.evaluate("by('verdict').textContent").hasSuffix(end)
+            }
+          }
+          try await browser.open(link)
+          try await wait(for: "safe", "can lose 1 voter; no node is missing.")
+          nodes[2].kill()
+          try await wait(for: "thin", "cannot lose a voter; n3 is missing.")
+          nodes[1].kill()
+          try await wait(for: "lost", "n2 and n3 are missing.")
         }
       }
     }
@@ -150,6 +194,7 @@ extension Program {
           try await node.succeed("add-node")
           try await eventually("the page shows that it is disconnected") {
             try browser.evaluate("by('live').dataset.state") == "lost"
+              && browser.evaluate("by('verdict').dataset.state") == "unknown"
           }
           let next = try await node.succeed("ui").trimmingCharacters(in: .whitespacesAndNewlines)
           try browser.openInNewTab(next)

@@ -62,6 +62,28 @@ import Testing
       matches: "microk8s/status-degraded.txt")
   }
 
+  @Test("Status and nodes fit any terminal, and colours move nothing", arguments: [50, 80, 120])
+  func terminal(width: Int) {
+    var builder = ClusterBuilder(controlPlane: 3)
+    builder.suspect(3)
+    var report = report(builder, observedHealth(builder, healthy: nodes(1, 2)))
+    report.nodes.rows[1].name = "rack" + String(repeating: "x", count: 55) + "-07"
+    report.next = String(repeating: "x", count: width - 16) + " muster remove-node n3"
+    func text(isColoured: Bool) -> String {
+      let screen = Screen(width: width, isColoured: isColoured)
+      return report.text(on: screen) + report.nodes.text(wide: false, on: screen)
+    }
+    let (plain, coloured) = (text(isColoured: false), text(isColoured: true))
+    for line in plain.split(separator: "\n") { #expect(line.count <= width) }
+    for part in ["◆ n1 *", "● rack", "x-07", "✕ n3", "5 min ago", "muster remove-node n3"] {
+      #expect(plain.contains(part))
+    }
+    let stripped = coloured.replacing(/\e\[[0-9]+m/, with: "")
+    #expect(stripped == plain && coloured.contains("\u{1b}[31msuspected"))
+    report.nodes.rows[2].contactAge = nil
+    #expect(text(isColoured: false).contains("over 2 min ago"))
+  }
+
   @Test("Status of two control-plane nodes names the only voter, and what its standby may lack")
   func two() throws {
     let builder = ClusterBuilder(controlPlane: 2)

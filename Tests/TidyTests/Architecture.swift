@@ -76,7 +76,7 @@ enum Architecture {
     ],
     "muster": system.union(foundation).union([
       "Agent", "ArgumentParser", "DatastoreCopy", "Doctor", "History", "LocalNode", "Membership",
-      "WorkerProxy",
+      "Projections", "WorkerProxy",
     ]),
     "muster-sim": system.union(foundation).union(["Raft", "Simulator"]),
   ]

@@ -4,7 +4,7 @@
 
 package import History
 package import Membership
-import Projections
+package import Projections
 
 extension HistoryReader {
   /// Returns the text of `status` for a moment.
@@ -12,8 +12,9 @@ extension HistoryReader {
   ///   - state: the state in the log at that moment.
   ///   - selector: how the moment was specified; the newest state stands for the present.
   ///   - format: a format of `muster status`.
+  ///   - screen: where the text is shown.
   package func status(
-    _ state: Cluster, at selector: Selector?, format: String
+    _ state: Cluster, at selector: Selector?, format: String, on screen: Screen = .pipe
   ) async throws -> String {
     let moment = selector == .head(back: 0) ? now : selector?.moment(now: now)
     var report = StatusReport(
@@ -35,12 +36,12 @@ extension HistoryReader {
     if !problems.isEmpty {
       report.addProblems(state, problems, hasLeader: hasLeader)
     }
-    let text = try Rendering.status(report, format: format)
+    let text = try Rendering.status(report, format: format, on: screen)
     guard format == "pretty" else { return text }
     // The header already names the moment.
     let headerStart = text.firstRange(of: "\nas of index ")
-    return header(state) + text[..<(headerStart?.lowerBound ?? text.endIndex)]
-      + (hindsight.leaderGap.map { "\n\($0)\n" } ?? "")
+    return screen.wrapped(header(state)) + text[..<(headerStart?.lowerBound ?? text.endIndex)]
+      + (hindsight.leaderGap.map { screen.wrapped("\n\($0)\n") } ?? "")
   }
 }
 

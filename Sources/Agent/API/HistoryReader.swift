@@ -6,7 +6,7 @@ import FoundationEssentials
 package import History
 package import LocalNode
 package import Membership
-import Projections
+package import Projections
 import Synchronization
 import Transport
 
@@ -266,7 +266,7 @@ package struct HistoryReader: Sendable {
     let health: HealthAnswer? = try? await client.call("GET", "/v1/health", timeout: .seconds(15))
     if let health {
       reports.append(
-        report("health", "muster health", health.lines.map { $0.text + "\n" }.joined()))
+        report("health", "muster health", health.health.assertions.map { $0.line + "\n" }.joined()))
     }
     return reports
   }
@@ -281,10 +281,10 @@ package struct HistoryReader: Sendable {
       + "\n"
   }
 
-  package func nodes(_ state: Cluster, format: String) throws -> String {
+  package func nodes(_ state: Cluster, format: String, on screen: Screen = .pipe) throws -> String {
     let report = StatusReport(state, now: state.lastTime, observedHealth: nil, basis: .replayed)
-    let text = try Rendering.nodes(report, format: format)
-    return format == "pretty" || format == "wide" ? header(state) + text : text
+    let text = try Rendering.nodes(report, format: format, on: screen)
+    return format == "pretty" || format == "wide" ? screen.wrapped(header(state)) + text : text
   }
 
   package func tokens(_ state: Cluster, format: String) throws -> String {

@@ -209,10 +209,12 @@ extension Daemon {
     let format = query.text("format") ?? "pretty"
     if case .worker(let worker) = mode {
       let outage = query.flag("outage") ? "&outage=1" : ""
-      let text = try await worker.ask("/v1/status?format=\(format)&here=\(file.node)\(outage)")
+      let text = try await worker.ask(
+        "/v1/status?format=\(format)&here=\(file.node)\(outage)\(query.screen.query)")
       guard format == "pretty" else { return AgentResponse.text(text) }
       let troubles = hookProblems + intentProblems + optionProblems
-      return AgentResponse.text(text + troubles.map { $0.sentence + "\n" }.joined())
+      return AgentResponse.text(
+        text + troubles.map { query.screen.wrapped($0.sentence) + "\n" }.joined())
     }
     let node = try controlPlane("tell the state")
     if let seconds = try query.number("wait") {
@@ -237,7 +239,7 @@ extension Daemon {
     if let callerID = query.text("here").flatMap({ NodeID($0) }) {
       report.nodes.markCaller(callerID)
     }
-    let text = try Rendering.status(report, format: format)
+    let text = try Rendering.status(report, format: format, on: query.screen)
     return AgentResponse.text((outage.map { $0 + "\n" } ?? "") + text)
   }
 
@@ -250,12 +252,13 @@ extension Daemon {
   func nodes(_ query: Query) async throws -> Response {
     let format = query.text("format") ?? "table"
     if case .worker(let worker) = mode {
-      return AgentResponse.text(try await worker.ask("/v1/nodes?format=\(format)"))
+      return AgentResponse.text(
+        try await worker.ask("/v1/nodes?format=\(format)\(query.screen.query)"))
     }
     let node = try controlPlane("list nodes")
     let view = try await clusterView(node, consistent: query.flag("consistent"), query)
     return AgentResponse.text(
-      try Rendering.nodes(view.report(realAPIServers: false), format: format))
+      try Rendering.nodes(view.report(realAPIServers: false), format: format, on: query.screen))
   }
 
   private func clusterView(_ node: ControlPlane, consistent: Bool, _ query: Query) async throws

@@ -9,6 +9,8 @@ import Hummingbird
 import LocalNode
 import Membership
 import NIOCore
+import Projections
+import Replication
 
 struct PageStream: Sendable {
   let daemon: Daemon
@@ -17,6 +19,16 @@ struct PageStream: Sendable {
   let after: UInt64
   /// Throws once the client has lost the right to read events.
   let checkPermission: @Sendable () async throws -> Void
+
+  /// What this node observes now, which the log may not record.
+  private struct PresentState: Encodable {
+    /// Milliseconds since 1970.
+    var time: Int64
+    var canLose: Int
+    var quorumHeld: Bool
+    /// The names of members that are out of contact.
+    var missing: [String]
+  }
 
   /// Tells the page how current its data is.
   private struct Pulse: Encodable {
@@ -28,8 +40,9 @@ struct PageStream: Sendable {
     var leader: String?
     /// Milliseconds since the last contact with a leader.
     var silent: Int64
+    var present: PresentState
 
-    enum CodingKeys: CodingKey { case cluster, name, applied, leader, silent }
+    enum CodingKeys: CodingKey { case cluster, name, applied, leader, silent, present }
 
     /// Encodes a missing leader as null.
     func encode(to encoder: any Encoder) throws {
@@ -39,6 +52,7 @@ struct PageStream: Sendable {
       try values.encode(applied, forKey: .applied)
       try values.encode(leader, forKey: .leader)
       try values.encode(silent, forKey: .silent)
+      try values.encode(present, forKey: .present)
     }
   }
 
@@ -60,7 +74,7 @@ struct PageStream: Sendable {
     var recorder = TimelineRecorder()
     var last = after
     while !Task.isCancelled, isCurrent, (try? await checkPermission()) != nil {
-      try await send("event: pulse\ndata: \(try pulse)\n\n", to: &writer)
+      try await send("event: pulse\ndata: \(try await pulse)\n\n", to: &writer)
       let history = History(LogSource(node.log, applied: node.appliedState.appliedIndex))
       if history.head > last, history.head >= history.first {
         // After a long interruption, skip to the oldest event that the page can show.
@@ -82,7 +96,8 @@ struct PageStream: Sendable {
   }
 
   private var pulse: String {
-    get throws {
+    get async throws {
+      let present = await presentState()
       let leader = node.appliedState.leader
       let directory = node.appliedState.directory
       let leaderlessTime = node.appliedState.timeWithoutLeader
@@ -92,8 +107,27 @@ struct PageStream: Sendable {
             cluster: daemon.file.cluster, name: daemon.settings.name,
             applied: node.appliedState.appliedIndex,
             leader: leader.map(directory.name),
-            silent: Int64(clamping: leaderlessTime.nanoseconds / 1_000_000))), as: UTF8.self)
+            silent: Int64(clamping: leaderlessTime.nanoseconds / 1_000_000), present: present)),
+        as: UTF8.self)
     }
+  }
+
+  private func presentState() async -> PresentState {
+    let (cluster, health) = await node.driver.withReplica { ($0.cluster, $0.observedHealth) }
+    let availability = HighAvailability(cluster, observedHealth: health)
+    let isVoter = cluster.voters.contains(health.observer)
+    let linked = node.appliedState.linkedPeers(respondingOnly: isVoter)
+    let missing = NodeTable(cluster, now: .now, observedHealth: health).rows.filter { row in
+      // Without a leader's report, a node knows only its own links to the voters.
+      guard health.hasLeader else {
+        return row.datastoreRole == .voter && !row.isHere && !linked.contains(row.id)
+      }
+      return row.state == .notReady
+        || row.status == .notReady && row.state != .left && row.state != .joining
+    }
+    return PresentState(
+      time: Timestamp.now.milliseconds, canLose: availability.canLose,
+      quorumHeld: availability.quorumHeld, missing: missing.map(\.name))
   }
 
   private func records(

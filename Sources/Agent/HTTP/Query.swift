@@ -1,6 +1,7 @@
 import Hummingbird
 import LocalNode
 import Membership
+import Projections
 
 /// The query parameters of a request.
 struct Query: Sendable {
@@ -19,6 +20,12 @@ struct Query: Sendable {
     return number
   }
   func flag(_ name: String) -> Bool { ["1", "true", "yes"].contains(text(name)) }
+
+  /// The client's terminal, from `columns` and `colour`.
+  var screen: Screen {
+    Screen(
+      width: text("columns").flatMap { Int($0) }.map { max($0, 40) }, isColoured: flag("colour"))
+  }
 
   /// The timeout of a command: `timeout` in seconds, by default ten, at most an hour.
   var timeout: Duration {

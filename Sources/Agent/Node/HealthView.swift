@@ -82,18 +82,10 @@ package struct HealthAnswer: Codable, Sendable {
   }
 
   /// The same answer as a `Health` value.
-  private var health: Health {
+  package var health: Health {
     Health(
       assertions.map {
         Health.Assertion(id: $0.id, what: $0.waitingFor, holds: $0.holds, detail: $0.detail)
       })
   }
-
-  /// A line for each assertion: `text` for the final result, `open` while it is waited for.
-  package var lines: [(holds: Bool, text: String, open: String, what: String)] {
-    health.assertions.map { ($0.holds, $0.line, $0.progressLine, $0.what) }
-  }
-
-  /// The summary after these lines.
-  package var verdict: String { health.verdict }
 }

@@ -232,9 +232,11 @@ struct TokenListJSON: Encodable {
 
 /// Renders answers in the requested format.
 package enum Rendering {
-  package static func status(_ report: StatusReport, format: String) throws -> String {
+  package static func status(_ report: StatusReport, format: String, on screen: Screen = .pipe)
+    throws -> String
+  {
     switch format {
-    case "pretty": report.pretty
+    case "pretty": report.text(on: screen)
     case "short": report.short
     case "yaml": report.yaml
     case "json": try json(StatusJSON(report))
@@ -242,11 +244,13 @@ package enum Rendering {
     }
   }
 
-  package static func nodes(_ report: StatusReport, format: String) throws -> String {
+  package static func nodes(_ report: StatusReport, format: String, on screen: Screen = .pipe)
+    throws -> String
+  {
     let list = NodeListJSON(nodes: report.nodes.rows.map(NodeJSON.init))
     return switch format {
-    case "table", "pretty": report.nodes.table().render()
-    case "wide": report.nodes.table(wide: true).render()
+    case "table", "pretty": report.nodes.text(wide: false, on: screen)
+    case "wide": report.nodes.text(wide: true, on: screen)
     case "json": try json(list)
     case "yaml": try YAMLEncoder().encode(list)
     default: throw unknown(format, "pretty, wide, json or yaml")

@@ -59,6 +59,9 @@ const digitsOf = node => {
   while (others.some(id => id.slice(0, count) === node.id.slice(0, count))) count++;
   return " " + node.id.slice(0, count);
 };
+// Leaves out the middle, because names differ at the end.
+const shortened = (text, room) => text.length <= room ? text
+  : text.slice(0, (room - 1) >> 1) + "…" + text.slice(text.length - (room >> 1));
 const quoted = text => "'" + text.replaceAll("'", "'\\''") + "'";
 const effect = e => e.e + (e.r ? ` (reason: ${e.r})` : "");
 
@@ -79,20 +82,20 @@ const x = index => scale.left + scale.width * (index - story.low) / story.events
 
 // Converts runs to parts of the picture. Runs that look alike are joined, and of those that
 // share a pixel the worst is drawn.
-function stretches(runs, look, badness) {
+function stretches(runs, look, badness, place = x) {
   const found = [];
   runs.forEach((run, k) => {
-    const from = Math.max(run[0], story.low);
-    const to = k + 1 < runs.length ? runs[k + 1][0] : last() + 1;
-    if (to <= from) return;
-    const before = found.at(-1), end = x(to);
+    const at = place(Math.max(run[0], story.low));
+    const end = place(k + 1 < runs.length ? runs[k + 1][0] : last() + 1);
+    if (end <= at) return;
+    const before = found.at(-1);
     if (before && look(before.run) === look(run)) {
       before.end = end;
     } else if (before && end - before.at < 1) {
       before.end = end;
       if (badness(run) > badness(before.run)) before.run = run;
     } else {
-      found.push({ at: x(from), end, run });
+      found.push({ at, end, run });
     }
   });
   return found.map(s => ({ run: s.run, at: s.at, wide: Math.max(1, s.end - s.at) }));
@@ -125,7 +128,19 @@ function band(parent, [, lose, held], at, wide, bottom) {
 const marks = { away: ["▼", "maintenance begins"], back: ["▲", "maintenance ends"],
   force: ["✕", "removed by force"] };
 const mark = (parent, kind, at, middle) => draw(parent, "text",
-  { class: "in halo", x: at, y: middle + 3.7 }, marks[kind][0]);
+  { class: `in halo ${kind}`, x: at, y: middle + 3.7 }, marks[kind][0]);
+const bandStretches = place => stretches(story.ha, r => r[2] ? r[1] : -1,
+  r => r[2] ? -r[1] : 1, place);
+const isSuspected = run => kindOf(run[1]) === "suspect";
+function roles(parent, node, middle, place) {
+  for (const s of stretches(node.runs, run => kindOf(run[1]), isSuspected, place)) {
+    bar(parent, s.run[1], s.at, s.wide, middle);
+  }
+}
+function label(parent, text, y, tail = "") {
+  const room = Math.floor((scale.left - 10) / 7) - tail.length;
+  draw(draw(parent, "text", { x: 0, y }, shortened(text, room) + tail), "title", {}, text + tail);
+}
 function lanes() {
   const serving = story.nodes.filter(n => n.serves).slice(0, most);
   const workers = story.nodes.filter(n => !n.serves).slice(0, most - serving.length);
@@ -135,22 +150,18 @@ function paint() {
   const total = svg.parentElement.clientWidth, nodes = lanes();
   if (!total || !story.events.length) return;
   const row = nodes.length > 12 ? 18 : 24, top = 34;
-  scale.left = Math.min(120, Math.max(76, total * .12));
+  const longest = Math.max(...nodes.map(node => (node.name + digitsOf(node)).length));
+  scale.left = Math.max(76, Math.min(10 + 7 * longest, total * .2));
   scale.width = total - scale.left - 2;
   const hidden = story.nodes.length - nodes.length;
   scale.height = top + row * (nodes.length + (hidden ? 1 : 0));
   svg.replaceChildren();
   svg.setAttribute("viewBox", `0 0 ${total} ${scale.height + 34}`);
-  const label = (text, y, tail = "") => {
-    const room = Math.floor((scale.left - 10) / 7) - tail.length, short = text.length > room;
-    draw(svg, "text", { x: 0, y }, (short ? text.slice(0, room - 1) + "…" : text) + tail)
-      .append(draw(svg, "title", {}, text + tail));
-  };
   axis();
   draw(svg, "text", { class: "tick", x: 0, y: scale.height + 18 }, "index");
   draw(svg, "text", { class: "tick", x: 0, y: scale.height + 31 }, "UTC");
-  label("can lose", 24);
-  for (const s of stretches(story.ha, r => r[2] ? r[1] : -1, r => r[2] ? -r[1] : 1)) {
+  label(svg, "can lose", 24);
+  for (const s of bandStretches(x)) {
     band(svg, s.run, s.at, s.wide, 28);
   }
   nodes.forEach((node, lane) => {
@@ -159,18 +170,17 @@ function paint() {
     const [end, code] = node.runs.at(-1);
     const x2 = Math.max(scale.left, x(code === "." ? end : last() + 1));
     draw(svg, "line", { class: "rule", x1: scale.left, x2, y1: middle, y2: middle });
-    label(node.name, middle + 4, digitsOf(node));
-    const look = run => kindOf(run[1]), badness = run => look(run) === "suspect" ? 1 : 0;
-    for (const s of stretches(node.runs, look, badness)) {
-      bar(svg, s.run[1], s.at, s.wide, middle);
-    }
+    label(svg, node.name, middle + 4, digitsOf(node));
+    roles(svg, node, middle, x);
   });
   for (const e of story.events.filter(e => e.m)) {
     const lane = nodes.indexOf(nodesByID.get(e.m[0]));
     if (lane >= 0) mark(svg, e.m[1], x(e.i + .5), top + row * lane + row / 2);
   }
   draw(svg, "line", { id: "cursor", class: "cursor", y1: 2, y2: scale.height + 4 });
-  if (hidden) label(`+ ${hidden} more, see muster nodes`, scale.height - row / 2 + 4);
+  if (hidden) draw(svg, "text", { x: 0, y: scale.height - row / 2 + 4 },
+    `+ ${hidden} more, see muster nodes`);
+  paintClock();
   fitSlider();
 }
 function axis() {
@@ -191,24 +201,116 @@ function axis() {
       scale.height + 31);
   }
 }
+// Explains only what the pictures show.
 function legend() {
-  const entry = (word, paintMark) => {
+  by("legend").replaceChildren();
+  const entry = (name, word, paintMark) => {
+    if (![svg, clock].some(picture => picture.querySelector("." + name))) return;
     const item = document.createElement("li");
-    const mark = draw(item, "svg", { viewBox: "0 0 26 18", "aria-hidden": "true" });
-    paintMark(mark);
+    paintMark(draw(item, "svg", { viewBox: "0 0 26 18", "aria-hidden": "true" }));
     item.append(word);
     by("legend").append(item);
   };
-  for (const code of ["L", "V", "S", "P", "N", "W", "-"]) {
-    entry(kinds[code][0], mark => bar(mark, code, 1, code === "-" ? 24 : 13, 9));
+  for (const code of "LVSPNW") entry(code, kinds[code][0], icon => bar(icon, code, 1, 13, 9));
+  entry("gone", "left", icon => bar(icon, "-", 1, 24, 9));
+  entry("suspect", "suspected", icon => bar(icon, "v", 1, 24, 9));
+  for (const kind in marks) entry(kind, marks[kind][1], icon => mark(icon, kind, 13, 9));
+  entry("safe", "voters that may be lost", icon => band(icon, [0, 1, true], 1, 24, 17));
+  entry("thin", "none may be lost", icon => band(icon, [0, 0, true], 1, 13, 15));
+  entry("lost", "quorum lost", icon => band(icon, [0, 0, false], 1, 13, 15));
+  entry("gap", "nothing recorded until an election: no leader for some or all of this time",
+    icon => draw(icon, "rect", { class: "gap", x: 1, y: 3, width: 24, height: 12 }));
+}
+
+// The same on an axis of time. Only nodes that were suspected have a lane here.
+
+const clock = by("clock");
+// The times at the two ends of the axis. From a live agent: its clock, and since when it has no leader.
+const period = { from: 0, to: 0, present: 0, leaderless: null };
+const lasting = ms => ms < 120e3 ? `${Math.round(ms / 1e3)} s`
+  : ms < 7200e3 ? `${Math.round(ms / 60e3)} min`
+  : ms < 172800e3 ? `${Math.round(ms / 3600e3)} h` : `${Math.round(ms / 86400e3)} days`;
+const xOfTime = ms => scale.left
+  + scale.width * Math.max(0, Math.min(1, (ms - period.from) / (period.to - period.from)));
+const timeOf = index => story.events[index - story.low]?.t ?? Infinity;
+function choosePeriod() {
+  const first = timeOf(story.low), newest = timeOf(last()), span = by("span").value * 1000;
+  // A margin shows the state after the last event.
+  const end = Math.max(period.present, newest + Math.min(newest - first, span) * .02, first + 1000);
+  const centre = current === last() ? end : timeOf(current);
+  period.to = Math.min(end, Math.max(centre + span / 2, first + span));
+  period.from = Math.max(first, period.to - span);
+}
+function timeAxis(bottom) {
+  const least = (period.to - period.from) / 1000 / Math.max(1, scale.width / 100);
+  const step = 1000 * ([1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 10800, 21600, 43200]
+    .find(seconds => seconds >= least) ?? Math.ceil(least / 86400) * 86400);
+  const [from, to] = step >= 86400e3 ? [0, 10] : step >= 3600e3 ? [5, 16] : [11, 19];
+  draw(clock, "text", { class: "tick", x: 0, y: bottom + 18 }, "UTC");
+  for (let time = Math.ceil(period.from / step) * step; time <= period.to; time += step) {
+    const at = xOfTime(time);
+    draw(clock, "line", { class: "rule", x1: at, x2: at, y1: 30, y2: bottom + 6 });
+    draw(clock, "text", { class: "tick", x: Math.min(at, scale.left + scale.width - 34),
+      y: bottom + 18, "text-anchor": "middle" }, stamp(time).slice(from, to).replace("T", " "));
   }
-  entry("suspected", mark => bar(mark, "v", 1, 24, 9));
-  for (const kind in marks) {
-    entry(marks[kind][1], paper => mark(paper, kind, 13, 9));
-  }
-  entry("voters that may be lost", mark => band(mark, [0, 1, true], 1, 24, 17));
-  entry("none may be lost", mark => band(mark, [0, 0, true], 1, 13, 15));
-  entry("quorum lost", mark => band(mark, [0, 0, false], 1, 13, 15));
+}
+// Marks a time in which the log could record nothing.
+function outage(name, from, to, words) {
+  const at = xOfTime(from), wide = xOfTime(to) - at, text = `${words} ${lasting(to - from)}`;
+  if (wide <= 0) return;
+  const box = { x: at, width: Math.max(1, wide), y: 34, height: 18 };
+  draw(draw(clock, "rect", { ...box, class: name }), "title", {}, text);
+  if (wide > 6 * text.length) draw(clock, "text", { class: "in halo", x: at + wide / 2, y: 47 }, text);
+}
+function paintClock() {
+  if (!scale.width) return;
+  choosePeriod();
+  const nodes = lanes().filter(node => node.runs.some(isSuspected));
+  const gaps = story.events.filter(e => e.g), hasOutages = gaps.length || period.leaderless;
+  const top = hasOutages ? 56 : 34;
+  const bottom = top + 18 + 20 * nodes.length, place = index => xOfTime(timeOf(index));
+  clock.replaceChildren();
+  clock.setAttribute("viewBox", `0 0 ${scale.left + scale.width + 2} ${bottom + 22}`);
+  timeAxis(bottom);
+  label(clock, "can lose", 24);
+  for (const s of bandStretches(place)) band(clock, s.run, s.at, s.wide, 28);
+  if (hasOutages) label(clock, "outages", 47);
+  for (const e of gaps) outage("gap", timeOf(e.i - 1), e.t, "no leader for up to");
+  if (period.leaderless) outage("lost", period.leaderless, period.present, "no leader for");
+  nodes.forEach((node, lane) => {
+    label(clock, node.name, top + 14 + 20 * lane, digitsOf(node));
+    roles(clock, node, top + 10 + 20 * lane, place);
+  });
+  label(clock, "events", bottom - 3);
+  const isShown = time => time >= period.from && time <= period.to;
+  const pixels = new Set(story.events.filter(e => isShown(e.t)).map(e => Math.round(xOfTime(e.t))));
+  draw(clock, "path", { class: "event", d: [...pixels].map(at => `M${at} ${bottom - 12}v10`).join("") });
+  if (isShown(timeOf(current))) draw(clock, "line",
+    { class: "cursor", x1: place(current), x2: place(current), y1: 2, y2: bottom + 4 });
+  legend();
+}
+
+// The first sentence: what may be lost, and who is missing.
+
+function headline(state, words) {
+  by("verdict").dataset.state = state;
+  if (by("verdict").textContent !== words) by("verdict").textContent = words;
+}
+function verdict(when, { canLose, quorumHeld, missing }, nobody) {
+  const names = missing.slice(0, 5).map(name => shortened(name, 32));
+  if (missing.length > 5) names.push(`${missing.length - 5} more`);
+  const who = !names.length ? nobody
+    : `${new Intl.ListFormat("en").format(names)} ${names.length === 1 ? "is" : "are"} missing`;
+  const loss = !quorumHeld ? "there is no quorum, so nothing can be changed"
+    : canLose ? `the cluster can lose ${canLose} ${canLose === 1 ? "voter" : "voters"}`
+    : "the cluster cannot lose a voter";
+  headline(!quorumHeld ? "lost" : canLose && !names.length ? "safe" : "thin", `${when} ${loss}; ${who}.`);
+}
+function recordedVerdict() {
+  if (!story.events.length) return;
+  const [, canLose, quorumHeld] = story.ha.at(-1);
+  const missing = story.nodes.filter(node => isSuspected(node.runs.at(-1))).map(node => node.name);
+  verdict(`As of ${stamp(timeOf(last()))}`, { canLose, quorumHeld, missing }, "no node is suspected");
 }
 
 // The selected event.
@@ -241,8 +343,8 @@ function nodeRows() {
   const rows = there.slice(0, 60).map(({ node, run: [since, code, address] }) => {
     const line = document.createElement("tr"), name = document.createElement("th");
     name.scope = "row";
-    name.textContent = node.name + digitsOf(node);
-    name.title = node.id;
+    name.textContent = shortened(node.name, 28) + digitsOf(node);
+    name.title = `${node.name} ${node.id}`;
     line.append(name);
     const role = kinds[code.toUpperCase()][0];
     line.insertCell().textContent = kindOf(code) === "suspect" ? `${role}, suspected` : role;
@@ -331,6 +433,7 @@ function show(index) {
   const words = `event ${current} of ${last()}, ${stamp(e.t)}, ${e.y}, ${effect(e)}, ${lose}`;
   slider.setAttribute("aria-valuetext", words);
   say(words);
+  paintClock();
   fitSlider();
   if (location.hash !== "#" + current) history.replaceState(null, "", "#" + current);
 }
@@ -377,6 +480,12 @@ by("events").addEventListener("click", event => {
   const row = event.target.closest("tr");
   if (row && getSelection().isCollapsed) show(+row.dataset.index);
 });
+by("span").addEventListener("change", paintClock);
+clock.addEventListener("click", event => {
+  const share = (event.clientX - clock.getBoundingClientRect().left - scale.left) / scale.width;
+  const distance = e => Math.abs(e.t - period.from - share * (period.to - period.from));
+  show(story.events.reduce((best, e) => distance(e) <= distance(best) ? e : best).i);
+});
 const scrub = event => {
   const box = svg.getBoundingClientRect();
   const at = (event.clientX - box.left - scale.left) / scale.width * story.events.length;
@@ -396,7 +505,7 @@ document.addEventListener("keydown", event => {
     by("slider").focus({ preventScroll: true });
     return;
   }
-  if (target === box) return;
+  if (target === box || target === by("span")) return;
   if (event.key === "/") { box.focus(); event.preventDefault(); return; }
   let moved = { ArrowLeft: -1, ArrowRight: 1, k: -1, j: 1 }[event.key];
   const inList = by("list").contains(target);
@@ -437,7 +546,7 @@ function retell() {
     + "To see them: muster timeline --range FROM..TO file.html, or muster events FROM..TO";
 }
 for (const record of JSON.parse(by("records").textContent)) take(record);
-legend();
+recordedVerdict();
 retell();
 paint();
 const asked = +location.hash.slice(1);
@@ -482,6 +591,12 @@ if (about.live) {
       state = "live";
       words = `live from ${pulse.name}, leader ${pulse.leader}`;
     }
+    if (state !== "lost") {
+      verdict(pulse.leader ? "Now" : `As ${shortened(pulse.name, 32)} sees it,`, pulse.present,
+        pulse.leader ? "no node is missing" : "no voter is missing");
+    } else if (pulse) {
+      headline("unknown", "The cluster's state is unknown: this page has no contact to it.");
+    }
     place.hidden = false;
     place.dataset.state = state;
     if (place.textContent !== words) place.textContent = words;
@@ -500,6 +615,9 @@ if (about.live) {
     source.addEventListener("pulse", event => {
       heard = now();
       pulse = JSON.parse(event.data);
+      period.present = pulse.present.time;
+      period.leaderless = pulse.leader === null ? period.present - pulse.silent : null;
+      if (!painting) paintClock();
       tell();
     });
     source.addEventListener("error", () => {
