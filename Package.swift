@@ -224,6 +224,15 @@ let package = Package(
       ],
       swiftSettings: settings),
     .target(
+      name: "Backup",
+      dependencies: [
+        "Agent", "Datastore", "DatastoreCopy", "EventLog", "History", "LocalNode", "Membership",
+        "Transport",
+        .product(name: "Crypto", package: "swift-crypto"),
+        .product(name: "CryptoExtras", package: "swift-crypto"),
+      ],
+      swiftSettings: settings),
+    .target(
       name: "Simulator",
       dependencies: ["Replication", "Schema", "Projections", "Raft", "Membership"],
       swiftSettings: settings),
@@ -232,8 +241,8 @@ let package = Package(
     .executableTarget(
       name: "muster",
       dependencies: [
-        "Agent", "DatastoreCopy", "Doctor", "History", "LocalNode", "Membership", "Projections",
-        "WorkerProxy",
+        "Agent", "Backup", "DatastoreCopy", "Doctor", "History", "LocalNode", "Membership",
+        "Projections", "WorkerProxy",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: settings),
@@ -311,6 +320,10 @@ let package = Package(
         "History", "EventLog", "Projections", "Membership", "Schema", "Raft",
         .product(name: "Crypto", package: "swift-crypto"),
       ],
+      swiftSettings: settings),
+    .testTarget(
+      name: "BackupTests",
+      dependencies: ["Agent", "Backup", "Datastore", "DatastoreCopy", "LocalNode", "Membership"],
       swiftSettings: settings),
     .testTarget(name: "TransportTests", dependencies: ["Transport"], swiftSettings: settings),
     .testTarget(

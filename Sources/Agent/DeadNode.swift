@@ -1,7 +1,7 @@
 // What a new cluster takes from the disk of a dead node besides the history: the node's name, the
 // Kubernetes CA and a signature. The signature proves the succession to workers.
 
-import LocalNode
+package import LocalNode
 import Membership
 import NIOPosix
 import Transport
@@ -95,7 +95,7 @@ extension Seeding {
   }
 
   /// Returns the old cluster's control-plane nodes that still answer.
-  static func answeringNodes(among machines: [Succession.FormerMember]) async -> [String] {
+  package static func answeringNodes(among machines: [Succession.FormerMember]) async -> [String] {
     guard let identity = try? NodeIdentity.generate() else { return [] }
     let client = ClusterClient(identity: identity, group: MultiThreadedEventLoopGroup.singleton)
     let names = await withTaskGroup(of: String?.self) { group in

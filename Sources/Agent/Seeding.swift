@@ -32,6 +32,8 @@ package struct Seeding {
   private let origin: String
   /// The data directory that the history comes from; nil for other sources.
   private let deadNode: DeadNode?
+  /// The backup that the history comes from; nil for other sources.
+  private var restored: RestoredContent?
   /// Keeps an agent from starting as long as this value exists.
   private let lock: AgentLock
 
@@ -78,6 +80,15 @@ package struct Seeding {
     } catch let missing as MissingAddress {
       throw Failure("\(missing)", exitCode: 2)
     }
+  }
+
+  init(restoring content: RestoredContent, _ settings: Settings, holding lock: AgentLock) {
+    directory = settings.dataDirectory
+    self.settings = settings
+    origin = content.history ?? ""
+    deadNode = nil
+    restored = content
+    self.lock = lock
   }
 
   /// Throws unless the node has always been the only member of its cluster, so that nothing is
@@ -160,14 +171,14 @@ package struct Seeding {
     }
   }
 
-  private func removeNewFiles() throws(Failure) {
+  func removeNewFiles() throws(Failure) {
     for folder in [directory.newLog, directory.newLog + ".new"] {
       try directory.removeTree(folder)
     }
     try Formation.removeIdentity(directory.newIdentity, directory)
   }
 
-  private func writeNewFiles(
+  func writeNewFiles(
     _ history: History, of reader: HistoryReader, _ authority: KubernetesAuthority?, reason: String,
     report: (String) -> Void
   ) throws -> (SeededCluster, [Succession.FormerMember]) {
@@ -214,16 +225,19 @@ package struct Seeding {
       })
     if hadDatastore {
       try Formation.create(
-        try firstDatastore(besides: reader.log, report), directory, for: node,
+        try restored?.datastore ?? firstDatastore(besides: reader.log, report), directory,
+        for: node,
         founding: history.head + 1)
     }
     let succession = try Succession(
-      members, history, goingOnAs: cluster, key: key, signedBy: deadNode?.identity)
+      members, history, goingOnAs: cluster, key: key,
+      signedBy: restored?.signer ?? deadNode?.identity)
     try directory.write(
       try JSON.encode(succession), to: Succession.path(in: directory.newIdentity))
     if let authority { try KubernetesFiles(directory).storeInNewIdentity(authority) }
     report("switch to it")
     try HookLedger.startCluster(cluster.description, after: history.head, directory)
+    try restored?.install(in: directory)
     try NodeFile(cluster: cluster, firstNode: node, settings).save(
       directory, into: directory.newIdentity)
     return (beginning, succession.machines)

@@ -35,6 +35,9 @@ package struct DatastoreExport: Sendable {
           export.leases[lease] = .some(try await datastore.seconds(of: lease))
         }
         bytes += export.pieces(of: record)
+        guard bytes.count > pageSize else { continue }
+        try export.add(bytes, write)
+        bytes = []
       }
       try export.add(bytes, write)
     }
@@ -62,8 +65,8 @@ package struct DatastoreExport: Sendable {
     return try export.finish(write)
   }
 
-  /// About so many bytes are written at once.
-  private static let pageSize = 1 << 20
+  /// About so many bytes are written at once, in whole pieces. A damaged backup loses whole pages.
+  private static let pageSize = 32 << 10
 
   private mutating func begin(
     at revision: Revision, _ write: ([UInt8]) throws -> Void
@@ -75,8 +78,9 @@ package struct DatastoreExport: Sendable {
 
   private mutating func finish(_ write: ([UInt8]) throws -> Void) throws -> DatastoreExport {
     content.finish()
-    try add(ExportFormat.piece(.end, ExportFormat.bytes(UInt64(content.records))), write)
-    try write(Array(hash.finalize()))
+    let end = ExportFormat.piece(.end, ExportFormat.bytes(UInt64(content.records)))
+    hash.update(data: end)
+    try write(end + Array(hash.finalize()))
     return self
   }
 

@@ -39,6 +39,13 @@ enum ExportFormat {
     [kind.rawValue] + bytes(UInt64(content.count)).suffix(4) + content
   }
 
+  /// Reads the content of a lease's piece.
+  static func lease(_ content: ArraySlice<UInt8>) -> LoadRequest.GrantedLease {
+    LoadRequest.GrantedLease(
+      id: LeaseID(bitPattern: number(content.prefix(8))),
+      seconds: Int64(bitPattern: number(content.dropFirst(8))))
+  }
+
   /// Returns a record in the same bytes, whichever server sent it.
   static func encode(_ record: Record) -> [UInt8] {
     var writer = ProtobufWriter()

@@ -65,11 +65,7 @@ package final class ExportedFile {
       let (kind, content, offset) = try reader.piece()
       switch kind {
       case .start: revision = ExportFormat.number(content)
-      case .lease:
-        leases.append(
-          LoadRequest.GrantedLease(
-            id: LeaseID(bitPattern: ExportFormat.number(content.prefix(8))),
-            seconds: Int64(bitPattern: ExportFormat.number(content.dropFirst(8)))))
+      case .lease: leases.append(ExportFormat.lease(content))
       case .record:
         guard let record = try? Record(message: content), record.id.revision <= revision,
           lastKey.span.compare(to: record.key.span) < 0
@@ -87,6 +83,29 @@ package final class ExportedFile {
     else { throw reader.damage("its SHA-256 or the number of its records is wrong") }
     content.finish()
     entries.sort { ($0.revision, $0.offset) < ($1.revision, $1.offset) }
+  }
+
+  /// Opens a file that has the intact pages of an export, to `load` it.
+  package init(_ pages: ExportPages, in file: ReadableFile) {
+    self.file = file
+    revision = pages.revision
+    leases = pages.leases.map { LoadRequest.GrantedLease(id: $0.key, seconds: $0.value) }
+    entries = pages.entries.sorted { ($0.revision, $0.offset) < ($1.revision, $1.offset) }
+  }
+
+  /// Passes everything to a store in this process, as the parts of a copy: one for each revision.
+  package func load(_ apply: (LoadRequest) throws -> Void) throws {
+    var part = LoadRequest(copy: Random.number())
+    (part.isFirst, part.leases) = (true, leases)
+    for entry in entries {
+      if part.records.last?.id.revision != entry.revision {
+        try apply(part)
+        part = LoadRequest(copy: part.copy)
+      }
+      part.records.append(try record(entry))
+    }
+    part.revision = revision
+    try apply(part)
   }
 
   func record(_ entry: Entry) throws(Failure) -> Record {

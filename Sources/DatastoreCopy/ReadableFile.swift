@@ -7,12 +7,12 @@ package import LocalNode
 /// A file that is read in pieces, or one without a name that ends with this process.
 package final class ReadableFile {
   /// What messages call it.
-  let path: String
+  package let path: String
   private let descriptor: Int32
   private static let pieceSize = 1 << 20
 
   /// Opens a file for reading; `-` means standard input.
-  init(_ path: String) throws(Failure) {
+  package init(_ path: String) throws(Failure) {
     descriptor = path == "-" ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC)
     self.path = path == "-" ? "standard input" : path
     guard descriptor >= 0 else { throw .system("read", path) }
@@ -38,7 +38,7 @@ package final class ReadableFile {
   }
 
   /// Returns the next bytes; nil at the end.
-  func next() throws(Failure) -> [UInt8]? {
+  package func next() throws(Failure) -> [UInt8]? {
     var bytes = [UInt8](repeating: 0, count: Self.pieceSize)
     var count = -1
     repeat { count = Glibc.read(descriptor, &bytes, bytes.count) } while count < 0 && errno == EINTR
@@ -46,7 +46,7 @@ package final class ReadableFile {
     return count == 0 ? nil : Array(bytes[..<count])
   }
 
-  func read(at offset: Int, count: Int) throws(Failure) -> [UInt8] {
+  package func read(at offset: Int, count: Int) throws(Failure) -> [UInt8] {
     var bytes = [UInt8](repeating: 0, count: count)
     guard pread(descriptor, &bytes, count, off_t(offset)) == count else {
       throw .system("read", path)

@@ -42,6 +42,8 @@ package struct StoredDatastore {
   /// only lost nodes had. They must read everything again, and never take a new revision for an old
   /// one.
   private static let revisionGap: Revision = 1_000_000_000
+  /// The bytes of a copy that stay in memory until they are written.
+  private static let flushSize = 8 << 20
 
   /// Creates the files of a new cluster's datastore, for its first node.
   /// - Parameters:
@@ -50,9 +52,10 @@ package struct StoredDatastore {
   ///   - old: The content to begin with. If nil, the datastore refuses clients until an operator
   ///     has loaded a copy.
   ///   - known: The last revision that clients may know, if `old` is nil.
+  ///   - copy: Passes the parts of a copy to begin with, if `old` is nil.
   package static func create(
     in directory: String, for node: PeerID, founding: UInt64, from old: StoredDatastore?,
-    after known: Revision = 0
+    after known: Revision = 0, loading copy: (((LoadRequest) throws -> Void) throws -> Void)? = nil
   ) throws {
     try RecordFolders.create(directory)
     let folder = try RecordFolders(in: directory).current
@@ -63,16 +66,23 @@ package struct StoredDatastore {
     empty.copy = Store.awaitedCopy
     empty.revision = known + revisionGap
     empty.compacted = empty.revision
-    var store = try old?.store ?? Store(summary: empty)
+    var position = DatastorePosition(
+      configuration: Configuration(voters: [node]), rolesIndex: founding)
+    // The log begins after an entry that no node has, so every node that joins gets the records.
+    (position.index, position.term) = (1, 1)
+    var store = try old?.store ?? (copy == nil ? Store(summary: empty) : Store(disk: records))
+    try copy? { part in
+      if case .refused(let why) = try store.apply(.load(part)) { throw why }
+      guard store.unflushedSize > flushSize else { return }
+      let flush = store.takeFlush()
+      try records.write(flush, position: position.encoded())
+      store.flushed(flush)
+    }
     var flush = store.takeFlush()
     if !store.isLoading {
       flush.summary.revision += revisionGap
       flush.summary.compacted = flush.summary.revision
     }
-    var position = DatastorePosition(
-      configuration: Configuration(voters: [node]), rolesIndex: founding)
-    // The log begins after an entry that no node has, so every node that joins gets the records.
-    (position.index, position.term) = (1, 1)
     try records.write(flush, position: position.encoded())
     for path in [folder, directory, directory + "/.."] { try RequestLog.sync(path) }
   }

@@ -46,6 +46,8 @@ struct DoctorFactCollector: Sendable {
     async let status = hasSocket ? self.agentStatus() : (nil, nil)
     async let hasProxy = hasSocket ? self.hasProxy() : nil
     async let datastore = hasSocket ? self.datastore() : nil
+    async let backup: BackupStatus? = try? LocalClient(directory).call(
+      "GET", "/v1/backup", timeout: .milliseconds(2500))
     if facts.isControlPlane {
       (facts.log, facts.state) =
         await TimeLimit.runBlocking(.milliseconds(1500)) { readLog() }
@@ -64,6 +66,7 @@ struct DoctorFactCollector: Sendable {
     (facts.agentStatus, facts.socketAnswers) = await status
     facts.hasProxy = await hasProxy ?? facts.hasProxy
     facts.datastore = await datastore
+    facts.backup = await backup
     return facts
   }
 

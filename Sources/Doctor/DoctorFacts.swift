@@ -179,6 +179,8 @@ struct DoctorFacts: Sendable {
   var datastore: DatastoreAnswer?
   /// What is damaged in the datastore's files; nil if nothing is, or while the agent runs.
   var datastoreDamage: String?
+  /// The backups, as the agent describes them.
+  var backup: BackupStatus?
   /// The cluster's state after the last event that this node knows to be committed.
   var state: Cluster?
   var worker: ReadResult<WorkerState> = .absent

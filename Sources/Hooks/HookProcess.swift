@@ -1,4 +1,4 @@
-// Runs one hook.
+// Runs one hook, or another program that has to end in time.
 //
 // The program has a process group of its own, so that its child processes can be ended with it.
 // Its input is a file in memory, which never blocks the writer. Only the last part of its output
@@ -8,26 +8,38 @@
 import CLinux
 import LocalNode
 import Membership
-import NIOPosix
+package import NIOPosix
 import Synchronization
 
 #if canImport(Glibc)
   import Glibc
 #endif
 
-struct HookProcess: Sendable {
+/// One run of a program.
+package struct HookProcess: Sendable {
   /// The maximum number of output bytes that are kept.
   static let outputLimit = 64 << 10
   /// The time between SIGTERM and SIGKILL, in nanoseconds.
   static let killDelay: UInt64 = 5_000_000_000
 
   var program: String
+  var arguments: [String]
   var environment: [String]
   var input: [UInt8]
   /// The timeout in nanoseconds.
   var limit: UInt64
 
-  enum Termination: Equatable, Sendable {
+  package init(
+    program: String, arguments: [String] = [], environment: [String], input: [UInt8], limit: UInt64
+  ) {
+    self.program = program
+    self.arguments = arguments
+    self.environment = environment
+    self.input = input
+    self.limit = limit
+  }
+
+  package enum Termination: Equatable, Sendable {
     case exit(Int32)
     case signal(Int32)
     /// The program exceeded its timeout and was ended.
@@ -40,10 +52,10 @@ struct HookProcess: Sendable {
     case unstarted(String)
   }
 
-  struct HookResult: Sendable {
-    var end: Termination
+  package struct HookResult: Sendable {
+    package var end: Termination
     /// The end of standard output and standard error, at most `outputLimit` bytes.
-    var output: [UInt8] = []
+    package var output: [UInt8] = []
     /// The duration in nanoseconds.
     var time: UInt64 = 0
   }
@@ -57,13 +69,17 @@ struct HookProcess: Sendable {
 
   /// Runs the program and waits for its end.
   /// - Parameters:
+  ///   - thread: waits for the program; nil for the thread of the hooks.
   ///   - onStart: called with the process id.
   ///   - mustStop: returns whether to end the program; called every 100 ms.
-  func run(
+  package func run(
+    on thread: NIOThreadPool? = nil,
     onStart: @escaping @Sendable (Int32) -> Void, mustStop: @escaping @Sendable () -> Bool
   ) async -> HookResult {
     do {
-      return try await Self.pool.runIfActive { runBlocking(onStart: onStart, mustStop: mustStop) }
+      return try await (thread ?? Self.pool).runIfActive {
+        runBlocking(onStart: onStart, mustStop: mustStop)
+      }
     } catch {
       return HookResult(end: .stopped)
     }
@@ -87,7 +103,7 @@ struct HookProcess: Sendable {
     _ = fcntl(pipeEnds[1], F_SETFL, 0)
     defer { close(pipeEnds[0]) }
     var child = pid_t()
-    let arguments = [strdup(program), nil]
+    let arguments = ([program] + arguments).map { strdup($0) } + [nil]
     let variables = environment.map { strdup($0) } + [nil]
     defer { for word in arguments + variables { free(word) } }
     let files = OpenFiles.inherited.map { UInt64($0.rlim_cur) } ?? 0
@@ -173,7 +189,7 @@ struct HookProcess: Sendable {
 
 extension HookProcess.Termination {
   /// Returns why the run failed; nil if it succeeded.
-  func problem(limit: UInt64) -> String? {
+  package func problem(limit: UInt64) -> String? {
     switch self {
     case .exit(0), .vanished: nil
     case .exit(let code): "exit code \(code)"

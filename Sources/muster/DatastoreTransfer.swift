@@ -36,16 +36,7 @@ struct ExportDatastore: AsyncParsableCommand {
   func run() async throws {
     let source = try await agent.objectSource()
     let file = try NewFile(target)
-    let export: DatastoreExport
-    switch source {
-    case .datastore(let datastore):
-      export = try await DatastoreExport.write(datastore) { try file.write($0) }
-    case .files(let reason):
-      Terminal.note("\(reason): reading the files in \(agent.path)")
-      export = try DatastoreExport.write(try StoredObjects.read(agent.directory)) {
-        try file.write($0)
-      }
-    }
+    let export = try await agent.export(source) { try file.write($0) }
     try file.finish()
     Terminal.note(
       "exported \(counted(export.content.records, "key")) at revision \(export.revision)"
@@ -176,14 +167,26 @@ struct CopyDatastore: AsyncParsableCommand {
 
 extension LocalAgent {
   /// Where an export reads the objects.
-  fileprivate enum ObjectSource {
+  enum ObjectSource {
     case datastore(RemoteDatastore)
     /// This node's files, because no leader can say what is newest.
     case files(because: String)
   }
 
+  /// Passes an export of all objects to `write`.
+  func export(
+    _ source: ObjectSource, to write: ([UInt8]) throws -> Void
+  ) async throws -> DatastoreExport {
+    switch source {
+    case .datastore(let datastore): return try await DatastoreExport.write(datastore, to: write)
+    case .files(let reason):
+      Terminal.note("\(reason): reading the files in \(path)")
+      return try DatastoreExport.write(try StoredObjects.read(directory), to: write)
+    }
+  }
+
   /// Connects to the datastore, or chooses the files if it gets no leader within some seconds.
-  fileprivate func objectSource() async throws -> ObjectSource {
+  func objectSource() async throws -> ObjectSource {
     for attempt in 0..<5 {
       if attempt > 0 { try await Task.sleep(for: .milliseconds(500)) }
       let answer: DatastoreAnswer

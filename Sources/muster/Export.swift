@@ -1,6 +1,7 @@
 import Agent
 import ArgumentParser
 import History
+import LocalNode
 
 struct Export: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -41,7 +41,11 @@ struct Muster: AsyncParsableCommand {
           WhatIfCommand.self, Replay.self, Verify.self, Export.self, Import.self, Bundle.self,
         ]),
       CommandGroup(
-        name: "Trouble", subcommands: [DoctorCommand.self, RepairCommand.self, ExamineLog.self]),
+        name: "Trouble",
+        subcommands: [
+          DoctorCommand.self, RepairCommand.self, BackupCommand.self, RestoreCommand.self,
+          ExamineLog.self,
+        ]),
       CommandGroup(
         name: "Other", subcommands: [Kubectl.self, APIServerProxy.self, VersionCommand.self]),
     ])

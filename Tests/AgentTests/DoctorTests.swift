@@ -114,6 +114,7 @@ struct DoctorTests {
         .init(
           last: 100, lost: 0, used: 1 << 20, fileSize: 1 << 20, mapSize: 16 << 30, fill: 0.01))
       facts.state = state()
+      facts.backup = BackupStatus(exists: true, ageSeconds: 600, limitSeconds: 600)
     }
     return facts
   }
@@ -187,7 +188,9 @@ struct DoctorTests {
     #expect(Set(ids) == Set(Self.cases.map(\.id)))
     let areas = Set(ids.map { $0.split(separator: "-")[1] })
     #expect(
-      areas == ["SYS", "DIR", "LOG", "ID", "NET", "CLK", "DISK", "HA", "TOK", "PRX", "K8S", "HOOK"])
+      areas == [
+        "SYS", "DIR", "LOG", "ID", "NET", "CLK", "DISK", "HA", "TOK", "PRX", "K8S", "HOOK", "BAK",
+      ])
     #expect(
       Diagnosis.hasCheck("mu-net-03") && Diagnosis.hasCheck("NET-03") && !Diagnosis.hasCheck("NET"))
   }

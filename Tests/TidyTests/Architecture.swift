@@ -71,12 +71,16 @@ enum Architecture {
       "NIOHTTPTypes", "NIOPosix", "NIOSSL", "Projections", "Raft", "Replication", "Schema",
       "ServiceLifecycle", "Transport", "UnixSignals", "WorkerProxy", "YAML",
     ]),
+    "Backup": foundation.union([
+      "Agent", "Crypto", "CryptoExtras", "Datastore", "DatastoreCopy", "EventLog", "History",
+      "LocalNode", "Membership", "Transport",
+    ]),
     "Simulator": [
       "EventLog", "Membership", "Projections", "Raft", "Replication", "Schema", "Synchronization",
     ],
     "muster": system.union(foundation).union([
-      "Agent", "ArgumentParser", "DatastoreCopy", "Doctor", "History", "LocalNode", "Membership",
-      "Projections", "WorkerProxy",
+      "Agent", "ArgumentParser", "Backup", "DatastoreCopy", "Doctor", "History", "LocalNode",
+      "Membership", "Projections", "WorkerProxy",
     ]),
     "muster-sim": system.union(foundation).union(["Raft", "Simulator"]),
   ]
@@ -84,7 +88,8 @@ enum Architecture {
   /// The targets that may read clocks and random numbers; the others get them from their callers.
   /// The two programs only measure how long a person waits.
   static let impureTargets: Set<String> = [
-    "LocalNode", "WorkerProxy", "Hooks", "Doctor", "Agent", "Simulator", "muster", "muster-sim",
+    "LocalNode", "WorkerProxy", "Hooks", "Doctor", "Agent", "Backup", "Simulator", "muster",
+    "muster-sim",
   ]
 
   /// The targets that other packages can use. Only they have public declarations.

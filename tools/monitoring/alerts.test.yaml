@@ -138,3 +138,28 @@ tests:
             exp_annotations:
               summary: The certificate kubernetes-ca of n1 ends in 10d 0h 0m 0s
               description: Renew the Kubernetes CA, then restart the agent
+
+  - name: A backup is overdue by the schedule of n1, where it fails. n2 has no schedule.
+    interval: 1m
+    input_series:
+      - {series: 'muster_backup_age_seconds{instance="n1", job="muster"}', values: 86400x35}
+      - {series: 'muster_backup_age_seconds{instance="n2", job="muster"}', values: 86400x35}
+      - {series: 'muster_backup_age_limit_seconds{instance="n1", job="muster"}', values: 43200x35}
+      - {series: 'muster_backup_age_limit_seconds{instance="n2", job="muster"}', values: 604800x35}
+      - {series: 'muster_backup_failing{instance="n1", job="muster"}', values: 1x35}
+      - {series: 'muster_backup_failing{instance="n2", job="muster"}', values: 0x35}
+    alert_rule_test:
+      - alertname: MusterBackupOld
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1, job: muster}
+            exp_annotations:
+              summary: The cluster of n1 has had no backup for 1d 0h 0m 0s
+              description: "On the node: muster doctor, then muster backup FILE"
+      - alertname: MusterBackupFails
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1, job: muster}
+            exp_annotations:
+              summary: The scheduled backup fails on n1
+              description: "On the node: muster doctor"

@@ -124,6 +124,22 @@ groups:
           summary: "The certificate {{ $labels.certificate }} of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
           description: "Renew the Kubernetes CA, then restart the agent"
 
+      - alert: MusterBackupOld
+        expr: muster_backup_age_seconds > muster_backup_age_limit_seconds
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster of {{ $labels.instance }} has had no backup for {{ $value | humanizeDuration }}"
+          description: "On the node: muster doctor, then muster backup FILE"
+
+      - alert: MusterBackupFails
+        expr: muster_backup_failing == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The scheduled backup fails on {{ $labels.instance }}"
+          description: "On the node: muster doctor"
+
       - alert: MusterDatastoreDown
         expr: muster_datastore_running == 0 or muster_datastore_has_leader == 0
         for: 2m

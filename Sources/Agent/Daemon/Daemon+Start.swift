@@ -88,6 +88,7 @@ extension Daemon {
       }
     }
     defer { signalTask.cancel() }
+    loadBackupLedger()
     do {
       // Blocks other changes during the start. Peers repeat their notices of a new role or a
       // removal.
@@ -104,13 +105,16 @@ extension Daemon {
     let statusTask = isManaged ? Task { await self.reportServiceStatus() } : nil
     let settleTask = Task { await self.settleIntents() }
     let addressTask = Task { await self.endOnceMoved() }
+    let backupTask = Task { await self.takeScheduledBackups() }
     let outcome = await end.wait()
     settleTask.cancel()
     addressTask.cancel()
+    backupTask.cancel()
     statusTask?.cancel()
     if !mustRestart { ServiceNotification.send("STOPPING=1\nSTATUS=\(settings.name) is stopping") }
     logger.info("stopping")
     await stop()
+    await TimeLimit.run(.seconds(1)) { await backupTask.value }
     return outcome
   }
 

@@ -62,6 +62,7 @@ package final class Daemon: Sendable {
   /// Browsers that may open the history page.
   let pages = Mutex(PageAccess())
   let invitations = Mutex(InvitationDrafts())
+  let backups = Mutex(BackupLedger())
   /// What this node knows of clusters that continue the history of its own.
   let successions = Mutex(SuccessionState())
   /// The cluster whose history this one continues, if this node formed it.

@@ -24,6 +24,8 @@ enum Formation {
     case awaitsCopy(after: UInt64)
     /// One with this content.
     case copy(of: StoredDatastore)
+    /// One with the objects of a backup.
+    case loaded(RestoredContent.Objects)
 
     var isFounded: Bool { if case .later = self { false } else { true } }
   }
@@ -63,7 +65,7 @@ enum Formation {
   /// - Returns: the new node.json.
   static func form(
     _ settings: Settings, identity: NodeIdentity, into folder: String,
-    datastore: FirstDatastore = .later
+    datastore: FirstDatastore = .later, beforeSwitch: () throws -> Void = {}
   ) throws -> NodeFile {
     let directory = settings.dataDirectory
     let clusterID = ClusterID(Random.number())
@@ -87,6 +89,7 @@ enum Formation {
     try create(datastore, directory, for: nodeID, founding: UInt64(events.count))
     let file = NodeFile(cluster: clusterID, firstNode: nodeID, settings)
     try HookLedger.startCluster(file.cluster, after: 0, directory)
+    try beforeSwitch()
     try file.save(directory, into: folder)
     return file
   }
@@ -101,10 +104,12 @@ enum Formation {
     var (old, known): (StoredDatastore?, UInt64) = (nil, 0)
     if case .copy(let stored) = datastore { old = stored }
     if case .awaitsCopy(let revision) = datastore { known = revision }
+    var objects: RestoredContent.Objects?
+    if case .loaded(let restored) = datastore { objects = restored }
     do {
       try StoredDatastore.create(
         in: directory.newLog + "/datastore", for: node.rawValue, founding: index, from: old,
-        after: known)
+        after: known, loading: objects)
     } catch {
       throw Failure("cannot create the datastore in \(directory.newLog): \(error)")
     }

@@ -30,6 +30,13 @@ package enum StoredObjects {
     return stored?.store.revision ?? 0
   }
 
+  /// Returns whether the datastore has no objects, and waits for a copy.
+  package static func areAwaited(in directory: DataDirectory) async -> Bool {
+    let answer: DatastoreAnswer? = try? await LocalClient(directory).call(
+      "GET", "/v1/datastore?own=1")
+    return answer.map { $0.state == .empty } ?? (try? read(directory))?.awaitsCopy ?? false
+  }
+
   /// Reads what a node has, with or without a running agent.
   /// - Throws: `Failure` if it has no datastore, or one that cannot be read.
   package static func read(_ directory: DataDirectory) throws(Failure) -> Store {

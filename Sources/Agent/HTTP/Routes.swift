@@ -38,6 +38,7 @@ struct Routes: Sendable {
     microK8s(router)
     datastore(router)
     if isLocal { nodeCommands(router) }
+    if isLocal { backups(router) }
     return router
   }
 

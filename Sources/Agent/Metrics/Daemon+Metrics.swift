@@ -37,6 +37,7 @@ extension Daemon {
         await addLog(of: node, to: &page)
         await addLinks(of: node, to: &page)
         await addDatastore(of: node, to: &page)
+        if let backup = await backupStatus(node) { add(backup, to: &page) }
         if let proxy = servers.withLock({ $0.proxy }) { add(proxy.proxy, to: &page) }
       case .worker(let worker): if settings.hasProxy { add(worker.proxy, to: &page) }
       case .starting, .departed: break
@@ -151,6 +152,18 @@ extension Daemon {
     page.add(
       "muster_clock_offset_seconds", .gauge,
       "How far this node's clock is ahead of the median of the voters' clocks.", offsets)
+  }
+
+  private func add(_ backup: BackupStatus, to page: inout MetricsPage) {
+    page.add(
+      "muster_backup_age_seconds", .gauge,
+      "The age of the newest backup, or of the cluster if it has none.", backup.ageSeconds)
+    page.add(
+      "muster_backup_age_limit_seconds", .gauge, "The age above which a backup is overdue.",
+      backup.limitSeconds)
+    page.add(
+      "muster_backup_failing", .gauge, "Whether this node's last scheduled backup failed.",
+      backup.failure == nil ? 0 : 1)
   }
 
   private func addLog(of node: ControlPlane, to page: inout MetricsPage) async {

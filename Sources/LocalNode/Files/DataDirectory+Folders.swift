@@ -9,6 +9,11 @@ import Transport
 #endif
 
 extension DataDirectory {
+  /// Returns a path that does not depend on the working directory.
+  package static func absolute(_ path: String) -> String {
+    path.hasPrefix("/") ? path : Self(FileManager.default.currentDirectoryPath).path + "/" + path
+  }
+
   /// Replaces a folder atomically. Afterwards, `new` is the path of the old content.
   package func replace(_ folder: String, by new: String) throws(Failure) {
     guard exists(folder) else { return try move(new, to: folder) }

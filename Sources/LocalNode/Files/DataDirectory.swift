@@ -43,6 +43,9 @@ package struct DataDirectory: Sendable {
   package var configFile: String { path + "/agent.yaml" }
   /// The secret that clients of `--metrics` send.
   package var metricsToken: String { path + "/metrics-token" }
+  /// The key or passphrase with which backups are encrypted.
+  package var backupKey: String { path + "/backup.key" }
+  package var backupLedger: String { path + "/backups.json" }
   package var hooks: String { path + "/hooks.d" }
   package var hookLedger: String { path + "/hooks.json" }
   /// The files for joining nodes, by role.

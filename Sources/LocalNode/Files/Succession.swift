@@ -32,11 +32,7 @@ package struct Succession: Codable, Sendable {
     _ members: [Member], _ history: History, goingOnAs cluster: ClusterID, key: Digest,
     signedBy identity: NodeIdentity?
   ) throws {
-    machines = members.map {
-      FormerMember(
-        name: $0.name, isControlPlane: $0.isControlPlane,
-        address: $0.record.endpoints.cluster.description, key: $0.record.key.description)
-    }
+    machines = members.map(FormerMember.init)
     var (indexes, step): ([UInt64], UInt64) = ([history.head], 1)
     while step < history.head {
       indexes.append(history.head - step)
@@ -60,6 +56,14 @@ package struct Succession: Codable, Sendable {
   package static func load(_ directory: DataDirectory) throws(Failure) -> Succession? {
     guard let bytes = try directory.read(path(in: directory.identity)) else { return nil }
     return try JSON.decode(Succession.self, bytes)
+  }
+}
+
+extension Succession.FormerMember {
+  package init(_ member: Member) {
+    self.init(
+      name: member.name, isControlPlane: member.isControlPlane,
+      address: member.record.endpoints.cluster.description, key: member.record.key.description)
   }
 }
 

@@ -119,6 +119,7 @@ package struct AgentOptions: Equatable, Sendable {
         try DatastoreAPIAddress(parsing: text)
       },
       metrics: try metrics.map { try Self.address($0, "--metrics") },
+      backup: try backup.map { try BackupSchedule(parsing: $0) },
       watchProgress: try Self.seconds(
         watchProgress, "--watch-progress", default: OptionDefault.watchProgress),
       failureDomain: try domain(), peers: try peerAddresses(),

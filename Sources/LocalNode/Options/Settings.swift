@@ -25,6 +25,8 @@ package struct Settings: Sendable {
   package var datastoreAPI: DatastoreAPIAddress?
   /// Where the metrics are served to clients without a node's key; nil for nowhere.
   package var metrics: Address?
+  /// When this node takes backups; nil for never.
+  package var backup: BackupSchedule?
   /// Seconds after which a silent watch of the datastore gets the current revision.
   package var watchProgress: Int64 = OptionDefault.watchProgress
   /// The failure domain as the operator typed it; nil if none was given.

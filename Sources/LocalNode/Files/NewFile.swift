@@ -1,14 +1,13 @@
 // A file that is created once and never replaces another; a failure leaves nothing behind.
 
-import Agent
-import LocalNode
+import Transport
 
 #if canImport(Glibc)
   import Glibc
 #endif
 
 /// A file being written, or standard output.
-final class NewFile {
+package final class NewFile {
   private let path: String
   private let descriptor: Int32
   private var isDone = false
@@ -16,9 +15,10 @@ final class NewFile {
   /// Creates the file.
   /// - Parameter path: must not exist yet; `-` means standard output.
   /// - Throws: `Failure` if it exists already or cannot be created.
-  init(_ path: String) throws(Failure) {
+  package init(_ path: String, isExecutable: Bool = false) throws(Failure) {
+    let mode: mode_t = isExecutable ? 0o700 : 0o600
     let opened =
-      path == "-" ? STDOUT_FILENO : open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+      path == "-" ? STDOUT_FILENO : open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode)
     // Checked before there is an object, whose deinit would remove an existing file.
     guard opened >= 0 else { throw Self.failure(path) }
     self.path = path
@@ -26,7 +26,8 @@ final class NewFile {
     if path != "-" { LogReading.setIncompleteFile(path) }
   }
 
-  func write(_ bytes: [UInt8]) throws(Failure) {
+  /// Appends bytes.
+  package func write(_ bytes: [UInt8]) throws(Failure) {
     var rest = bytes[...]
     while !rest.isEmpty {
       let count = Glibc.write(descriptor, Array(rest), rest.count)
@@ -37,11 +38,23 @@ final class NewFile {
   }
 
   /// Makes the file durable. An unfinished file is removed.
-  func finish() throws(Failure) {
+  /// - Parameter name: its final path, if that is another one.
+  package func finish(as name: String? = nil) throws(Failure) {
     if path != "-" {
       guard fsync(descriptor) == 0 else { throw Self.failure(path) }
     }
+    if let name, name != path {
+      try Self.requireUnused(name)
+      try DataDirectory(".").move(path, to: name)
+    }
     isDone = true
+  }
+
+  /// Throws if something exists at `path`.
+  package static func requireUnused(_ path: String) throws(Failure) {
+    guard path != "-", FileStatus(path) != nil else { return }
+    errno = EEXIST
+    throw failure(path)
   }
 
   deinit {

@@ -1,0 +1,118 @@
+// Restores a backup into a data directory without a node. The new cluster succeeds the old one, as
+// `Seeding` describes. The node exists once its last file is written; until then the command can
+// be repeated.
+
+import Agent
+import Datastore
+import DatastoreCopy
+import FoundationEssentials
+package import LocalNode
+import Membership
+import Transport
+
+extension CheckedBackup {
+  /// Creates the first node of the restored cluster.
+  /// - Parameters:
+  ///   - given: the options of the command line.
+  ///   - force: whether nodes of the old control plane may still run.
+  /// - Returns: the new node.
+  /// - Throws: `Failure` with exit code 3 if something that exists would be lost.
+  package func restore(
+    _ given: AgentOptions, force: Bool, report: (String) -> Void
+  ) async throws -> NodeFile {
+    let directory = DataDirectory(given.dataDirectory)
+    try directory.requireReadable()
+    try requireNoNode(in: directory)
+    if !force { try await requireLostCluster() }
+    try directory.prepare()
+    let lock = try AgentLock(directory, to: "restore into")
+    // An agent may have run until now.
+    try requireNoNode(in: directory)
+    let unpacked = DataDirectory(directory.path + "/restore.tmp")
+    try directory.removeTree(unpacked.path)
+    defer { try? directory.removeTree(unpacked.path) }
+    let history = SavedFile(name: BackupPart.history, isExecutable: false)
+    try unpack(files + (hasHistory ? [history] : []), into: unpacked)
+    let settings = try given.restoring(manifest.node, unpacked: unpacked, report: report)
+    let moves = try places(from: unpacked, in: directory, report: report)
+    let restored = RestoredContent(
+      history: hasHistory ? "\(unpacked.path)/\(history.name)" : nil,
+      signer: try? NodeIdentity.load(from: unpacked.identity), hasDatastore: manifest.hasDatastore,
+      objects: try unpackObjects(into: unpacked).map { file in { try file.load($0) } },
+      moves: moves)
+    return try await Seeding.restore(
+      restored, settings, holding: lock, reason: "restored from the backup of \(manifest.time)")
+  }
+
+  private func requireNoNode(in directory: DataDirectory) throws(Failure) {
+    let signs = [directory.nodeFile, directory.log, directory.newIdentity + "/node.json"]
+    guard signs.contains(where: directory.exists) else { return }
+    let cluster = manifest.node.cluster
+    let why =
+      switch try? NodeFile.load(directory) {
+      case nil: "\(directory.path) has the files of a node"
+      case let node? where node.cluster == cluster:
+        "the backup is older than what \(node.name) has of the same cluster in \(directory.path)"
+      case let node? where (try? Succession.load(directory))?.proof.source == cluster:
+        "cluster \(cluster) already goes on in \(directory.path), as cluster \(node.cluster)"
+      case let node?:
+        "the backup is of another cluster than \(node.name) in \(directory.path) (\(node.cluster))"
+      }
+    throw Failure(
+      "\(why), and nothing was changed. To give that node up, stop its agent, move its files "
+        + "aside and restore again:\n  mv -T \(shellQuoted(directory.path)) "
+        + shellQuoted(directory.path + ".old"), exitCode: 3)
+  }
+
+  private func requireLostCluster() async throws(Failure) {
+    let names = await Seeding.answeringNodes(among: manifest.controlPlane)
+    guard !names.isEmpty else { return }
+    throw Failure(
+      "the backup is older than what still runs on \(joinedList(names, "and")), and nothing was "
+        + "changed. Look at muster status there; to go back to the backup all the same, stop "
+        + "muster there, or add --force", exitCode: 3)
+  }
+
+  private func unpack(_ files: [SavedFile], into folder: DataDirectory) throws {
+    try folder.makeFolder(folder.path)
+    for saved in files {
+      let path = "\(folder.path)/\(saved.name)"
+      try folder.makeFolder(DataDirectory.parent(of: path))
+      let file = try NewFile(path, isExecutable: saved.isExecutable)
+      try reader.read(saved.name) { try file.write($0) }
+      try file.finish()
+    }
+  }
+
+  /// Returns nil if there are no objects to begin with, so that clients are refused.
+  private func unpackObjects(into folder: DataDirectory) throws -> ExportedFile? {
+    guard objects.count > 0 || objects.losses.isEmpty else { return nil }
+    let file = try ReadableFile(unnamedIn: folder)
+    try reader.read(BackupPart.objects) { try file.append($0) }
+    return ExportedFile(objects, in: file)
+  }
+
+  /// Returns where the unpacked files belong. None replaces a file that is there.
+  private func places(
+    from unpacked: DataDirectory, in directory: DataDirectory, report: (String) -> Void
+  ) throws(Failure) -> [(from: String, to: String)] {
+    var moves: [(from: String, to: String)] = []
+    for name in files.map(\.name) where !name.hasPrefix("identity/") {
+      let (source, place) = ("\(unpacked.path)/\(name)", "\(directory.path)/\(name)")
+      guard directory.exists(place) else {
+        moves.append((source, place))
+        continue
+      }
+      if FileManager.default.contentsEqual(atPath: source, andPath: place) { continue }
+      guard !name.hasPrefix("kubernetes/") else {
+        throw Failure(
+          "\(place) is of another cluster than the backup, and nothing was changed. Move "
+            + "\(directory.kubernetes) aside, and restore again", exitCode: 3)
+      }
+      let aside = "\(directory.archive)/restored/\(name)"
+      report("note: \(place) stays as it is; that of the backup is in \(aside)")
+      moves.append((source, aside))
+    }
+    return moves
+  }
+}

@@ -1,0 +1,84 @@
+import Agent
+import ArgumentParser
+import Backup
+import DatastoreCopy
+import LocalNode
+import Membership
+
+#if canImport(Glibc)
+  import Glibc
+#endif
+
+struct BackupCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "backup",
+    abstract: "Write the whole cluster into one encrypted file.",
+    discussion: """
+      The file has the members and their history, the objects of Kubernetes, its CA and keys, and \
+      this node's configuration. muster restore brings the cluster back from it. Run it on any \
+      control-plane node, while the cluster goes on. Without a leader or an agent, it saves what \
+      this node has.
+
+      Keep the passphrase or key on another machine: without it, nobody can read the backup.
+
+      Examples:
+
+        muster backup cluster.backup
+        muster backup /mnt/backups --keep 12 --key-file backup.key
+      """)
+
+  @OptionGroup var agent: LocalAgent
+  @Argument(
+    help: ArgumentHelp(
+      "The file to create, or a folder to create one in; - for standard output.",
+      valueName: "target"), completion: .file())
+  var target: String
+  @Option(
+    help: ArgumentHelp(
+      "Then delete this node's older backups in the folder, so that this many stay.",
+      valueName: "count"))
+  var keep: Int?
+  @OptionGroup var secret: BackupSecretOptions
+
+  func validate() throws {
+    if let keep, keep < 1 { throw ValidationError("--keep takes 1 or more") }
+    if target.isEmpty || target == "-" && isatty(STDOUT_FILENO) == 1 {
+      throw ValidationError("name a file or a folder for the backup")
+    }
+  }
+
+  func run() async throws {
+    let isFolder = try checkTarget()
+    let backup = try await ClusterBackup(of: agent.directory, report: Terminal.note) {
+      guard !(await StoredObjects.areAwaited(in: agent.directory)) else { return nil }
+      return { try await agent.export(try await agent.objectSource(), to: $0) }
+    }
+    let secret = try secret.read(agent.directory, isNew: true)
+    let folder = BackupFolder(
+      target, cluster: backup.node.cluster, node: backup.node.name, at: .now)
+    let (notice, objects) = try await backup.write(
+      to: isFolder ? folder.newPath : target, secret: secret)
+    Terminal.note(
+      "backed up cluster \(notice.cluster) to \(notice.destination): "
+        + "\(counted(Int(notice.index), "event")), "
+        + "\(counted(objects?.content.records ?? 0, "object")), keys and configuration")
+    if let keep { try folder.prune(keeping: keep) }
+    do {
+      _ = try await agent.client.raw("POST", "/v1/backup", body: notice, timeout: .seconds(20))
+    } catch {
+      let why = error is NotRunning ? "no agent runs here" : "\(error)"
+      Terminal.note("note: the backup is complete, but has no event in the log: \(why)")
+    }
+  }
+
+  /// Returns whether the target is a folder. None is created: its disk may not be mounted.
+  private func checkTarget() throws(Failure) -> Bool {
+    let isFolder = target != "-" && LocalAgent.exists(target + "/.")
+    let folder = isFolder || keep != nil ? target : DataDirectory.parent(of: target)
+    guard LocalAgent.exists(folder + "/.") else {
+      throw Failure("there is no folder \(folder) for the backup. Create it, or mount its disk")
+    }
+    if !isFolder { try NewFile.requireUnused(target) }
+    return isFolder
+  }
+}

@@ -1,0 +1,88 @@
+import Foundation
+import LocalNode
+import Testing
+
+@testable import Backup
+
+@Suite struct BackupFileTests {
+  private static let blocks = ["first secret", "second secret", "third"].map { Array($0.utf8) }
+
+  private func key(_ digit: Character = "a") throws -> BackupSecret {
+    try BackupSecret(Array(String(repeating: digit, count: 64).utf8), origin: "the key")
+  }
+
+  /// Returns the encrypted blocks of a part, and its end.
+  private func written(copies: Int = 1) async throws -> [[UInt8]] {
+    var output: [[UInt8]] = []
+    let writer = try BackupWriter(try key()) { output.append($0) }
+    for _ in 0..<copies { try await writer.write("part") { try Self.blocks.forEach($0) } }
+    return output
+  }
+
+  private func read(
+    _ file: some Sequence<UInt8>, key digit: Character = "a"
+  ) throws -> (blocks: [[UInt8]], isComplete: Bool) {
+    let url = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)
+    try Data(file).write(to: url)
+    defer { try? FileManager.default.removeItem(at: url) }
+    let reader = try BackupReader(url.path) { try key(digit) }
+    var blocks: [[UInt8]] = []
+    try reader.read("part") { blocks.append($0) }
+    return (blocks, reader.isComplete("part"))
+  }
+
+  @Test("Any changed or lost byte is noticed, and costs only its block")
+  func damage() async throws {
+    let file = try await written()
+    for number in file.indices {
+      let others = Self.blocks.enumerated().filter { $0.offset != number }.map(\.element)
+      for place in file[number].indices {
+        var (changed, shorter) = (file, file)
+        changed[number][place] ^= 1
+        shorter[number].remove(at: place)
+        // At its ends, a block may get the same byte from its neighbour.
+        let isInside = place > 0 && place < file[number].count - 8
+        for damaged in isInside ? [changed, shorter] : [changed] {
+          let found = try read(damaged.joined())
+          try #require(found.blocks == others && !found.isComplete, "\(number), \(place)")
+        }
+      }
+    }
+  }
+
+  @Test("Two damaged copies complete each other; a block of another backup does not")
+  func copies() async throws {
+    var file = try await written(copies: 2)
+    (file[0], file[3], file[5]) = ([], [], [])
+    let found = try read(file.joined())
+    #expect(found.blocks == Self.blocks && found.isComplete)
+    file[4] = try await written()[0]
+    #expect(try !read(file.joined()).isComplete)
+  }
+
+  @Test("Nothing can be read without the key, and a wrong key is not taken for damage")
+  func secrecy() async throws {
+    let file = Array(try await written().joined())
+    for word in ["secret", "part"] { #expect(file.firstRange(of: Array(word.utf8)) == nil) }
+    let wrong = #expect(throws: Failure.self) { try read(file, key: "b") }
+    let cut = #expect(throws: Failure.self) { try read(file.prefix(20)) }
+    #expect(wrong?.exitCode == 4 && cut?.exitCode == 65)
+  }
+
+  @Test("A recorded backup stays readable with its passphrase")
+  func recorded() throws {
+    let path = DataDirectory.parent(of: #filePath) + "/../../Fixtures/backups/format-1.backup"
+    let backup = try CheckedBackup(path) {
+      try BackupSecret(Array("only for this test\r\n".utf8), origin: "the passphrase")
+    }
+    #expect(backup.losses.isEmpty && backup.manifest.hasObjects)
+  }
+
+  @Test("A restore writes only where backups read")
+  func names() {
+    #expect(SavedFile(name: "args/kubelet", isExecutable: false).isValid)
+    for name in ["", "/etc/passwd", "args/../../x", "argsx", "identity/node.json", "log/data.mdb"] {
+      #expect(!SavedFile(name: name, isExecutable: false).isValid, "\(name)")
+    }
+  }
+}

@@ -1,0 +1,160 @@
+// Backups, as an operator takes and restores them.
+
+import Datastore
+import EtcdAPI
+import Foundation
+import Testing
+
+extension Program {
+  @Suite("Backups")
+  struct BackupCommandTests {
+    private let key = String(repeating: "5a", count: 32) + "\n"
+
+    private func write(_ text: String, to path: String, mode: Int = 0o600) throws {
+      try FileManager.default.createDirectory(
+        at: URL(filePath: path).deletingLastPathComponent(), withIntermediateDirectories: true,
+        attributes: [.posixPermissions: 0o700])
+      try text.write(toFile: path, atomically: true, encoding: .utf8)
+      chmod(path, mode_t(mode))
+    }
+
+    private func restore(
+      _ file: String, on node: Node, _ flags: String...
+    ) async throws -> CommandResult {
+      let keyFile = node.folder.path + "/key"
+      try write(key, to: keyFile)
+      return try await node.run(
+        ["restore", file, "--key-file", keyFile, "--name", node.name] + flags)
+    }
+
+    /// Stores 30 objects in several blocks of a backup. The first and the last share a lease.
+    private func fill(_ node: Node) async throws {
+      let datastore = try await DatastoreTests.Client(node)
+      try await datastore.grantLease(7, seconds: 3600)
+      for number in (10..<40).reversed() {
+        try await datastore.put(
+          "/k\(number)", String(repeating: "\(number)", count: 4000),
+          lease: [10, 39].contains(number) ? 7 : 0)
+      }
+      await datastore.client.close()
+    }
+
+    private func contents(_ node: Node) async throws -> (records: [Record], revision: UInt64) {
+      let datastore = try await DatastoreTests.Client(node)
+      let contents = try await datastore.contents()
+      await datastore.client.close()
+      return contents
+    }
+
+    @Test("A restore brings back history, objects, files and workers, and replaces nothing")
+    func wholeCluster() async throws {
+      try await withSandbox { sandbox in
+        let (old, worker) = (try await sandbox.startNode("n1"), try await sandbox.startNode("w1"))
+        try await old.admit(worker, worker: true)
+        try await fill(old)
+        let own = ["kubernetes/sa.key", "args/kubelet", "agent.yaml", "hooks.d/a"]
+        for name in own + ["components/derived"] {
+          try write("#!/bin/sh\n# \(name)\n", to: "\(old.data)/\(name)", mode: 0o700)
+        }
+        let file = sandbox.folder.path + "/cluster.backup"
+        #expect(try await old.run("backup", file).code == 2)
+        #expect(try await worker.run("backup", file).code == 6)
+        try await old.succeed("backup", file, "--key-file", "-", input: key)
+        #expect(try await old.run("backup", file).err.contains("exists already"))
+        let (events, objects) = (try await old.events(), try await contents(old))
+        let taken = try #require(events.map(\.type).firstIndex(of: "backup.taken"))
+
+        let (new, other) = (sandbox.addNode("n2", (old.address, [])), sandbox.addNode("n3"))
+        try await other.start()
+        for (node, reason) in [(old, "older"), (new, "runs on n1"), (other, "another cluster")] {
+          let refused = try await restore(file, on: node)
+          #expect(refused.code == 3 && refused.err.contains(reason), "\(refused)")
+        }
+        old.kill()
+        let wrong = key.replacing("5", with: "6")
+        #expect(try await new.run("restore", file, "--key-file", "-", input: wrong).code == 4)
+        #expect(try await restore(file, on: new, "--dry-run").out.contains("30 objects"))
+        #expect(!FileManager.default.fileExists(atPath: new.data))
+
+        let restored = try await restore(file, on: new)
+        try #require(restored.code == 0, "\(restored)")
+        try await new.start()
+        let (after, history) = (try await contents(new), try await new.events().map(\.hash))
+        let isEqual = after.records == objects.records
+        #expect(isEqual && after.revision > objects.revision + 1_000_000)
+        #expect(history.contains(events[taken / 2].hash))
+        let files = FileManager.default
+        for name in own + ["kubernetes/ca.key", "kubeconfig"] {
+          #expect(
+            files.contentsEqual(atPath: "\(old.data)/\(name)", andPath: "\(new.data)/\(name)"))
+        }
+        #expect(files.isExecutableFile(atPath: new.data + "/hooks.d/a"))
+        for name in ["/components/derived", "/restore.tmp"] {
+          #expect(!files.fileExists(atPath: new.data + name))
+        }
+        try await eventually("the worker is back") {
+          try await new.status().nodes.contains { $0.name == "w1" }
+        }
+      }
+    }
+
+    @Test("A damaged backup gives up only what it names")
+    func damage() async throws {
+      try await withSandbox { sandbox in
+        let (old, new) = (try await sandbox.startNode("n1"), sandbox.addNode("n2"))
+        try await fill(old)
+        let objects = try await contents(old).records
+        old.kill()
+        let url = sandbox.folder.appending(path: "cluster.backup")
+        try await old.succeed("backup", url.path, "--key-file", "-", input: key)
+        var bytes = try Data(contentsOf: url)
+        // The first copy of everything and the first objects, some in the middle, and the end of
+        // the history's second copy.
+        bytes.resetBytes(in: 0..<30_000)
+        bytes[bytes.count - 110_000] ^= 1
+        try bytes.dropLast(200).write(to: url)
+        let refused = try await restore(url.path, on: new)
+        #expect(refused.code == 65 && !FileManager.default.fileExists(atPath: new.data))
+        let losses = refused.lines.filter { $0.hasPrefix("Lost: ") }
+        #expect(
+          losses == [
+            "Lost: the history of the members: workers must leave and join again",
+            "Lost: the objects before \"/k15\"",
+            "Lost: the objects after \"/k24\" and before \"/k30\"",
+          ])
+        let restored = try await restore(url.path, on: new, "--accept-loss")
+        try #require(restored.code == 0, "\(restored)")
+        try await new.start()
+        let isRest = try await contents(new).records == Array(objects[5..<15] + objects[20...])
+        #expect(isRest)
+        let authority = "/kubernetes/ca.key"
+        #expect(
+          FileManager.default.contentsEqual(
+            atPath: old.data + authority, andPath: new.data + authority))
+      }
+    }
+
+    @Test("Scheduled backups say why they fail, go on by themselves, and replace old ones")
+    func schedule() async throws {
+      try await withSandbox { sandbox in
+        let (node, folder) = (sandbox.addNode("n1"), sandbox.folder.path + "/backups")
+        try write("backup: every 1s, keep 1, to \(folder)\n", to: node.data + "/agent.yaml")
+        try write(key, to: node.data + "/backup.key")
+        try await node.start()
+        try await eventually("the doctor tells of the missing folder") {
+          try await node.run("doctor", "--check", "BAK-01").out.contains("no folder")
+        }
+        try write("", to: folder + "/mine")
+        try await eventually("two backups were taken, and one is left") {
+          try await node.events().count { $0.type == "backup.taken" } >= 2
+            && FileManager.default.contentsOfDirectory(atPath: folder).count == 2
+        }
+        try await eventually("the doctor is content") {
+          let text = try await node.run("doctor", "--check", "BAK-01").out
+          return text.contains("the newest is") && !text.contains("no folder")
+        }
+        #expect(try await node.stop() == 0)
+      }
+    }
+  }
+}
