@@ -178,6 +178,18 @@ let package = Package(
       ],
       swiftSettings: settings),
     .target(
+      name: "Components",
+      dependencies: [
+        "Membership", "YAML", "Transport", "CLinux", "LocalNode",
+        .product(name: "AsyncHTTPClient", package: "async-http-client"),
+        .product(name: "Crypto", package: "swift-crypto"),
+        .product(name: "Logging", package: "swift-log"),
+        .product(name: "NIOCore", package: "swift-nio"),
+        .product(name: "NIOHTTP1", package: "swift-nio"),
+        .product(name: "NIOSSL", package: "swift-nio-ssl"),
+      ],
+      swiftSettings: settings),
+    .target(
       name: "KubernetesAPI",
       dependencies: [
         "Membership", "Projections", "History", "LocalNode",
@@ -205,7 +217,7 @@ let package = Package(
       dependencies: [
         "Raft", "Membership", "Projections", "Schema", "YAML", "Replication", "EventLog", "History",
         "Transport", "LocalNode", "WorkerProxy", "Hooks", "KubernetesAPI", "MicroK8s",
-        "Datastore", "DatastoreNode", "DatastoreStorage", "EtcdAPI", "Monitoring",
+        "Datastore", "DatastoreNode", "DatastoreStorage", "EtcdAPI", "Monitoring", "Components",
         .product(name: "AsyncHTTPClient", package: "async-http-client"),
         .product(name: "Crypto", package: "swift-crypto"),
         .product(name: "Logging", package: "swift-log"),
@@ -241,7 +253,8 @@ let package = Package(
     .executableTarget(
       name: "muster",
       dependencies: [
-        "Agent", "Backup", "DatastoreCopy", "Doctor", "History", "LocalNode", "Membership",
+        "Agent", "Backup", "Components", "DatastoreCopy", "Doctor", "History", "LocalNode",
+        "Membership",
         "Projections", "WorkerProxy",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
@@ -329,7 +342,8 @@ let package = Package(
     .testTarget(
       name: "AgentTests",
       dependencies: [
-        "Agent", "Doctor", "EventLog", "History", "Hooks", "KubernetesAPI", "LocalNode",
+        "Agent", "Components", "Doctor", "EventLog", "History", "Hooks", "KubernetesAPI",
+        "LocalNode",
         "Membership", "MicroK8s", "Projections", "Raft", "Schema", "Transport", "WorkerProxy",
       ],
       swiftSettings: settings),

@@ -76,4 +76,15 @@ extension DatastoreNode {
     let store = replica.store
     return store.isLoading ? !store.awaitsCopy : store.keyCount > 0
   }
+
+  /// Returns the first keys that have a value.
+  package func keys(limit: Int) throws -> [String] {
+    var request = RangeRequest(keys: .prefix([]))
+    (request.limit, request.omitsValues) = (limit, true)
+    var keys: [String] = []
+    _ = try replica.store.range(request) { _, key, _ in
+      keys.append(String(decoding: key.array, as: UTF8.self))
+    }
+    return keys
+  }
 }

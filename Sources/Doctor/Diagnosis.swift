@@ -125,7 +125,7 @@ struct DoctorCheck: Sendable {
   /// All checks, in the order in which they are listed.
   static let all =
     system + directory + log + datastore + identity + alerts + network + clock + disk + availability
-    + maintenance + tokens + proxy + kubernetes + hooks + backups
+    + maintenance + tokens + proxy + kubernetes + components + hooks + backups
 }
 
 extension Diagnosis {

@@ -201,7 +201,7 @@ extension DoctorCheck {
     },
     DoctorCheck("K8S-03", "API servers") { facts in
       if let skip = facts.noStateVerdict { return skip }
-      let all = facts.state?.controlPlane.filter { $0.record.endpoints.apiserver != nil } ?? []
+      let all = facts.state?.apiServers ?? []
       let unready = all.filter { !$0.apiserverReady }.map(\.name)
       return unready.isEmpty
         ? .pass("\(all.count) of \(all.count) ready")

@@ -156,7 +156,9 @@ extension DoctorCheck {
   private static func isSecret(_ path: String) -> Bool {
     ["kubeconfig", "join.json", "leave.json", "metrics-token"].contains(path)
       || path.hasSuffix(".key")
-      || ["identity/", "log/", "received/", "bundle/"].contains { path.hasPrefix($0) }
+      || ["identity/", "log/", "received/", "bundle/", "components/"].contains {
+        path.hasPrefix($0)
+      }
   }
 
   static let identity = [

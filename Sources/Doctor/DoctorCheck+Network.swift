@@ -183,6 +183,7 @@ extension DoctorFacts {
   var ports: [Int] {
     guard let node = node.value else { return [] }
     if node.role == .worker { return [node.clusterPort] + (hasProxy ? [node.apiserverPort] : []) }
+    if node.isArbiter == true { return [node.clusterPort, node.datastorePort] }
     // A real API server, with another address or port, may replace the embedded one.
     let recorded = member?.record.endpoints.apiserver
     let isEmbedded =

@@ -44,6 +44,7 @@ struct DoctorFactCollector: Sendable {
     guard facts.accessProblem == nil, facts.file("")?.kind == .folder else { return facts }
     let hasSocket = facts.file("agent.sock") != nil
     async let status = hasSocket ? self.agentStatus() : (nil, nil)
+    async let components = hasSocket ? ComponentFacts.gather(directory) : nil
     async let hasProxy = hasSocket ? self.hasProxy() : nil
     async let datastore = hasSocket ? self.datastore() : nil
     async let backup: BackupStatus? = try? LocalClient(directory).call(
@@ -63,6 +64,7 @@ struct DoctorFactCollector: Sendable {
     async let apiservers = localFacts.isWorker ? apiservers(localFacts) : []
     facts.peers = await peers(localFacts)
     facts.apiservers = await apiservers
+    facts.components = await components
     (facts.agentStatus, facts.socketAnswers) = await status
     facts.hasProxy = await hasProxy ?? facts.hasProxy
     facts.datastore = await datastore

@@ -190,6 +190,8 @@ struct DoctorFacts: Sendable {
   /// The API servers to which a worker forwards clients, and why they could not be reached. They
   /// are those of provider.yaml or, if that cannot be read, the control plane's latest list.
   var apiservers: [(address: String, problem: String?)] = []
+  /// Nil if no agent runs Kubernetes here.
+  var components: ComponentFacts?
   /// The addresses of this machine.
   var addresses: [Host] = []
   var listeners: [ListeningPort] = []

@@ -208,7 +208,7 @@ struct HookChild: Codable, Equatable, Sendable {
   var start: UInt64
 
   init?(_ pid: Int32) {
-    guard let start = Self.start(of: pid) else { return nil }
+    guard let start = ProcFiles.startTime(of: pid) else { return nil }
     self.pid = pid
     self.start = start
   }
@@ -216,25 +216,13 @@ struct HookChild: Codable, Equatable, Sendable {
   /// Ends the process and its group if it still runs, so that no hook runs twice at a time.
   func terminate() async {
     let begin = MonotonicClock.now()
-    guard Self.start(of: pid) == start, kill(-pid, SIGTERM) == 0 else { return }
-    while Self.start(of: pid) == start, !Task.isCancelled,
+    guard ProcFiles.startTime(of: pid) == start, kill(-pid, SIGTERM) == 0 else { return }
+    while ProcFiles.startTime(of: pid) == start, !Task.isCancelled,
       MonotonicClock.now() - begin < 2 * HookProcess.killDelay
     {
       if MonotonicClock.now() - begin > HookProcess.killDelay { kill(-pid, SIGKILL) }
       try? await Task.sleep(for: .milliseconds(20))
     }
     kill(-pid, SIGKILL)
-  }
-
-  /// Returns the start time in ticks since boot; nil if the process has ended.
-  private static func start(of pid: Int32) -> UInt64? {
-    // The format is `41 (name) S ...`. The name may contain any character, including brackets.
-    guard let text = ProcFiles.text("/proc/\(pid)/stat"),
-      let fields = text.lastIndex(of: ")").map({
-        text[text.index(after: $0)...].split(separator: " ")
-      }),
-      fields.count > 19, fields[0] != "Z"
-    else { return nil }
-    return UInt64(fields[19])
   }
 }

@@ -10,6 +10,19 @@ package enum ProcFiles {
     (try? DataDirectory("/").read(path)).flatMap { $0 }.map { String(decoding: $0, as: UTF8.self) }
   }
 
+  /// Returns when a process started, in ticks since boot; nil if it has ended. This tells it from a
+  /// later process with the same id.
+  package static func startTime(of pid: Int32) -> UInt64? {
+    // The format is `41 (name) S ...`. The name may contain any character, including brackets.
+    guard let text = text("/proc/\(pid)/stat"),
+      let fields = text.lastIndex(of: ")").map({
+        text[text.index(after: $0)...].split(separator: " ")
+      }),
+      fields.count > 19, fields[0] != "Z"
+    else { return nil }
+    return UInt64(fields[19])
+  }
+
   /// Returns the process that holds the lock file of a data directory; nil if none does.
   package static func process(holding path: String) -> Int32? {
     guard let info = FileStatus(path), let locks = text("/proc/locks") else { return nil }

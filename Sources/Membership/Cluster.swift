@@ -177,7 +177,7 @@ extension Cluster {
   /// The active control-plane nodes that run a Kubernetes API server, in the order of joining. If
   /// none does, all that serve muster's own API.
   package var apiServers: [Member] {
-    let all = controlPlane.filter { $0.record.endpoints.apiserver != nil }
+    let all = controlPlane.filter { $0.record.endpoints.apiserver != nil && !$0.record.isArbiter }
     guard all.contains(where: \.record.hasKubernetes) else { return all }
     return all.filter(\.record.mayHaveKubernetes)
   }

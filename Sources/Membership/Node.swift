@@ -81,20 +81,3 @@ package struct NodeRecord: Hashable, Sendable {
     failureDomain = domain ?? FailureDomain.decoded(domainField)
   }
 }
-
-extension NodeRecord {
-  /// The suffix to the version of a control-plane node that runs a Kubernetes API server. It has
-  /// the form of build metadata in semantic versions, so older releases accept it.
-  package static let kubernetesSuffix = "+kubernetes"
-
-  /// Whether the node runs a Kubernetes API server. Otherwise it serves muster's read-only API.
-  package var hasKubernetes: Bool { version.hasSuffix(Self.kubernetesSuffix) }
-
-  /// Whether the node may run a Kubernetes API server. Release 0.1.0 does not report it.
-  package var mayHaveKubernetes: Bool { hasKubernetes || version == "0.1.0" }
-
-  /// The version without `kubernetesSuffix`.
-  package var release: String {
-    hasKubernetes ? String(version.dropLast(Self.kubernetesSuffix.count)) : version
-  }
-}

@@ -11,6 +11,8 @@ package struct Alert: Codable, Hashable, Sendable {
   package static let predecessor = "predecessor"
   /// The Kubernetes datastore failed, lags or is nearly full.
   package static let datastore = "datastore"
+  /// A Kubernetes component that muster runs has a problem.
+  package static let kubernetes: String = "kubernetes"
 
   /// One of the constants above; a newer node may send others.
   package var kind: String

@@ -77,7 +77,7 @@ package struct Health: Hashable, Sendable {
   package var assertions: [Assertion]
   package var isGood: Bool { assertions.allSatisfy(\.holds) }
 
-  /// All assertions; the agent's own answer comes first.
+  /// The assertions of every cluster; the agent's own answer comes first.
   package static let catalogue: [(id: String, what: String)] = [
     ("agent", "the agent to answer"), ("leader", "a leader"),
     ("voters", "all voters in contact, caught up and able to write"),
@@ -111,6 +111,10 @@ package struct Health: Hashable, Sendable {
     assertions = Self.catalogue.map { id, what in
       let (holds, detail) = found[id] ?? (false, "not looked at")
       return Assertion(id: id, what: what, holds: holds, detail: detail)
+    }
+    if let (holds, detail) = facts.kubernetes {
+      assertions.append(
+        Assertion(id: "kubernetes", what: "Kubernetes on all nodes", holds: holds, detail: detail))
     }
   }
 
@@ -187,9 +191,21 @@ extension HealthFacts {
 
   /// Machines left over from a preceding cluster are not a fault.
   fileprivate var identity: (Bool, String) {
+    let alerts = alerts.filter { $0.kind != Alert.kubernetes }
     let problems = alerts.filter { $0.kind != Alert.predecessor }
     guard problems.isEmpty else { return (false, problems.map(\.text).joined(separator: "; ")) }
     return (true, alerts.map(\.text).joined(separator: "; "))
+  }
+
+  /// Nil if muster runs no Kubernetes.
+  fileprivate var kubernetes: (Bool, String)? {
+    let problems = alerts.filter { $0.kind == Alert.kubernetes }.map(\.text)
+    guard problems.isEmpty else { return (false, problems.joined(separator: "; ")) }
+    guard cluster.runsKubernetes else { return nil }
+    let unready = cluster.apiServers.filter { !$0.apiserverReady }.map(\.name)
+    return unready.isEmpty
+      ? (true, "\(counted(cluster.apiServers.count, "API server")) ready")
+      : (false, "no API server is ready on \(joinedList(unready, "and"))")
   }
 
   fileprivate var roles: (Bool, String) {

@@ -52,6 +52,9 @@ package struct NodeRow: Hashable, Sendable {
   package var lag: UInt64?
   /// The milliseconds since `suspectedSince`.
   var suspicionAge: Int64?
+  package var isArbiter: Bool = false
+  /// The release of Kubernetes that muster runs on it.
+  package var kubernetes: KubernetesRelease?
 
   /// kubectl's column ROLES.
   package var roles: String { role == .controlPlane ? "control-plane" : "<none>" }
@@ -59,8 +62,8 @@ package struct NodeRow: Hashable, Sendable {
   /// The column ROLE of `muster status`: `leader`, `voter`, `standby`, `spare`, `worker`, or `-`
   /// outside the configuration.
   package var statusRole: String {
-    if isLeader { return "leader" }
-    return datastoreRole?.name ?? (role == .worker ? "worker" : "-")
+    (isLeader ? "leader" : datastoreRole?.name ?? (role == .worker ? "worker" : "-"))
+      + (isArbiter ? ",arbiter" : "")
   }
 
   /// The time since the last contact: `38ms`, `5m12s`; `-` for the answering node or if unknown.
@@ -101,7 +104,8 @@ package struct NodeTable: Hashable, Sendable {
         suspectedSince: member.suspectedSince, joinIndex: member.joinIndex,
         contactAge: observation?.contactAge, index: index,
         lag: index.map { cluster.lastIndex > $0 ? cluster.lastIndex - $0 : 0 },
-        suspicionAge: member.suspectedSince.map { now.milliseconds - $0.milliseconds })
+        suspicionAge: member.suspectedSince.map { now.milliseconds - $0.milliseconds },
+        isArbiter: member.record.isArbiter, kubernetes: member.record.kubernetes)
     }
   }
 

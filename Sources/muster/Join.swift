@@ -30,6 +30,8 @@ struct Join: AsyncParsableCommand {
   var connection: [String] = []
   @Flag(help: "Join as a worker, which runs no control plane.")
   var worker = false
+  @Flag(help: "Join as an arbiter, which votes and runs no Kubernetes.")
+  var arbiter = false
   @Option(
     help: ArgumentHelp(
       "Replace that member, which has left or is unreachable, by this rebuilt machine.",
@@ -62,9 +64,15 @@ struct Join: AsyncParsableCommand {
   func run() async throws {
     let text = connection == ["-"] ? try Self.read() : connection.joined(separator: " ")
     let string = cancel ? "" : try JoinString(parsing: text).text
-    let body = LocalJoin(
+    var body = LocalJoin(
       connection: string, worker: worker || JoinString.isForWorker(text), dryRun: dryRun,
       replaces: replace, name: name, cancel: cancel, force: force, timeoutSeconds: Double(timeout))
+    if arbiter {
+      guard !body.worker else {
+        throw ValidationError("--arbiter and --worker exclude one another")
+      }
+      body.arbiter = true
+    }
     try await ProgressStream.follow(
       "/v1/node/join", body, of: agent.client, timeout: timeout,
       lost: "the agent ended while the node was joining. It goes on by itself when it runs again "

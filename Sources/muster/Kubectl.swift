@@ -1,5 +1,6 @@
 import Agent
 import ArgumentParser
+import Components
 import LocalNode
 
 #if canImport(Glibc)
@@ -11,7 +12,8 @@ struct Kubectl: AsyncParsableCommand {
     commandName: "kubectl",
     abstract: "Run kubectl with this node's kubeconfig.",
     discussion: """
-      All arguments go to the kubectl in PATH, except --data-dir, which selects the local agent. \
+      All arguments go to kubectl, except --data-dir, which selects the local agent. It is the \
+      kubectl in the folder of the agent's --kubernetes, or else the one in PATH. \
       If kubectl is not installed, get nodes works all the same.
 
       Examples:
@@ -26,7 +28,7 @@ struct Kubectl: AsyncParsableCommand {
     let (folder, words) = try Self.split(arguments)
     let directory = DataDirectory(
       folder ?? environment("MUSTER_DATA_DIR") ?? DataDirectory.defaultPath)
-    if let path = Self.find("kubectl") {
+    if let path = Self.find(for: directory) {
       try Self.replaceProcess(path, words, directory)
     }
     guard let format = Self.format(words) else {
@@ -97,8 +99,10 @@ struct Kubectl: AsyncParsableCommand {
     }
   }
 
-  private static func find(_ name: String) -> String? {
-    (environment("PATH") ?? "/usr/bin:/bin").split(separator: ":").map { "\($0)/\(name)" }
+  /// Returns the kubectl beside the components that muster runs, or else the one in PATH.
+  private static func find(for directory: DataDirectory) -> String? {
+    let path = (environment("PATH") ?? "/usr/bin:/bin").split(separator: ":").map(String.init)
+    return ([directory.programFolder].compactMap(\.self) + path).map { $0 + "/kubectl" }
       .first { access($0, X_OK) == 0 }
   }
 }

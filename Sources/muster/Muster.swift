@@ -21,7 +21,10 @@ struct Muster: AsyncParsableCommand {
     version: Version.program,
     groupedSubcommands: [
       CommandGroup(
-        name: "A node", subcommands: [AgentCommand.self, Join.self, Leave.self, Config.self]),
+        name: "A node",
+        subcommands: [
+          AgentCommand.self, Join.self, Leave.self, KubernetesCommand.self, Config.self,
+        ]),
       CommandGroup(
         name: "The cluster",
         subcommands: [

@@ -5,7 +5,7 @@ import LocalNode
 struct RoleCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "role",
-    abstract: "Make a worker a control-plane node, or a control-plane node a worker.",
+    abstract: "Make a node a worker, a control-plane node or an arbiter.",
     discussion: """
       Run it on a control-plane node. The node keeps its name, its key and its place in the \
       cluster. A worker that is promoted must be reachable; it fetches the log and gets a vote if \
@@ -23,7 +23,9 @@ struct RoleCommand: AsyncParsableCommand {
     help: ArgumentHelp("The node's name or one of its addresses.", valueName: "node"),
     completion: .nodes)
   var node: String
-  @Argument(help: ArgumentHelp("Its new role.", valueName: "worker|control-plane"))
+  @Argument(
+    help: ArgumentHelp(
+      "Its new role, or arbiter: a voter without Kubernetes.", valueName: "worker|control-plane"))
   var role: TargetRole
   @Option(help: ArgumentHelp("Why, for the log.", valueName: "text"))
   var reason = ""
@@ -36,12 +38,13 @@ struct RoleCommand: AsyncParsableCommand {
   enum TargetRole: String, ExpressibleByArgument, CaseIterable {
     case worker
     case controlPlane = "control-plane"
+    case arbiter
 
     init?(argument: String) { self.init(rawValue: argument.lowercased()) }
   }
 
   func run() async throws {
-    let verb = role == .worker ? "demote" : "promote"
+    let verb = role == .worker ? "demote" : role == .arbiter ? "arbiter" : "promote"
     guard try await confirmation.shouldProceed(verb, node, agent) else { return }
     let body = LocalRoleChange(
       command: LocalClient.newCommandID(), target: node, role: role.rawValue, reason: reason,

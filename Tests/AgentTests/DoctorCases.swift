@@ -14,7 +14,17 @@ extension DoctorTests {
   typealias Cert = DoctorFacts.KubernetesFacts.CertificateValidity
   private static let day: Int64 = 86_400
 
-  static let cases: [DoctorCase] = files + cluster + worker
+  static let cases: [DoctorCase] = files + cluster + worker + components
+
+  private static let components: [DoctorCase] = [
+    DoctorCase("K8S-04", .fail) { $0.components?.answer.problem = "/opt/bin has no kubelet" },
+    DoctorCase("K8S-04", .warn) {
+      $0.components?.answer.components = [.init(name: "kubelet", state: .starting)]
+    },
+    DoctorCase("K8S-05", .fail) { $0.components?.hasRuntime = false },
+    DoctorCase("K8S-06", .warn) { $0.components?.hasNetworkConfiguration = false },
+    DoctorCase("K8S-07", .warn) { $0.components?.answer.hasDNS = false },
+  ]
 
   private static let files: [DoctorCase] = [
     DoctorCase("SYS-01", .fail) { $0.agent = nil },

@@ -86,6 +86,8 @@ struct DoctorTests {
     facts.agent = .init(pid: 4711, owner: 0, openFileLimit: 65536, unit: "muster.service")
     facts.hasServiceManager = true
     facts.hasUnitFile = true
+    facts.components = ComponentFacts(answer: ComponentsAnswer(folder: "/opt/bin"))
+    facts.components?.answer.hasDNS = true
     facts.socketAnswers = true
     facts.isClockSynchronized = true
     facts.node = .value(nodeFile(role))

@@ -14,7 +14,7 @@ struct OwnProxyTests {
       dataDirectory: DataDirectory("/nowhere"), name: "n1", address: try Host(parsing: address),
       listen: try Host(parsing: listen ?? address), extraAddresses: [], clusterPort: 25000,
       datastorePort: 19001, apiserverPort: 16443,
-      apiserverEndpoint: try endpoint.map { try Address(parsing: $0) }, failureDomain: "1")
+      givenEndpoint: try endpoint.map { try Address(parsing: $0) }, failureDomain: "1")
     change(&settings)
     return settings
   }

@@ -17,7 +17,7 @@ extension Program {
       init() throws {
         folder = URL(fileURLWithPath: "/tmp/muster-examples-\(UUID().uuidString)")
         try write("", "asked")
-        for program in ["systemctl", "kubeadm", "k3s", "microk8s", "kubectl"] {
+        for program in ["systemctl", "kubeadm", "k3s", "microk8s", "kubectl", "muster"] {
           let script = """
             #!/bin/bash
             cd "\(folder.path)"
@@ -118,6 +118,28 @@ extension Program {
       try process.run()
       process.waitUntilExit()
       try #require(process.terminationStatus == 0)
+    }
+
+    @Test("kubeadm and k3s get certificates for muster's datastore before they start")
+    func datastore() throws {
+      try withMachine { machine in
+        try machine.write(
+          "KUBEADM_DATASTORE=yes\nDATASTORE_ENDPOINTS=https://10.0.0.1:2379\n", "settings")
+        #expect(try machine.run("k3s", "formed", about: "n2", isSelf: true).code == 0)
+        #expect(try machine.takeCommands().isEmpty, "only the first node starts alone")
+        try makeAuthority(machine, "data/received/pki")
+        for file in ["data/received/token", "k3s/server/token", "k3s/server/agent-token"] {
+          try machine.write("secret\n", file)
+        }
+        for (example, start) in [("k3s", "enable --now k3s"), ("kubeadm", "kubeadm join")] {
+          #expect(try machine.run(example, "joined", about: "n2", isSelf: true).code == 0)
+          let parts = try machine.takeCommands().joined().components(separatedBy: start)
+          #expect(parts.count == 2 && parts[0].contains("muster datastore credentials"))
+        }
+        let configuration = machine.text("k3s-etc/config.yaml.d/50-muster.yaml")
+        #expect(configuration.contains(#"datastore-endpoint: "https://10.0.0.1:2379""#))
+        #expect(!configuration.contains("server:"))
+      }
     }
 
     @Test("kubeadm: the first node initializes Kubernetes, and puts joiners' files into bundle/")

@@ -46,6 +46,7 @@ extension Program {
         let (node, worker) = (sandbox.addNode("n1"), sandbox.addNode("w1"))
         for node in [node, worker] {
           node.flags = ["--metrics", "\(node.address):25001"]
+          if node === worker { node.flags += ["--kubernetes", sandbox.folder.path] }
           try await node.start()
         }
         try await node.admit(worker, worker: true)

@@ -74,7 +74,10 @@ final class Sandbox {
 
   /// Kills the agents that still run, and removes the folder.
   func end() {
-    for node in nodes { node.kill() }
+    for node in nodes {
+      node.kill()
+      node.killComponents()
+    }
     try? FileManager.default.removeItem(at: folder)
   }
 }

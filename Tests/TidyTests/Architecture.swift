@@ -53,6 +53,10 @@ enum Architecture {
       "CLinux", "Crypto", "EventLog", "History", "LocalNode", "Logging", "Membership", "NIOPosix",
       "Projections", "Replication", "Transport",
     ]),
+    "Components": system.union(foundation).union([
+      "AsyncHTTPClient", "CLinux", "Crypto", "LocalNode", "Logging", "Membership", "NIOCore",
+      "NIOHTTP1", "NIOSSL", "Transport", "YAML",
+    ]),
     "KubernetesAPI": system.union(foundation).union([
       "History", "LocalNode", "Membership", "Projections",
     ]),
@@ -64,7 +68,8 @@ enum Architecture {
       "Projections", "Transport", "WorkerProxy", "YAML",
     ]),
     "Agent": system.union(foundation).union([
-      "AsyncHTTPClient", "Crypto", "Datastore", "DatastoreNode", "DatastoreStorage", "EtcdAPI",
+      "AsyncHTTPClient", "Components", "Crypto", "Datastore", "DatastoreNode", "DatastoreStorage",
+      "EtcdAPI",
       "EventLog", "HTTPTypes", "History", "Hooks", "Hummingbird",
       "HummingbirdCore", "HummingbirdTLS", "KubernetesAPI", "LocalNode", "Logging", "Membership",
       "MicroK8s", "Monitoring", "NIOCore", "NIOFoundationEssentialsCompat", "NIOHTTP1",
@@ -79,7 +84,8 @@ enum Architecture {
       "EventLog", "Membership", "Projections", "Raft", "Replication", "Schema", "Synchronization",
     ],
     "muster": system.union(foundation).union([
-      "Agent", "ArgumentParser", "Backup", "DatastoreCopy", "Doctor", "History", "LocalNode",
+      "Agent", "ArgumentParser", "Backup", "Components", "DatastoreCopy", "Doctor", "History",
+      "LocalNode",
       "Membership", "Projections", "WorkerProxy",
     ]),
     "muster-sim": system.union(foundation).union(["Raft", "Simulator"]),
@@ -88,7 +94,8 @@ enum Architecture {
   /// The targets that may read clocks and random numbers; the others get them from their callers.
   /// The two programs only measure how long a person waits.
   static let impureTargets: Set<String> = [
-    "LocalNode", "WorkerProxy", "Hooks", "Doctor", "Agent", "Backup", "Simulator", "muster",
+    "LocalNode", "WorkerProxy", "Hooks", "Doctor", "Agent", "Backup", "Components", "Simulator",
+    "muster",
     "muster-sim",
   ]
 
@@ -108,7 +115,7 @@ enum Architecture {
     "Sources/DatastoreStorage/RequestLog+Restore.swift":
       "files need system calls, which take pointers",
     "Sources/Transport/ServiceNotification.swift": "sockaddr_un has no other initialiser",
-    "Sources/Transport/Identity/KubernetesAuthority+Datastore.swift":
+    "Sources/Transport/Identity/KubernetesAuthority+Derived.swift":
       "a key's bytes are only lent through a pointer",
     "Sources/Transport/Identity/PrivateFile.swift":
       "secrets need file modes and syncs that only system calls offer",

@@ -109,6 +109,14 @@ groups:
           summary: "{{ $labels.instance }} reaches no API server"
           description: "Its kubelet and its pods are cut off from the control plane. On the node: muster doctor"
 
+      - alert: MusterComponentFails
+        expr: muster_component_ready == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.component }} is not ready on {{ $labels.instance }}"
+          description: "On the node: muster kubernetes status"
+
       - alert: MusterHookFails
         expr: muster_hooks_failing > 0
         for: 10m

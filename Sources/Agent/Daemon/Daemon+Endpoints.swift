@@ -14,7 +14,8 @@ extension Daemon {
   ) async -> EndpointRefreshed? {
     let recorded = await node.driver.withReplica { $0.cluster.node(ownID) }
     let isReady =
-      settings.apiserverEndpoint == nil ? true : isReady ?? recorded?.apiserverReady ?? false
+      settings.apiserverEndpoint == nil
+      ? !settings.isArbiter : isReady ?? recorded?.apiserverReady ?? false
     let update = EndpointRefreshed(
       node: ownID, endpoints: settings.endpoints(for: .controlPlane), apiserverReady: isReady,
       version: settings.versionField(for: .controlPlane))
@@ -28,7 +29,7 @@ extension Daemon {
     return APIServerWatch(
       endpoint, group: httpGroup,
       authority: try KubernetesFiles(directory).authorityPEM()?.certificate,
-      logger: logger,
+      isSupervised: settings.kubernetes != nil, logger: logger,
       recorded: {
         await node.driver.withReplica { replica in
           replica.cluster.node(ownID).flatMap { $0.isActive ? $0.apiserverReady : nil }

@@ -36,6 +36,7 @@ extension Daemon {
   var alerts: [Alert] {
     guard case .controlPlane(let node) = mode else { return [] }
     return successionAlerts(node.appliedState.directory) + node.appliedState.duplicateAlerts
+      + componentAlerts.withLock { $0.current(at: MonotonicClock.now()) }
   }
 
   private func successionAlerts(_ directory: MemberDirectory) -> [Alert] {

@@ -12,7 +12,12 @@ extension Daemon {
     guard let member = await node.driver.withReplica({ $0.cluster.node(matching: target) }) else {
       return nil
     }
-    return ["Workloads on \(member.name) run until the machine is stopped."]
+    let workloads =
+      member.record.kubernetes == nil
+      ? "Workloads on \(member.name) run until the machine is stopped."
+      : "Its Node is deleted and its kubelet's certificate revoked once an API server is ready. "
+        + "Containers that are left there run until the machine is stopped, or muster leave is run."
+    return [workloads]
       + credentials(of: member.name, isControlPlane: member.isControlPlane)
       + (member.certificate(.kubelet).map {
         [

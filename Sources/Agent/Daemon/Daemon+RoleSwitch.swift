@@ -82,6 +82,7 @@ extension Daemon {
     try ProxyArguments.writeDefaults(directory)
     var newFile = file
     newFile.role = .worker
+    newFile.isArbiter = nil
     newFile.roleIndex = index
     try recordDemotionForHooks(newFile, list, index)
     try await switchRole(newFile)

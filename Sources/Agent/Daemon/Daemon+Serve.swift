@@ -23,11 +23,14 @@ extension Daemon {
     _ command: Command, id: CommandID, actor: String, reason: String = "", timeout: Duration
   ) async throws -> Appended {
     let node = try controlPlane("change the cluster")
-    let outcome = await node.driver.submit(
+    var notes: [String]?
+    let outcome = await submitAfterDrain(
       Membership.Request(
         id: id, command: command, actor: actor, reason: reason, origin: file.nodeID),
-      timeout: timeout)
-    let appended = try Self.appended(outcome)
+      on: node, timeout: timeout
+    ) { notes = [$0] }
+    var appended = try Self.appended(outcome)
+    appended.notes = notes
     _ = await node.appliedState.applied.wait(above: appended.last - 1, timeout: .seconds(1))
     return appended
   }
@@ -60,20 +63,7 @@ extension Daemon {
     let node = try controlPlane("admit nodes")
     let record = try Self.record(joinRequest, key: key)
     guard let id = CommandID(joinRequest.command) else { throw Query.missingCommandID }
-    let (offset, isAbsurd) = joinRequest.clock.subtractingReportingOverflow(
-      Timestamp.now.milliseconds)
-    guard !isAbsurd, offset.magnitude <= 3_600_000 else {
-      throw APIError(
-        "cannot join: the clocks of the two machines differ by \(offset.magnitude / 1000) s, more "
-          + "than an "
-          + "hour; set them right first", code: "clock", exitCode: 6)
-    }
-    guard joinRequest.eventFormat == Version.eventFormat else {
-      throw APIError(
-        "cannot join: \(joinRequest.name) understands events of format "
-          + "\(joinRequest.eventFormat), this cluster writes \(Version.eventFormat); use the same "
-          + "version of muster", code: "version", exitCode: 6)
-    }
+    try Self.requireCompatible(joinRequest)
     let secret = Self.digest(joinRequest.token)
     let (token, isMember) = await node.driver.withReplica { replica in
       (replica.cluster.token(secret: secret)?.token.id, replica.cluster.activeNode(key: key) != nil)
@@ -85,6 +75,7 @@ extension Daemon {
       try await requireReadableLog(
         joinRequest.newestEventFormat, by: record.name, to: "join", on: node)
     }
+    if !isMember { try await requireAllowedRelease(record, as: record.role, to: "join", on: node) }
     let actor = token.map { "token \($0)" } ?? joinRequest.name
     // The bundle is checked first: a node joins with its whole bundle or not at all.
     let bundle = try bundle(for: record.role, action: "join")
@@ -97,7 +88,8 @@ extension Daemon {
     // A node that would be refused anyway gets that reason, not that its address is unreachable.
     let isNew = !isMember && joinRequest.follows == nil && refusal == nil
     let peers = isNew || joinRequest.dryRun ? await peersInContact(node) : []
-    let warning = isNew ? try await reach(record, with: peers) : nil
+    var warning = isNew ? try await reach(record, with: peers) : nil
+    if warning == nil { warning = await missingKubelet(record, on: node) }
     if joinRequest.dryRun {
       var answer = try joinAnswer(node, record: record, index: index)
       answer.warning = warning
@@ -122,6 +114,24 @@ extension Daemon {
     if !bundle.isEmpty { answer.bundle = bundle.encoded }
     answer.warning = warning
     return answer
+  }
+
+  /// Refuses a node whose clock or event schema does not fit this node's.
+  private static func requireCompatible(_ joinRequest: JoinRequest) throws {
+    let (offset, isAbsurd) = joinRequest.clock.subtractingReportingOverflow(
+      Timestamp.now.milliseconds)
+    guard !isAbsurd, offset.magnitude <= 3_600_000 else {
+      throw APIError(
+        "cannot join: the clocks of the two machines differ by \(offset.magnitude / 1000) s, more "
+          + "than an "
+          + "hour; set them right first", code: "clock", exitCode: 6)
+    }
+    guard joinRequest.eventFormat == Version.eventFormat else {
+      throw APIError(
+        "cannot join: \(joinRequest.name) understands events of format "
+          + "\(joinRequest.eventFormat), this cluster writes \(Version.eventFormat); use the same "
+          + "version of muster", code: "version", exitCode: 6)
+    }
   }
 
   /// Refuses a copy of a member's data directory: the member still answers with the same key

@@ -1,5 +1,6 @@
 // Starts an agent from its data directory, and stops it.
 
+import Components
 import EventLog
 import Hooks
 import Hummingbird
@@ -174,7 +175,7 @@ extension Daemon {
   }
 
   /// Writes a file that the node does not need, and only logs a failure, such as a full disk.
-  private func loggingFailure(_ write: () throws -> Void) rethrows {
+  func loggingFailure(_ write: () throws -> Void) rethrows {
     do {
       try write()
     } catch let failure as Failure {
@@ -186,6 +187,7 @@ extension Daemon {
   /// answered, and the node stops last.
   private func stop() async {
     state.withLock { $0.isStopping = true }
+    await releaseComponents()
     if case .controlPlane(let node) = mode {
       await node.handOver()
       // Answers long polls and ends streams.
@@ -205,7 +207,7 @@ extension Daemon {
     async let stoppedMetrics: Void? = metrics?.stop()
     await local?.stop()
     _ = await (stoppedKubernetes, stoppedCluster, stoppedMetrics)
-    await stopNode()
+    await stopNode(keepsComponents: true)
     if let client = servers.withLock({ $0.client }) { await client.shutdown() }
     try? directory.remove(directory.socket)
   }
@@ -222,6 +224,10 @@ extension Daemon {
       demoted: { notice in Task { await self.learnOfDemotion(notice) } },
       promoted: { Task { await self.learnOfPromotion() } },
       stopped: { failure in self.end.finish(.failure(failure)) })
+    let isArbiter = file.role == .controlPlane && file.isArbiter == true
+    updateSettings { $0.isArbiter = isArbiter }
+    // Before the datastore serves: the node may have changed its cluster while no agent ran.
+    await Supervisor.clear(directory, keeping: componentNode)
     let newMode: Mode
     if let departure = file.departed {
       newMode = .departed(departure)
@@ -241,16 +247,22 @@ extension Daemon {
       switch newMode {
       case .controlPlane(let node): try await startKubernetes(node)
       case .worker:
-        try loggingFailure { try KubernetesFiles(directory).writeWorkerKubeconfig(settings) }
+        try loggingFailure {
+          try KubernetesFiles(directory).writeWorkerKubeconfig(
+            settings, certificate: settings.kubernetes == nil ? nil : directory.nodeCertificate)
+        }
       case .starting, .departed: break
       }
     } catch {
-      await stopNode()
+      await stopNode(keepsComponents: true)
       throw error
     }
+    await startComponents()
   }
 
-  func stopNode() async {
+  /// - Parameter keepsComponents: whether Kubernetes goes on, because the same node starts again.
+  func stopNode(keepsComponents: Bool = false) async {
+    await keepsComponents ? releaseComponents() : stopComponents()
     await hooks.stop()
     let mode = state.withLock { state in
       defer { state.mode = .starting }
@@ -277,7 +289,7 @@ extension Daemon {
     }
     switch mode {
     case .controlPlane(let node): await announce(ownID, by: node)
-    case .worker(let worker): worker.announce(ownID)
+    case .worker(let worker): worker.announce(ownID, version: settings.versionField(for: .worker))
     case .starting, .departed: break
     }
   }
@@ -353,35 +365,5 @@ extension Daemon {
       on: .unixDomainSocket(path: directory.socket), named: directory.socket, tls: nil,
       loops: httpGroup, logger: logger)
     servers.withLock { $0.local = server }
-  }
-
-  /// Starts the embedded Kubernetes API, or checks the real API server of this node.
-  private func startKubernetes(_ node: ControlPlane) async throws {
-    try loggingFailure {
-      try KubernetesFiles(directory).writeKubeconfig(server: settings.apiserverAddress)
-    }
-    if settings.apiserverEndpoint == nil {
-      let server = try await KubernetesServer.start(self, node)
-      servers.withLock { $0.kubernetes = server }
-    } else {
-      let watch = try watchAPIServer(node)
-      servers.withLock { $0.watch = watch }
-    }
-    let proxy = await ControlPlaneProxy.start(context, node.appliedState)
-    let datastore = await DatastoreServer.start(context, node.datastore)
-    servers.withLock { ($0.proxy, $0.datastore) = (proxy, datastore) }
-  }
-
-  private func stopKubernetes() async {
-    let (server, proxy, watch, datastore) = servers.withLock { servers in
-      defer {
-        (servers.kubernetes, servers.proxy, servers.watch, servers.datastore) = (nil, nil, nil, nil)
-      }
-      return (servers.kubernetes, servers.proxy, servers.watch, servers.datastore)
-    }
-    await datastore?.stop()
-    await watch?.stop()
-    await proxy?.stop()
-    await server?.stop()
   }
 }

@@ -61,6 +61,7 @@ package final class Daemon: Sendable {
   let servers = Mutex(Servers())
   /// Browsers that may open the history page.
   let pages = Mutex(PageAccess())
+  let componentAlerts = Mutex(ComponentAlerts())
   let invitations = Mutex(InvitationDrafts())
   let backups = Mutex(BackupLedger())
   /// What this node knows of clusters that continue the history of its own.
@@ -80,6 +81,7 @@ package final class Daemon: Sendable {
     var proxy: ControlPlaneProxy?
     var watch: APIServerWatch?
     var datastore: DatastoreServer?
+    var components: RunningComponents?
     var local: HTTPServer?
     var metrics: HTTPServer?
     var client: ClusterClient?
@@ -125,8 +127,9 @@ package final class Daemon: Sendable {
     }
   }
 
-  /// Sets the name by which the cluster knows this node.
-  func setName(_ newName: String) { currentSettings.withLock { $0.name = newName } }
+  func updateSettings(_ change: (inout Settings) -> Void) {
+    currentSettings.withLock { change(&$0) }
+  }
 
   /// The limit on connections from non-members, shared by all open ports.
   var pendingConnections: PendingConnections {

@@ -1,6 +1,7 @@
 // Checks before a node asks for membership: it is free to join, the other side has the right
 // certificate, and the control plane is reachable.
 
+import Components
 import LocalNode
 import Logging
 import Membership
@@ -37,7 +38,15 @@ extension Daemon {
     let state: String
     do {
       guard try await node.datastore.hasKeys() else { return }
-      state = "has objects"
+      if settings.kubernetes == nil {
+        state = "has objects"
+      } else {
+        let limit = 20_000
+        let keys = try await node.datastore.keys(limit: limit)
+        let own = keys.first { !InitialObjects.contains($0) }
+        guard own != nil || keys.count == limit else { return }
+        state = "has objects" + (own.map { " like \(quoted($0))" } ?? "")
+      }
     } catch {
       state = "may have objects, but cannot be read (\(error))"
     }
@@ -86,13 +95,14 @@ extension Daemon {
     }
     if let earlier = try JoinIntent.load(directory), earlier.connection == localJoin.connection,
       earlier.worker == localJoin.worker, earlier.replaces == localJoin.replaces,
-      earlier.name == localJoin.name
+      earlier.name == localJoin.name, earlier.arbiter == localJoin.arbiter
     {
       return (earlier, true)
     }
     let intent = JoinIntent(
       command: CommandID.generate().description, connection: localJoin.connection,
-      worker: localJoin.worker, replaces: localJoin.replaces, name: localJoin.name,
+      worker: localJoin.worker, arbiter: localJoin.arbiter, replaces: localJoin.replaces,
+      name: localJoin.name,
       certificate: certificate)
     return (intent, false)
   }

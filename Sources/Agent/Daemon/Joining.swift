@@ -5,6 +5,7 @@
 // failure before that event leaves the node as it was. After it, only the switch to the new cluster
 // is left, which a restart finishes.
 
+import Components
 import FoundationEssentials
 import LocalNode
 import Logging
@@ -21,6 +22,8 @@ struct JoinIntent: Codable, Sendable {
   var command: String
   var connection: String
   var worker: Bool
+  /// True if it joins as an arbiter.
+  var arbiter: Bool?
   /// The member to replace, as it was typed.
   var replaces: String?
   /// The name to join under, if not the node's current one.
@@ -120,6 +123,7 @@ extension Daemon {
     _ localJoin: LocalJoin, _ connection: JoinString, until deadline: UInt64,
     report: ProgressHandler
   ) async throws -> (JoinIntent, JoinAnswer) {
+    await supervisor?.waitForPrograms()
     var (intent, isRepeated) = try await prepare(localJoin, connection, report: report)
     if !isRepeated { try await requireReachableControlPlane(intent, connection, report: report) }
     if isChangeCancelled { throw Self.cancelledError }
@@ -218,6 +222,8 @@ extension Daemon {
   func joinRequest(_ intent: JoinIntent, token: String, role: NodeRole, dryRun: Bool)
     -> JoinRequest
   {
+    var settings = settings
+    settings.isArbiter = intent.arbiter == true
     let endpoints = settings.endpoints(for: role)
     return JoinRequest(
       command: intent.command, token: token, node: file.node, name: intent.name ?? settings.name,
@@ -265,10 +271,11 @@ extension Daemon {
     newFile.joinedBy = joinedBy
     newFile.departed = nil
     newFile.roleIndex = nil
+    newFile.isArbiter = intent.arbiter
     if let name = intent.name, name != oldFile.name {
       newFile.earlierName = oldFile.name
       newFile.name = name
-      setName(name)
+      updateSettings { $0.name = name }
     }
     if let node = intent.node { newFile.node = node }
     if role == .worker {

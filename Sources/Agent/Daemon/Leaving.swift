@@ -99,12 +99,16 @@ extension Daemon {
     intent.departed = true
     try intent.save(directory)
     let remains = credentials(of: name, isControlPlane: file.role == .controlPlane)
+    let workloads =
+      settings.kubernetes == nil
+      ? "Workloads on \(name) run until the machine is stopped."
+      : "A new Kubernetes starts here, and ends the pods of the old one."
     report(ProgressLine(progress: "give up the cluster: archive the log, make a new identity"))
     try await formNewCluster(intent, before: before)
     report(
       ProgressLine(
         output: "This node has left the cluster and is a cluster of its own again.\n"
-          + (["Workloads on \(name) run until the machine is stopped."] + remains)
+          + ([workloads] + remains)
           .joined(separator: "\n")))
     try await hooks.waitForHooks(
       .left, index: nil, standing: "this node has left its cluster and is one of its own",
@@ -113,7 +117,7 @@ extension Daemon {
 
   /// Whether this node is alone in its cluster, and cannot leave it. A worker, or a node without
   /// the log yet, is not alone.
-  private var isAlone: Bool {
+  var isAlone: Bool {
     get async {
       guard case .controlPlane(let node) = mode else { return false }
       return await node.driver.withReplica { replica in
@@ -124,7 +128,7 @@ extension Daemon {
   }
 
   private func askToLeave(
-    _ intent: inout LeaveIntent, actor: String, timeout: Duration, report: ProgressHandler
+    _ intent: inout LeaveIntent, actor: String, timeout: Duration, report: @escaping ProgressHandler
   ) async throws {
     guard let id = CommandID(intent.command), let node = file.nodeID else {
       throw Failure("cannot leave: \(directory.leaveIntent) is damaged; remove it", exitCode: 65)
@@ -136,7 +140,11 @@ extension Daemon {
     let outcome: RequestOutcome?
     switch mode {
     case .controlPlane(let running):
-      outcome = try await firstOutcome { await running.driver.submit(request, timeout: timeout) }
+      outcome = try await firstOutcome {
+        await self.submitAfterDrain(request, on: running, timeout: timeout) {
+          report(ProgressLine(progress: $0))
+        }
+      }
       if isChangeCancelled { running.driver.post(.withdraw(id)) }
     case .worker(let worker):
       outcome = try await firstOutcome {
@@ -260,7 +268,9 @@ extension Daemon {
       try Formation.removeIdentity(directory.newIdentity, directory)
       let identity = try NodeIdentity.loadOrCreate(in: directory.newIdentity)
       // The archive has the objects. Clients that know them must not find an empty datastore.
-      let hadDatastore = directory.exists(directory.datastoreMark)
+      // An API server that muster runs has been stopped, and begins anew.
+      let hadDatastore = directory.exists(directory.datastoreMark) && settings.kubernetes == nil
+      updateSettings { $0.isArbiter = false }
       _ = try Formation.form(
         settings, identity: identity, into: directory.newIdentity,
         datastore: hadDatastore ? .awaitsCopy(after: revision) : .later)

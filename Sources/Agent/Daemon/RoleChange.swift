@@ -22,8 +22,10 @@ extension Daemon {
   func changeRole(
     _ roleChange: LocalRoleChange, actor: String, report: @escaping ProgressHandler
   ) async throws {
-    guard let role = NodeRole(named: roleChange.role) else {
-      throw Failure("unknown role \"\(roleChange.role)\": worker or control-plane", exitCode: 2)
+    let isArbiter = roleChange.role == Self.arbiterRole
+    guard let role = isArbiter ? .controlPlane : NodeRole(named: roleChange.role) else {
+      throw Failure(
+        "unknown role \"\(roleChange.role)\": worker, control-plane or arbiter", exitCode: 2)
     }
     guard let id = CommandID(roleChange.command) else { throw Query.missingCommandID }
     let deadline =
@@ -37,13 +39,22 @@ extension Daemon {
         return (member, replica.cluster.departure?.node == member.id)
       }
     }.get()
+    let title = isArbiter ? "an arbiter" : "a \(role.name) node"
     if member.record.role == role, !isMoving {
+      if member.record.isArbiter != isArbiter {
+        try await changeArbiter(member, to: isArbiter, on: node, until: deadline, report: report)
+        return report(ProgressLine(output: "\(member.name) is \(title) now."))
+      }
       let pending = try? await pendingReason(member, as: role)
       return report(
         ProgressLine(
-          output: "\(member.name) is a \(role.name) node already (since index "
+          output: "\(member.name) is \(title) already (since index "
             + "\(member.roleIndex)); nothing was changed."
             + (pending.flatMap { $0 }.map { "\nIt does not serve yet: \($0)" } ?? "")))
+    }
+    if !isArbiter {
+      let action = "make \(member.name) \(title)"
+      try await requireAllowedRelease(member.record, as: role, to: action, on: node)
     }
     var change = Command.ChangeRole(target: member.id.description, role: role)
     if role == .controlPlane {
@@ -51,18 +62,21 @@ extension Daemon {
       change.endpoints = try await ask(member, on: node, report: report)
       try await requireReachable(member, on: node)
       change.bundle = try bundle(for: role, action: "promote \(member.name)").digest
+      if !member.isControlPlane { try await setArbiter(isArbiter, on: member) }
     }
     let command = Command.changeRole(change)
     report(ProgressLine(progress: "ask the cluster: \(member.name) \(role.name)"))
     let request = Membership.Request(
       id: id, command: command, actor: actor, reason: roleChange.reason, origin: file.nodeID)
-    let index = try await submitUntilDecided(request, of: member, on: node, until: deadline)
+    let index = try await draining(isArbiter ? member : nil, on: node, until: deadline, report) {
+      try await submitUntilDecided(request, of: member, on: node, until: deadline)
+    }
     report(
       ProgressLine(
         progress: "recorded: \(member.name) is a \(role.name) node"
           + (index.map { " since index \($0)" } ?? "")))
     try await wait(for: member, as: role, until: deadline, report: report)
-    report(ProgressLine(output: "\(member.name) is a \(role.name) node now."))
+    report(ProgressLine(output: "\(member.name) is \(title) now."))
   }
 
   /// Asks the worker for its addresses as a control-plane node.

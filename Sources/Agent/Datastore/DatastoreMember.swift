@@ -333,6 +333,11 @@ final class DatastoreMember: Sendable {
     return try await loop.submit { self.state.value.node?.hasKeys ?? false }.get()
   }
 
+  /// Returns the first keys of a datastore that runs.
+  func keys(limit: Int) async throws -> [String] {
+    try await loop.submit { try self.state.value.node?.keys(limit: limit) ?? [] }.get()
+  }
+
   // MARK: Stopping
 
   /// Hands leadership over, so that clients of other nodes need not wait for an election.

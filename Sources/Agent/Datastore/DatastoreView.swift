@@ -19,7 +19,7 @@ extension Routes {
       let query = Query(request)
       let answer = try await daemon.datastoreAnswer(node, asksLeader: !query.flag("own"))
       return AgentResponse.text(
-        try Rendering.datastore(answer, format: query.text("format") ?? "json"))
+        try Rendering.text(answer, pretty: answer.pretty, format: query.text("format") ?? "json"))
     }
     guard isLocal else { return }
     route(router, .post, "/v1/datastore/replace") { _, _ in

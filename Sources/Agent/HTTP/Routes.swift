@@ -35,6 +35,7 @@ struct Routes: Sendable {
     roles(router)
     whatIf(router)
     forecast(router)
+    components(router)
     microK8s(router)
     datastore(router)
     if isLocal { nodeCommands(router) }
@@ -208,7 +209,7 @@ struct Routes: Sendable {
       var appended = try await daemon.append(
         .removeNode(.init(target: body.target, force: body.force)), id: id, actor: actor,
         reason: body.reason, timeout: Query(request).timeout)
-      appended.notes = remains
+      appended.notes = remains.map { (appended.notes ?? []) + $0 }
       return try AgentResponse.json(appended)
     }
     policyAndMaintenance(router)
@@ -251,7 +252,8 @@ struct Routes: Sendable {
     }
     guard clientRequest.command.isClientCommand else { throw Self.forbidden }
     let node = try daemon.controlPlane("decide")
-    let outcome = await node.driver.submit(clientRequest, timeout: Query(request).timeout)
+    let outcome = await daemon.submitAfterDrain(
+      clientRequest, on: node, timeout: Query(request).timeout)
     return Response(
       status: .ok, headers: [.contentType: "application/x-protobuf"],
       body: .init(byteBuffer: ByteBuffer(bytes: Frame.answer(id: 0, outcome: outcome).encoded())))

@@ -30,6 +30,8 @@ extension Daemon {
   ///   - force: for `leave` and `remove-node`: 1 with `--force`, 0 without.
   func preview(_ verb: String, of target: String?, force: String? = nil) async throws -> Preview {
     let target = target ?? settings.name
+    if let preview = await arbiterPreview(verb, of: target) { return preview }
+    let verb = verb == Self.arbiterRole ? "promote" : verb
     var preview = try await simulate(verb, of: target, force: force)
     guard ["leave", "fail", "demote", "remove"].contains(verb), case .controlPlane(let node) = mode,
       let member = await node.driver.withReplica({ replica in

@@ -2,6 +2,7 @@
 //
 // Whatever may hang, like a disk, is waited for only as long as a scrape can take.
 
+import Components
 import DatastoreNode
 import EventLog
 import Hooks
@@ -31,6 +32,7 @@ extension Daemon {
         unreadiness == nil ? 1 : 0)
       await addFiles(to: &page)
       addHooks(to: &page)
+      await addComponents(to: &page)
       switch mode {
       case .controlPlane(let node):
         await addCluster(of: node, to: &page)
@@ -52,7 +54,7 @@ extension Daemon {
   private func addFiles(to page: inout MetricsPage) async {
     let directory = directory
     let found = await TimeLimit.runBlocking(Self.patience) {
-      (DiskSpace(at: directory.path), KubernetesFiles(directory).certificateEnds)
+      (DiskSpace(at: directory.path), directory.certificateEnds)
     }
     guard let (space, ends) = found else { return }
     if let space {
@@ -82,6 +84,18 @@ extension Daemon {
         let words = run.split(separator: " ").map(String.init)
         return (["hook": words[0], "result": words[1]], count)
       })
+  }
+
+  private func addComponents(to page: inout MetricsPage) async {
+    guard let supervisor,
+      let rows = await TimeLimit.run(Self.patience, { await supervisor.answer.components })
+    else { return }
+    page.add(
+      "muster_component_ready", .gauge, "Whether a Kubernetes component that muster runs is ready.",
+      rows.map { (["component": $0.name], $0.state == .ready ? 1 : 0) })
+    page.add(
+      "muster_component_restarts_total", .counter, "How often such a component ended or hung.",
+      rows.map { (["component": $0.name], $0.restarts) })
   }
 
   private func add(_ proxy: TCPProxy, to page: inout MetricsPage) {

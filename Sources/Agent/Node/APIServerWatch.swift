@@ -25,10 +25,12 @@ final class APIServerWatch: Sendable {
 
   /// Starts checking `endpoint`, until `stop()`.
   /// - Parameters:
+  ///   - isSupervised: whether muster runs the server.
   ///   - recorded: returns what the log says; nil if this node is no active member.
   ///   - tell: reports the new state to the log; returns whether the log accepted it.
   init(
-    _ endpoint: Address, group: any EventLoopGroup, authority: String?, logger: Logger,
+    _ endpoint: Address, group: any EventLoopGroup, authority: String?, isSupervised: Bool,
+    logger: Logger,
     recorded: @escaping @Sendable () async -> Bool?,
     tell: @escaping @Sendable (_ isReady: Bool) async -> Bool
   ) {
@@ -38,8 +40,10 @@ final class APIServerWatch: Sendable {
     let http = HTTPClient(eventLoopGroupProvider: .shared(group), configuration: configuration)
     self.http = http
     task = Task {
-      var probe = Probe(http: http, endpoint: endpoint, authority: authority, logger: logger)
-      var readiness = ReadinessDebouncer()
+      var probe = Probe(
+        http: http, endpoint: endpoint, authority: authority, isSupervised: isSupervised,
+        logger: logger)
+      var readiness = ReadinessDebouncer(trustsFirstReady: isSupervised)
       while !Task.isCancelled {
         let isReady = await probe.look()
         if Task.isCancelled { return }
@@ -64,6 +68,7 @@ final class APIServerWatch: Sendable {
     let http: HTTPClient
     let endpoint: Address
     let authority: String?
+    let isSupervised: Bool
     let logger: Logger
     /// Whether another CA than the cluster's Kubernetes CA issued the server's certificate.
     var hasForeignCertificate = false
@@ -76,7 +81,7 @@ final class APIServerWatch: Sendable {
           return false
         } catch {
           let kind = TransportError(error, subject: "\(endpoint)").kind
-          guard kind == .unexpectedKey else { return false }
+          guard kind == .unexpectedKey, !isSupervised else { return false }
         }
       }
       guard let isReady = try? await ask(roots: nil) else { return false }
@@ -104,7 +109,8 @@ final class APIServerWatch: Sendable {
       let response = try await http.execute(request, timeout: APIServerWatch.timeout)
       // Reading the whole body lets the connection be reused.
       _ = try? await response.body.collect(upTo: 64 << 10)
-      return response.status.code < 500
+      // With muster's flags, a server says 403 until it has read its roles.
+      return response.status.code < 500 && !(isSupervised && response.status == .forbidden)
     }
   }
 }

@@ -21,7 +21,7 @@ final class ControlPlaneProxy: Sendable {
       context.logger.info("no proxy to the API servers on this node: \(reason)")
     }
     guard !listener.hosts.isEmpty else { return nil }
-    var options = ProxyOptions()
+    var options = context.settings.proxyOptions
     // There are few clients, so one thread and infrequent checks are enough. A client notices a
     // failed server by itself.
     options.threads = 1
@@ -68,13 +68,19 @@ final class ControlPlaneProxy: Sendable {
 }
 
 extension Settings {
+  var proxyOptions: ProxyOptions {
+    var options = ProxyOptions()
+    options.isForbiddenUnready = kubernetes != nil
+    return options
+  }
+
   /// The hosts where a control-plane node's proxy listens; if there are none, the reason.
   var ownProxy: (hosts: [String], reason: String?) {
     guard hasProxy else { return ([], "--no-proxy") }
     let port = apiserverPort
-    if let real = apiserverEndpoint {
+    if isArbiter || apiserverEndpoint != nil {
       // With this port taken, an API server that binds to all addresses could not start.
-      guard Int(real.port) != port else {
+      guard apiserverEndpoint.map({ Int($0.port) }) != port else {
         return (
           [], "port \(port) is the API server's own; give the proxy another with --apiserver-port"
         )

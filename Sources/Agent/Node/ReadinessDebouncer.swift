@@ -12,8 +12,10 @@ struct ReadinessDebouncer: Equatable, Sendable {
   private var differsSince: UInt64?
   /// The times of the reports within the last hour.
   private var reportTimes: [UInt64] = []
+  /// Whether the first report is made at once if the server is ready.
+  private let trustsFirstReady: Bool
 
-  init() {}
+  init(trustsFirstReady: Bool = false) { self.trustsFirstReady = trustsFirstReady }
 
   /// Takes an observation.
   /// - Parameters:
@@ -26,6 +28,7 @@ struct ReadinessDebouncer: Equatable, Sendable {
       differsSince = nil
       return false
     }
+    if trustsFirstReady, isReady, reportTimes.isEmpty { return true }
     let since = differsSince ?? now
     differsSince = since
     return now - min(now, since) >= requiredDuration(at: now)

@@ -180,6 +180,9 @@ struct NodeJSON: Encodable {
   var index: UInt64?
   var lag: UInt64?
   var joinIndex: UInt64
+  /// True for an arbiter; else left out.
+  var arbiter: Bool?
+  var kubernetesVersion: String?
 
   init(_ row: NodeRow) {
     id = row.id.description
@@ -199,6 +202,8 @@ struct NodeJSON: Encodable {
     index = row.index
     lag = row.lag
     joinIndex = row.joinIndex
+    arbiter = row.isArbiter ? true : nil
+    kubernetesVersion = row.kubernetes?.description
   }
 }
 
@@ -266,9 +271,12 @@ package enum Rendering {
     }
   }
 
-  static func datastore(_ answer: DatastoreAnswer, format: String) throws -> String {
+  /// Returns an answer as JSON or YAML, or its text for people.
+  package static func text(_ answer: some Encodable, pretty: String, format: String) throws
+    -> String
+  {
     switch format {
-    case "pretty": answer.pretty
+    case "pretty": pretty
     case "json": try json(answer)
     case "yaml": try YAMLEncoder().encode(answer)
     default: throw unknown(format, "pretty, json or yaml")

@@ -27,6 +27,8 @@ final class WorkerNode: Sendable {
   private let hooks: ControlPlane.Hooks
   let state: Mutex<WorkerState>
   private let tasks = Mutex<[Task<Void, Never>]>([])
+  /// The last report to the log. The next one waits for it, so that they keep their order.
+  private let announcement = Mutex<Task<Void, Never>?>(nil)
   private let lastContact = Mutex<UInt64?>(nil)
   private let began = MonotonicClock.now()
   private let arguments: ProxyArguments
@@ -73,7 +75,8 @@ final class WorkerNode: Sendable {
     }
     let noticeHandler = Mutex<(@Sendable (ProxyNotice) -> Void)?>(nil)
     let proxy = ProxyFactory.make(
-      context.group, logger: context.logger, credentials: try ClientCredentials(context.identity)
+      context.group, logger: context.logger, options: context.settings.proxyOptions,
+      credentials: try ClientCredentials(context.identity)
     ) { notice in noticeHandler.withLock { $0 }?(notice) }
     let worker = WorkerNode(
       context: context, client: client, proxy: proxy, hooks: hooks, state: state,
@@ -128,12 +131,15 @@ final class WorkerNode: Sendable {
     self.tasks.withLock { $0 = tasks }
   }
 
-  /// Reports this worker's address to the log, which appends nothing if it is unchanged.
-  func announce(_ ownID: NodeID) {
+  /// Reports this worker's address and version to the log, which appends nothing if they are
+  /// unchanged.
+  func announce(_ ownID: NodeID, version: String) {
     let update = EndpointRefreshed(
       node: ownID, endpoints: context.settings.endpoints(for: .worker), apiserverReady: false,
-      version: context.settings.versionField(for: .worker))
+      version: version)
+    let earlier = announcement.withLock { $0 }
     let task = Task {
+      await earlier?.value
       let request = Membership.Request(
         id: .generate(), command: .refreshEndpoints(update), actor: context.settings.name,
         origin: ownID)
@@ -150,6 +156,7 @@ final class WorkerNode: Sendable {
         try? await Task.sleep(for: .milliseconds(1000 + Random.number() % 4000))
       }
     }
+    announcement.withLock { $0 = task }
     tasks.withLock { $0.append(task) }
   }
 

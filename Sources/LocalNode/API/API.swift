@@ -146,6 +146,8 @@ package struct Appended: Codable, Sendable {
 package struct LocalJoin: Codable, Sendable {
   package var connection: String
   package var worker: Bool
+  /// Whether to join as an arbiter; nil from earlier versions.
+  package var arbiter: Bool?
   package var dryRun: Bool
   /// As in `JoinRequest`.
   package var replaces: String?

@@ -7,7 +7,7 @@ package struct LocalRoleChange: Codable, Sendable {
   package var command: String
   /// A name, an id or an address.
   package var target: String
-  /// `worker` or `control-plane`.
+  /// `worker`, `control-plane` or `arbiter`.
   package var role: String
   package var reason: String
   package var timeoutSeconds: Double

@@ -28,6 +28,8 @@ package struct DataDirectory: Sendable {
   package var newIdentity: String { path + "/identity.new" }
   package var nodeFile: String { identity + "/node.json" }
   package var kubernetes: String { path + "/kubernetes" }
+  /// What muster makes for the Kubernetes components that it runs.
+  package var components: String { path + "/components" }
   package var socket: String { path + "/agent.sock" }
   package var lock: String { path + "/agent.lock" }
   package var archive: String { path + "/archive" }

@@ -118,7 +118,8 @@ package struct KubernetesFiles {
 
   /// Writes the administrator's kubeconfig for the API server at that address. It keeps the client
   /// certificate in the file if this CA issued it.
-  package func writeKubeconfig(server: Address) throws {
+  /// - Parameter isProxy: whether the address leads to API servers whose certificates lack it.
+  package func writeKubeconfig(server: Address, isProxy: Bool = false) throws {
     let authority = try authority()
     let client =
       try clientOfKubeconfig(authority)
@@ -128,7 +129,7 @@ package struct KubernetesFiles {
         return (issued.certificatePEM, issued.privateKeyPEM)
       }()
     try writeKubeconfig(
-      server: server, authority: authority.certificatePEM, name: nil,
+      server: server, authority: authority.certificatePEM, name: isProxy ? "kubernetes" : nil,
       user: [
         Self.certificateField + Self.base64(client.certificate),
         Self.keyField + Self.base64(client.key),
@@ -171,42 +172,50 @@ package struct KubernetesFiles {
   /// Writes a worker's kubeconfig, which uses the worker's own proxy and the node's key. That key
   /// is valid for as long as the node is a member. The file only names the key's path, so that
   /// printing it reveals no secret.
-  package func writeWorkerKubeconfig(_ settings: Settings) throws {
+  /// - Parameter certificate: a file with another certificate and its key.
+  package func writeWorkerKubeconfig(_ settings: Settings, certificate: String? = nil) throws {
     guard let authority = try authorityPEM()?.certificate else { return }
     try writeKubeconfig(
       server: settings.proxyAddress, authority: authority,
       // The servers' certificates do not contain every address of a proxy.
       name: "kubernetes",
       user: [
-        "client-certificate: " + directory.identity + "/node.crt",
-        "client-key: " + directory.identity + "/node.key",
+        "client-certificate: " + (certificate ?? directory.identity + "/node.crt"),
+        "client-key: " + (certificate ?? directory.identity + "/node.key"),
       ])
   }
 
   private func writeKubeconfig(
     server: Address, authority: String, name: String?, user: [String]
   ) throws {
-    let text = """
-      apiVersion: v1
-      kind: Config
-      clusters:
-      - name: muster
-        cluster:
-          certificate-authority-data: \(Self.base64(authority))
-          server: https://\(server)\(name.map { "\n    tls-server-name: " + $0 } ?? "")
-      contexts:
-      - name: muster
-        context:
-          cluster: muster
-          user: muster
-      current-context: muster
-      users:
-      - name: muster
-        user:
-          \(user.joined(separator: "\n    "))
-
-      """
+    let cluster =
+      ["certificate-authority-data: \(Self.base64(authority))", "server: https://\(server)"]
+      + (name.map { ["tls-server-name: \($0)"] } ?? [])
+    let text = Self.kubeconfig(cluster: cluster, user: user)
     try directory.write(Array(text.utf8), to: directory.kubeconfig)
+  }
+
+  /// Returns a kubeconfig with these lines for its one cluster and its one user.
+  package static func kubeconfig(cluster: [String], user: [String]) -> String {
+    """
+    apiVersion: v1
+    kind: Config
+    clusters:
+    - name: muster
+      cluster:
+        \(cluster.joined(separator: "\n    "))
+    contexts:
+    - name: muster
+      context:
+        cluster: muster
+        user: muster
+    current-context: muster
+    users:
+    - name: muster
+      user:
+        \(user.joined(separator: "\n    "))
+
+    """
   }
 
   private static func base64(_ text: String) -> String {

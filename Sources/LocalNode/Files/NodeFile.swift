@@ -30,6 +30,8 @@ package struct NodeFile: Codable, Sendable, Equatable {
   package var earlierName: String?
   /// The index of the event that gave the node its role; nil if it joined with that role.
   package var roleIndex: UInt64?
+  /// True if it serves no Kubernetes API as a control-plane node.
+  package var isArbiter: Bool?
 
   package init(
     cluster: String, node: String, name: String, role: LocalRole, address: String,

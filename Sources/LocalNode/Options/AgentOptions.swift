@@ -112,7 +112,7 @@ package struct AgentOptions: Equatable, Sendable {
         datastorePort ?? recorded?.datastorePort, OptionDefault.datastorePort, "--datastore-port"),
       apiserverPort: try Self.port(
         apiserverPort ?? recorded?.apiserverPort, OptionDefault.apiserverPort, "--apiserver-port"),
-      apiserverEndpoint: try apiserverEndpoint.map {
+      givenEndpoint: try apiserverEndpoint.map {
         try Self.address($0, "--apiserver-endpoint")
       },
       datastoreAPI: try datastoreAPI.map { text throws(Failure) in
@@ -124,7 +124,8 @@ package struct AgentOptions: Equatable, Sendable {
         watchProgress, "--watch-progress", default: OptionDefault.watchProgress),
       failureDomain: try domain(), peers: try peerAddresses(),
       hookTimeout: try hookSeconds(), acceptsMicroK8s: acceptsMicroK8s ?? false,
-      hasProxy: !(hasNoProxy ?? false))
+      hasProxy: !(hasNoProxy ?? false), kubernetes: kubernetes,
+      chosenAddresses: extraAddresses.isEmpty ? [] : extra)
     let ports = [settings.clusterPort, settings.datastorePort, settings.apiserverPort]
     guard Set(ports).count == ports.count else {
       throw Failure(

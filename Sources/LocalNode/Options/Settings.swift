@@ -19,8 +19,8 @@ package struct Settings: Sendable {
   package var clusterPort: Int
   package var datastorePort: Int
   package var apiserverPort: Int
-  /// The real kube-apiserver of this node, if there is one.
-  package var apiserverEndpoint: Address?
+  /// The address that `--apiserver-endpoint` gives.
+  var givenEndpoint: Address?
   /// Where the datastore serves clients over the network; nil for the Unix socket only.
   package var datastoreAPI: DatastoreAPIAddress?
   /// Where the metrics are served to clients without a node's key; nil for nowhere.
@@ -43,12 +43,24 @@ package struct Settings: Sendable {
   package var givenOptions: AgentOptions = AgentOptions()
   /// Those, merged with `agent.yaml` as it was at the start.
   package var options: AgentOptions = AgentOptions()
+  /// The folder from which muster runs Kubernetes; nil if it runs none.
+  package var kubernetes: String?
+  /// The release in that folder, once the cluster has accepted it.
+  package var kubernetesRelease: KubernetesRelease?
+  /// The extra addresses that an operator gave. Those of the machine come and go with its pods.
+  package var chosenAddresses: [Host] = []
+  /// Whether this control-plane node serves no Kubernetes API.
+  package var isArbiter: Bool = false
 
+  /// The real kube-apiserver of this node, if there is one.
+  package var apiserverEndpoint: Address? {
+    isArbiter ? nil : givenEndpoint ?? kubernetes.map { _ in Self.at(address, 6443) }
+  }
   package var clusterAddress: Address { Self.at(address, clusterPort) }
   package var datastoreAddress: Address { Self.at(address, datastorePort) }
   package var apiserverAddress: Address { apiserverEndpoint ?? Self.at(address, apiserverPort) }
-  /// The address where a worker's proxy serves the Kubernetes API.
-  var proxyAddress: Address {
+  /// The address where this node's proxy serves the Kubernetes API.
+  package var proxyAddress: Address {
     Self.at(address.isLoopback ? address : .ipv4(0x7f00_0001), apiserverPort)
   }
   package var extraClusterAddresses: [Address] {
@@ -70,8 +82,14 @@ package struct Settings: Sendable {
 
   /// Returns the version that this node reports in that role.
   package func version(for role: NodeRole) -> String {
-    let hasKubernetes = role == .controlPlane && apiserverEndpoint != nil
-    return Version.program + (hasKubernetes ? NodeRecord.kubernetesSuffix : "")
+    let release = kubernetesRelease.map { ".\($0)" } ?? ""
+    let suffix =
+      switch role {
+      case .worker: release.isEmpty ? "" : NodeRecord.kubeletSuffix + release
+      case .controlPlane where isArbiter: NodeRecord.arbiterSuffix
+      case .controlPlane: apiserverEndpoint == nil ? "" : NodeRecord.kubernetesSuffix + release
+      }
+    return Version.program + suffix
   }
 
   /// Returns the version for updates of the record, with the failure domain if the field has room

@@ -131,7 +131,7 @@ package struct CertificateRequest: Sendable {
 
 extension GeneralName {
   /// An IP address as text; nil for any other name.
-  fileprivate var ipText: String? {
+  var ipText: String? {
     guard case .ipAddress(let octets) = self, [4, 16].contains(octets.bytes.count) else {
       return nil
     }

@@ -14,7 +14,7 @@ import X509
 /// It never signs node identities: whoever has its key can pose as a Kubernetes client, not as a
 /// member. muster generates it (P-256) or the operator provides it (P-256, P-384, P-521 or RSA). It
 /// lives on control-plane nodes and travels only as the two PEM texts. Certificates that it issues
-/// are valid until it expires.
+/// are valid until it expires, unless an earlier end is asked for.
 package struct KubernetesAuthority: Sendable {
   /// The authority's certificate, PEM; during a renewal also the previous or the next one.
   package let certificatePEM: String
@@ -173,8 +173,9 @@ extension KubernetesAuthority {
       && certificate.publicKey.isValidSignature(issued.signature, for: issued)
   }
 
-  private func issue(
-    subject: DistinguishedName, usage: ExtendedKeyUsage.Usage, names: [GeneralName]
+  func issue(
+    subject: DistinguishedName, usage: ExtendedKeyUsage.Usage, names: [GeneralName],
+    until end: Date? = nil
   ) throws -> IssuedCertificate {
     let leaf = P256.Signing.PrivateKey()
     let authorityKey = try? certificate.extensions.subjectKeyIdentifier
@@ -193,7 +194,7 @@ extension KubernetesAuthority {
       serialNumber: CertificateRules.serialNumber(for: leaf.publicKey),
       publicKey: .init(leaf.publicKey),
       notValidBefore: certificate.notValidBefore,
-      notValidAfter: certificate.notValidAfter,
+      notValidAfter: end ?? certificate.notValidAfter,
       issuer: certificate.subject,
       subject: subject,
       extensions: extensions,

@@ -171,7 +171,9 @@ final class HealthChecks: Sendable {
     if case .status(401) = answer {
       state.withLock { _ = $0.anonymousOnly.insert(backend.id) }
     }
-    guard case .status(let status) = answer, status >= 500 else { return }
+    guard case .status(let status) = answer,
+      status >= 500 || status == 403 && shared.options.isForbiddenUnready
+    else { return }
     throw CheckFailure(words: "says that it is not ready (\(status))", isSilent: false)
   }
 

@@ -10,7 +10,12 @@ import NIOCore
 #endif
 
 /// The process that listens on an address of this machine.
-enum PortHolder {
+package enum PortHolder {
+  /// Does the same as `find(_:)` for an IP address as text.
+  package static func find(host: String, port: Int) -> String? {
+    (try? SocketAddress(ipAddress: host, port: port)).flatMap(find)
+  }
+
   /// Returns for example `process 812 (nginx)`; nil if it cannot be found, as without the right to
   /// inspect other processes.
   static func find(_ address: SocketAddress) -> String? {

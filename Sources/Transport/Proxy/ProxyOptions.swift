@@ -20,6 +20,9 @@ package struct ProxyOptions: Hashable, Sendable {
   /// is left to try.
   package var firstByteTimeout = TimeAmount.seconds(1)
   package var check = Check.readyz
+  /// Whether the answer 403 fails a check. An API server that lets everybody read `/readyz` says
+  /// it while it starts, and then refuses its clients, too.
+  package var isForbiddenUnready: Bool = false
   /// The time between two checks of a healthy server; others are checked more often.
   package var checkInterval = TimeAmount.seconds(2)
   /// How long one check may take.

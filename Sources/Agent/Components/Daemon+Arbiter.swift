@@ -1,0 +1,96 @@
+// An arbiter is a control-plane node that serves no Kubernetes API. The node itself remembers that
+// in node.json, and reports it to the log with its version.
+
+import LocalNode
+import Logging
+import Membership
+import NIOHTTP1
+import Projections
+import Replication
+import Synchronization
+
+extension Daemon {
+  /// The name of this role in requests.
+  static let arbiterRole = "arbiter"
+
+  /// Makes this node an arbiter, or an ordinary control-plane node. On a worker, that takes effect
+  /// with its promotion.
+  func setArbiter(_ isArbiter: Bool) async throws {
+    guard isArbiter != (file.isArbiter == true) else { return }
+    try beginChange("a change of role")
+    defer { endChange() }
+    var newFile = file
+    newFile.isArbiter = isArbiter ? true : nil
+    try newFile.save(directory)
+    state.withLock { $0.file = newFile }
+    guard case .controlPlane(let node) = mode else { return }
+    await stopComponents()
+    await stopKubernetes()
+    updateSettings { $0.isArbiter = isArbiter }
+    do {
+      try await startKubernetes(node)
+    } catch {
+      end.finish(.failure(Failure.cannot("go on in the new role", error)))
+      throw error
+    }
+    await startComponents()
+    await announceEndpoints()
+  }
+
+  /// Tells a member whether it is an arbiter.
+  func setArbiter(_ isArbiter: Bool, on member: Member) async throws {
+    if member.id == file.nodeID { return try await setArbiter(isArbiter) }
+    guard member.record.release != "0.1.0" else {
+      guard isArbiter else { return }
+      throw APIError(
+        "\(member.name) runs muster 0.1.0, which knows no arbiters. Install a newer one there and "
+          + "try again", code: "version", exitCode: 6)
+    }
+    _ = try await client.call(
+      .POST, "/v1/arbiter?on=\(isArbiter)", at: member.record.endpoints.cluster,
+      key: member.record.key, timeout: .seconds(45))
+  }
+
+  /// Returns the effects of `changeArbiter`; nil if the change is another one.
+  func arbiterPreview(_ verb: String, of target: String) async -> Preview? {
+    guard case .controlPlane(let node) = mode,
+      let member = await node.driver.withReplica({ $0.cluster.node(matching: target) }),
+      member.isActive, member.isControlPlane,
+      verb == (member.record.isArbiter ? "promote" : Self.arbiterRole)
+    else { return nil }
+    let effect = member.record.isArbiter ? "starts" : "stops"
+    return Preview(
+      text: "\(member.name) \(effect) serving Kubernetes; the votes stay as they are\n",
+      subject: member.name)
+  }
+
+  /// Carries out `muster role` for a node that stays a control-plane node.
+  func changeArbiter(
+    _ member: Member, to isArbiter: Bool, on node: ControlPlane, until deadline: UInt64,
+    report: ProgressHandler
+  ) async throws {
+    let view = await ClusterView.current(on: node, timeout: .seconds(5))
+    guard view.basis == .confirmed else {
+      throw Failure("timed out: no leader is known; nothing was changed, try again", exitCode: 7)
+    }
+    guard !isArbiter || view.state.servingAPIServers.contains(where: { $0.id != member.id }) else {
+      throw APIError(
+        "cannot make \(member.name) an arbiter: it has the only API server that serves. Add "
+          + "another control-plane node first: muster add-node", code: "last-apiserver", exitCode: 3
+      )
+    }
+    try await draining(member, on: node, until: deadline, report) {
+      try await setArbiter(isArbiter, on: member)
+    }
+    while await node.driver.withReplica({ $0.cluster.node(member.id)?.record.isArbiter })
+      != isArbiter
+    {
+      guard MonotonicClock.now() < deadline else {
+        throw Failure(
+          "timed out: \(member.name) has its new role, which the log will record by itself; see: "
+            + "muster status", exitCode: 7)
+      }
+      try await Task.sleep(for: .milliseconds(50))
+    }
+  }
+}

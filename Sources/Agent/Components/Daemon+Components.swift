@@ -1,0 +1,165 @@
+// Runs Kubernetes on this node: connects a `Supervisor` with the cluster.
+
+package import Components
+import LocalNode
+import Logging
+package import Membership
+import NIOCore
+import NIOHTTP1
+import Replication
+import Synchronization
+
+/// The supervisor of a running node, and the tasks beside it.
+struct RunningComponents: Sendable {
+  var supervisor: Supervisor
+  var tasks: [Task<Void, Never>]
+}
+
+extension Daemon {
+  var supervisor: Supervisor? { servers.withLock { $0.components?.supervisor } }
+
+  /// Nil if muster runs no Kubernetes here.
+  var componentNode: ComponentNode? {
+    let hasProxy = file.role == .worker ? settings.hasProxy : servers.withLock { $0.proxy != nil }
+    return ComponentNode(settings, file, hasProxy: hasProxy)
+  }
+
+  func startComponents() async {
+    guard let node = componentNode, let folder = settings.kubernetes else { return }
+    let supervisor = Supervisor(node, folder: folder, host: self, group: httpGroup, logger: logger)
+    if let release = await supervisor.release { updateSettings { $0.kubernetesRelease = release } }
+    await supervisor.begin()
+    var tasks = [Task { await self.reportProblems(of: supervisor) }]
+    if case .controlPlane(let plane) = mode {
+      tasks.append(Task { await self.reconcileNodes(plane, supervisor) })
+    }
+    servers.withLock { $0.components = RunningComponents(supervisor: supervisor, tasks: tasks) }
+  }
+
+  /// Stops supervising the components, which go on.
+  func releaseComponents() async {
+    guard let running = servers.withLock({ $0.components.take() }) else { return }
+    for task in running.tasks { task.cancel() }
+    await running.supervisor.end()
+    for task in running.tasks { await task.value }
+  }
+
+  /// Stops the components, before this node changes its cluster or role.
+  func stopComponents() async {
+    await releaseComponents()
+    await Supervisor.clear(directory, keeping: nil)
+    componentAlerts.withLock { $0 = ComponentAlerts() }
+  }
+
+  /// Keeps the Nodes and their rights in step with the log, as `NodeAccess` describes.
+  private func reconcileNodes(_ node: ControlPlane, _ supervisor: Supervisor) async {
+    var (seen, due, lastError) = (UInt64(0), UInt64(0), "")
+    var reconciled: [NodeRecord] = []
+    while (try? await Task.sleep(for: .milliseconds(500))) != nil {
+      let (index, now) = (node.appliedState.appliedIndex, MonotonicClock.now())
+      guard index != seen || now >= due, await supervisor.isAPIServerReady,
+        await node.driver.confirm(timeout: .seconds(1))
+      else { continue }
+      seen = index
+      let cluster = await node.driver.withReplica { $0.cluster }
+      let members = cluster.nodes.filter(\.isActive).map(\.record)
+      guard members != reconciled || now >= due else { continue }
+      due = now + Duration.seconds(3).nanoseconds
+      do {
+        let isComplete = try await AdminClient.with(
+          supervisor.node.apiserver, directory, group: httpGroup
+        ) { try await $0.reconcile(cluster) }
+        (reconciled, lastError) = (members, "")
+        // Somebody may delete a role, or load other objects.
+        if isComplete { due = now + Duration.seconds(60).nanoseconds }
+      } catch {
+        guard "\(error)" != lastError, !Task.isCancelled else { continue }
+        lastError = "\(error)"
+        logger.warning("the Nodes of Kubernetes are not updated yet: \(error)")
+      }
+    }
+  }
+
+  /// Returns a warning for a new member that will be no Node of the Kubernetes that muster runs.
+  func missingKubelet(_ record: NodeRecord, on node: ControlPlane) async -> String? {
+    guard record.kubernetes == nil, !record.isArbiter,
+      await node.driver.withReplica({ $0.cluster.runsKubernetes })
+    else { return nil }
+    return
+      "\(record.name) runs no Kubernetes yet, unlike its cluster; see: muster kubernetes status"
+  }
+
+  /// Refuses a node whose Kubernetes does not fit that of the others.
+  func requireAllowedRelease(
+    _ record: NodeRecord, as role: NodeRole, to action: String, on node: ControlPlane
+  ) async throws {
+    guard let release = record.kubernetes else { return }
+    let cluster = await node.driver.withReplica { $0.cluster }
+    // Its API server would have other objects or keys than those in the same list.
+    if settings.kubernetes == nil, !cluster.runsKubernetes,
+      let other = cluster.controlPlane.first(where: \.record.hasKubernetes)
+    {
+      throw APIError(
+        "cannot \(action): \(other.name) has a Kubernetes that muster does not run. Start the "
+          + "agent of \(record.name) without --kubernetes", code: "other-kubernetes", exitCode: 6)
+    }
+    guard let violation = cluster.skewViolation(of: release, on: record.id, as: role) else {
+      return
+    }
+    throw APIError(
+      "cannot \(action): \(record.name) has Kubernetes \(release), but \(violation). Give it a "
+        + "release that fits: muster kubernetes upgrade --from FOLDER", code: "version", exitCode: 6
+    )
+  }
+}
+
+extension Daemon: ComponentHost {
+  package func certificate(_ kind: CertificateKind) async throws -> String {
+    guard case .worker(let worker) = mode else { throw CancellationError() }
+    let path = "/v1/kubernetes/certificates/\(kind.rawValue)"
+    let bytes = try await worker.askAny(path, method: .POST, timeout: .seconds(5))
+    return String(decoding: bytes, as: UTF8.self)
+  }
+
+  package func skewViolation(of release: KubernetesRelease) async throws -> String? {
+    guard case .worker(let worker) = mode else {
+      let violation = try await skewViolation(of: release, on: file.nodeID, as: .controlPlane)
+      guard violation != nil, await isAlone else { return violation }
+      // A new node has nothing to lose, and may need any release to join a cluster.
+      return (try? await requireEmptyDatastore()) == nil ? violation : nil
+    }
+    let text = try await worker.ask("/v1/kubernetes/skew?release=\(release)")
+    return text.isEmpty ? nil : text
+  }
+
+  func skewViolation(
+    of release: KubernetesRelease, on id: NodeID?, as role: NodeRole
+  ) async throws -> String? {
+    let node = try controlPlane("compare releases")
+    let deadline = MonotonicClock.now() + Duration.seconds(4).nanoseconds
+    while MonotonicClock.now() < deadline, let id {
+      if await node.driver.confirm(timeout: .milliseconds(500)) {
+        return await node.driver.withReplica {
+          $0.cluster.skewViolation(of: release, on: id, as: role)
+        }
+      }
+      try await Task.sleep(for: .milliseconds(50))
+    }
+    throw Failure("no leader confirms which releases the other nodes run", exitCode: 7)
+  }
+
+  package func hasAPIServer(before release: KubernetesRelease) async -> Bool {
+    guard case .controlPlane(let node) = mode else { return false }
+    let own = file.nodeID
+    return await node.driver.withReplica { replica in
+      replica.cluster.controlPlane.contains {
+        $0.id != own && $0.record.kubernetes?.minor ?? .max < release.minor
+      }
+    }
+  }
+
+  package func announce(_ release: KubernetesRelease) async {
+    updateSettings { $0.kubernetesRelease = release }
+    await announceEndpoints()
+  }
+}

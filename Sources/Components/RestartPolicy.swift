@@ -1,0 +1,63 @@
+/// Judges one component by its answers, and decides when it is started again. A value; its caller
+/// passes the time since some fixed moment.
+struct RestartPolicy: Sendable {
+  /// What a component says on its page for readiness.
+  enum Answer: Sendable {
+    case ready, unready
+    case silence
+  }
+
+  enum Verdict: Equatable, Sendable {
+    /// It is not ready, and that is no reason to worry yet.
+    case starting
+    case ready
+    /// It has been ready for long enough to trust its program and flags.
+    case stable
+    /// It should be ready. A restart would not help while it answers: an API server is unready for
+    /// as long as the datastore has no majority.
+    case late
+    /// It has not answered for so long that it must be restarted.
+    case hung
+  }
+
+  static let stableAfter = Duration.seconds(3)
+  /// The time to get ready after a start, which a small board needs, and later.
+  static let startLimit = Duration.seconds(90)
+  static let unreadyLimit = Duration.seconds(10)
+  static let silenceLimit = Duration.seconds(60)
+  static let longestBackoff = Duration.seconds(30)
+
+  private var readySince: Duration?
+  private var lateAt = Duration.zero
+  private var hungAt = Duration.zero
+  /// Failures since it last was ready for a minute.
+  private var failures = 0
+  /// The earliest time of the next start.
+  private(set) var nextStart = Duration.zero
+
+  mutating func started(at now: Duration) {
+    (readySince, lateAt) = (nil, now + Self.startLimit)
+    hungAt = lateAt + Self.silenceLimit
+  }
+
+  /// Notes that it ended, hung or could not start. The first restart is immediate.
+  mutating func failed(at now: Duration) {
+    nextStart = now + min(.seconds((1 << min(failures, 8)) / 2), Self.longestBackoff)
+    failures += 1
+  }
+
+  /// Allows the next start at once.
+  mutating func forgive() { (failures, nextStart) = (0, .zero) }
+
+  mutating func observe(_ answer: Answer, at now: Duration) -> Verdict {
+    if answer != .silence { hungAt = now + Self.silenceLimit }
+    guard answer == .ready else {
+      readySince = nil
+      return now >= hungAt ? .hung : now >= lateAt ? .late : .starting
+    }
+    let since = readySince ?? now
+    (readySince, lateAt) = (since, now + Self.unreadyLimit)
+    if now - since >= .seconds(60) { failures = 0 }
+    return now - since >= Self.stableAfter ? .stable : .ready
+  }
+}

@@ -1,0 +1,216 @@
+// Keeps a node's components running. One task does that in rounds: it checks the programs, and then
+// compares each component with what should run. Commands only change what should run, between two
+// rounds, and wait.
+
+import AsyncHTTPClient
+package import LocalNode
+package import Logging
+package import Membership
+package import NIOCore
+import NIOHTTP1
+import NIOSSL
+
+/// What the components of a node need from its cluster.
+package protocol ComponentHost: Sendable {
+  /// Returns a new certificate with its key for this worker.
+  func certificate(_ kind: CertificateKind) async throws -> String
+  /// Returns why the cluster does not allow a release on this node; nil if it does.
+  func skewViolation(of release: KubernetesRelease) async throws -> String?
+  /// Returns whether another API server is a minor version behind this release.
+  func hasAPIServer(before release: KubernetesRelease) async -> Bool
+  /// Has the log record the release that this node runs.
+  func announce(_ release: KubernetesRelease) async
+}
+
+/// Runs the components of one node in one cluster.
+package actor Supervisor {
+  package nonisolated let node: ComponentNode
+  let host: any ComponentHost
+  let launcher: ComponentLauncher
+  let logger: Logger
+  private let http: HTTPClient
+
+  var records: ComponentRecords
+  private var savedRecords: ComponentRecords
+  var programs: ProgramFolder?
+  /// Why no component is started, and when the programs are checked again.
+  var folderProblem: (text: String, retry: Duration)?
+  var states: [Component: ComponentState] = [:]
+  /// The number of finished rounds.
+  private(set) var rounds = 0
+  private(set) var isInRound = false
+  var isChanging = false
+  private(set) var task: Task<Void, Never>?
+  private var pause: Task<Void, any Error>?
+
+  var now: Duration { .nanoseconds(MonotonicClock.now()) }
+  var folder: String {
+    programs?.path ?? records.folder ?? ""
+  }
+
+  package init(
+    _ node: ComponentNode, folder: String, host: any ComponentHost, group: any EventLoopGroup,
+    logger: Logger
+  ) {
+    (self.node, self.host, self.logger) = (node, host, logger)
+    launcher = ComponentLauncher(node.directory)
+    var configuration = ClusterClient.configuration
+    // The checks send no secret, and some components sign their own certificates.
+    configuration.tlsConfiguration = .makeClientConfiguration()
+    configuration.tlsConfiguration?.certificateVerification = .none
+    configuration.tlsConfiguration?.trustRoots = .certificates([])
+    configuration.httpVersion = .http1Only
+    http = HTTPClient(eventLoopGroupProvider: .shared(group), configuration: configuration)
+    var stored = ComponentRecords.load(node.directory)
+    savedRecords = stored
+    if stored.scope != node.scope { (stored.scope, stored.release) = (node.scope, nil) }
+    if stored.option != folder { (stored.option, stored.folder) = (folder, folder) }
+    records = stored
+  }
+
+  /// The release that the cluster has accepted for this node.
+  package var release: KubernetesRelease? { records.release.flatMap { KubernetesRelease($0) } }
+
+  /// Takes over the components that run, and begins the rounds.
+  package func begin() {
+    for component in Component.allCases { states[component] = ComponentState() }
+    for process in launcher.running() {
+      states[process.component]?.process = process
+      states[process.component]?.policy.started(at: now)
+    }
+    task = Task {
+      while !Task.isCancelled {
+        isInRound = true
+        await round()
+        (isInRound, rounds) = (false, rounds + 1)
+        let isCalm = !isChanging && !states.values.contains(where: \.isStarting)
+        pause = Task { try await Task.sleep(for: .milliseconds(isCalm ? 2000 : 200)) }
+        if !Task.isCancelled { try? await pause?.value }
+      }
+    }
+  }
+
+  /// Ends the rounds. The components go on.
+  package func end() async {
+    task?.cancel()
+    wake()
+    await task?.value
+    try? await http.shutdown()
+  }
+
+  func wake() { pause?.cancel() }
+
+  /// Stops components and deletes their credentials, unless they are those of `node`.
+  package static func clear(_ directory: DataDirectory, keeping node: ComponentNode?) async {
+    guard node != nil || directory.exists(directory.components) else { return }
+    await stop(ComponentLauncher(directory).running().filter { $0.scope != node?.scope })
+    if node == nil || ComponentRecords.load(directory).scope != node?.scope {
+      try? directory.removeTree(ComponentFile.folder(in: directory))
+    }
+  }
+
+  /// Stops the components of a node whose agent does not run, until `muster kubernetes start`.
+  package static func stop(_ directory: DataDirectory) async throws {
+    await stop(ComponentLauncher(directory).running())
+    var records = ComponentRecords.load(directory)
+    records.isStopped = true
+    try records.save(directory)
+  }
+
+  private static func stop(_ processes: [ComponentProcess]) async {
+    // The API server is the last, so that the others can still write.
+    for isLast in [false, true] {
+      await withDiscardingTaskGroup { stops in
+        for process in processes where (process.component == .apiserver) == isLast {
+          stops.addTask { await process.stop() }
+        }
+      }
+    }
+  }
+
+  private func round() async {
+    // On a full disk, a later round saves them.
+    defer { try? saveRecords() }
+    guard !records.isStopped else {
+      await Self.stop(states.values.compactMap(\.process))
+      for component in Component.allCases { states[component] = ComponentState() }
+      return
+    }
+    await checkPrograms()
+    for component in Component.allCases where !Task.isCancelled { await supervise(component) }
+  }
+
+  func saveRecords() throws {
+    guard records != savedRecords else { return }
+    try records.save(node.directory)
+    savedRecords = records
+  }
+
+  // MARK: Programs
+
+  /// Accepts the programs at the start, and again when they are replaced.
+  private func checkPrograms() async {
+    guard programs?.hasChanged != false else { return folderProblem = nil }
+    guard now >= folderProblem?.retry ?? .zero else { return }
+    do {
+      let found = try await checked(folder)
+      use(found)
+      await accept(found.release)
+    } catch {
+      let text = escapedForDisplay("\(error)")
+      if text != folderProblem?.text, !Task.isCancelled {
+        logger.error("Kubernetes is not started: \(text)")
+      }
+      folderProblem = (text, now + .seconds(5))
+    }
+  }
+
+  /// Returns the programs in a folder if this node may run them.
+  func checked(_ path: String) async throws -> ProgramFolder {
+    let found = try await ProgramFolder(path, for: node.role)
+    // The cluster is asked only about a new release, so that a node can start without it.
+    if found.release != release, let violation = try await host.skewViolation(of: found.release) {
+      throw Failure("\(path) has Kubernetes \(found.release), but \(violation)", exitCode: 6)
+    }
+    return found
+  }
+
+  func use(_ found: ProgramFolder?) {
+    (programs, folderProblem) = (found, nil)
+    for state in states.values {
+      state.retryNow()
+      state.inputs = nil
+    }
+  }
+
+  func accept(_ release: KubernetesRelease) async {
+    records.release = release.description
+    await host.announce(release)
+  }
+
+  // MARK: Readiness
+
+  func ask(_ url: String?) async -> RestartPolicy.Answer {
+    guard let url else { return .ready }
+    guard let response = try? await http.execute(HTTPClientRequest(url: url), timeout: .seconds(3))
+    else { return .silence }
+    // Reading the whole body lets the connection be reused.
+    _ = await TimeLimit.run(.seconds(1)) { try? await response.body.collect(upTo: 64 << 10) }
+    // With 401, the operator turned anonymous requests off. An API server says 403 while it starts.
+    return [200, 401].contains(response.status.code) ? .ready : .unready
+  }
+
+  /// The state of all components.
+  package var answer: ComponentsAnswer {
+    var answer = ComponentsAnswer(folder: folder)
+    answer.version = programs?.release.description ?? records.release
+    answer.problem = folderProblem?.text
+    answer.runtime = states[.kubelet]?.plan?.runtime
+    answer.components = (programs?.components ?? Component.all(for: node.role)).compactMap {
+      states[$0]?.row($0, isStopped: records.isStopped)
+    }
+    return answer
+  }
+
+  package var isAPIServerReady: Bool { states[.apiserver]?.isReady == true }
+}

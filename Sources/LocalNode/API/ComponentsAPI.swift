@@ -1,0 +1,117 @@
+// JSON types about the Kubernetes components that muster runs.
+
+import Membership
+package import Projections
+
+/// `GET /v1/kubernetes` on the local socket, and what `muster kubernetes status -o json` prints.
+package struct ComponentsAnswer: Codable, Sendable {
+  package enum State: String, Codable, Sendable {
+    /// It waits for another component.
+    case waiting
+    case starting, ready, failing
+    /// An operator stopped it.
+    case stopped
+  }
+
+  package struct Row: Codable, Sendable, Equatable {
+    package var name: String
+    package var state: State
+    package var pid: Int32?
+    /// How often it ended or hung since the agent started.
+    package var restarts: Int = 0
+    /// What is wrong, also with a component that is ready; nil if nothing is.
+    package var problem: String?
+    /// What to type to solve the problem, or to see more of it.
+    package var fix: String?
+    /// The end of its output when the problem arose.
+    package var lastLines: [String] = []
+
+    package init(name: String, state: State) { (self.name, self.state) = (name, state) }
+  }
+
+  package var schemaVersion: Int = 1
+  /// The folder with the programs.
+  package var folder: String
+  /// Their release; nil until they are accepted.
+  package var version: String?
+  /// Why the programs are not used.
+  package var problem: String?
+  package var components: [Row] = []
+  /// The path of the socket at which the kubelet expects the container runtime.
+  package var runtime: String?
+  /// Whether the cluster has a DNS service; nil if this node does not know.
+  package var hasDNS: Bool?
+
+  package init(folder: String) { self.folder = folder }
+
+  /// Returns the problems as `status`, `health` and `doctor` show them.
+  package func alerts(on node: String) -> [Alert] {
+    func alert(_ text: String, _ fix: String?) -> Alert {
+      Alert(
+        kind: Alert.kubernetes, text: text,
+        fix: "on \(node): \(fix ?? "muster kubernetes status")")
+    }
+    if let problem { return [alert("Kubernetes is not started on \(node): \(problem)", nil)] }
+    if components.contains(where: { $0.state == .stopped }) {
+      return [alert("Kubernetes was stopped on \(node)", "muster kubernetes start")]
+    }
+    return components.compactMap { row in
+      let lines = row.lastLines.suffix(2).map { "\n    \($0)" }.joined()
+      return row.problem.map { alert("\(row.name) on \(node): \($0)\(lines)", row.fix) }
+    }
+  }
+
+  /// The text for people.
+  package var pretty: String {
+    var text = "kubernetes: \(version ?? "no release") from \(escapedForDisplay(folder))\n"
+    if let problem { text += "  \(problem)\n" }
+    guard !components.isEmpty else { return text }
+    let rows = components.map {
+      [$0.name, $0.state.rawValue, $0.pid.map(String.init) ?? "-", "\($0.restarts)"]
+    }
+    let table = TextTable(header: ["COMPONENT", "STATE", "PID", "RESTARTS"], rows: rows)
+    text += "\n" + table.render(indent: 2)
+    for row in components {
+      guard let problem = row.problem else { continue }
+      text += "\n\(row.name): \(problem)\n" + row.lastLines.map { "    \($0)\n" }.joined()
+      if let fix = row.fix { text += "next: \(fix)\n" }
+    }
+    return text
+  }
+}
+
+/// `POST /v1/node/kubernetes` on the local socket.
+package enum ComponentsChange: Codable, Sendable {
+  case start
+  case stop
+  /// Restarts these components; all if there are none.
+  case restart(components: [String])
+  case upgrade(folder: String)
+}
+
+/// What `muster kubernetes certificates -o json` prints.
+package struct CertificateList: Codable, Sendable {
+  package struct Row: Codable, Sendable {
+    package var name: String
+    package var subject: String?
+    package var names: [String] = []
+    /// RFC 3339.
+    package var expires: String
+    /// From when on muster replaces it, RFC 3339; nil if it does not.
+    package var renews: String?
+
+    package init(name: String, expires: String) { (self.name, self.expires) = (name, expires) }
+  }
+  package var schemaVersion: Int = 1
+  package var certificates: [Row]
+
+  package init(_ certificates: [Row]) { self.certificates = certificates }
+
+  /// The text for people.
+  package var pretty: String {
+    let rows = certificates.map {
+      [$0.name, String($0.expires.prefix(10)), String($0.renews?.prefix(10) ?? "-")]
+    }
+    return TextTable(header: ["CERTIFICATE", "EXPIRES", "RENEWS"], rows: rows).render()
+  }
+}

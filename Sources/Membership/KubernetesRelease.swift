@@ -1,0 +1,91 @@
+// What a node reports about Kubernetes. It is a suffix to the node's version, in the form of build
+// metadata in semantic versions, so older releases accept it:
+//
+//   0.2.0+kubernetes          the operator runs an API server on this node
+//   0.2.0+kubernetes.1.34.3   muster runs a control plane and a kubelet of that release
+//   0.2.0+kubelet.1.34.3      muster runs a kubelet of that release
+//   0.2.0+arbiter             the node votes, and serves no Kubernetes API
+
+/// A release of Kubernetes 1.
+package struct KubernetesRelease: Hashable, Sendable, CustomStringConvertible {
+  package let minor: Int
+  package let patch: Int
+
+  /// Parses `1.34.3`. Whatever follows the digits is ignored.
+  package init?(_ text: some StringProtocol) {
+    let parts = text.split(separator: ".", maxSplits: 2)
+    guard parts.count == 3, parts[0] == "1", let minor = UInt16(parts[1]),
+      let patch = UInt16(parts[2].prefix(while: \.isNumber))
+    else { return nil }
+    (self.minor, self.patch) = (Int(minor), Int(patch))
+  }
+
+  package var description: String { "1.\(minor).\(patch)" }
+}
+
+extension NodeRecord {
+  package static let kubernetesSuffix: String = "+kubernetes"
+  package static let kubeletSuffix: String = "+kubelet"
+  package static let arbiterSuffix: String = "+arbiter"
+
+  private var suffix: Substring.UTF8View { version.utf8.drop { $0 != UInt8(ascii: "+") } }
+
+  /// The version without its suffix.
+  package var release: String { String(version[..<suffix.startIndex]) }
+
+  /// Whether the node runs a Kubernetes API server. Otherwise it serves muster's read-only API.
+  package var hasKubernetes: Bool { suffix.starts(with: Self.kubernetesSuffix.utf8) }
+
+  /// Whether the node may run a Kubernetes API server. Release 0.1.0 does not report it.
+  package var mayHaveKubernetes: Bool { hasKubernetes || version == "0.1.0" }
+
+  /// Whether it is a control-plane node that serves no Kubernetes API.
+  package var isArbiter: Bool {
+    role == .controlPlane && suffix.elementsEqual(Self.arbiterSuffix.utf8)
+  }
+
+  /// The release of Kubernetes that muster runs on the node; nil if it runs none.
+  package var kubernetes: KubernetesRelease? {
+    KubernetesRelease(Substring(suffix).drop { $0 != "." }.dropFirst())
+  }
+}
+
+extension Cluster {
+  /// Whether muster runs the Kubernetes control plane on any node.
+  package var runsKubernetes: Bool { controlPlane.contains { $0.record.kubernetes != nil } }
+
+  /// Returns why Kubernetes's version skew policy forbids a release on a node; nil if it allows it.
+  /// - Parameters:
+  ///   - id: the node, which need not be a member yet.
+  ///   - role: the role in which it would run the release.
+  package func skewViolation(
+    of release: KubernetesRelease, on id: NodeID, as role: NodeRole
+  ) -> String? {
+    for other in role == .worker ? controlPlane : nodes where other.isActive && other.id != id {
+      guard let theirs = other.record.kubernetes else { continue }
+      let rule: String
+      if role == .controlPlane, other.isControlPlane {
+        guard abs(release.minor - theirs.minor) > 1 else { continue }
+        rule = "API servers may differ by one minor version at most"
+      } else {
+        let lag = role == .worker ? theirs.minor - release.minor : release.minor - theirs.minor
+        guard !(0...3).contains(lag) else { continue }
+        rule =
+          lag < 0
+          ? "a worker must not be newer than any API server"
+          : "a worker may be three minor versions behind an API server at most"
+      }
+      return "\(other.name) runs \(theirs), and \(rule)"
+    }
+    guard role == .controlPlane, let own = node(id)?.record, own.hasKubernetes,
+      let before = own.kubernetes
+    else { return nil }
+    if release.minor > before.minor + 1 {
+      return "\(own.name) runs \(before), and must not skip 1.\(before.minor + 1)"
+    }
+    // While another API server has the old release, the stored objects are readable for it.
+    let isKnown = controlPlane.contains { $0.record.kubernetes?.minor == release.minor }
+    guard release.minor < before.minor, !isKnown else { return nil }
+    return "\(own.name) runs \(before), and an older minor version may not read its objects"
+  }
+}

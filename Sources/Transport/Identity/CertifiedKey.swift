@@ -1,0 +1,60 @@
+import FoundationEssentials
+import SwiftASN1
+import X509
+
+/// A certificate and its private key in one PEM text, so that one rename replaces both.
+package struct CertifiedKey: Sendable {
+  /// A secret.
+  package let pem: String
+  private let certificate: Certificate
+
+  /// Returns nil unless the text has a certificate, and then its key.
+  package init?(pem: String) {
+    guard let blocks = try? PEMDocument.parseMultiple(pemString: pem), blocks.count == 2,
+      let certificate = try? Certificate(pemDocument: blocks[0]),
+      (try? Certificate.PrivateKey(pemDocument: blocks[1]))?.publicKey == certificate.publicKey
+    else { return nil }
+    (self.pem, self.certificate) = (pem, certificate)
+  }
+
+  /// For example `CN=kube-apiserver`.
+  package var subject: String { certificate.subject.description }
+  /// When it expires, in seconds since 1970.
+  package var end: Int64 { Int64(certificate.notValidAfter.timeIntervalSince1970) }
+
+  /// The DNS names and IP addresses that it is valid for.
+  package var names: [String] {
+    ((try? certificate.extensions.subjectAlternativeNames) ?? SubjectAlternativeNames()).compactMap
+    {
+      if case .dnsName(let name) = $0 { name } else { $0.ipText }
+    }
+  }
+
+  /// Returns whether one of the certificates in a PEM text signed it.
+  package func isSigned(by authorities: String) -> Bool {
+    ((try? Certificate.all(inPEM: authorities)) ?? []).contains {
+      $0.subject == certificate.issuer
+        && $0.publicKey.isValidSignature(certificate.signature, for: certificate)
+    }
+  }
+}
+
+extension KubernetesAuthority {
+  /// Returns the one certificate that signs, PEM.
+  package func signerPEM() throws -> String { try certificate.serializeAsPEM().pemString + "\n" }
+
+  /// Certifies a new key. The certificate is valid from the authority's own start, so that it works
+  /// on machines whose clocks are behind.
+  /// - Parameters:
+  ///   - names: the DNS names and IP addresses of a server; none for a client.
+  ///   - end: seconds since 1970. The certificate ends with the authority at the latest.
+  /// - Returns: the text of a `CertifiedKey`.
+  package func certify(_ commonName: String, names: [String], until end: Int64) throws -> String {
+    let date = max(Date(timeIntervalSince1970: Double(end)), certificate.notValidBefore)
+    let issued = try issue(
+      subject: try DistinguishedName { CommonName(commonName) },
+      usage: names.isEmpty ? .clientAuth : .serverAuth, names: names.map(Self.generalName),
+      until: min(date, certificate.notValidAfter))
+    return issued.certificatePEM + issued.privateKeyPEM
+  }
+}
