@@ -254,8 +254,7 @@ let package = Package(
       name: "muster",
       dependencies: [
         "Agent", "Backup", "Components", "DatastoreCopy", "Doctor", "History", "LocalNode",
-        "Membership",
-        "Projections", "WorkerProxy",
+        "Membership", "Projections", "WorkerProxy",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: settings),
@@ -264,7 +263,7 @@ let package = Package(
 
     // Without package access, it sees Raft as other packages do.
     .executableTarget(
-      name: "raft-example", dependencies: ["Raft"], path: "Examples/ThreeNodes",
+      name: "raft-example", dependencies: ["Raft"],
       packageAccess: false, swiftSettings: settings),
 
     // Laws.
@@ -343,8 +342,8 @@ let package = Package(
       name: "AgentTests",
       dependencies: [
         "Agent", "Components", "Doctor", "EventLog", "History", "Hooks", "KubernetesAPI",
-        "LocalNode",
-        "Membership", "MicroK8s", "Projections", "Raft", "Schema", "Transport", "WorkerProxy",
+        "LocalNode", "Membership", "MicroK8s", "Projections", "Raft", "Schema", "Transport",
+        "WorkerProxy",
       ],
       swiftSettings: settings),
     .target(

@@ -88,6 +88,7 @@ enum Architecture {
       "LocalNode",
       "Membership", "Projections", "WorkerProxy",
     ]),
+    "raft-example": ["Raft"],
     "muster-sim": system.union(foundation).union(["Raft", "Simulator"]),
   ]
 

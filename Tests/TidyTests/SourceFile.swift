@@ -81,7 +81,7 @@ enum PackageFiles {
     .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
 
   /// The Swift files in Sources, Tests and Examples, except generated code.
-  static let swiftFiles: [SourceFile] = files(below: ["Sources", "Tests", "Examples"]).filter {
+  static let swiftFiles: [SourceFile] = files(below: ["Sources", "Tests"]).filter {
     $0.isSwift && !$0.isGenerated
   }
 
