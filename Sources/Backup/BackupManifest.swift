@@ -38,7 +38,7 @@ struct SavedFile: Codable {
   /// The files and folders that are backed up. The node's key lets workers trust a restored node.
   private static let roots = [
     "kubernetes", "identity/node.key", "identity/node.crt", "kubeconfig", options, "args",
-    "hooks.d", "bundle", "metrics-token", "backup.key",
+    "hooks.d", "bundle", "metrics-token", "backup.key", "components/state.json",
   ]
 
   /// Whether a restore may write this name.

@@ -35,6 +35,8 @@ package struct ComponentNode: Sendable {
   /// Components must not outlive a change of this text: they keep objects and credentials of their
   /// cluster in memory.
   var scope: String
+  /// Why Kubernetes cannot use the node's address; nil if it can.
+  var addressProblem: String?
 
   /// Where components answer clients on this machine only. Nodes on loopback share a machine.
   var loopback: Host { address.isLoopback ? address : .ipv4(0x7f00_0001) }
@@ -54,13 +56,20 @@ extension ComponentNode {
     else { return nil }
     let endpoint = settings.apiserverAddress
     self.init(
-      directory: settings.dataDirectory.absolute, id: id, name: file.name,
+      directory: settings.dataDirectory.canonical, id: id, name: file.name,
       role: file.role == .worker ? .worker : .controlPlane, address: settings.address.resolved,
       listen: settings.listen.resolved, port: Int(endpoint.port),
       serverNames: ([settings.address, endpoint.host] + settings.chosenAddresses).map(
         \.description),
       proxy: hasProxy ? settings.proxyAddress : nil,
       scope: "\(file.cluster)/\(file.node)/\(file.role.rawValue)")
+    if case .name(let name) = settings.address, name != "localhost",
+      address.isLoopback || address == settings.address
+    {
+      addressProblem =
+        "\(name) has no IP address here that other nodes can reach; correct /etc/hosts or DNS, or "
+        + "give --address an IP address, and restart the agent"
+    }
   }
 }
 
@@ -75,9 +84,8 @@ extension Host {
 }
 
 extension DataDirectory {
-  /// The same directory for programs that run in another working directory.
-  package var absolute: DataDirectory {
-    path.hasPrefix("/")
-      ? self : DataDirectory("\(FileManager.default.currentDirectoryPath)/\(path)")
+  /// The same directory, by the one path that does not depend on how it was typed.
+  var canonical: DataDirectory {
+    DataDirectory(URL(filePath: Self.absolute(path)).resolvingSymlinksInPath().path)
   }
 }

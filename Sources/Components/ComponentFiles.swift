@@ -165,7 +165,7 @@ struct ComponentFiles: Sendable {
 
 extension DataDirectory {
   /// The certificate and key with which this node calls API servers that muster runs.
-  package var nodeCertificate: String { ComponentFile.certificate(.node).path(in: absolute) }
+  package var nodeCertificate: String { ComponentFile.certificate(.node).path(in: canonical) }
 
   /// The certificates that this node has for components.
   var componentCertificates: [(kind: CertificateKind, key: CertifiedKey)] {

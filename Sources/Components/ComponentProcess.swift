@@ -58,7 +58,7 @@ struct ComponentLauncher: Sendable {
   /// A log file of more bytes is emptied.
   private static let logLimit = 16 << 20
 
-  init(_ directory: DataDirectory) { self.directory = directory.absolute }
+  init(_ directory: DataDirectory) { self.directory = directory.canonical }
 
   private func unit(_ component: Component) -> String { "muster-\(component.rawValue)" }
   private func log(_ component: Component) -> String {

@@ -78,11 +78,17 @@ extension Supervisor {
       throw Failure("cannot upgrade, nothing was changed: \(error)", exitCode: code)
     }
     try await wait { !isInRound }
+    let result = "\(node.name) runs Kubernetes \(new.release) from \(path)."
     // A component that cannot be started now says nothing about the new release.
     let judges = Component.allCases.filter {
       states[$0]?.obstacle == nil && ($0 != .proxy || states[.kubelet]?.obstacle == nil)
     }
-    let old = programs
+    guard let old = programs else {
+      // There is nothing to go back to.
+      (records.folder, folderProblem) = (path, nil)
+      try await settle(judges, report)
+      return result
+    }
     report(ProgressLine(progress: "start Kubernetes \(new.release)"))
     use(new)
     do {
@@ -97,7 +103,7 @@ extension Supervisor {
     records.folder = path
     await accept(new.release)
     try saveRecords()
-    return "\(node.name) runs Kubernetes \(new.release) from \(path)."
+    return result
   }
 
   /// Waits for a whole round that begins after this call.

@@ -36,8 +36,13 @@ extension Supervisor {
         error as? ComponentProblem ?? ComponentProblem(text: escapedForDisplay("\(error)"))
       if problem != state.lastLogged { logger.error("\(component.rawValue): \(problem.text)") }
       (state.obstacle, state.lastLogged, state.mustRestart) = (problem, problem, false)
-      // Its cause may be the operator's flags, unless the cluster did not answer.
-      if error is ComponentProblem, reject(component, state, problem) { state.obstacle = nil }
+      // The operator's flags are its cause only if they name another port or runtime.
+      let proven = ComponentPlan(
+        component, on: node, overrides: records.provenFlags[component] ?? [:])
+      guard error is ComponentProblem, let plan = state.plan,
+        plan.listeners != proven.listeners || plan.runtime != proven.runtime
+      else { return }
+      if await reject(component, state, problem) { state.obstacle = nil }
     }
   }
 
@@ -83,7 +88,7 @@ extension Supervisor {
       guard before != .late || state.failure == nil else { return }
       let text = answer == .silence ? "it does not answer" : "it says that it is not ready"
       let problem = await problem(component, text)
-      if !reject(component, state, problem) { state.failure = problem }
+      if await !reject(component, state, problem) { state.failure = problem }
     case .hung: await fail(component, state, "it did not answer for a minute")
     }
   }
@@ -98,7 +103,7 @@ extension Supervisor {
     let problem = await problem(component, text)
     await stop(state)
     state.restarts += 1
-    guard !reject(component, state, problem) else { return }
+    guard await !reject(component, state, problem) else { return }
     state.failure = problem
     state.policy.failed(at: now)
   }
@@ -109,6 +114,7 @@ extension Supervisor {
     _ component: Component, _ state: ComponentState, _ programs: ProgramFolder
   ) async throws {
     state.nextCheck = now + Self.checkInterval
+    if let problem = node.addressProblem { throw Failure(problem) }
     if state.overrides == nil || state.process == nil {
       state.overrides = try operatorFlags(component, state)
     }
@@ -189,8 +195,10 @@ extension Supervisor {
   /// - Returns: whether it did.
   private func reject(
     _ component: Component, _ state: ComponentState, _ problem: ComponentProblem
-  ) -> Bool {
-    guard let flags = state.overrides, let proven = records.provenFlags[component], flags != proven
+  ) async -> Bool {
+    // Without a majority, components fail whatever their flags are.
+    guard let flags = state.overrides, let proven = records.provenFlags[component], flags != proven,
+      await host.isAvailable()
     else { return false }
     logger.warning("\(component.rawValue) goes back to its earlier flags")
     records.rejections[component] = .init(

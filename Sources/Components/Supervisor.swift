@@ -18,6 +18,8 @@ package protocol ComponentHost: Sendable {
   func skewViolation(of release: KubernetesRelease) async throws -> String?
   /// Returns whether another API server is a minor version behind this release.
   func hasAPIServer(before release: KubernetesRelease) async -> Bool
+  /// Returns whether this node is in contact with a majority of the control plane.
+  func isAvailable() async -> Bool
   /// Has the log record the release that this node runs.
   func announce(_ release: KubernetesRelease) async
 }
@@ -33,6 +35,8 @@ package actor Supervisor {
   var records: ComponentRecords
   private var savedRecords: ComponentRecords
   var programs: ProgramFolder?
+  /// Whether they are accepted once the API server runs.
+  private var isOnTrial = false
   /// Why no component is started, and when the programs are checked again.
   var folderProblem: (text: String, retry: Duration)?
   var states: [Component: ComponentState] = [:]
@@ -104,9 +108,11 @@ package actor Supervisor {
   package static func clear(_ directory: DataDirectory, keeping node: ComponentNode?) async {
     guard node != nil || directory.exists(directory.components) else { return }
     await stop(ComponentLauncher(directory).running().filter { $0.scope != node?.scope })
-    if node == nil || ComponentRecords.load(directory).scope != node?.scope {
-      try? directory.removeTree(ComponentFile.folder(in: directory))
-    }
+    var records = ComponentRecords.load(directory)
+    guard node == nil || records.scope != node?.scope else { return }
+    try? directory.removeTree(ComponentFile.folder(in: directory))
+    // The other nodes may be upgraded before this one runs Kubernetes again.
+    if records.release.take() != nil { try? records.save(directory) }
   }
 
   /// Stops the components of a node whose agent does not run, until `muster kubernetes start`.
@@ -138,6 +144,9 @@ package actor Supervisor {
     }
     await checkPrograms()
     for component in Component.allCases where !Task.isCancelled { await supervise(component) }
+    if isOnTrial, states[.apiserver]?.isSettled == true, let programs {
+      await accept(programs.release)
+    }
   }
 
   func saveRecords() throws {
@@ -155,7 +164,9 @@ package actor Supervisor {
     do {
       let found = try await checked(folder)
       use(found)
-      await accept(found.release)
+      // The log has a new minor version only once it works, since there is no way back from it.
+      isOnTrial = node.role == .controlPlane && found.release.minor > release?.minor ?? .max
+      if !isOnTrial { await accept(found.release) }
     } catch {
       let text = escapedForDisplay("\(error)")
       if text != folderProblem?.text, !Task.isCancelled {
@@ -175,16 +186,16 @@ package actor Supervisor {
     return found
   }
 
-  func use(_ found: ProgramFolder?) {
+  func use(_ found: ProgramFolder) {
     (programs, folderProblem) = (found, nil)
     for state in states.values {
       state.retryNow()
-      state.inputs = nil
+      (state.inputs, state.overrides) = (nil, nil)
     }
   }
 
   func accept(_ release: KubernetesRelease) async {
-    records.release = release.description
+    (records.release, isOnTrial) = (release.description, false)
     await host.announce(release)
   }
 

@@ -155,7 +155,8 @@ struct KubernetesCommand: AsyncParsableCommand {
     var from: String
 
     func run() async throws {
-      try await request(.upgrade(folder: DataDirectory(from).absolute.path), of: agent)
+      try await request(
+        .upgrade(folder: DataDirectory.absolute(DataDirectory(from).path)), of: agent)
     }
   }
 }

@@ -16,6 +16,7 @@ extension Program {
         #expect(try await node.stop() == 0)
         try await node.start()
         node.kill()
+        node.flags += ["--data-dir", sandbox.folder.path + "/./n1"]
         try await node.start()
         #expect(try await node.readyComponents() == first)
 
@@ -116,7 +117,10 @@ extension Program {
         #expect(undone.code == 1 && undone.err.contains("broken"), "\(undone)")
         #expect(try await n1.readyComponents()["kubelet"] == before["kubelet"])
         try FileManager.default.removeItem(atPath: next + "/kube-apiserver.fails")
+        try n1.setFlags("--v=3", of: "kube-apiserver")
         try await n1.succeed("kubernetes", "upgrade", "--from", next)
+        let server = try #require(try await n1.components().pids["kube-apiserver"])
+        #expect(Node.words("cmdline", of: server).last == "--v=3")
         n1.kill()
         try await n1.start()
         try await n2.waitUntil("nodes", "-o", "json", says: "1.34.0")
@@ -150,7 +154,10 @@ extension Program {
         #expect(try await servers() == ["n1", "n2"] && n3.componentProcesses.isEmpty)
         try await n1.succeed("role", "n2", "arbiter")
         #expect(try await servers() == ["n1"])
-        #expect(try await n1.run("role", "n1", "arbiter").code == 3)
+        for words in [["role", "n1", "arbiter"], ["role", "n1", "worker"], ["leave"]] {
+          let outcome = try await n1.run(words)
+          #expect(outcome.code == 3 && outcome.err.contains("only API server"), "\(outcome)")
+        }
         try await n1.succeed("role", "n3", "control-plane")
         try await n1.waitUntil("status", says: "kubernetes: 1 of 1 api server ready")
         n2.kill()

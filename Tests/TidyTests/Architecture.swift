@@ -88,7 +88,7 @@ enum Architecture {
       "LocalNode",
       "Membership", "Projections", "WorkerProxy",
     ]),
-    "raft-example": ["Raft"],
+    "raft-example": ["Foundation", "Raft", "Synchronization"],
     "muster-sim": system.union(foundation).union(["Raft", "Simulator"]),
   ]
 

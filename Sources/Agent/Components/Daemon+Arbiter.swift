@@ -26,7 +26,7 @@ extension Daemon {
     guard case .controlPlane(let node) = mode else { return }
     await stopComponents()
     await stopKubernetes()
-    updateSettings { $0.isArbiter = isArbiter }
+    updateSettings { ($0.isArbiter, $0.kubernetesRelease) = (isArbiter, nil) }
     do {
       try await startKubernetes(node)
     } catch {
@@ -49,6 +49,19 @@ extension Daemon {
     _ = try await client.call(
       .POST, "/v1/arbiter?on=\(isArbiter)", at: member.record.endpoints.cluster,
       key: member.record.key, timeout: .seconds(45))
+  }
+
+  /// Refuses a change after which the control plane would have only arbiters.
+  func requireOtherAPIServer(than id: NodeID?, to action: String, on node: ControlPlane)
+    async throws
+  {
+    let cluster = await node.driver.withReplica { $0.cluster }
+    guard let id, cluster.controlPlane.count > 1, cluster.apiServers.map(\.id) == [id],
+      cluster.controlPlane.allSatisfy({ $0.id == id || $0.record.isArbiter })
+    else { return }
+    throw APIError(
+      "cannot \(action): \(cluster.name(of: id)) has the only API server. Add another "
+        + "control-plane node first: muster add-node", code: "last-apiserver", exitCode: 3)
   }
 
   /// Returns the effects of `changeArbiter`; nil if the change is another one.

@@ -158,6 +158,11 @@ extension Daemon: ComponentHost {
     }
   }
 
+  package func isAvailable() async -> Bool {
+    guard case .controlPlane(let node) = mode else { return unreadiness == nil }
+    return await node.driver.confirm(timeout: .seconds(2))
+  }
+
   package func announce(_ release: KubernetesRelease) async {
     updateSettings { $0.kubernetesRelease = release }
     await announceEndpoints()

@@ -47,7 +47,9 @@ extension Daemon {
     }
     report(ProgressLine(progress: drain.summary))
     do {
-      return try await change()
+      let value = try await change()
+      report(ProgressLine(progress: "note: reboot \(member.name) to end the containers left there"))
+      return value
     } catch {
       await drain.undo()
       throw error

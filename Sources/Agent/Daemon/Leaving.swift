@@ -58,6 +58,9 @@ extension Daemon {
     defer { endChange() }
     if localLeave.force != true, await !isAlone {
       try await requireNoDatastoreClients(to: "leave")
+      if case .controlPlane(let node) = mode, !localLeave.local {
+        try await requireOtherAPIServer(than: file.nodeID, to: "leave", on: node)
+      }
     }
     var intent =
       try LeaveIntent.load(directory)
@@ -102,7 +105,7 @@ extension Daemon {
     let workloads =
       settings.kubernetes == nil
       ? "Workloads on \(name) run until the machine is stopped."
-      : "A new Kubernetes starts here, and ends the pods of the old one."
+      : "A new Kubernetes starts here. Reboot the machine to clear the network of the old pods."
     report(ProgressLine(progress: "give up the cluster: archive the log, make a new identity"))
     try await formNewCluster(intent, before: before)
     report(

@@ -205,9 +205,11 @@ extension Daemon {
   }
 
   private func repeatedJoin(_ intent: JoinIntent, seconds: Double) -> LocalJoin {
-    LocalJoin(
+    var join = LocalJoin(
       connection: intent.connection, worker: intent.worker, dryRun: false,
       replaces: intent.replaces, name: intent.name, force: true, timeoutSeconds: seconds)
+    join.arbiter = intent.arbiter
+    return join
   }
 
   private func finish(_ kind: PendingIntent) async throws {

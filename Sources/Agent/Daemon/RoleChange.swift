@@ -55,6 +55,7 @@ extension Daemon {
     if !isArbiter {
       let action = "make \(member.name) \(title)"
       try await requireAllowedRelease(member.record, as: role, to: action, on: node)
+      try await requireOtherAPIServer(than: member.id, to: action, on: node)
     }
     var change = Command.ChangeRole(target: member.id.description, role: role)
     if role == .controlPlane {
