@@ -55,6 +55,13 @@ extension DatastoreAPI {
         let cost = try await datastore.allocatedBytes() - before
         // A copy for each watch would take 625 MiB.
         #expect(cost < 64 << 20, "\(cost) bytes")
+
+        // More than was waiting, so that the other watches begin to catch up.
+        try await watch.call.setReading(true)
+        for _ in 0..<25 { _ = try await watch.next() }
+        try await watch.call.setReading(false)
+        let total = try await datastore.allocatedBytes() - before
+        #expect(total < 600 << 20, "\(total) bytes")
       }
     }
   }
