@@ -126,9 +126,12 @@ extension Program {
     @Test("Another container can read a log that is being written, also from a read-only mount")
     func containers() async throws {
       try await withSandbox { sandbox in
-        let container = ["/usr/bin/env", "unshare", "--pid", "--fork", "--kill-child", "--mount"]
+        // With the /proc of the machine, Dispatch may not find its threads, and then traps.
+        let container = [
+          "/usr/bin/env", "unshare", "--pid", "--fork", "--kill-child", "--mount-proc",
+        ]
         let probe = try await Tool(
-          "unshare", ["--pid", "--fork", "--mount", "true"], sandbox.folder
+          "unshare", ["--pid", "--fork", "--mount-proc", "true"], sandbox.folder
         ).result()
         guard probe.code == 0 else { return print("skipped: no permission to create containers") }
         let node = sandbox.addNode("n1")
