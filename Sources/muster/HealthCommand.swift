@@ -60,6 +60,8 @@ struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
       return .noAgent("\(error)")
     } catch let error as APIError where wait && (error.exitCode == 7 || error.exitCode == 5) {
       return .noAgent(error.error)
+    } catch let failure as Failure where wait && failure.exitCode == 7 {
+      return .noAgent("it did not answer within 15 s")
     }
   }
 

@@ -29,6 +29,16 @@ extension ProgramInTrouble {
       var findings: [Finding]
     }
 
+    @Test("health --wait takes a silent agent for a condition to wait for")
+    func silentAgent() async throws {
+      try await withSandbox { sandbox in
+        let node = try await sandbox.startNode("n1")
+        kill(try #require(node.agent).id, SIGSTOP)
+        let result = try await node.run("health", "--wait", "--timeout", "1s")
+        #expect(result.code == 7 && result.err.contains("waiting for the agent"), "\(result)")
+      }
+    }
+
     @Test(
       "health prints its assertions in order, waits if asked to, and sets its exit code")
     func health() async throws {

@@ -85,8 +85,10 @@ extension Routes {
   }
 
   /// Compares all replicas at the lowest index that each answering node has applied.
-  /// - Parameter verify: lets each node verify every hash of its log.
-  func replicas(verify: Bool = false) async throws -> ReplicasAnswer {
+  /// - Parameters:
+  ///   - verify: lets each node verify every hash of its log.
+  ///   - awaitsOneIndex: asks again until the views of all nodes are of one index.
+  func replicas(verify: Bool = false, awaitsOneIndex: Bool = true) async throws -> ReplicasAnswer {
     let node = try daemon.controlPlane("compare replicas")
     let members = node.appliedState.directory.controlPlane.sorted { $0.name < $1.name }
     let first = try await queryReplicas(members, at: nil)
@@ -114,7 +116,7 @@ extension Routes {
           return replica
         })
       attempts += 1
-    } while !answer.isAtOneIndex && attempts < 8
+    } while awaitsOneIndex && !answer.isAtOneIndex && attempts < 8
     return answer
   }
 

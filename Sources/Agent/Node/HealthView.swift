@@ -18,7 +18,7 @@ extension Routes {
       return try AgentResponse.json(answer)
     }
     let node = try daemon.controlPlane("tell its health")
-    let answers = try await replicas()
+    let answers = try await replicas(awaitsOneIndex: false)
     let view = await ClusterView.current(on: node, timeout: .milliseconds(1000))
     return try AgentResponse.json(HealthAnswer(Health(HealthFacts(view, answers))))
   }
