@@ -22,11 +22,14 @@ struct VersionCommand: ParsableCommand {
       let commit = Version.commit.map { "commit \($0)\n" } ?? ""
       Terminal.out(
         "muster \(Version.program)\nevent schema \(Version.eventFormat)\n"
-          + "protocol \(Version.protocolNumber)\n\(commit)")
+          + "protocol \(Version.protocolNumber)\n"
+          + "reads event schemas up to \(Version.newestEventFormat)\n\(commit)")
     case .json:
       let commit = Version.commit.map { "\"commit\":\"\($0)\"," } ?? ""
       Terminal.out(
-        "{\(commit)\"eventSchema\":\(Version.eventFormat),\"protocol\":\(Version.protocolNumber),"
+        "{\(commit)\"eventSchema\":\(Version.eventFormat),"
+          + "\"newestEventSchema\":\(Version.newestEventFormat),"
+          + "\"protocol\":\(Version.protocolNumber),"
           + "\"schemaVersion\":1,\"version\":\"\(Version.program)\"}\n")
     }
   }

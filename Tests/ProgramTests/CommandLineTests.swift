@@ -250,7 +250,7 @@ extension Program {
         // Only a program from a package names its commit.
         #expect(
           Set(object?.keys ?? [:].keys).subtracting(["commit"])
-            == ["version", "eventSchema", "protocol", "schemaVersion"])
+            == ["version", "eventSchema", "newestEventSchema", "protocol", "schemaVersion"])
       }
     }
   }

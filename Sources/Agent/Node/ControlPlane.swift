@@ -231,6 +231,10 @@ final class ControlPlane: Sendable {
       try log.forEach(from: first, through: min(last, first + 4095)) { entry in
         do throws(MalformedData) {
           events.append(try RecordedEvent(decoding: entry))
+        } catch .unknownEvent {
+          throw Failure(
+            "a newer version of muster wrote event \(entry.index) in \(log.directory), and this "
+              + "one cannot read it. Install the newer version again", exitCode: 65)
         } catch {
           throw damaged(log, "entry \(entry.index) is unreadable: \(error)")
         }
