@@ -1,5 +1,5 @@
-// A client that issues tokens without a pause, through the admin sockets of several nodes. After a
-// failure it retries on the next node, under the same command id.
+// A client that issues tokens one after another, through the admin sockets of several nodes. After
+// a failure it retries on the next node, under the same command id.
 
 import Foundation
 import Synchronization
@@ -20,20 +20,24 @@ final class Appender: Sendable {
   private let ended = DispatchSemaphore(value: 0)
 
   /// Starts a client that begins with the node at `index`.
-  init(_ nodes: [Node], from index: Int) {
+  /// - Parameter pause: the seconds between two commands.
+  init(_ nodes: [Node], from index: Int, pause: TimeInterval = 0) {
     sockets = nodes.map { $0.data + "/agent.sock" }
     // The client blocks, so it has a thread of its own.
     Thread.detachNewThread { [self] in
-      run(from: index)
+      run(from: index, pause: pause)
       ended.signal()
     }
   }
 
   var currentResults: AppendResults { results.withLock { $0 } }
 
-  /// Stops the client after its current command, and returns the results.
+  /// Stops the client after its current command.
+  func stop() { shouldStop.withLock { $0 = true } }
+
+  /// Stops the client, waits for it, and returns the results.
   func finish() async -> AppendResults {
-    shouldStop.withLock { $0 = true }
+    stop()
     await withCheckedContinuation { continuation in
       DispatchQueue.global().async { [self] in
         ended.wait()
@@ -43,10 +47,11 @@ final class Appender: Sendable {
     return currentResults
   }
 
-  private func run(from start: Int) {
+  private func run(from start: Int, pause: TimeInterval) {
     var index = start
     var connection: UnixSocketConnection?
     while !shouldStop.withLock({ $0 }) {
+      if pause > 0 { Thread.sleep(forTimeInterval: pause) }
       let request = TokenRequest()
       let deadline = Date(timeIntervalSinceNow: 60)
       while true {

@@ -15,6 +15,8 @@ final class Node {
   var environment: [String: String] = [:]
   /// A command that runs the agent, for example in a network namespace.
   var launcher: [String] = []
+  /// The installed program: it runs commands, and the agent from its next start on.
+  var program = Program.executable
   private(set) var agent: Program.MusterProcess?
   private var logs: [String] = []
 
@@ -36,7 +38,7 @@ final class Node {
   func launch() throws {
     if let agent { logs.append(agent.err) }
     agent = try Program.MusterProcess(
-      arguments, in: folder, environment: environment, launcher: launcher)
+      arguments, in: folder, environment: environment, launcher: launcher, program: program)
   }
 
   /// Starts the agent and waits until it answers.
@@ -73,17 +75,21 @@ final class Node {
 
   /// Starts a command on this node.
   func startCommand(_ arguments: String..., input: String? = nil) throws -> Program.MusterProcess {
-    try Program.MusterProcess(arguments + ["--data-dir", data], in: folder, input: input)
+    try process(arguments, input: input)
+  }
+
+  private func process(_ arguments: [String], input: String? = nil) throws -> Program.MusterProcess
+  {
+    try .init(arguments + ["--data-dir", data], in: folder, input: input, program: program)
   }
 
   /// Runs a command on this node.
   func run(_ arguments: String..., input: String? = nil) async throws -> Program.CommandResult {
-    try await Program.MusterProcess(arguments + ["--data-dir", data], in: folder, input: input)
-      .result()
+    try await process(arguments, input: input).result()
   }
 
   func run(_ arguments: [String]) async throws -> Program.CommandResult {
-    try await Program.MusterProcess(arguments + ["--data-dir", data], in: folder).result()
+    try await process(arguments).result()
   }
 
   /// Runs a command that must succeed, and returns its standard output.
@@ -91,9 +97,7 @@ final class Node {
   func succeed(
     _ arguments: String..., input: String? = nil, sourceLocation: SourceLocation = #_sourceLocation
   ) async throws -> String {
-    let outcome = try await Program.MusterProcess(
-      arguments + ["--data-dir", data], in: folder, input: input
-    ).result()
+    let outcome = try await process(arguments, input: input).result()
     try #require(
       outcome.code == 0, "muster \(arguments) on \(name): \(outcome)",
       sourceLocation: sourceLocation)
@@ -124,9 +128,7 @@ final class Node {
 
   /// Creates an invitation, and returns its connection string.
   func invitation(_ flags: String...) async throws -> String {
-    let outcome = try await Program.MusterProcess(
-      ["add-node", "--format", "short", "--data-dir", data] + flags, in: folder
-    ).result()
+    let outcome = try await run(["add-node", "--format", "short"] + flags)
     let words = outcome.out.split(whereSeparator: \.isWhitespace)
     return String(try #require(words.dropFirst(2).first, "\(outcome)"))
   }

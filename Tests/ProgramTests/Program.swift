@@ -3,13 +3,13 @@
 import Foundation
 import Testing
 
-/// One half of the tests. They run one after another, because they share the machine's processors
-/// with the agents that they start.
+/// One half of the tests. In one process they run one after another, because they share the
+/// processors with their agents. `tools/test-lanes` runs several suites at a time, so a suite needs
+/// ports of its own on a shared address (127.0.0.1, ::1).
 @Suite("The program", .serialized)
 struct Program {}
 
-/// The other half, in parallel to the first: tests of failures, which mostly wait. Tests that need
-/// a shared address (127.0.0.1, ::1) belong here, so that they do not run at the same time.
+/// The other half, in parallel to the first: tests of failures, which mostly wait.
 @Suite("The program in trouble", .serialized)
 struct ProgramInTrouble {
   typealias CommandResult = Program.CommandResult
@@ -57,11 +57,11 @@ extension Program {
     ///   - launcher: a command that runs the executable, which is appended to it.
     init(
       _ arguments: [String], in folder: URL, environment: [String: String] = [:],
-      input: String? = nil, launcher: [String] = []
+      input: String? = nil, launcher: [String] = [], program: URL = Program.executable
     ) throws {
       self.folder = folder
       name = UUID().uuidString
-      let words = launcher + [Program.executable.path] + arguments
+      let words = launcher + [program.path] + arguments
       process.executableURL = URL(fileURLWithPath: words[0])
       process.arguments = Array(words.dropFirst())
       process.environment = environment.merging(["PATH": "/usr/sbin:/sbin:/usr/bin:/bin"]) { $1 }
