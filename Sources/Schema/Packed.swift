@@ -98,10 +98,11 @@ struct PackedWriter {
       if length < 0x80 {
         buffer[start] = UInt8(length)
       } else {
-        let record = buffer[start + 1..<count]
+        // A slice would share the buffer, and the next write would copy all of it.
+        let record = Array(buffer[start + 1..<count])
         count = start
         put(length)
-        put(raw: record)
+        put(raw: record[...])
       }
     }
   }

@@ -5,6 +5,7 @@
 import Allocations
 import Membership
 import Replication
+import Schema
 import Testing
 
 @Suite("The cost of an event does not grow with the log")
@@ -83,6 +84,23 @@ struct GrowthTests {
     let many = node.cost(node.invite)
     #expect(few > 1000, "something is counted")
     #expect(many < 2 * few, "\(few) bytes after 100 events, \(many) after 100,000")
+  }
+
+  @Test("A checkpoint with ten times as many long records costs about ten times as much")
+  func checkpoints() {
+    let time = Timestamp(milliseconds: 0)
+    let costs = [200, 2000].map { (count: UInt64) in
+      let tokens = (0..<count).map {
+        Token(
+          issued: TokenIssued(id: TokenID($0), secrets: [], uses: 1, expires: nil), index: $0,
+          time: time, actor: String(repeating: "a", count: 200))
+      }
+      let cluster = Cluster(id: ClusterID(1), incarnation: 1, formed: time, tokens: tokens)
+      let before = allocated_bytes()
+      _ = cluster.packed()
+      return allocated_bytes() - before
+    }
+    #expect(costs[1] < 20 * costs[0], "\(costs) bytes")
   }
 
   @Test("Joins and departures cost as much after 10,000 departures as after 10")
