@@ -2,7 +2,7 @@
 
 /// A change that a client or the leader asks for. `Cluster.decide` turns it into an event or
 /// refuses.
-package enum Command: Hashable, Sendable {
+package indirect enum Command: Hashable, Sendable {
   case issueToken(TokenIssued)
   case revokeToken(TokenID)
   case join(Join)

@@ -110,7 +110,7 @@ package struct EventChanges: OptionSet, Sendable {
 }
 
 /// An event. The types without a case here are reserved.
-package enum Event: Hashable, Sendable {
+package indirect enum Event: Hashable, Sendable {
   case clusterFormed(ClusterFormed)
   case clusterImported(ClusterImported)
   case leaderElected(LeaderElected)

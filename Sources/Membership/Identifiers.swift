@@ -82,13 +82,8 @@ package struct Digest: Hashable, Comparable, Sendable, CustomStringConvertible {
     self.init(bytes: bytes)
   }
   package var bytes: [UInt8] {
-    var out: [UInt8] = []
-    out.reserveCapacity(32)
-    for i in 0..<4 {
-      for shift in stride(from: 56, through: 0, by: -8) {
-        out.append(UInt8(truncatingIfNeeded: words[i] >> UInt64(shift)))
-      }
-    }
+    var out = [UInt8](repeating: 0, count: 32)
+    for i in 0..<32 { out[i] = UInt8(truncatingIfNeeded: words[i / 8] >> (56 - 8 * (i % 8))) }
     return out
   }
   package static func == (a: Digest, b: Digest) -> Bool {

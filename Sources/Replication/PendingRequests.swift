@@ -92,11 +92,8 @@ struct PendingRequests: Sendable {
     idle.append(caller)
   }
 
-  /// Whether there are requests to decide at once.
-  func hasWork(_ replica: Replica) -> Bool {
-    guard replica.isLeader, replica.tail != nil else { return false }
-    return queue.contains { $0.heldSince == 0 }
-  }
+  /// Whether the queue has requests that are not held back.
+  var hasWork: Bool { queue.contains { $0.heldSince == 0 } }
 }
 
 extension Command {

@@ -60,8 +60,9 @@ extension Replica {
 
   /// Decides the queued requests and proposes their events as one batch.
   mutating func decideBatch() {
-    guard isLeader, tail != nil, !requests.queue.isEmpty else { return }
-    if raft.transferTarget != nil { return }
+    guard !requests.queue.isEmpty, isLeader, raft.transferTarget == nil else { return }
+    // The state is large, and each use of it as an optional would copy it.
+    guard var state = tail.take() else { return }
     let asksForWorkers = requests.queue.contains { $0.request.command.dependsOnWorkerLiveness }
     var observation = roleReconciler.observation(of: self, workers: asksForWorkers)
     observation.clock = now.wall
@@ -79,9 +80,10 @@ extension Replica {
         if queued.heldSince == 0 { queued.heldSince = max(1, now.monotonic) }
         hold(queued)
       } else {
-        decide(queued, into: &batch)
+        decide(queued, on: &state, into: &batch)
       }
     }
+    tail = consume state
     propose(batch)
   }
 
@@ -123,17 +125,14 @@ extension Replica {
     }
   }
 
-  private mutating func decide(_ queued: PendingRequests.Queued, into batch: inout Batch) {
+  private mutating func decide(
+    _ queued: PendingRequests.Queued, on state: inout Cluster, into batch: inout Batch
+  ) {
     let decision: Decision
     do throws(Refusal) {
-      let time = max(now.wall, tail?.lastTime ?? now.wall)
-      // No local copy of `tail`: a second reference would make `evolve` copy the state.
-      guard
-        let result = try tail?.decide(
-          queued.request, fingerprint: queued.request.command.fingerprint, at: time,
-          observation: batch.observation)
-      else { return }
-      decision = result
+      decision = try state.decide(
+        queued.request, fingerprint: queued.request.command.fingerprint,
+        at: max(now.wall, state.lastTime), observation: batch.observation)
     } catch {
       if error.isTransient {
         var held = queued
@@ -147,24 +146,27 @@ extension Replica {
         ))
       return
     }
+    /// Returns the command of the departure that an unfinished request waits for.
+    func departure() -> CommandID { state.departure?.attribution.command ?? queued.request.id }
     switch decision {
     case .already(let prior):
-      wait(queued, first: prior.first, last: prior.latest, finished: prior.finished)
+      wait(queued, first: prior.first, last: prior.latest, for: prior.finished ? nil : departure())
     case .append(_, _) where diskFull:
       batch.refusals.append((queued.origin, fullDisk))
     case .append(let envelope, let finishes):
       let index = batch.next
-      append(envelope, to: &batch)
+      append(envelope, to: &batch, &state)
       guard haltReason == nil else { return }
-      wait(queued, first: index, last: index, finished: finishes)
+      wait(queued, first: index, last: index, for: finishes ? nil : departure())
     }
   }
 
   /// Appends one event as one entry and evolves the tail.
-  private mutating func append(_ envelope: Envelope, to batch: inout Batch) {
-    let change = tail.flatMap { ConfigurationChange(of: envelope.event, in: $0) }
+  private mutating func append(_ envelope: Envelope, to batch: inout Batch, _ state: inout Cluster)
+  {
+    let change = ConfigurationChange(of: envelope.event, in: state)
     let recorded = RecordedEvent(index: batch.next, term: raft.term, envelope: envelope)
-    if let problem = tail?.evolve(recorded) {
+    if let problem = state.evolve(recorded) {
       return halt("what was decided does not fit the state it was decided on: \(problem)")
     }
     let payload = envelope.encoded()
@@ -179,12 +181,11 @@ extension Replica {
   /// Answers once everything up to `last` is applied, or once the departure that it started is
   /// complete.
   private mutating func wait(
-    _ queued: PendingRequests.Queued, first: UInt64, last: UInt64, finished: Bool
+    _ queued: PendingRequests.Queued, first: UInt64, last: UInt64, for departure: CommandID?
   ) {
     if queued.origin == .roleReconciler { return }
-    if !finished {
-      let command = tail?.departure?.attribution.command ?? queued.request.id
-      requests.departures[command, default: []].append(queued.origin)
+    if let departure {
+      requests.departures[departure, default: []].append(queued.origin)
     } else if cluster.lastIndex >= last {
       answer(queued.origin, .committed(first: first, last: last))
     } else {

@@ -231,7 +231,8 @@ package struct Replica: Sendable {
       endAmnesiaAfterUnanimousElection()
       answerConfirmedReads()
       rounds += 1
-    } while haltReason == nil && rounds < 64 && (raft.hasEffects || requests.hasWork(self))
+    } while haltReason == nil && rounds < 64
+      && (raft.hasEffects || requests.hasWork && isLeader && tail != nil)
     storePeerRecords()
     defer { effects = ReplicaEffects() }
     effects.halt = haltReason
