@@ -15,6 +15,8 @@ struct InputBatcher {
   private var requests: [ReplicaInput] = []
   /// When the waiting commit indexes must be written.
   private var commitsDue = UInt64.max
+  /// The last message that acknowledged new entries.
+  private var lastAcknowledgement: Message?
 
   /// When the first waiting request or commit index is due.
   var deadline: UInt64 { min(requests.isEmpty ? .max : since + Self.maxDelay, commitsDue) }
@@ -33,9 +35,11 @@ struct InputBatcher {
 
   /// Records that a job is submitted to the log.
   /// - Returns: whether the job may wait for the next one, because it only updates the commit
-  ///   index.
+  ///   index and repeats an acknowledgement.
   mutating func willSubmit(_ job: AppendJob, at now: UInt64) -> Bool {
-    if !job.mustSync, job.entries.isEmpty, job.released.isEmpty, job.ack.toSelf.isEmpty {
+    if !job.mustSync, job.entries.isEmpty, job.ack.toSelf.isEmpty,
+      job.released.allSatisfy({ $0 == lastAcknowledgement })
+    {
       commitsDue = min(commitsDue, now + Self.maxDelay)
       return true
     }
@@ -43,6 +47,9 @@ struct InputBatcher {
     if !job.entries.isEmpty {
       if writing == 0 { since = now }
       writing += 1
+      if case .appendResponse? = job.released.last?.body {
+        lastAcknowledgement = job.released.last
+      }
     }
     return false
   }
@@ -62,10 +69,10 @@ struct InputBatcher {
 }
 
 extension ReplicaInput {
-  /// Whether the input is a request that the leader has to decide.
+  /// Whether the input is a request that the leader has to decide, or must not overtake one.
   fileprivate var isRequest: Bool {
     switch self {
-    case .request, .frame(_, .forward): true
+    case .request, .withdraw, .frame(_, .forward): true
     default: false
     }
   }
