@@ -16,14 +16,9 @@ extension Daemon {
     _ request: Membership.Request, on node: ControlPlane, timeout: Duration,
     report: (String) -> Void = { _ in }
   ) async -> RequestOutcome {
-    let target: String
-    switch request.command {
-    case .leave(let id): target = id.description
-    case .removeNode(let removal): target = removal.target
-    default: return await node.driver.submit(request, timeout: timeout)
-    }
     let start = MonotonicClock.now()
-    guard await node.driver.withReplica({ $0.cluster.runsKubernetes }),
+    guard let target = request.command.departingNode,
+      await node.driver.withReplica({ $0.cluster.runsKubernetes }),
       await expectedRefusal(of: request, on: node) == nil,
       let drain = await drain(target, on: node, within: timeout / 2)
     else { return await node.driver.submit(request, timeout: timeout) }
@@ -97,5 +92,16 @@ extension Daemon {
         }.value
       }
     )
+  }
+}
+
+extension Command {
+  /// The name, id or address of the node that the command takes out; nil if there is none.
+  var departingNode: String? {
+    switch self {
+    case .leave(let id): id.description
+    case .removeNode(let removal): removal.target
+    default: nil
+    }
   }
 }

@@ -326,21 +326,22 @@ extension Daemon {
     let tlsSettings = try TLSSettings.clusterAPI(identity: identity)
     let tls = TLSChannelConfiguration(
       tlsConfiguration: tlsSettings.configuration, customVerificationCallback: tlsSettings.verify)
-    let responder = Routes(daemon: self, isLocal: false).router().buildResponder()
+    let routes = Routes(daemon: self, isLocal: false)
+    let responder = routes.router().buildResponder()
     var newServers: [HTTPServer] = []
     let port = settings.clusterPort
     newServers.append(
       try await HTTPServer.start(
         responder, on: .hostname(settings.listen.description, port: port),
         named: "\(settings.listen.bracketed):\(port)", tls: tls,
-        pendingConnections: pendingConnections, loops: httpGroup,
-        logger: logger))
+        pendingConnections: pendingConnections, commands: routes, loops: httpGroup, logger: logger))
     for extra in settings.extraClusterAddresses where extra.host != settings.listen {
       do {
         newServers.append(
           try await HTTPServer.start(
             responder, on: .hostname(extra.host.description, port: port), named: "\(extra)",
-            tls: tls, pendingConnections: pendingConnections, loops: httpGroup, logger: logger))
+            tls: tls, pendingConnections: pendingConnections, commands: routes, loops: httpGroup,
+            logger: logger))
       } catch {
         logger.info("not listening on \(extra): \(error)")
       }
@@ -360,10 +361,11 @@ extension Daemon {
 
   private func startLocalServer() async throws {
     try directory.remove(directory.socket)
+    let routes = Routes(daemon: self, isLocal: true)
     let server = try await HTTPServer.start(
-      Routes(daemon: self, isLocal: true).router().buildResponder(),
+      routes.router().buildResponder(),
       on: .unixDomainSocket(path: directory.socket), named: directory.socket, tls: nil,
-      loops: httpGroup, logger: logger)
+      commands: routes, loops: httpGroup, logger: logger)
     servers.withLock { $0.local = server }
   }
 }

@@ -14,7 +14,11 @@ struct CloseOnShutdown: RouterMiddleware {
     next: (Request, Context) async throws -> Response
   ) async throws -> Response {
     var response = try await next(request, context)
-    if daemon.isStopping { response.headers[.connection] = "close" }
+    update(&response.headers)
     return response
+  }
+
+  func update(_ headers: inout HTTPFields) {
+    if daemon.isStopping { headers[.connection] = "close" }
   }
 }

@@ -152,9 +152,7 @@ final class PendingConnectionHandler: ChannelDuplexHandler, RemovableChannelHand
 
   /// Checks whether the completed handshake proved a member's key.
   private func checkMember(_ context: ChannelHandlerContext) {
-    let pipeline = context.pipeline.syncOperations
-    let key = (try? pipeline.handler(type: ClientKey.self).digest(in: pipeline)) ?? nil
-    isMember = key.map(pendingConnections.isMember) ?? false
+    isMember = context.pipeline.syncOperations.clientKey.map(pendingConnections.isMember) ?? false
   }
 
   /// Closes immediately. A normal TLS shutdown would wait for a client that may never answer.

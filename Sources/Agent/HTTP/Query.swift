@@ -1,4 +1,6 @@
+import HTTPTypes
 import Hummingbird
+import HummingbirdCore
 import LocalNode
 import Membership
 import Projections
@@ -7,8 +9,14 @@ import Projections
 struct Query: Sendable {
   private let parameters: [(String, String)]
 
-  init(_ request: Request) {
-    parameters = request.uri.queryParameters.map { (String($0.key), String($0.value)) }
+  init(_ request: Request) { self.init(request.head) }
+
+  init(_ head: HTTPRequest) {
+    guard let path = head.path, path.utf8.contains(UInt8(ascii: "?")) else {
+      parameters = []
+      return
+    }
+    parameters = URI(path).queryParameters.map { (String($0.key), String($0.value)) }
   }
 
   func text(_ name: String) -> String? { parameters.last { $0.0 == name }?.1 }

@@ -28,14 +28,12 @@ struct AgentRequestContext: RequestContext {
   }
 
   /// Larger bodies are refused without reading them.
-  var maxUploadSize: Int { 64 << 10 }
+  static let maxBodySize = 64 << 10
+  var maxUploadSize: Int { Self.maxBodySize }
 
   /// Returns the key of the client's certificate; nil without a certificate.
   func clientKey() async -> Digest? {
-    @Sendable func key() -> Digest? {
-      let pipeline = channel.pipeline.syncOperations
-      return (try? pipeline.handler(type: ClientKey.self).digest(in: pipeline)) ?? nil
-    }
+    @Sendable func key() -> Digest? { channel.pipeline.syncOperations.clientKey }
     // Usually the request is handled on the event loop of its connection.
     if channel.eventLoop.inEventLoop { return key() }
     return try? await channel.eventLoop.submit { key() }.get()
@@ -59,6 +57,11 @@ final class ClientKey: ChannelInboundHandler, RemovableChannelHandler {
     known = .some(digest)
     return digest
   }
+}
+
+extension ChannelPipeline.SynchronousOperations {
+  /// The key of the client's certificate; nil without a certificate.
+  var clientKey: Digest? { try? handler(type: ClientKey.self).digest(in: self) }
 }
 
 /// Creates responses. Errors are JSON with the exit code for the command line.

@@ -60,10 +60,13 @@ struct Routes: Sendable {
   // MARK: Permissions
 
   func clientIdentity(_ request: Request, _ context: AgentRequestContext) async -> ClientIdentity {
-    if isLocal {
-      return .local(user: request.headers[.musterUser].map(Self.sanitized) ?? "unknown")
-    }
-    return await context.clientKey().map(ClientIdentity.key) ?? .anonymous
+    clientIdentity(request.head, key: isLocal ? nil : await context.clientKey())
+  }
+
+  /// - Parameter key: the key that the connection's handshake proved.
+  func clientIdentity(_ head: HTTPRequest, key: Membership.Digest?) -> ClientIdentity {
+    guard isLocal else { return key.map(ClientIdentity.key) ?? .anonymous }
+    return .local(user: head.headerFields[.musterUser].map(Self.sanitized) ?? "unknown")
   }
 
   /// Returns at most 32 printable characters, for the actor of an event.
@@ -213,9 +216,7 @@ struct Routes: Sendable {
       return try AgentResponse.json(appended)
     }
     policyAndMaintenance(router)
-    route(router, .post, "/v1/commands") { request, context in
-      try await command(request, context)
-    }
+    commands(router)
   }
 
   func append(
@@ -224,39 +225,6 @@ struct Routes: Sendable {
     let appended = try await daemon.append(
       command, id: id, actor: actor, reason: reason, timeout: timeout)
     return try AgentResponse.json(appended)
-  }
-
-  /// Handles a request in Protobuf, for programs that send many. The response is an outcome in
-  /// Protobuf.
-  private func command(_ request: Request, _ context: AgentRequestContext) async throws -> Response
-  {
-    let client = await clientIdentity(request, context)
-    let buffer = try await request.body.collect(upTo: context.maxUploadSize)
-    var clientRequest: Membership.Request
-    do throws(MalformedData) {
-      clientRequest = try Membership.Request(decoding: Array(buffer: buffer))
-    } catch {
-      throw Failure("the body is not a request: \(error)", exitCode: 2)
-    }
-    switch client {
-    case .local(let user): clientRequest.actor = "\(user)@\(daemon.settings.name)"
-    case .key(let key):
-      let member = try daemon.member(key)
-      // A worker may only send commands about itself.
-      guard member.role == .controlPlane || clientRequest.command.affectsOnly(member.id) else {
-        throw Self.forbidden
-      }
-      clientRequest.actor = member.name
-      clientRequest.origin = member.id
-    case .anonymous: throw Self.forbidden
-    }
-    guard clientRequest.command.isClientCommand else { throw Self.forbidden }
-    let node = try daemon.controlPlane("decide")
-    let outcome = await daemon.submitAfterDrain(
-      clientRequest, on: node, timeout: Query(request).timeout)
-    return Response(
-      status: .ok, headers: [.contentType: "application/x-protobuf"],
-      body: .init(byteBuffer: ByteBuffer(bytes: Frame.answer(id: 0, outcome: outcome).encoded())))
   }
 
   // MARK: Joins
@@ -348,17 +316,6 @@ struct Routes: Sendable {
 
 extension HTTPField.Name {
   static let musterUser = HTTPField.Name("muster-user")!  // a constant that is a valid name
-}
-
-extension Command {
-  /// Returns whether the command affects only this node.
-  func affectsOnly(_ node: NodeID) -> Bool {
-    switch self {
-    case .leave(let id): id == node
-    case .refreshEndpoints(let refreshed): refreshed.node == node
-    default: false
-    }
-  }
 }
 
 extension APIError {

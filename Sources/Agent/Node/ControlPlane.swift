@@ -97,8 +97,8 @@ final class ControlPlane: Sendable {
     }
     let driver = try await context.coreLoop.submit {
       ReplicaDriver(
-        replica: replica, inbox: inbox, loop: context.coreLoop, log: log,
-        checkpoint: checkpoint, links: links,
+        replica: replica, inbox: inbox, loop: context.coreLoop, httpLoop: context.group.next(),
+        log: log, checkpoint: checkpoint, links: links,
         observer: .init(
           applied: { events, cluster in
             appliedState.publish(events, cluster)

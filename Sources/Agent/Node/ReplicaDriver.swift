@@ -29,10 +29,16 @@ final class ReplicaDriver: Sendable {
     var stopped: @Sendable (Failure) -> Void
   }
 
-  private struct PendingRequest {
+  private struct PendingRequest: Sendable {
     /// When it was submitted.
     var start: UInt64
-    var continuation: CheckedContinuation<RequestOutcome, Never>
+    var answer: @Sendable (RequestOutcome) -> Void
+  }
+
+  private struct Submission: Sendable {
+    var request: Request
+    var deadline: UInt64
+    var pending: PendingRequest
   }
 
   /// State that only the event loop accesses.
@@ -63,6 +69,9 @@ final class ReplicaDriver: Sendable {
   }
 
   private let loop: any EventLoop
+  private let httpLoop: any EventLoop
+  /// Requests on their way to `loop`.
+  private let submissions = Mutex<[Submission]>([])
   private let loopState: NIOLoopBound<LoopState>
   private let inbox: ReplicaInbox
   private let callers = Atomic<UInt64>(1)
@@ -73,10 +82,11 @@ final class ReplicaDriver: Sendable {
 
   /// Creates a driver. Must be called on `loop`.
   init(
-    replica: Replica, inbox: ReplicaInbox, loop: any EventLoop, log: EventLog,
-    checkpoint: Checkpoint?, links: PeerLinks, observer: Observer, logger: Logger
+    replica: Replica, inbox: ReplicaInbox, loop: any EventLoop, httpLoop: any EventLoop,
+    log: EventLog, checkpoint: Checkpoint?, links: PeerLinks, observer: Observer, logger: Logger
   ) {
     self.loop = loop
+    self.httpLoop = httpLoop
     self.log = log
     self.links = links
     self.observer = observer
@@ -101,18 +111,44 @@ final class ReplicaDriver: Sendable {
       return .refused(
         code: "malformed", exitCode: 2, message: "the request cannot be taken: \(error)")
     }
-    let caller = callers.add(1, ordering: .relaxed).newValue
-    let start = MonotonicClock.now()
     return await withCheckedContinuation { continuation in
-      loop.execute {
-        let state = self.loopState.value
-        if state.stopped {
-          return continuation.resume(returning: .unknown(reason: "this node is stopping"))
-        }
-        state.pendingRequests[caller] = PendingRequest(start: start, continuation: continuation)
-        self.post(.request(caller, request, deadline: start &+ timeout.nanoseconds))
-      }
+      submit(validated: request, timeout: timeout) { continuation.resume(returning: $0) }
     }
+  }
+
+  /// Submits a request that was decoded or validated.
+  /// - Parameter answer: gets the outcome once, later, on the event loop of HTTP.
+  func submit(
+    validated request: Request, timeout: Duration,
+    answer: @escaping @Sendable (RequestOutcome) -> Void
+  ) {
+    let start = MonotonicClock.now()
+    let submission = Submission(
+      request: request, deadline: start &+ timeout.nanoseconds,
+      pending: PendingRequest(start: start, answer: answer))
+    let isFirst = submissions.withLock { submissions in
+      submissions.append(submission)
+      return submissions.count == 1
+    }
+    guard isFirst else { return }
+    // The event loop of HTTP first reads its other connections, so one wake-up serves them all.
+    httpLoop.execute {
+      if self.submissions.withLock({ !$0.isEmpty }) { self.loop.execute { self.run() } }
+    }
+  }
+
+  private func takeSubmissions(_ state: LoopState) -> [ReplicaInput] {
+    submissions.withLock { exchange(&$0, with: []) }.map { submission in
+      let caller = callers.add(1, ordering: .relaxed).newValue
+      state.pendingRequests[caller] = submission.pending
+      return ReplicaInput.request(caller, submission.request, deadline: submission.deadline)
+    }
+  }
+
+  /// Hands outcomes to their callers, with one wake-up.
+  private func answer(_ outcomes: [(PendingRequest, RequestOutcome)]) {
+    guard !outcomes.isEmpty else { return }
+    httpLoop.execute { for (request, outcome) in outcomes { request.answer(outcome) } }
   }
 
   /// Returns whether the leader confirmed that this node's applied state is current (a read index).
@@ -160,8 +196,10 @@ final class ReplicaDriver: Sendable {
   private func run() {
     let state = self.loopState.value
     let clock = ClockReading(monotonic: MonotonicClock.now(), wall: .now)
-    let inputs = state.batcher.take(inbox.take(), at: clock.monotonic)
-    guard !state.stopped else { return }
+    // In this order, no input overtakes a request that was submitted before it.
+    let posted = inbox.take()
+    let inputs = state.batcher.take(takeSubmissions(state) + posted, at: clock.monotonic)
+    guard !state.stopped else { return dismissCallers() }
     for input in inputs { state.replica.step(input, at: clock) }
     // The replica is a large value: reading a part of it here would copy it.
     state.replica.tickIfDue(at: clock)
@@ -205,13 +243,15 @@ final class ReplicaDriver: Sendable {
       state.peerRecords = nil
       log.submit(LogWrite(facts: facts, settlesFindings: true, boot: effects.knownBoot))
     }
+    var outcomes: [(PendingRequest, RequestOutcome)] = []
     for answer in effects.answers {
       guard let request = state.pendingRequests.removeValue(forKey: answer.caller) else { continue }
       if case .committed = answer.outcome {
         state.meter.commits.record(from: request.start, to: MonotonicClock.now())
       }
-      request.continuation.resume(returning: answer.outcome)
+      outcomes.append((request, answer.outcome))
     }
+    answer(outcomes)
     for read in effects.reads {
       state.pendingReads.removeValue(forKey: read.caller)?.resume(returning: read.confirmed)
     }
@@ -322,52 +362,9 @@ final class ReplicaDriver: Sendable {
   private func dismissCallers() {
     let state = self.loopState.value
     state.stopped = true
-    for request in state.pendingRequests.values {
-      request.continuation.resume(returning: .unknown(reason: "this node is stopping"))
-    }
+    answer(state.pendingRequests.values.map { ($0, .unknown(reason: "this node is stopping")) })
     for continuation in state.pendingReads.values { continuation.resume(returning: false) }
     state.pendingRequests = [:]
     state.pendingReads = [:]
-  }
-}
-
-/// The queue of inputs for the replica, which its event loop empties at once.
-final class ReplicaInbox: Sendable {
-  private struct State {
-    var inputs: [ReplicaInput] = []
-    var scheduled = false
-    var run: (@Sendable () -> Void)?
-  }
-  private let state = Mutex(State())
-  private let loop: any EventLoop
-  private let malformed = Atomic<UInt64>(0)
-
-  init(loop: any EventLoop) { self.loop = loop }
-
-  /// Counts a malformed frame and returns their number.
-  func countMalformed() -> UInt64 { malformed.add(1, ordering: .relaxed).newValue }
-  var malformedFrames: UInt64 { malformed.load(ordering: .relaxed) }
-
-  func post(_ inputs: [ReplicaInput]) {
-    guard !inputs.isEmpty else { return }
-    let wake = state.withLock { state -> (@Sendable () -> Void)? in
-      state.inputs += inputs
-      guard !state.scheduled, let run = state.run else { return nil }
-      state.scheduled = true
-      return run
-    }
-    if let wake { loop.execute(wake) }
-  }
-
-  func attach(_ run: @escaping @Sendable () -> Void) {
-    state.withLock { $0.run = run }
-  }
-
-  func take() -> [ReplicaInput] {
-    state.withLock { state in
-      state.scheduled = false
-      defer { state.inputs = [] }
-      return state.inputs
-    }
   }
 }
