@@ -46,11 +46,13 @@ struct ComponentFiles: Sendable {
     switch file {
     case .authority(.kubernetes): return try trusted()
     case .authority(let issuer):
-      let new = try issuer.authority(root())
-      // Each derivation has another signature.
-      let kept = try? KubernetesAuthority(certificatePEM: old, privateKeyPEM: new.privateKeyPEM)
+      let certificates = try issuer.authority(root()).parts.map { new in
+        // Each derivation has another signature.
+        let kept = try? KubernetesAuthority(certificatePEM: old, privateKeyPEM: new.privateKeyPEM)
+        return try (kept ?? new).signerPEM()
+      }
       // The Kubernetes CA signs for the kubelets of MicroK8s.
-      return try (kept ?? new).signerPEM() + (issuer == .kubelet ? trusted() : "")
+      return try certificates.joined() + (issuer == .kubelet ? trusted() : "")
     case .signer: return try root().signerPEM()
     case .serviceAccountKey: return try root().serviceAccountKey().privateKey
     case .serviceAccountPublicKey: return try root().serviceAccountKey().publicKey

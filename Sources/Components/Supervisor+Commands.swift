@@ -31,6 +31,23 @@ extension Supervisor {
     report(ProgressLine(output: result))
   }
 
+  /// Restarts the components whose certificates or configuration have changed, and waits until they
+  /// are ready.
+  package func reloadFiles() async throws {
+    guard !records.isStopped, programs != nil else { return }
+    let judges = startableComponents
+    try await wait { !isInRound }
+    for state in states.values { state.retryNow() }
+    try await settle(judges) { _ in }
+  }
+
+  /// The components that nothing keeps from starting, such as a missing container runtime.
+  private var startableComponents: [Component] {
+    Component.allCases.filter {
+      states[$0]?.obstacle == nil && ($0 != .proxy || states[.kubelet]?.obstacle == nil)
+    }
+  }
+
   /// Waits until the programs have been checked once.
   package func waitForPrograms() async {
     while programs == nil || release == nil, rounds == 0, !Task.isCancelled {
@@ -80,9 +97,7 @@ extension Supervisor {
     try await wait { !isInRound }
     let result = "\(node.name) runs Kubernetes \(new.release) from \(path)."
     // A component that cannot be started now says nothing about the new release.
-    let judges = Component.allCases.filter {
-      states[$0]?.obstacle == nil && ($0 != .proxy || states[.kubelet]?.obstacle == nil)
-    }
+    let judges = startableComponents
     guard let old = programs else {
       // There is nothing to go back to.
       (records.folder, folderProblem) = (path, nil)

@@ -9,7 +9,7 @@ extension DoctorCheck {
       facts.alertVerdict([Alert.duplicateAgents]) { .fail($0, fix: $1) }
     },
     DoctorCheck("ID-06", "other clusters with this history") { facts in
-      facts.alertVerdict([Alert.successor, Alert.predecessor]) { .warn($0, fix: $1) }
+      facts.alertVerdict([Alert.successor, Alert.predecessor, Alert.rival]) { .warn($0, fix: $1) }
     },
   ]
 }

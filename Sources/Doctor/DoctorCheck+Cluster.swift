@@ -86,7 +86,7 @@ extension DoctorCheck {
     DoctorCheck("HA-07", "leader") { facts in
       if facts.hasDeparted { return .skip("this node departed from its cluster") }
       guard let status = facts.agentStatus else { return .skip("the agent reports no status") }
-      if let reason = status.standstill { return .fail(reason, next: facts.muster("repair")) }
+      if let reason = status.standstill { return .fail(reason, next: facts.muster("recover")) }
       guard let leader = status.leader else {
         return .fail(
           "no leader is known, so nothing can be changed", next: facts.muster("status"))

@@ -206,7 +206,7 @@ extension DoctorCheck {
         return .fail(
           "this node is no longer a member: \(departure.how) at index \(departure.index) by"
             + " \(departure.actor)",
-          fix: facts.muster("leave"))
+          fix: facts.muster(departure.isByRecovery ? "rejoin" : "leave"))
       }
       if let departure = facts.reportedDeparture {
         return .fail(

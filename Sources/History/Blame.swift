@@ -87,8 +87,8 @@ enum NodeAspect: CaseIterable {
   fileprivate var types: Set<EventType> {
     switch self {
     case .role: Self.roleTypes
-    case .suspicion: [.nodeSuspected, .nodeRecovered, .nodeDemoted, .nodeLeft]
-    case .loss: [.replicaLost, .replicaRefetched, .nodeDemoted]
+    case .suspicion: [.nodeSuspected, .nodeRecovered, .nodeDemoted, .nodeLeft, .clusterRecovered]
+    case .loss: [.replicaLost, .replicaRefetched, .nodeDemoted, .clusterRecovered]
     }
   }
 }
@@ -160,6 +160,7 @@ private struct OriginSearch {
       case .nodePromoted, .nodeDemoted: false
       case .nodeRemoved(let removed): departures[removed.node] == recorded.index
       case .nodeReplaced(let replaced): departures[replaced.node] != recorded.index
+      case .clusterRecovered(let recovered): !recovered.lost.isEmpty
       default: true
       }
     }?.index
@@ -182,7 +183,7 @@ private struct OriginSearch {
             guard pending.contains(question), aspect != .role || recorded.assigns(node)
             else { continue }
             switch recorded.envelope.event.type {
-            case .nodeDemoted, .nodeLeft: ends[question] = recorded.index
+            case .nodeDemoted, .nodeLeft, .clusterRecovered: ends[question] = recorded.index
             case .nodeSuspected, .replicaLost:
               answers[question] = ends[question] ?? recorded.index
               pending.remove(question)

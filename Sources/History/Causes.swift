@@ -81,7 +81,7 @@ extension History {
       atOrBefore: index - 1,
       types: [
         .nodeJoined, .nodeLeft, .nodeRemoved, .nodeReplaced, .nodePromoted, .nodeDemoted,
-        .nodeSuspected, .nodeRecovered, .rolesSettled,
+        .nodeSuspected, .nodeRecovered, .rolesSettled, .clusterRecovered,
       ]
     ) { recorded in
       switch recorded.envelope.event {

@@ -12,6 +12,17 @@ extension RecordedEvent {
   }
 }
 
+extension AuthorityRotation {
+  var summary: String {
+    let (new, old) = (certificate.description.prefix(12), previous.description.prefix(12))
+    return switch stage {
+    case .trusted: "the Kubernetes CA \(new) is trusted beside \(old)"
+    case .signing: "the Kubernetes CA \(new) signs, and \(old) is still trusted"
+    case .finished: "only the Kubernetes CA \(new) is trusted, \(old) is retired"
+    }
+  }
+}
+
 /// Words for an event between two states. `phrase` has those of each type.
 struct EventPhrasing {
   let before: Cluster
@@ -34,6 +45,16 @@ struct EventPhrasing {
     return "cluster \(event.cluster) with \(event.first.name) \(event.first.endpoints.cluster), "
       + "imported from cluster \(event.source) at index \(event.sourceIndex)"
       + (members.isEmpty ? "" : "; left behind: \(members.joined(separator: " "))")
+      + (revoked == 0 ? "" : "; \(counted(revoked, "invitation")) revoked")
+  }
+
+  func recoveryPhrase(_ event: ClusterRecovered) -> String {
+    func list(_ label: String, _ nodes: [NodeID]) -> String {
+      nodes.isEmpty ? "" : "; \(label): \(nodes.map(name).sorted().joined(separator: " "))"
+    }
+    let revoked = after.tokens.count { $0.revocation?.index == after.lastIndex }
+    return "\(name(event.voter)) decides alone in incarnation \(event.incarnation)"
+      + list("following", event.followers) + list("lost", event.lost)
       + (revoked == 0 ? "" : "; \(counted(revoked, "invitation")) revoked")
   }
 

@@ -74,6 +74,25 @@ extension ClusterImported {
   }
 }
 
+extension ClusterRecovered {
+  var fields: [(String, Document)] {
+    [
+      ("incarnation", .number(incarnation)), ("node", .text(voter.description)),
+      ("followers", .texts(followers.map(\.description))),
+      ("lost", .texts(lost.map(\.description))), ("upTo", .number(index)),
+    ]
+  }
+}
+
+extension AuthorityRotation {
+  var fields: [(String, Document)] {
+    [
+      ("stage", .text(stage.name)), ("certificate", .text(certificate.description)),
+      ("previous", .text(previous.description)), ("expires", .text(expires.rfc3339)),
+    ]
+  }
+}
+
 extension NodeRecord {
   var fields: [(String, Document)] {
     endpoints.fields + [

@@ -35,6 +35,8 @@ extension EventPhrasing {
     case .policyChanged(let event): event.summary
     case .certificateIssued(let event):
       "\(name(event.node)) has a certificate for \(event.subject) until \(event.expires.rfc3339)"
+    case .kubernetesCARotated(let event): event.summary
+    case .clusterRecovered(let event): recoveryPhrase(event)
     case .backupTaken(let event):
       "\(name(event.node)) wrote a backup up to index \(event.index) to \(event.destination)"
     case .datastoreFounded(let event):
@@ -91,6 +93,8 @@ extension Event {
           ("certificate", .text(issued.certificate.description)),
           ("serial", .text(hex(issued.serial))), ("expires", .text(issued.expires.rfc3339)),
         ]
+      case .kubernetesCARotated(let step): step.fields
+      case .clusterRecovered(let recovered): recovered.fields
       case .backupTaken(let taken):
         [
           node(taken.node), ("upTo", .number(taken.index)), ("size", .number(taken.size)),
@@ -116,8 +120,12 @@ extension History {
     }
     switch recorded.envelope.event {
     case .clusterFormed, .clusterImported, .leaderElected, .tokenIssued, .nodeSuspected,
-      .replicaLost, .policyChanged, .backupTaken, .datastoreFounded:
+      .replicaLost, .policyChanged, .backupTaken, .clusterRecovered, .datastoreFounded:
       break
+    case .kubernetesCARotated(let step):
+      guard step.stage != .trusted else { break }
+      let earlier = try last(atOrBefore: recorded.index - 1, types: [.kubernetesCARotated])
+      add(earlier?.index, "was the step before")
     case .maintenanceEntered(let entered):
       guard before.node(entered.node)?.maintenance != nil else { break }
       let earlier = try last(atOrBefore: recorded.index - 1, types: [.maintenanceEntered]) {

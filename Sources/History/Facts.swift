@@ -31,7 +31,7 @@ package struct Facts: Hashable, Sendable {
   /// All possible paths; `*` stands for a name or an id.
   package static let pathPatterns: [String] =
     ["id", "incarnation", "formed"].map { "cluster." + $0 }
-    + ["leader.name", "leader.term", "datastore.since"]
+    + ["leader.name", "leader.term", "datastore.since", "ca.certificate", "ca.stage"]
     + [
       "highAvailability", "canLose", "quorumHeld", "voters", "healthyVoters", "standbys",
       "critical",
@@ -52,11 +52,13 @@ package struct Facts: Hashable, Sendable {
   package init(_ cluster: Cluster) {
     guard cluster.isFormed else { return }
     let beginning: FactOrigin =
-      cluster.incarnation == 1 ? .index(1) : .newest([.clusterImported])
+      cluster.incarnation == 1 ? .index(1) : .newest([.clusterFormed, .clusterImported])
     add("cluster.id", cluster.id, beginning)
-    add("cluster.incarnation", cluster.incarnation, beginning)
+    add(
+      "cluster.incarnation", cluster.incarnation,
+      cluster.recovery.map { .index($0.index) } ?? beginning)
     add("cluster.formed", cluster.formed.rfc3339Milliseconds, beginning)
-    let election = FactOrigin.newest([.leaderElected, .clusterImported])
+    let election = FactOrigin.newest([.leaderElected, .clusterImported, .clusterRecovered])
     add("leader.name", cluster.leader.map { cluster.name(of: $0) } ?? "none", election)
     add("leader.term", cluster.term, election)
     all += Self.availability(cluster)
@@ -76,6 +78,11 @@ package struct Facts: Hashable, Sendable {
     }
     if let datastore = cluster.datastore {
       add("datastore.since", datastore.index, .index(datastore.index))
+    }
+    if let rotation = cluster.rotation {
+      let origin = FactOrigin.newest([.kubernetesCARotated])
+      add("ca.certificate", rotation.certificate, origin)
+      add("ca.stage", rotation.stage.name, origin)
     }
     all += Self.settings(cluster.policy)
     for member in cluster.nodes { add(member, cluster) }
@@ -248,13 +255,14 @@ extension History {
 }
 
 extension DepartedNode.How {
-  /// `left`, `removed`, `removed by force`, `replaced by …` or `left behind`.
+  /// `left`, `removed`, `removed by force`, `replaced by …`, `left behind` or `lost in a recovery`.
   package var words: String {
     switch self {
     case .left: "left"
     case .removed(let forced): forced ? "removed by force" : "removed"
     case .replaced(let by): "replaced by \(by)"
     case .clusterSuperseded: "left behind"
+    case .lostInRecovery: "lost in a recovery"
     }
   }
 }

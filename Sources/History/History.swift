@@ -213,7 +213,8 @@ package struct History: Sendable {
     state = folded
   }
 
-  static func apply(_ recorded: RecordedEvent, to state: inout Cluster) throws(HistoryError) {
+  package static func apply(_ recorded: RecordedEvent, to state: inout Cluster) throws(HistoryError)
+  {
     if let problem = state.evolve(recorded) {
       throw HistoryError(
         index: problem.index, text: problem.description, isContradiction: true)

@@ -217,6 +217,7 @@ extension RecordedEvent {
 
   /// Whether the event assigns or revokes a node's datastore role.
   func assigns(_ node: NodeID) -> Bool {
+    if case .clusterRecovered = envelope.event { return concerns(node) }
     guard case .assigned(let assignments, _)? = envelope.event.roleChange else { return false }
     return assignments.contains { $0.node == node }
   }

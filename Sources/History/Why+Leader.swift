@@ -10,7 +10,7 @@ extension Why {
       let election = try history.last(atOrBefore: state.lastIndex, types: [.leaderElected])
     else {
       let beginning = try history.last(
-        atOrBefore: state.lastIndex, types: [.clusterFormed, .clusterImported])
+        atOrBefore: state.lastIndex, types: [.clusterFormed, .clusterImported, .clusterRecovered])
       return Why(
         verdict: ["no leader is recorded: nobody was elected yet"],
         chain: try chain(history, [(beginning?.index, "the cluster begins here")], depth: 0))

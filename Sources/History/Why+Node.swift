@@ -26,7 +26,7 @@ extension Why {
         "\(gone.name) is no member: \(gone.how.words) at \(position(gone.index, gone.time)) "
           + "by \(gone.actor)" + (gone.reason.isEmpty ? "" : ", reason: \(gone.reason)")
       ]
-      if gone.how == .left, state.node(id) == nil,
+      if [.left, .lostInRecovery].contains(gone.how), state.node(id) == nil,
         let closing = try history.closing(of: gone, through: state.lastIndex)
       {
         let envelope = closing.envelope

@@ -213,7 +213,7 @@ extension HookContext {
     add(.joined, activeMembers.filter { !isActive($0.id, before) })
     let departed = before.nodes.filter { $0.isActive && !isActive($0.id, after) }
     switch type {
-    case .nodeLeft: add(.left, departed)
+    case .nodeLeft, .clusterRecovered: add(.left, departed)
     case .nodeRemoved: add(.removed, before.nodes.filter { after.node($0.id) == nil })
     default: break
     }

@@ -61,6 +61,8 @@ package struct MemberDirectory: Sendable {
   }
 
   package var incarnation: UInt64 { state.incarnation }
+  package var recovery: RecoveryMark? { state.recovery }
+  package var rotation: AuthorityRotation? { state.rotation }
   /// Whether the log here has any members.
   package var isFormed: Bool { state.isFormed }
   package var hasDeparted: Bool { state.hasDepartedNodes }
@@ -174,6 +176,7 @@ extension EndpointsAnswer {
           cluster: member.record.endpoints.cluster.description,
           key: member.record.key.description)
       })
+    rotation = state.rotation.map(RotationNotice.init)
   }
 }
 

@@ -45,6 +45,7 @@ extension Cluster {
       case .issueCertificate(let issued): try issue(issued, context)
       case .foundDatastore: try foundDatastore(context)
       case .recordBackup(let taken): try record(taken, context)
+      case .rotateAuthority(let step): try rotate(step, context)
       }
     if case .append(let envelope, _) = decision {
       try requireReaders(of: envelope.event.type, context)

@@ -98,7 +98,9 @@ extension Cluster {
       return members[exited.node]?.maintenance == nil ? "it is not in maintenance" : nil
     case .policyChanged(let change): return policy.changed(by: change).invalidReason
     case .certificateIssued(let issued): return contradiction(issued)
+    case .kubernetesCARotated(let step): return contradiction(step)
     case .backupTaken(let taken): return contradiction(taken)
+    case .clusterRecovered(let recovered): return contradiction(recovered)
     case .datastoreFounded(let founded): return contradiction(founded)
     }
   }
@@ -191,7 +193,7 @@ extension Cluster {
       let revocation = Token.Revocation(index: index, time: time, actor: recorded.envelope.actor)
       tokensByID.update(revoked.id) { $0.revocation = revocation }
     case .nodeJoined(let joined): apply(joined, recorded)
-    case .nodeLeft(let left): apply(left, recorded)
+    case .nodeLeft(let left): deactivate(left.node, .left, recorded)
     case .nodeRemoved(let removed):
       if members[removed.node]?.isActive == true {
         recordDeparture(removed.node, .removed(forced: removed.forced), recorded)
@@ -227,14 +229,17 @@ extension Cluster {
       members.update(exited.node) { $0.maintenance = nil }
     case .policyChanged(let change): apply(change, recorded)
     case .certificateIssued(let issued): apply(issued, recorded)
+    case .kubernetesCARotated(let step): rotation = step
     case .backupTaken: lastBackup = recorded.envelope.time
+    case .clusterRecovered(let recovered): apply(recovered, recorded)
     case .datastoreFounded(let founded): apply(founded, recorded)
     }
   }
 
-  private mutating func apply(_ left: NodeLeft, _ recorded: RecordedEvent) {
-    recordDeparture(left.node, .left, recorded)
-    members.update(left.node) {
+  /// Ends a membership. The node stays listed until it is removed or replaced.
+  mutating func deactivate(_ id: NodeID, _ how: DepartedNode.How, _ recorded: RecordedEvent) {
+    recordDeparture(id, how, recorded)
+    members.update(id) {
       $0.state = .left(index: recorded.index, time: recorded.envelope.time)
       $0.apiserverReady = false
       $0.suspectedSince = nil

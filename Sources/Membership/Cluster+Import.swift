@@ -25,19 +25,9 @@ extension Cluster {
       recordDeparture(member.id, .clusterSuperseded, recorded)
     }
     members = MemberTable(isIndexed: recentCommands.isEnabled)
-    for token in tokens where token.state(at: time) == .active {
-      tokensByID.update(token.id) {
-        $0.revocation = Token.Revocation(
-          index: recorded.index, time: time, actor: recorded.envelope.actor)
-      }
-    }
-    leader = nil
-    joint = nil
-    departure = nil
-    // The new cluster goes on with the objects of the old one.
-    if datastore != nil {
-      datastore = DatastoreFounding(index: recorded.index, voters: [imported.first.id])
-    }
+    revokeAllTokens(recorded)
+    restartConsensus(with: imported.first.id, at: recorded.index)
+    (recovery, rotation) = (nil, nil)
     id = imported.cluster
     incarnation += 1
     formed = time
@@ -45,5 +35,19 @@ extension Cluster {
       Member(
         record: imported.first, joined: time, joinIndex: recorded.index, datastoreRole: .voter,
         endpointIndex: recorded.index))
+  }
+
+  mutating func revokeAllTokens(_ recorded: RecordedEvent) {
+    let revocation = Token.Revocation(
+      index: recorded.index, time: recorded.envelope.time, actor: recorded.envelope.actor)
+    for token in tokens where token.state(at: revocation.time) == .active {
+      tokensByID.update(token.id) { $0.revocation = revocation }
+    }
+  }
+
+  /// Ends all changes in progress. The datastore goes on with the objects that `voter` has.
+  mutating func restartConsensus(with voter: NodeID, at index: UInt64) {
+    (leader, joint, departure) = (nil, nil, nil)
+    if datastore != nil { datastore = DatastoreFounding(index: index, voters: [voter]) }
   }
 }

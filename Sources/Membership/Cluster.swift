@@ -27,6 +27,10 @@ package struct Cluster: Equatable, Sendable {
   package internal(set) var datastore: DatastoreFounding?
   /// When the newest backup was recorded; nil if none was.
   package internal(set) var lastBackup: Timestamp?
+  /// The newest recovery of this cluster; nil if it had none.
+  package internal(set) var recovery: RecoveryMark?
+  /// The newest step in replacing the Kubernetes CA; nil if it was never replaced.
+  package internal(set) var rotation: AuthorityRotation?
   /// The event schema that a version of muster needs to read this log, imported events included.
   package internal(set) var eventFormat: Int
   /// The index and time of the last applied event; 0 before the first.
@@ -54,6 +58,7 @@ package struct Cluster: Equatable, Sendable {
     departed: [DepartedNode] = [], tokens: [Token] = [], leader: NodeID? = nil, term: UInt64 = 0,
     joint: JointConfiguration? = nil, departure: Departure? = nil, policy: Policy = Policy(),
     policyIndex: UInt64 = 1, datastore: DatastoreFounding? = nil, lastBackup: Timestamp? = nil,
+    recovery: RecoveryMark? = nil, rotation: AuthorityRotation? = nil,
     eventFormat: Int = EventType.formatVersion,
     lastIndex: UInt64 = 0, lastTime: Timestamp = Timestamp(milliseconds: 0),
     endpointIndex: UInt64 = 0,
@@ -78,6 +83,8 @@ package struct Cluster: Equatable, Sendable {
     self.policyIndex = policyIndex
     self.datastore = datastore
     self.lastBackup = lastBackup
+    self.recovery = recovery
+    self.rotation = rotation
     self.eventFormat = eventFormat
     self.lastIndex = lastIndex
     self.lastTime = lastTime

@@ -32,6 +32,8 @@ package indirect enum Command: Hashable, Sendable {
   case foundDatastore
   /// A control-plane node wrote a backup.
   case recordBackup(BackupTaken)
+  /// The next step in replacing the Kubernetes CA.
+  case rotateAuthority(AuthorityRotation)
 
   /// A node asks to join.
   package struct Join: Hashable, Sendable {

@@ -63,10 +63,11 @@ package enum EventType: Int, Sendable, CaseIterable {
     case .maintenanceExited: ("maintenance.exited", 1, .roleCriteria)
     case .policyChanged: ("policy.changed", 1, .roleCriteria)
     case .certificateIssued: ("certificate.issued", 1, [])
-    case .kubernetesCARotated: ("kubernetes-ca.rotated", nil, [])
+    case .kubernetesCARotated: ("kubernetes-ca.rotated", 2, .endpoints)
     case .noteAttached: ("note.attached", nil, [])
     case .backupTaken: ("backup.taken", 2, [])
-    case .clusterRecovered: ("cluster.recovered", nil, [])
+    case .clusterRecovered:
+      ("cluster.recovered", 2, [.members, .datastoreRoles, .endpoints, .health, .roleCriteria])
     case .formatRaised: ("format.raised", nil, [])
     case .datastoreFounded: ("datastore.founded", 2, [])
     }
@@ -101,7 +102,7 @@ package struct EventChanges: OptionSet, Sendable {
   package static let members = EventChanges(rawValue: 1)
   /// Voters, standbys and spares.
   package static let datastoreRoles = EventChanges(rawValue: 2)
-  /// Where nodes are reached, and which API servers serve.
+  /// Where nodes are reached, which API servers serve, and which CA certifies them.
   package static let endpoints = EventChanges(rawValue: 4)
   /// Which nodes are in contact with the leader and have all that they acknowledged.
   package static let health = EventChanges(rawValue: 8)
@@ -133,7 +134,9 @@ package indirect enum Event: Hashable, Sendable {
   case maintenanceExited(MaintenanceExited)
   case policyChanged(PolicyChanged)
   case certificateIssued(CertificateIssued)
+  case kubernetesCARotated(AuthorityRotation)
   case backupTaken(BackupTaken)
+  case clusterRecovered(ClusterRecovered)
   case datastoreFounded(DatastoreFounded)
 
   package var type: EventType {
@@ -160,7 +163,9 @@ package indirect enum Event: Hashable, Sendable {
     case .maintenanceExited: .maintenanceExited
     case .policyChanged: .policyChanged
     case .certificateIssued: .certificateIssued
+    case .kubernetesCARotated: .kubernetesCARotated
     case .backupTaken: .backupTaken
+    case .clusterRecovered: .clusterRecovered
     case .datastoreFounded: .datastoreFounded
     }
   }
@@ -193,7 +198,8 @@ extension Event {
     case .certificateIssued(let issued): [issued.node]
     case .backupTaken(let taken): [taken.node]
     case .datastoreFounded(let founded): founded.voters
-    case .tokenIssued, .tokenRevoked, .rolesSettled, .policyChanged: []
+    case .clusterRecovered(let recovered): [recovered.voter] + recovered.followers + recovered.lost
+    case .tokenIssued, .tokenRevoked, .rolesSettled, .policyChanged, .kubernetesCARotated: []
     }
   }
 
@@ -202,13 +208,14 @@ extension Event {
     switch self {
     case .clusterFormed(let formed): .begins(with: formed.first.id)
     case .clusterImported(let imported): .begins(with: imported.first.id)
+    case .clusterRecovered(let recovered): .begins(with: recovered.voter)
     case .nodeReplaced(let replaced): .assigned(replaced.assignments, joint: replaced.joint)
     case .roleAssigned(let assigned): .assigned(assigned.assignments, joint: assigned.joint)
     case .rolesSettled: .settled
     case .leaderElected, .tokenIssued, .tokenRevoked, .nodeJoined, .nodeLeft, .nodeRemoved,
       .nodePromoted, .nodeDemoted, .endpointRefreshed, .nodeSuspected, .nodeRecovered, .replicaLost,
       .replicaRefetched, .maintenanceEntered, .maintenanceExited, .policyChanged,
-      .certificateIssued, .backupTaken, .datastoreFounded:
+      .certificateIssued, .kubernetesCARotated, .backupTaken, .datastoreFounded:
       nil
     }
   }
@@ -244,7 +251,7 @@ extension Event {
     case .leaderElected, .tokenIssued, .tokenRevoked, .nodeLeft, .nodeRemoved, .roleAssigned,
       .rolesSettled, .nodeSuspected, .nodeRecovered, .replicaLost, .replicaRefetched,
       .maintenanceEntered, .maintenanceExited, .policyChanged, .certificateIssued,
-      .datastoreFounded:
+      .kubernetesCARotated, .clusterRecovered, .datastoreFounded:
       return self
     }
   }
@@ -270,7 +277,7 @@ extension Event {
 
 /// How an event changes the datastore roles. Raft's configuration changes with them.
 package enum RoleChange: Hashable, Sendable {
-  /// A cluster begins with this voter. Roles of an earlier cluster end.
+  /// A cluster or an incarnation begins with this voter. All earlier roles end.
   case begins(with: NodeID)
   /// Some nodes get other roles. If voters are among them, the configuration becomes joint.
   case assigned([RoleAssigned.Assignment], joint: Bool)

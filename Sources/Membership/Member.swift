@@ -2,7 +2,8 @@
 package struct Member: Hashable, Sendable, Identifiable {
   package enum State: Hashable, Sendable {
     case active
-    /// The node left at its own request. It stays listed until `remove-node` deletes its record.
+    /// The node left at its own request, or a recovery went on without it. It stays listed until
+    /// `remove-node` deletes its record.
     case left(index: UInt64, time: Timestamp)
   }
 
@@ -97,6 +98,8 @@ package struct DepartedNode: Hashable, Sendable, Identifiable {
     case replaced(by: NodeID)
     /// Another cluster succeeded its cluster and imported the log, without it.
     case clusterSuperseded
+    /// It did not answer when the cluster was recovered from a lost quorum.
+    case lostInRecovery
   }
   package var node: NodeID
   package var name: String

@@ -199,6 +199,7 @@ extension DepartedNode {
       case .removed: "was removed by \(actor)"
       case .replaced(let by): "was replaced by node \(by), admitted by \(actor),"
       case .clusterSuperseded: "was left behind, when \(actor) began a new cluster with its log,"
+      case .lostInRecovery: "was lost, when \(actor) recovered the cluster without it,"
       }
     return "\(verb) at \(time.rfc3339) (index \(index))"
   }

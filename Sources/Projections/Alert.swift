@@ -9,6 +9,8 @@ package struct Alert: Codable, Hashable, Sendable {
   package static let successor = "successor"
   /// Machines of the preceding cluster still run as its members.
   package static let predecessor = "predecessor"
+  /// A node that a recovery turned away still runs a control plane.
+  package static let rival: String = "rival"
   /// The Kubernetes datastore failed, lags or is nearly full.
   package static let datastore = "datastore"
   /// A Kubernetes component that muster runs has a problem.

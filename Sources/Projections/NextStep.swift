@@ -76,8 +76,7 @@ struct NextStep {
   }
 
   /// The advice without contact to a leader. The other nodes may still have one, which this node
-  /// cannot see. So the text says when a new cluster may be started, and leaves the command to the
-  /// help page.
+  /// cannot see. So the text says when to recover; that command asks before it changes anything.
   private var leaderlessAdvice: String {
     let here = nodes.rows.first(where: \.isHere)?.name ?? "this node"
     let count = cluster.voters.count
@@ -85,14 +84,14 @@ struct NextStep {
     let others = cluster.nodes(.voter).map(\.name).filter { $0 != here }
     guard !others.isEmpty else { return "muster doctor says what keeps this node from leading" }
     let doctor = "muster doctor here and on \(joinedList(others, "and")) says what is wrong"
-    let newCluster = "muster import --help says how to begin anew"
+    let recovery = "muster recover goes on without them"
     guard count > 1 else {
       return "nothing is decided without \(others[0]): \(doctor); only if it is gone for good,"
-        + " \(newCluster)"
+        + " muster recover goes on without it"
     }
     return "\(needed) of \(count) voters must reach one another: \(doctor); if muster status on"
       + " \(joinedList(others, "or")) names a leader, the cluster works, and \(here) alone is "
-      + "cut off; only if \(count - needed + 1) of them are gone for good, \(newCluster)"
+      + "cut off; only if \(count - needed + 1) of them are gone for good, \(recovery)"
   }
 
   /// Returns the advice for lost voters.
@@ -113,6 +112,10 @@ struct NextStep {
   }
 
   private var growthAdvice: String? {
+    if let lost = cluster.lostNodes.first {
+      return "if \(lost.name) comes back: muster rejoin there; if it is gone for good: muster"
+        + " remove-node \(lost.name)"
+    }
     if let left = nodes.rows.first(where: { $0.state == .left }) {
       return "muster remove-node \(left.name) closes the record of a node that left"
     }

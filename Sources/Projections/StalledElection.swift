@@ -55,7 +55,7 @@ package struct StalledElection: Hashable, Sendable {
     if hasDuplicateAgent {
       return "stop one of the two agents, move its data directory aside, and restart the other"
     }
-    let loss = "muster repair --accept-loss continues with the newest log found here"
+    let loss = "muster recover continues with the newest log found here"
     if !missing.isEmpty {
       let names = joinedList(missing.map { cluster.name(of: $0) }, "and")
       return "start \(names), and the nodes elect a leader by themselves; if that is impossible:"

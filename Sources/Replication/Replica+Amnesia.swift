@@ -8,6 +8,13 @@ extension Replica {
   /// The caller id for this node's own requests; hosts never draw it.
   static let ownCaller: Caller = 0
 
+  /// The highest index that this node or a peer is known to have acknowledged.
+  package var highestKnownIndex: UInt64 {
+    peerRecords.all.reduce(amnesiaCheck.acknowledged ?? 0) {
+      max($0, $1.acknowledged, $1.committed)
+    }
+  }
+
   /// A link to a peer opened: sends it this node's record of it.
   mutating func greeted(_ peer: NodeID, _ greeting: PeerGreeting) {
     let record = peerRecords.recordGreeting(of: peer, greeting)

@@ -93,12 +93,13 @@ extension ConfigurationChange {
   package init?(of event: Event, in cluster: Cluster) {
     switch event.roleChange {
     case .begins(let voter)?:
-      // The voters of an earlier cluster need not agree to this change: it starts the log of a new
-      // cluster, and nodes that receive that log just apply it.
+      // The earlier voters need not agree to this change: it starts a new cluster or incarnation,
+      // and nodes that receive that log just apply it.
       let before = cluster.controlPlane.filter { $0.datastoreRole != nil }.map(\.id).sorted()
       self.init(
         transition: before.isEmpty ? .automatic : .jointImplicit,
-        steps: before.map { .remove($0.rawValue) } + [.addVoter(voter.rawValue)])
+        steps: before.filter { $0 != voter }.map { .remove($0.rawValue) }
+          + [.addVoter(voter.rawValue)])
     case .settled?: self.init()
     case .assigned(let assignments, let joint)?:
       self.init(assignments, joint: joint, in: cluster)

@@ -62,6 +62,9 @@ extension WireEnvelope.OneOf_Event {
     case .policyChanged(let event): self = .policyChanged(WirePolicyChanged(event))
     case .certificateIssued(let event): self = .certificateIssued(WireCertificateIssued(event))
     case .backupTaken(let event): self = .backupTaken(WireBackupTaken(event))
+    case .kubernetesCARotated(let event):
+      self = .kubernetesCaRotated(WireKubernetesCARotated(event))
+    case .clusterRecovered(let event): self = .clusterRecovered(WireClusterRecovered(event))
     case .datastoreFounded(let event):
       self = .datastoreFounded(.with { $0.voters = event.voters.map(\.rawValue) })
     }
@@ -115,13 +118,13 @@ extension Event {
     case .policyChanged(let wire): self = .policyChanged(PolicyChanged(wire))
     case .certificateIssued(let wire): self = .certificateIssued(try CertificateIssued(wire))
     case .backupTaken(let wire): self = .backupTaken(try BackupTaken(wire))
+    case .kubernetesCaRotated(let wire): self = .kubernetesCARotated(try AuthorityRotation(wire))
+    case .clusterRecovered(let wire): self = .clusterRecovered(try ClusterRecovered(wire))
     case .datastoreFounded(let wire): self = .datastoreFounded(try DatastoreFounded(wire))
     // The catalogue reserves these kinds; this version does not implement them.
     case .endpointPinned: throw MalformedData.unknown(.endpointPinned)
     case .endpointUnpinned: throw MalformedData.unknown(.endpointUnpinned)
-    case .kubernetesCaRotated: throw MalformedData.unknown(.kubernetesCARotated)
     case .noteAttached: throw MalformedData.unknown(.noteAttached)
-    case .clusterRecovered: throw MalformedData.unknown(.clusterRecovered)
     case .formatRaised: throw MalformedData.unknown(.formatRaised)
     }
   }

@@ -49,7 +49,7 @@ extension Request {
     case .recordBackup(let taken):
       try checkText(taken.destination, upTo: Limit.path, "BackupTaken.destination")
     case .revokeToken, .leave, .settle, .suspect, .recover, .loseReplica, .refetchReplica,
-      .changePolicy, .foundDatastore:
+      .changePolicy, .foundDatastore, .rotateAuthority:
       break
     }
   }
@@ -201,6 +201,7 @@ extension WireCommand {
       command = .issueCertificate(WireCertificateIssued(issued))
     case .foundDatastore: command = .foundDatastore(WireCommand.FoundDatastore())
     case .recordBackup(let taken): command = .recordBackup(WireBackupTaken(taken))
+    case .rotateAuthority(let step): command = .rotateAuthority(WireKubernetesCARotated(step))
     }
   }
 }
@@ -249,6 +250,7 @@ extension Command {
     case .issueCertificate(let wire): self = .issueCertificate(try CertificateIssued(wire))
     case .foundDatastore: self = .foundDatastore
     case .recordBackup(let wire): self = .recordBackup(try BackupTaken(wire))
+    case .rotateAuthority(let wire): self = .rotateAuthority(try AuthorityRotation(wire))
     case nil: throw .missing("Command.command")
     }
   }

@@ -350,7 +350,9 @@ struct Invariants {
     case (.changePolicy, .policyChanged), (.changePolicy, .clusterFormed): true
     case (.issueCertificate(let wanted), .certificateIssued(let issued)): wanted == issued
     case (.enterMaintenance, .maintenanceEntered), (.exitMaintenance, .maintenanceExited): true
-    case (.foundDatastore, .datastoreFounded), (.recordBackup, .backupTaken): true
+    case (.foundDatastore, .datastoreFounded), (.recordBackup, .backupTaken),
+      (.rotateAuthority, .kubernetesCARotated):
+      true
     case (.refreshEndpoints(let wanted), _): event.setsEndpoints(wanted)
     default: false
     }

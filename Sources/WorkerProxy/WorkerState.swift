@@ -17,6 +17,8 @@ package struct WorkerState: Equatable {
   package private(set) var seeds: [Server]
   /// The number of servers that came with the join.
   private var joinCount: Int
+  /// The keys of servers from before a recovery. They are never asked again.
+  private var lostKeys: [String] = []
 
   package init(_ list: EndpointsAnswer) {
     self.list = list
@@ -36,13 +38,27 @@ package struct WorkerState: Equatable {
     error.code != "departed" && !list.servers.contains { $0.key == server.key }
   }
 
+  /// Returns whether the key is or was that of a control-plane node.
+  package func knows(_ key: String) -> Bool {
+    lostKeys.contains(key) || seeds.contains { $0.key == key }
+  }
+
   /// Returns the state with a newer list; nil if the list is not newer or not for this worker.
   package func updated(with answer: EndpointsAnswer) -> WorkerState? {
+    // A list that was rebuilt from other files has no incarnation.
+    let isRecovered = answer.incarnation > list.incarnation && list.incarnation > 0
+    let isNewer =
+      answer.index > list.index || answer.isRestored == true && answer.index < list.index
+      || answer.index == list.index && answer.rotation != list.rotation
     guard answer.cluster == list.cluster, answer.incarnation >= list.incarnation,
-      answer.index > list.index || answer.isRestored == true && answer.index < list.index,
-      !answer.servers.isEmpty
+      isNewer || isRecovered, !answer.servers.isEmpty
     else { return nil }
     var newState = self
+    if isRecovered {
+      // One of the other servers may have recovered the cluster as well.
+      newState = WorkerState(answer)
+      newState.lostKeys = (lostKeys + seeds.map(\.key)).suffix(Self.maxFormerServers)
+    }
     newState.list = answer
     newState.list.isRestored = nil
     for server in answer.servers {
@@ -52,7 +68,7 @@ package struct WorkerState: Equatable {
         newState.seeds.append(server)
       }
     }
-    let excess = newState.seeds.count - joinCount - Self.maxFormerServers
+    let excess = newState.seeds.count - newState.joinCount - Self.maxFormerServers
     if excess > 0 { newState.seeds.removeSubrange(joinCount..<(joinCount + excess)) }
     return newState
   }
@@ -61,6 +77,7 @@ package struct WorkerState: Equatable {
   private struct Extra: Codable {
     var seeds: [Server]?
     var joinCount: Int?
+    var lostKeys: [String]?
   }
 
   private struct Kept: Encodable {
@@ -70,6 +87,8 @@ package struct WorkerState: Equatable {
     var servers: [Server]
     var seeds: [Server]
     var joinCount: Int
+    var lostKeys: [String]?
+    var rotation: RotationNotice?
   }
 
   /// Returns nil if this node was never a worker.
@@ -137,13 +156,15 @@ package struct WorkerState: Equatable {
     else { return }
     self.seeds = seeds
     joinCount = count
+    lostKeys = extra.lostKeys ?? []
   }
 
   package func encoded() throws(Failure) -> [UInt8] {
     try JSON.encode(
       Kept(
         cluster: list.cluster, incarnation: list.incarnation, index: list.index,
-        servers: list.servers, seeds: seeds, joinCount: joinCount))
+        servers: list.servers, seeds: seeds, joinCount: joinCount,
+        lostKeys: lostKeys.isEmpty ? nil : lostKeys, rotation: list.rotation))
   }
 
   package func save(_ directory: DataDirectory) throws(Failure) {

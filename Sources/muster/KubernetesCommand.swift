@@ -18,6 +18,7 @@ struct KubernetesCommand: AsyncParsableCommand {
       """,
     subcommands: [
       ShowComponents.self, ShowCertificates.self, Restart.self, Stop.self, Start.self, Upgrade.self,
+      RotateCA.self,
     ])
 
   private static func request(_ change: ComponentsChange, of agent: LocalAgent) async throws {
@@ -157,6 +158,42 @@ struct KubernetesCommand: AsyncParsableCommand {
     func run() async throws {
       try await request(
         .upgrade(folder: DataDirectory.absolute(DataDirectory(from).path)), of: agent)
+    }
+  }
+
+  struct RotateCA: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "rotate-ca",
+      abstract: "Replace the Kubernetes CA and the keys derived from it, on all nodes.",
+      discussion: """
+        The API servers restart one after another. Both authorities are trusted until you run the \
+        command again with --finish, so old kubeconfigs and tokens work meanwhile. If it is \
+        interrupted, the same command continues.
+
+        Examples:
+
+          muster kubernetes rotate-ca
+          muster kubernetes rotate-ca --finish
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @Flag(help: "Retire the previous CA: nothing that it signed is accepted any more.")
+    var finish = false
+    @Flag(help: "With --finish: although some workers cannot fetch the new CA.")
+    var force = false
+    @Option(help: ArgumentHelp("Why; it is recorded with the events.", valueName: "text"))
+    var reason = ""
+
+    func validate() throws {
+      if force, !finish { throw ValidationError("--force needs --finish") }
+    }
+
+    func run() async throws {
+      try await ProgressStream.follow(
+        "/v1/node/rotate-ca", LocalRotation(finish: finish, force: force, reason: reason),
+        of: agent.client, timeout: 3600,
+        lost: "the agent ended meanwhile. When it runs again, repeat the command",
+        interrupted: "the agent goes on with it; see: muster events --type kubernetes-ca.rotated")
     }
   }
 }

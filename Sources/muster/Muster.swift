@@ -46,8 +46,8 @@ struct Muster: AsyncParsableCommand {
       CommandGroup(
         name: "Trouble",
         subcommands: [
-          DoctorCommand.self, RepairCommand.self, BackupCommand.self, RestoreCommand.self,
-          ExamineLog.self,
+          DoctorCommand.self, RecoverCommand.self, Rejoin.self, RepairCommand.self,
+          BackupCommand.self, RestoreCommand.self, ExamineLog.self,
         ]),
       CommandGroup(
         name: "Other", subcommands: [Kubectl.self, APIServerProxy.self, VersionCommand.self]),

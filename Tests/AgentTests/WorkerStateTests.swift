@@ -75,3 +75,24 @@ struct WorkerRecoveryTests {
     }
   }
 }
+
+@Suite("A worker after a recovery")
+struct WorkerIncarnationTests {
+  private func list(_ incarnation: UInt64, index: UInt64, _ numbers: Int...) -> EndpointsAnswer {
+    EndpointsAnswer(
+      cluster: "a", incarnation: incarnation, index: index,
+      servers: numbers.map {
+        .init(node: "\($0)", name: "n\($0)", cluster: "10.0.0.\($0):25000", key: "\($0)")
+      })
+  }
+
+  @Test("follows the newer incarnation whatever its index, and never asks a lost server again")
+  func followsOne() throws {
+    let old = WorkerState(list(1, index: 9, 1, 2, 3))
+    let recovered = try #require(old.updated(with: list(2, index: 7, 1)))
+    let loaded = try WorkerState(parsing: recovered.encoded())
+    #expect(loaded == recovered && loaded.seeds.map(\.name) == ["n1"])
+    #expect(loaded.knows("2") && !loaded.knows("4"))
+    #expect(loaded.updated(with: list(1, index: 30, 2, 3)) == nil)
+  }
+}

@@ -222,7 +222,7 @@ extension Program {
         }
         let status = try await nodes[0].succeed("status")
         #expect(status.contains("next: 2 of 3 voters must reach one another"), "\(status)")
-        #expect(status.contains("muster import --help says how to begin anew"), "\(status)")
+        #expect(status.contains("muster recover goes on without"), "\(status)")
         #expect(!status.contains("n2: \n"), "\(status)")
         for node in nodes.dropFirst() { try await node.start() }
         try await eventually("all three nodes are members, as before") {

@@ -130,7 +130,7 @@ extension ProgramInTrouble {
           let status = try await n1.succeed("status")
           return status.contains("high-availability: no\n")
             && status.contains("next: 2 of 3 voters must reach one another: ")
-            && status.contains("only if 2 of them are gone for good, muster import --help")
+            && status.contains("only if 2 of them are gone for good, muster recover")
         }
         // The log does not have the failures, so these commands also use what the agent observes.
         let newest = try await n1.succeed("status", "--at", "HEAD")

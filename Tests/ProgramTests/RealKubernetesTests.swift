@@ -4,7 +4,7 @@ import Foundation
 import Testing
 
 extension ProgramInTrouble {
-  @Suite("A real Kubernetes")
+  @Suite("A real Kubernetes", .serialized)
   struct RealKubernetesTests {
     static let programs = ProcessInfo.processInfo.environment["KUBERNETES_BINARIES"]
 
@@ -41,6 +41,81 @@ extension ProgramInTrouble {
         try await loseEachNode(sandbox.nodes)
         try await shrink(sandbox.nodes)
       }
+    }
+
+    @Test(
+      "The CA is replaced while clients read, and the last node recovers with all objects",
+      .enabled(if: programs != nil, "KUBERNETES_BINARIES names no folder with the real programs"))
+    func rotationAndRecovery() async throws {
+      let network = try #require(TestNetwork(), "this needs root and iproute2")
+      defer { network.remove() }
+      try await withSandbox { sandbox in
+        let socket = sandbox.folder.path + "/runtime.sock"
+        let runtime = try Tool(Sandbox.componentFixtures + "/runtime", [socket], sandbox.folder)
+        defer { runtime.end() }
+        for (number, name) in zip(1..., ["n1", "n2", "n3", "w1"]) {
+          let node = sandbox.addNode(name, try network.add(number))
+          try prepare(node, runtime: socket)
+          try await node.start()
+          if number > 1 { try await sandbox.nodes[0].admit(node, worker: name == "w1") }
+        }
+        let (n1, w1) = (sandbox.nodes[0], sandbox.nodes[3])
+        try await waitForNodes(["n1", "n2", "n3", "w1"], on: w1)
+        try await n1.waitUntil("status", says: "kubernetes: 3 of 3 api servers ready")
+        try await rotate(sandbox.nodes)
+
+        _ = try await kubectl("create configmap kept", on: n1)
+        for node in sandbox.nodes[1...2] {
+          node.kill()
+          node.killComponents()
+        }
+        try await measure("Kubernetes serves again after a recovery") {
+          try await n1.waitForPlan(0, "Afterwards")
+          try await n1.succeed("recover", "--yes")
+          try await waitForNodes(["n1", "w1"], on: w1)
+        }
+        #expect(try await kubectl("get configmap kept", on: n1).code == 0)
+        try sandbox.nodes[1].launch()
+        try await eventually("n2 is turned away") {
+          try await sandbox.nodes[1].run("status").err.contains("muster rejoin")
+        }
+        try await sandbox.nodes[1].succeed("rejoin")
+        try await waitForNodes(["n1", "n2", "w1"], on: w1)
+      }
+    }
+
+    /// Rotates the CA while clients with an old kubeconfig and an old token use the worker's proxy.
+    private func rotate(_ nodes: [Node]) async throws {
+      let (n1, w1) = (nodes[0], nodes[3])
+      let (old, stop) = (n1.folder.path + "/old.conf", n1.folder.path + "/stop")
+      try FileManager.default.copyItem(atPath: n1.data + "/kubeconfig", toPath: old)
+      _ = try await kubectl("create serviceaccount robot", on: n1)
+      let token = try await kubectl("create token robot", on: n1).out
+      let asAdmin = [program, "--kubeconfig", old, "--server", "https://127.0.0.1:16443"]
+      let asRobot = [
+        "curl", "--silent", "--fail", "--insecure", "--oauth2-bearer",
+        token.trimmingCharacters(in: .newlines), "https://\(n1.address):6443/api",
+      ]
+      let reads = "until [ -e \(stop) ]; do \"$@\" get node w1 -o name || exit; sleep 0.3; done"
+      let client = try tool(["sh", "-c", reads, "sh"] + asAdmin, w1)
+      try await measure("rotate-ca") {
+        let result = try await n1.startCommand("kubernetes", "rotate-ca")
+          .result(within: .seconds(600))
+        try #require(result.code == 0, "\(result)")
+      }
+      try Data().write(to: URL(filePath: stop))
+      let outcome = try await client.result()
+      #expect(outcome.code == 0, "\(outcome.err)")
+      print("reads during the rotation: \(outcome.lines.count)")
+      #expect(try await tool(asRobot, w1).result().code == 0)
+      #expect(try await kubectl("get --raw /api/v1/nodes/w1/proxy/healthz", on: n1).out == "ok")
+      let finished = try await n1.startCommand("kubernetes", "rotate-ca", "--finish")
+        .result(within: .seconds(600))
+      try #require(finished.code == 0, "\(finished)")
+      #expect(try await tool(asRobot, w1).result().code == 22)
+      #expect(try await tool(asAdmin + ["get", "nodes"], w1).result().code != 0)
+      try await waitForNodes(["n1", "n2", "n3", "w1"], on: w1)
+      #expect(try await kubectl("get --raw /api/v1/nodes/w1/proxy/healthz", on: n1).out == "ok")
     }
 
     private func loseEachNode(_ nodes: [Node]) async throws {

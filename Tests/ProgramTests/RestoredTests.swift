@@ -50,8 +50,10 @@ extension ProgramInTrouble {
       }
     }
 
-    @Test("If the node with newer events is gone, `repair` says so and can do without it")
-    func goneForGood() async throws {
+    @Test(
+      "If the node with newer events is gone, the others say so and can do without it",
+      arguments: ["recover", "repair"])
+    func goneForGood(command: String) async throws {
       try await withSandbox { sandbox in
         let nodes = try await sandbox.startCluster(3)
         let leader = try #require(try await nodes[0].status().leader)
@@ -67,13 +69,20 @@ extension ProgramInTrouble {
           let repair = try await rest[1].run("repair")
           return repair.code == 65 && repair.out.contains("\(rest[0].name) does not vote")
             && repair.out.contains("\(gone.name) may have newer events")
-            && repair.err.contains("--accept-loss")
+            && repair.err.contains("muster recover")
         }
         try await eventually("\(rest[0].name) says so, too") {
           try await rest[0].succeed("status").contains("no leader: \(rest[0].name) does not vote")
         }
         let doctor = try await rest[0].run("doctor")
-        #expect(doctor.out.contains("muster repair"), "\(doctor.out)")
+        #expect(doctor.out.contains("muster recover"), "\(doctor.out)")
+        guard command == "repair" else {
+          try await rest[1].waitForPlan(0, "any later events that only \(gone.name) had")
+          try await rest[1].succeed("recover", "--yes")
+          try await rest[0].succeed("add-node")
+          try await rest[0].succeed("verify", "--cluster")
+          return
+        }
         let done = try await rest[0].succeed("repair", "--accept-loss", "--yes")
         #expect(done.contains("leads"), "\(done)")
         try await rest[0].succeed("add-node")

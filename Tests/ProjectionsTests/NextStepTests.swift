@@ -117,12 +117,12 @@ struct NextStepTests {
     #expect(report.next == nil && report.highAvailability.isHighlyAvailable)
   }
 
-  @Test("A node cut off from the leader advises no command that would start a second cluster")
+  @Test("A node cut off from the leader advises a recovery only for a majority that is gone")
   func quorum() {
     let next = report(ClusterBuilder(controlPlane: 3), hasLeader: false).next ?? ""
     #expect(next.hasPrefix("2 of 3 voters must reach one another: "), "\(next)")
     #expect(next.contains("if muster status on n2 or n3 names a leader, the cluster works"))
-    #expect(next.contains("only if 2 of them are gone for good, muster import --help"), "\(next)")
+    #expect(next.contains("only if 2 of them are gone for good, muster recover"), "\(next)")
     var two = ClusterBuilder(controlPlane: 2)
     two.append(.leaderElected(LeaderElected(node: NodeID(1))))
     let observedHealth = ObservedHealth(

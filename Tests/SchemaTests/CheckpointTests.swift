@@ -52,6 +52,9 @@ struct CheckpointTests {
         DepartedNode(
           node: NodeID(5), name: "n5", key: Samples.digest(0x80), how: .replaced(by: NodeID(6)),
           index: 10, time: time, actor: "token 1f0c", reason: ""),
+        DepartedNode(
+          node: NodeID(7), name: "n7", key: Samples.digest(0x90), how: .lostInRecovery,
+          index: 11, time: time, actor: "root@n1", reason: "fire"),
       ],
       tokens: [
         Token(
@@ -67,7 +70,8 @@ struct CheckpointTests {
         voters: 7, standbys: 0, suspectAfter: 3000, recoverAfter: 4000, spread: false),
       policyIndex: 5,
       datastore: DatastoreFounding(index: 7, voters: [NodeID(2), NodeID(0xfeed)]),
-      lastBackup: Timestamp(milliseconds: 1_700_000_000_123), eventFormat: 2,
+      lastBackup: Timestamp(milliseconds: 1_700_000_000_123),
+      recovery: RecoveryMark(incarnation: 2, index: 8), rotation: Samples.rotation, eventFormat: 2,
       lastIndex: 1 << 40, lastTime: time, endpointIndex: 9,
       recentCommands: RecentCommands(
         restoring: [

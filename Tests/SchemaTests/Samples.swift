@@ -63,6 +63,10 @@ enum Samples {
     node: n1, index: 1041, hash: digest(0xb0), destination: "/mnt/backups/cluster.backup",
     size: 5_000_000_000)
 
+  static let rotation = AuthorityRotation(
+    stage: .signing, certificate: digest(0xc0), previous: digest(0xd0),
+    expires: Timestamp(milliseconds: 2_075_360_000_000))
+
   private static func imported(file: Digest?) -> ClusterImported {
     ClusterImported(
       cluster: ClusterID(0xc2), first: controlPlane, source: cluster, sourceIndex: 1042,
@@ -148,7 +152,13 @@ enum Samples {
           voters: 5, standbys: 0, suspectAfter: 20_000, recoverAfter: 5000, spread: false))
     ),
     ("certificate.issued", .certificateIssued(certificate)),
+    ("kubernetes-ca.rotated", .kubernetesCARotated(rotation)),
     ("backup.taken", .backupTaken(backup)),
+    (
+      "cluster.recovered",
+      .clusterRecovered(
+        ClusterRecovered(incarnation: 2, voter: n2, followers: [n1], lost: [n3], index: 1041))
+    ),
     ("datastore.founded", .datastoreFounded(DatastoreFounded(voters: [n1, n2, n3]))),
   ]
 
@@ -195,6 +205,7 @@ enum Samples {
     ("issue-certificate", request(.issueCertificate(certificate))),
     ("found-datastore", request(.foundDatastore)),
     ("record-backup", request(.recordBackup(backup))),
+    ("rotate-authority", request(.rotateAuthority(rotation))),
   ]
 
   static func request(_ command: Command, reason: String = "drill") -> Request {

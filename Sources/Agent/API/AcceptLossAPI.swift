@@ -44,8 +44,8 @@ extension Routes {
       guard hasLeader, let leader = node.appliedState.leader else {
         throw Failure(
           "there is no leader yet: \(state.voters.count / 2 + 1) of"
-            + " \(counted(state.voters.count, "voter")) must be running. If fewer are left, start a"
-            + " new cluster with their history: muster import FILE --seed", exitCode: 7)
+            + " \(counted(state.voters.count, "voter")) must be running. If fewer are left:"
+            + " muster recover", exitCode: 7)
       }
       return AgentResponse.text(
         "\(state.name(of: leader)) leads; events that its log lacks are lost\n")

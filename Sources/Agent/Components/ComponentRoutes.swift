@@ -16,12 +16,8 @@ extension Routes {
 
   /// Adds the routes for other members.
   private func componentRequests(_ router: AgentRouter) {
-    @Sendable func key(_ context: AgentRequestContext) async throws -> Digest {
-      guard let key = await context.clientKey() else { throw Self.forbidden }
-      return key
-    }
     route(router, .post, "/v1/kubernetes/certificates/:kind") { _, context in
-      let member = try daemon.member(await key(context))
+      let member = try daemon.member(await requireKey(context))
       guard let kind = context.parameters.get("kind").flatMap({ CertificateKind(rawValue: $0) })
       else { throw HTTPError(.notFound) }
       let cluster = try await daemon.controlPlane("sign").driver.withReplica { $0.cluster }
@@ -34,7 +30,7 @@ extension Routes {
       return AgentResponse.text(text)
     }
     route(router, .get, "/v1/kubernetes/skew") { request, context in
-      let member = try daemon.member(await key(context))
+      let member = try daemon.member(await requireKey(context))
       guard let release = KubernetesRelease(Query(request).text("release") ?? "") else {
         throw Failure("a release like 1.34.3 is expected", exitCode: 2)
       }
@@ -42,13 +38,13 @@ extension Routes {
         try await daemon.skewViolation(of: release, on: member.id, as: member.role) ?? "")
     }
     route(router, .post, "/v1/kubernetes/alerts") { request, context in
-      let member = try daemon.member(await key(context))
+      let member = try daemon.member(await requireKey(context))
       let alerts = try await decode([Alert].self, request, context)
       daemon.componentAlerts.withLock { $0.note(alerts, from: member.id, at: MonotonicClock.now()) }
       return AgentResponse.text("")
     }
     route(router, .post, "/v1/arbiter") { request, context in
-      try daemon.requirePeer(await key(context))
+      try daemon.requirePeer(await requireKey(context))
       let isArbiter = Query(request).flag("on")
       // The change is finished also if the caller goes away.
       try await Task { try await daemon.setArbiter(isArbiter) }.value

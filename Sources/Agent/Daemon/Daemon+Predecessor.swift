@@ -36,7 +36,7 @@ extension Daemon {
   var alerts: [Alert] {
     guard case .controlPlane(let node) = mode else { return [] }
     return successionAlerts(node.appliedState.directory) + node.appliedState.duplicateAlerts
-      + componentAlerts.withLock { $0.current(at: MonotonicClock.now()) }
+      + componentAlerts.withLock { $0.current(at: MonotonicClock.now()) } + rivals.withLock { $0 }
   }
 
   private func successionAlerts(_ directory: MemberDirectory) -> [Alert] {

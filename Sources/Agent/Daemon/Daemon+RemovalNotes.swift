@@ -34,11 +34,8 @@ extension Daemon {
     return [
       """
       \(name) held the key of the Kubernetes CA and the secrets of its bundle, and may have kept \
-      copies, which still sign certificates. To rotate the CA of muster's own API: stop the agent \
-      of one control-plane node, remove kubernetes/ca.crt and kubernetes/ca.key there, and start \
-      it, which creates new ones; copy both to the other control-plane nodes, only ca.crt to the \
-      workers, and restart their agents. Rotate the CA of a Kubernetes beside muster as its own \
-      manual says, and renew bundle/.
+      copies, which still sign certificates. Renew bundle/, and replace the CA: muster kubernetes \
+      rotate-ca. For a Kubernetes that muster does not run, follow its own manual.
       """
     ]
   }

@@ -130,6 +130,7 @@ extension Daemon {
     var newFile = file
     newFile.role = .controlPlane
     newFile.roleIndex = answer.index
+    newFile.adopt(answer)
     try prepareEmptyLog(newFile)
     try storeBundle(from: answer, report: { _ in })
     return newFile

@@ -196,7 +196,7 @@ extension Daemon {
     if let own = directory.member(context.key ?? record.key), !known.contains(own) {
       known.append(own)
     }
-    return JoinAnswer(
+    var answer = JoinAnswer(
       cluster: directory.cluster.description, incarnation: directory.incarnation, index: index,
       name: settings.name, endpoints: directory.endpoints,
       members: known.sorted { $0.id < $1.id }.compactMap { member in
@@ -211,6 +211,8 @@ extension Daemon {
       kubernetesCA: authority?.certificate,
       kubernetesKey: isControlPlane && index > 0 ? authority?.key : nil,
       clock: Timestamp.now.milliseconds)
+    answer.recovery = node.appliedState.recovery
+    return answer
   }
 
   // MARK: Reads

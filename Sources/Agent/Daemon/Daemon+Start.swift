@@ -223,6 +223,7 @@ extension Daemon {
       departed: { departure in Task { await self.learnOfDeparture(departure) } },
       demoted: { notice in Task { await self.learnOfDemotion(notice) } },
       promoted: { Task { await self.learnOfPromotion() } },
+      recovered: { mark, peer in Task { await self.learnOfRecovery(mark, from: peer) } },
       stopped: { failure in self.end.finish(.failure(failure)) })
     let isArbiter = file.role == .controlPlane && file.isArbiter == true
     updateSettings { $0.isArbiter = isArbiter }
@@ -241,16 +242,17 @@ extension Daemon {
       beginInquiries(node)
       beginLookingForCopies(node)
       startNotifyingPredecessor(node)
+      beginLookingForRivals(node)
     }
     startHooks()
     do {
       switch newMode {
-      case .controlPlane(let node): try await startKubernetes(node)
-      case .worker:
-        try loggingFailure {
-          try KubernetesFiles(directory).writeWorkerKubeconfig(
-            settings, certificate: settings.kubernetes == nil ? nil : directory.nodeCertificate)
-        }
+      case .controlPlane(let node):
+        try await startKubernetes(node)
+        beginFollowingRotations(node)
+      case .worker(let worker):
+        try loggingFailure(writeWorkerKubeconfig)
+        beginFollowingRotations(worker)
       case .starting, .departed: break
       }
     } catch {

@@ -68,6 +68,8 @@ package final class Daemon: Sendable {
   let successions = Mutex(SuccessionState())
   /// The cluster whose history this one continues, if this node formed it.
   let predecessor = Mutex<Succession?>(nil)
+  /// Lost nodes that still run a control plane.
+  let rivals = Mutex<[Alert]>([])
   /// Random for each start. Two addresses with the same number are one agent; with different
   /// numbers, two agents use this node's identity.
   let startNumber = hex(Random.bytes(8))
@@ -183,8 +185,11 @@ package final class Daemon: Sendable {
 
   static func departed(_ departure: NodeFile.DepartureRecord) -> APIError {
     APIError(
-      "this node is no member of its cluster any more: \(departure.summary). To make it a "
-        + "cluster of its own, run `muster leave` here",
+      departure.isByRecovery
+        ? "the cluster was recovered without this node, which is turned away: \(departure.summary)."
+          + " To bring it back, run `muster rejoin` here"
+        : "this node is no member of its cluster any more: \(departure.summary). To make it a "
+          + "cluster of its own, run `muster leave` here",
       code: "departed", exitCode: 1)
   }
 

@@ -271,6 +271,8 @@ extension Daemon {
     newFile.joinedBy = joinedBy
     newFile.departed = nil
     newFile.roleIndex = nil
+    newFile.promisedIncarnation = nil
+    newFile.adopt(answer)
     newFile.isArbiter = intent.arbiter
     if let name = intent.name, name != oldFile.name {
       newFile.earlierName = oldFile.name

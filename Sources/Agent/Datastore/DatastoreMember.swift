@@ -38,7 +38,7 @@ final class DatastoreMember: Sendable {
   }
   let membership = Mutex(Membership())
   /// What is damaged or missing since the last start; nil if nothing is.
-  private let firstExamination: EventLoopFuture<String?>
+  let firstExamination: EventLoopFuture<String?>
 
   /// What only the datastore's event loop accesses.
   final class LoopState {
@@ -75,7 +75,9 @@ final class DatastoreMember: Sendable {
 
   /// Takes the datastore's founding and roles from a new state of the cluster.
   func follow(_ cluster: Cluster) {
-    guard let founding = cluster.datastore else { return }
+    // Before the newest recovery, the log describes a datastore that does not exist any more.
+    guard let founding = cluster.datastore, cluster.lastIndex >= context.file.recovery?.index ?? 0
+    else { return }
     let now = cluster.configuration
     let learners = (now.learners + now.learnersNext).sorted()
     let changed = membership.withLock { membership -> DatastoreRoles? in

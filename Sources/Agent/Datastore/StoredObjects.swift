@@ -3,7 +3,10 @@
 
 package import Datastore
 import DatastoreNode
+import DatastoreStorage
 package import LocalNode
+import NIOCore
+import Projections
 
 extension StoredDatastore {
   /// Opens the datastore in a folder; returns nil if the node has never received one.
@@ -19,6 +22,29 @@ extension StoredDatastore {
     } catch {
       throw Failure("cannot read the datastore in \(folder): \(error). \(advice)", exitCode: 65)
     }
+  }
+}
+
+extension DatastoreMember {
+  /// Returns how far this node's objects reach, also while its datastore waits for a leader; nil if
+  /// it has none that can be read.
+  func storedEnd() async -> (log: Holdings.LogEnd, revision: UInt64)? {
+    // On the datastore's loop, so that it does not open its files meanwhile.
+    let end = firstExamination.flatMapThrowing { [self] damage -> (Holdings.LogEnd, UInt64)? in
+      let folder = context.directory.datastore
+      var revision: UInt64?
+      if let node = state.value.node {
+        revision = node.condition.isLoading ? nil : node.condition.revision
+      } else if damage == nil, state.value.failure == nil,
+        let store = try StoredDatastore.open(folder, in: context.directory, orElse: "")?.store
+      {
+        revision = store.isLoading ? nil : store.revision
+      }
+      let log = try RequestLog(directory: folder, isReadOnly: true)
+      guard let revision, log.lastIndex > 0 else { return nil }
+      return (.init(term: log.term(at: log.lastIndex) ?? 0, index: log.lastIndex), revision)
+    }
+    return (try? await end.get()) ?? nil
   }
 }
 

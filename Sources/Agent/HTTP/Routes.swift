@@ -38,6 +38,8 @@ struct Routes: Sendable {
     components(router)
     microK8s(router)
     datastore(router)
+    recovery(router)
+    rotation(router)
     if isLocal { nodeCommands(router) }
     if isLocal { backups(router) }
     return router
@@ -74,6 +76,12 @@ struct Routes: Sendable {
     String(
       text.unicodeScalars.filter { $0.value > 32 && $0.value < 127 && $0 != "@" }.prefix(32)
         .map(Character.init))
+  }
+
+  /// Returns the key that the connection's handshake proved.
+  func requireKey(_ context: AgentRequestContext) async throws -> Membership.Digest {
+    guard let key = await context.clientKey() else { throw Self.forbidden }
+    return key
   }
 
   /// Allows reading: for local callers and members.

@@ -1,5 +1,6 @@
 // Starts and stops what a control-plane node serves to Kubernetes and its clients.
 
+import Components
 import LocalNode
 import Synchronization
 
@@ -18,17 +19,24 @@ extension Daemon {
       let watch = try watchAPIServer(node)
       servers.withLock { $0.watch = watch }
     }
-    let proxy = await ControlPlaneProxy.start(context, node.appliedState)
+    var proxy = servers.withLock { $0.proxy }
+    if proxy == nil { proxy = await ControlPlaneProxy.start(context, node.appliedState) }
     let datastore = await DatastoreServer.start(context, node.datastore)
-    servers.withLock { ($0.proxy, $0.datastore) = (proxy, datastore) }
+    servers.withLock { [proxy] in ($0.proxy, $0.datastore) = (proxy, datastore) }
   }
 
-  func stopKubernetes() async {
-    let (server, proxy, watch, datastore) = servers.withLock { servers in
-      defer {
-        (servers.kubernetes, servers.proxy, servers.watch, servers.datastore) = (nil, nil, nil, nil)
-      }
-      return (servers.kubernetes, servers.proxy, servers.watch, servers.datastore)
+  func writeWorkerKubeconfig() throws {
+    try KubernetesFiles(directory).writeWorkerKubeconfig(
+      settings, certificate: settings.kubernetes == nil ? nil : directory.nodeCertificate)
+  }
+
+  /// - Parameter keepsProxy: whether the way to the other API servers stays open.
+  func stopKubernetes(keepsProxy: Bool = false) async {
+    let (server, proxy, watch, datastore) = servers.withLock {
+      (
+        $0.kubernetes.take(), keepsProxy ? nil : $0.proxy.take(), $0.watch.take(),
+        $0.datastore.take()
+      )
     }
     await datastore?.stop()
     await watch?.stop()

@@ -220,7 +220,7 @@ final class AppliedState: Sendable {
   /// The encoded `Hello` that this node opens a connection with.
   var encodedHello: [UInt8] {
     var hello = hello
-    hello.incarnation = max(1, directory.incarnation)
+    hello.incarnation = max(1, directory.incarnation, recovery?.incarnation ?? 0)
     hello.lastIndex = log.lastIndex
     hello.appliedIndex = appliedIndex
     return hello.encoded()

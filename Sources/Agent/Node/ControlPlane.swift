@@ -29,19 +29,20 @@ final class ControlPlane: Sendable {
     var demoted: @Sendable (DemotionNotice) -> Void
     /// The control plane lists this worker as one of its nodes.
     var promoted: @Sendable () -> Void
+    /// A verified peer says that this node is a member of a newer incarnation.
+    var recovered: @Sendable (RecoveryMark, NodeID) -> Void
     /// The node cannot continue.
     var stopped: @Sendable (Failure) -> Void
 
-    init(
-      departed: @escaping @Sendable (NodeFile.DepartureRecord) -> Void,
-      demoted: @escaping @Sendable (DemotionNotice) -> Void,
-      promoted: @escaping @Sendable () -> Void,
-      stopped: @escaping @Sendable (Failure) -> Void
-    ) {
-      self.departed = departed
-      self.demoted = demoted
-      self.promoted = promoted
-      self.stopped = stopped
+    /// Passes on the reason for which a peer refused a link.
+    fileprivate func refused(by peer: NodeID, _ reply: [UInt8]) {
+      if let departure = try? JSON.decode(NodeFile.DepartureRecord.self, reply) {
+        departed(departure)
+      } else if let notice = try? JSON.decode(DemotionNotice.self, reply) {
+        demoted(notice)
+      } else if let recovery = try? JSON.decode(RecoveryMark.self, reply) {
+        recovered(recovery, peer)
+      }
     }
   }
 
@@ -286,7 +287,9 @@ final class ControlPlane: Sendable {
     return try PeerLinks(
       identity: context.identity, group: context.coreLoop, random: SystemRandomNumberGenerator(),
       greeting: { appliedState.encodedHello },
-      admit: { key, greeting in appliedState.admit(key: key, greeting: greeting) },
+      admit: {
+        appliedState.fence(key: $0, greeting: $1) ?? appliedState.admit(key: $0, greeting: $1)
+      },
       onEvent: { event in
         switch event {
         case .frames(let peer, let frames):
@@ -321,12 +324,7 @@ final class ControlPlane: Sendable {
           if let greeting = appliedState.greeting(of: peer) {
             inbox.post([.greeted(NodeID(peer), greeting)])
           }
-        case .refused(_, let reply):
-          if let departure = try? JSON.decode(NodeFile.DepartureRecord.self, reply) {
-            hooks.departed(departure)
-          } else if let notice = try? JSON.decode(DemotionNotice.self, reply) {
-            hooks.demoted(notice)
-          }
+        case .refused(let peer, let reply): hooks.refused(by: NodeID(peer), reply)
         case .unreachable(let peer, let reason, let attempt):
           if attempt == 1 { logger.info("no link to \(name(peer)): \(describe(reason))") }
         case .notAdmitted(let from, let reason):

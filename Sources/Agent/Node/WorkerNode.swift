@@ -6,7 +6,7 @@
 // control plane directly, never through its own proxy; if the proxy finds the machine that it waits
 // for unhealthy, it asks another one. It never accepts an empty list, or one of another cluster or
 // an older incarnation. It accepts a lower index only if a leader confirmed that there is no newer
-// list.
+// list. With a newer incarnation, it gives up all servers that are not in it.
 
 import FoundationEssentials
 import LocalNode

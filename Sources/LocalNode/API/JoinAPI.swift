@@ -79,6 +79,8 @@ package struct JoinAnswer: Codable, Sendable {
   package var bundle: [BundleFile]?
   /// A warning for the operator of the new member.
   package var warning: String?
+  /// The cluster's newest recovery; nil if it had none.
+  package var recovery: RecoveryMark?
 
   package init(
     cluster: String, incarnation: UInt64, index: UInt64, name: String, endpoints: EndpointsAnswer,
@@ -160,6 +162,8 @@ package struct EndpointsAnswer: Codable, Sendable, Equatable {
   /// True if the caller has a newer list, but a leader confirmed this one: the control plane was
   /// restored to an earlier state.
   package var isRestored: Bool?
+  /// Nil if the Kubernetes CA was never replaced.
+  package var rotation: RotationNotice?
 
   package init(
     cluster: String, incarnation: UInt64, index: UInt64, servers: [ListedServer],

@@ -46,6 +46,13 @@ package struct KubernetesFiles {
     try directory.write(Array(text.utf8), to: certificate)
   }
 
+  /// Replaces the CA. After a crash between the steps, the key in the file has its certificate.
+  package func replace(by authority: KubernetesAuthority) throws {
+    let both = (try authorityPEM()?.certificate ?? "") + "\n" + authority.certificatePEM
+    try directory.write(Array(both.utf8), to: certificate)
+    try store(certificate: authority.certificatePEM, key: authority.privateKeyPEM)
+  }
+
   private var pendingFiles: [(name: String, place: String)] {
     [("ca.key", key), ("ca.crt", certificate)].map {
       (directory.identity + "/kubernetes-\($0)", $1)

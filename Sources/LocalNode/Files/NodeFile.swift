@@ -32,6 +32,10 @@ package struct NodeFile: Codable, Sendable, Equatable {
   package var roleIndex: UInt64?
   /// True if it serves no Kubernetes API as a control-plane node.
   package var isArbiter: Bool?
+  /// The newest recovery at the time when this node began its log, which may not have it yet.
+  package var recovery: RecoveryMark?
+  /// The highest incarnation that this node has agreed to.
+  package var promisedIncarnation: UInt64?
 
   package init(
     cluster: String, node: String, name: String, role: LocalRole, address: String,
@@ -68,10 +72,27 @@ package struct NodeFile: Codable, Sendable, Equatable {
       self.time = time
     }
 
+    fileprivate static let byRecovery = "lost in a recovery"
+
+    /// Creates the record of a node that the recovered log does not know.
+    package init(lostIn recovery: RecoveryMark) {
+      self.init(index: recovery.index, actor: "an operator", how: Self.byRecovery)
+    }
+
+    /// Whether the cluster was recovered without the node.
+    package var isByRecovery: Bool { how == Self.byRecovery }
+
     /// `removed at index 7 (2026-10-24T03:12:00Z) by root@n1`.
     package var summary: String {
       "\(how) at index \(index)\(time.map { " (\($0))" } ?? "") by \(actor)"
     }
+  }
+
+  /// Enters the incarnation of the node that gave this answer.
+  package mutating func adopt(_ answer: JoinAnswer) {
+    recovery = answer.recovery
+    guard let incarnation = recovery?.incarnation else { return }
+    promisedIncarnation = max(promisedIncarnation ?? 0, incarnation)
   }
 
   package var nodeID: NodeID? { NodeID(node) }
@@ -143,6 +164,7 @@ extension NodeFile.DepartureRecord {
       case .removed(let forced): forced ? "removed by force" : "removed"
       case .replaced: "replaced by another machine"
       case .clusterSuperseded: "left behind"
+      case .lostInRecovery: Self.byRecovery
       }
     self.init(
       index: gone.index, actor: gone.actor, how: how, time: gone.time.rfc3339)

@@ -1249,6 +1249,9 @@ nonisolated struct WireKubernetesCARotated: Sendable {
   /// Milliseconds since 1970-01-01 UTC.
   var expires: Int64 = 0
 
+  /// 1: both are trusted, the previous one signs. 2: the new one signs. 3: only it is trusted.
+  var stage: UInt32 = 0
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   init() {}
@@ -1299,6 +1302,7 @@ nonisolated struct WireClusterRecovered: Sendable {
   /// The new incarnation; endpoint lists and introductions of older ones are void.
   var incarnation: UInt64 = 0
 
+  /// The first one is the only voter; the others are sorted.
   var survivors: [UInt64] = []
 
   var lost: [UInt64] = []
@@ -3275,7 +3279,7 @@ nonisolated extension WireCertificateIssued: SwiftProtobuf.Message, SwiftProtobu
 
 nonisolated extension WireKubernetesCARotated: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".KubernetesCARotated"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}certificate\0\u{1}previous\0\u{1}expires\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}certificate\0\u{1}previous\0\u{1}expires\0\u{1}stage\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -3286,6 +3290,7 @@ nonisolated extension WireKubernetesCARotated: SwiftProtobuf.Message, SwiftProto
       case 1: try { try decoder.decodeSingularBytesField(value: &self.certificate) }()
       case 2: try { try decoder.decodeSingularBytesField(value: &self.previous) }()
       case 3: try { try decoder.decodeSingularInt64Field(value: &self.expires) }()
+      case 4: try { try decoder.decodeSingularUInt32Field(value: &self.stage) }()
       default: break
       }
     }
@@ -3301,6 +3306,9 @@ nonisolated extension WireKubernetesCARotated: SwiftProtobuf.Message, SwiftProto
     if self.expires != 0 {
       try visitor.visitSingularInt64Field(value: self.expires, fieldNumber: 3)
     }
+    if self.stage != 0 {
+      try visitor.visitSingularUInt32Field(value: self.stage, fieldNumber: 4)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -3308,6 +3316,7 @@ nonisolated extension WireKubernetesCARotated: SwiftProtobuf.Message, SwiftProto
     if lhs.certificate != rhs.certificate {return false}
     if lhs.previous != rhs.previous {return false}
     if lhs.expires != rhs.expires {return false}
+    if lhs.stage != rhs.stage {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -234,6 +234,14 @@ nonisolated struct WireCommand: Sendable {
     set {command = .recordBackup(newValue)}
   }
 
+  var rotateAuthority: WireKubernetesCARotated {
+    get {
+      if case .rotateAuthority(let v)? = command {return v}
+      return WireKubernetesCARotated()
+    }
+    set {command = .rotateAuthority(newValue)}
+  }
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   nonisolated enum OneOf_Command: Equatable, Sendable {
@@ -256,6 +264,7 @@ nonisolated struct WireCommand: Sendable {
     case issueCertificate(WireCertificateIssued)
     case foundDatastore(WireCommand.FoundDatastore)
     case recordBackup(WireBackupTaken)
+    case rotateAuthority(WireKubernetesCARotated)
 
   }
 
@@ -516,7 +525,7 @@ nonisolated extension WireRequest: SwiftProtobuf.Message, SwiftProtobuf._Message
 
 nonisolated extension WireCommand: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".Command"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}issue_token\0\u{3}revoke_token\0\u{1}join\0\u{1}leave\0\u{3}remove_node\0\u{3}refresh_endpoints\0\u{3}assign_roles\0\u{1}settle\0\u{1}suspect\0\u{1}recover\0\u{3}lose_replica\0\u{3}refetch_replica\0\u{3}enter_maintenance\0\u{3}exit_maintenance\0\u{3}change_policy\0\u{3}change_role\0\u{3}issue_certificate\0\u{3}found_datastore\0\u{3}record_backup\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}issue_token\0\u{3}revoke_token\0\u{1}join\0\u{1}leave\0\u{3}remove_node\0\u{3}refresh_endpoints\0\u{3}assign_roles\0\u{1}settle\0\u{1}suspect\0\u{1}recover\0\u{3}lose_replica\0\u{3}refetch_replica\0\u{3}enter_maintenance\0\u{3}exit_maintenance\0\u{3}change_policy\0\u{3}change_role\0\u{3}issue_certificate\0\u{3}found_datastore\0\u{3}record_backup\0\u{3}rotate_authority\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -771,6 +780,19 @@ nonisolated extension WireCommand: SwiftProtobuf.Message, SwiftProtobuf._Message
           self.command = .recordBackup(v)
         }
       }()
+      case 20: try {
+        var v: WireKubernetesCARotated?
+        var hadOneofValue = false
+        if let current = self.command {
+          hadOneofValue = true
+          if case .rotateAuthority(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.command = .rotateAuthority(v)
+        }
+      }()
       default: break
       }
     }
@@ -857,6 +879,10 @@ nonisolated extension WireCommand: SwiftProtobuf.Message, SwiftProtobuf._Message
     case .recordBackup?: try {
       guard case .recordBackup(let v)? = self.command else { preconditionFailure() }
       try visitor.visitSingularMessageField(value: v, fieldNumber: 19)
+    }()
+    case .rotateAuthority?: try {
+      guard case .rotateAuthority(let v)? = self.command else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 20)
     }()
     case nil: break
     }

@@ -8,11 +8,13 @@ package struct CertifiedKey: Sendable {
   package let pem: String
   private let certificate: Certificate
 
-  /// Returns nil unless the text has a certificate, and then its key.
+  /// Returns nil unless the text has a certificate, at most one cross certificate, and its key.
   package init?(pem: String) {
-    guard let blocks = try? PEMDocument.parseMultiple(pemString: pem), blocks.count == 2,
+    guard let blocks = try? PEMDocument.parseMultiple(pemString: pem),
+      (2...3).contains(blocks.count),
       let certificate = try? Certificate(pemDocument: blocks[0]),
-      (try? Certificate.PrivateKey(pemDocument: blocks[1]))?.publicKey == certificate.publicKey
+      let key = try? Certificate.PrivateKey(pemDocument: blocks[blocks.count - 1]),
+      key.publicKey == certificate.publicKey
     else { return nil }
     (self.pem, self.certificate) = (pem, certificate)
   }

@@ -3,21 +3,40 @@
 
 import Crypto
 import SwiftASN1
+import X509
 
 extension KubernetesAuthority {
   /// Returns the authority of the datastore's clients and servers. It is another one, because every
   /// kubelet has a certificate of the Kubernetes CA.
   package func datastoreAuthority() throws -> KubernetesAuthority { try derived("datastore") }
 
-  /// Returns the authority with that name. Its key and subject are the same on every node.
+  /// Returns the authority with that name. Its key and subject are the same on every node. During a
+  /// rotation it is in the same stage as this one.
   package func derived(_ name: String) throws -> KubernetesAuthority {
-    try .create(derivedKey("\(name) authority"), commonName: "muster \(name) CA")
+    guard privateKeyPEM.contains(Self.keySeparator) else {
+      // That of a successor has another name as well.
+      let suffix = certificate.subject.description.trimmingPrefix("CN=" + Self.generatedName)
+      let isSuccessor = suffix.count == 9 && suffix.first == " "
+      return try .create(
+        derivedKey("\(name) authority"),
+        commonName: "muster \(name) CA" + (isSuccessor ? suffix : ""))
+    }
+    let both = try parts.map { try $0.derived(name) }
+    let ordered = trusted.last == certificate ? both.reversed() : both
+    return try KubernetesAuthority(
+      certificatePEM: ordered.map(\.certificatePEM).joined(),
+      privateKeyPEM: both.map(\.privateKeyPEM).joined(separator: Self.keySeparator))
   }
 
-  /// Returns the key pair for the tokens of service accounts, PEM.
+  /// Returns the key that signs the tokens of service accounts, and those that verify them, PEM.
   package func serviceAccountKey() throws -> (privateKey: String, publicKey: String) {
-    let key = try derivedKey("service accounts")
-    return (key.pemRepresentation + "\n", key.publicKey.pemRepresentation + "\n")
+    let keys = try parts.map { try $0.derivedKey("service accounts") }
+    guard let signer = keys.first else {
+      throw IdentityError.damaged(path: "ca.key", reason: "it is not a private key")
+    }
+    return (
+      signer.pemRepresentation + "\n", keys.map { $0.publicKey.pemRepresentation + "\n" }.joined()
+    )
   }
 
   private func derivedKey(_ purpose: String) throws -> P256.Signing.PrivateKey {

@@ -18,7 +18,7 @@ import X509
 package struct KubernetesAuthority: Sendable {
   /// The authority's certificate, PEM; during a renewal also the previous or the next one.
   package let certificatePEM: String
-  /// The authority's private key, PEM: a secret.
+  /// The authority's private key, PEM: a secret. During a rotation, the other key follows it.
   package let privateKeyPEM: String
   /// The certificate that belongs to ``key``.
   let certificate: Certificate
@@ -67,7 +67,8 @@ package struct KubernetesAuthority: Sendable {
       throw IdentityError.damaged(path: certificatePath, reason: "it is not a certificate")
     }
     // openssl writes the curve's parameters before the key.
-    let blocks = (try? PEMDocument.parseMultiple(pemString: privateKeyPEM)) ?? []
+    let signing = String(privateKeyPEM.split(separator: Self.keySeparator).first ?? "")
+    let blocks = (try? PEMDocument.parseMultiple(pemString: signing)) ?? []
     guard let key = blocks.lazy.compactMap({ try? Certificate.PrivateKey(pemDocument: $0) }).first
     else {
       throw IdentityError.damaged(path: keyPath, reason: "it is not a private key")
@@ -113,7 +114,7 @@ package struct KubernetesAuthority: Sendable {
 
 /// A certificate that the authority issued, with its new private key.
 package struct IssuedCertificate: Sendable {
-  /// The leaf certificate, PEM.
+  /// The leaf certificate, PEM; during a rotation followed by the cross certificate.
   package let certificatePEM: String
   /// Its private key (P-256), PEM: a secret.
   package let privateKeyPEM: String
@@ -165,7 +166,7 @@ extension KubernetesAuthority {
   /// own.
   /// - Parameter now: seconds since 1970.
   package func hasIssued(certificatePEM: String, privateKeyPEM: String, now: Int64) -> Bool {
-    guard let issued = try? Certificate(pemEncoded: certificatePEM),
+    guard let issued = try? Certificate.all(inPEM: certificatePEM).first,
       let key = try? Certificate.PrivateKey(pemEncoded: privateKeyPEM)
     else { return false }
     return issued.publicKey == key.publicKey && issued.issuer == certificate.subject
@@ -202,7 +203,7 @@ extension KubernetesAuthority {
     var serializer = DER.Serializer()
     try serializer.serialize(issued)
     return IssuedCertificate(
-      certificatePEM: try issued.serializeAsPEM().pemString + "\n",
+      certificatePEM: try issued.serializeAsPEM().pemString + "\n" + crossCertificatePEM(),
       privateKeyPEM: leaf.pemRepresentation + "\n",
       fingerprint: Array(SHA256.hash(data: serializer.serializedBytes)))
   }

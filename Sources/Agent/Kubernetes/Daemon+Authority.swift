@@ -1,0 +1,158 @@
+// Keeps this node's files of the Kubernetes CA as the newest `kubernetes-ca.rotated` says.
+//
+// Control-plane nodes restart their API servers for it, so `muster kubernetes rotate-ca` asks one
+// after another. A node that was not asked follows by itself: at once after a start, else later.
+
+import Components
+import LocalNode
+import Logging
+import Membership
+import NIOHTTP1
+import Replication
+import Synchronization
+import Transport
+
+extension KubernetesAuthority {
+  /// Returns these authorities as a stage needs them; nil if the new one is not among them.
+  fileprivate func arranged(for rotation: AuthorityRotation) -> KubernetesAuthority? {
+    let fingerprint = rotation.certificate.description
+    guard let new = parts.first(where: { $0.fingerprint == fingerprint }) else { return nil }
+    return switch rotation.stage {
+    case .trusted: signing(with: rotation.previous.description) ?? new
+    case .signing: signing(with: fingerprint)
+    // An operator may have added certificates since.
+    case .finished:
+      parts.count == 1 && Self.certificates(inPEM: certificatePEM)["\(rotation.previous)"] == nil
+        ? self : new
+    }
+  }
+}
+
+extension Daemon {
+  // MARK: Control-plane nodes
+
+  /// Returns the authorities for a stage, from this node's files or those of a peer; nil if no node
+  /// that answers has the new one.
+  func authority(for rotation: AuthorityRotation, _ cluster: Cluster) async throws
+    -> KubernetesAuthority?
+  {
+    if let own = try KubernetesFiles(directory).authority().arranged(for: rotation) { return own }
+    for peer in cluster.controlPlane where peer.id != file.nodeID {
+      guard
+        let bytes = try? await call(peer, .GET, "/v1/kubernetes/authority", timeout: .seconds(5)),
+        let answer = try? JSON.decode(AuthorityAnswer.self, bytes), let key = answer.key,
+        let theirs = try? KubernetesAuthority(
+          certificatePEM: answer.certificate, privateKeyPEM: key),
+        let arranged = theirs.arranged(for: rotation)
+      else { continue }
+      return arranged
+    }
+    return nil
+  }
+
+  /// Brings this node to the stage in the log, and waits until its Kubernetes serves again.
+  /// - Parameter generated: the authorities, if this node has just made the new one.
+  func adoptRotation(generated: KubernetesAuthority? = nil) async throws {
+    let node = try controlPlane("change the Kubernetes CA")
+    guard await node.driver.confirm(timeout: .seconds(10)) else {
+      throw Failure("it has no contact to a leader", exitCode: 7)
+    }
+    let cluster = await node.driver.withReplica { $0.cluster }
+    guard let rotation = cluster.rotation else { return }
+    var wanted = generated?.arranged(for: rotation)
+    if wanted == nil { wanted = try await authority(for: rotation, cluster) }
+    guard let wanted else { throw Failure("no node that answers has the key of the new CA") }
+    let files = KubernetesFiles(directory)
+    let own = try files.authority()
+    if (own.certificatePEM, own.privateKeyPEM) != (wanted.certificatePEM, wanted.privateKeyPEM) {
+      try beginChange("a change of the Kubernetes CA")
+      defer { endChange() }
+      guard case .controlPlane(let current) = mode, current === node, !isStopping else { return }
+      try files.replace(by: wanted)
+      logger.notice("the Kubernetes CA changes", metadata: ["stage": "\(rotation.stage.name)"])
+      do {
+        await stopKubernetes(keepsProxy: true)
+        try await startKubernetes(node)
+      } catch {
+        end.finish(.failure(Failure.cannot("serve with the new Kubernetes CA", error)))
+        throw error
+      }
+    }
+    try await supervisor?.reloadFiles()
+  }
+
+  /// Follows rotations that no command brings here, for as long as this node runs.
+  func beginFollowingRotations(_ node: ControlPlane) {
+    Task {
+      while await !node.driver.confirm(timeout: .seconds(5)) {
+        guard !node.appliedState.isClosed else { return }
+        try? await Task.sleep(for: .seconds(1))
+      }
+      var adopted: AuthorityRotation?
+      var (seen, due) = (node.appliedState.directory.rotation, MonotonicClock.now())
+      while !node.appliedState.isClosed {
+        let (members, now) = (node.appliedState.directory, MonotonicClock.now())
+        if members.rotation != seen {
+          // The command may have been interrupted. Even then, nodes take turns.
+          let turn = members.controlPlane.firstIndex { $0.id == file.nodeID } ?? 0
+          (seen, due) = (members.rotation, now + Duration.seconds(900 + 120 * turn).nanoseconds)
+        }
+        if seen != adopted, now >= due {
+          do {
+            try await adoptRotation()
+            adopted = seen
+          } catch {
+            logger.warning("this node does not follow the rotation of the CA yet: \(error)")
+            due = now + Duration.seconds(15).nanoseconds
+          }
+        }
+        try? await Task.sleep(for: .seconds(5))
+      }
+    }
+  }
+
+  // MARK: Workers
+
+  /// Follows rotations for as long as this worker runs. Its supervisor then renews certificates
+  /// that no trusted authority signed.
+  func beginFollowingRotations(_ worker: WorkerNode) {
+    Task {
+      var (adopted, lastError) = (RotationNotice?.none, "")
+      while case .worker(let current) = mode, current === worker {
+        if let notice = worker.endpoints.rotation, notice != adopted {
+          do {
+            if try await adopt(notice, worker) { adopted = notice }
+          } catch {
+            if "\(error)" != lastError { logger.warning("the Kubernetes CA is outdated: \(error)") }
+            lastError = "\(error)"
+          }
+        }
+        try? await Task.sleep(for: .seconds(2))
+      }
+    }
+  }
+
+  /// Returns false if the control-plane node that answered does not have the new certificate yet.
+  private func adopt(_ notice: RotationNotice, _ worker: WorkerNode) async throws -> Bool {
+    let files = KubernetesFiles(directory)
+    var text = try files.authorityPEM()?.certificate ?? ""
+    let known = KubernetesAuthority.certificates(inPEM: text)
+    if let new = known[notice.certificate] {
+      guard let retired = notice.retired, known[retired] != nil else { return true }
+      text = new
+    } else {
+      let answer = try JSON.decode(
+        AuthorityAnswer.self,
+        try await worker.askAny("/v1/kubernetes/authority", timeout: .seconds(5)))
+      let theirs = KubernetesAuthority.certificates(inPEM: answer.certificate)
+      guard let new = theirs[notice.certificate] else { return false }
+      text = notice.retired == nil ? answer.certificate : new
+    }
+    guard case .worker(let current) = mode, current === worker else { return false }
+    try files.store(certificate: text, key: nil)
+    try writeWorkerKubeconfig()
+    logger.notice("the Kubernetes CA has changed")
+    try? await supervisor?.reloadFiles()
+    return true
+  }
+}

@@ -1,0 +1,251 @@
+// What `muster recover` would do and lose, or why it must not run: a function of what the nodes
+// answered.
+
+package import Membership
+
+/// What a node has, as it tells one that prepares a recovery.
+package struct Holdings: Codable, Equatable, Sendable {
+  /// The end of a Raft log. The greater one is the newer.
+  package struct LogEnd: Codable, Comparable, Sendable {
+    package var term: UInt64
+    package var index: UInt64
+
+    package init(term: UInt64, index: UInt64) { (self.term, self.index) = (term, index) }
+
+    package static func < (a: Self, b: Self) -> Bool { (a.term, a.index) < (b.term, b.index) }
+  }
+
+  /// An event in words.
+  package struct HeldEvent: Codable, Equatable, Sendable {
+    package var index: UInt64
+    /// The chain hash, in hex.
+    package var hash: String
+    package var text: String
+
+    package init(index: UInt64, hash: String, text: String) {
+      (self.index, self.hash, self.text) = (index, hash, text)
+    }
+  }
+
+  /// How many of its newest events a node lists.
+  package static let eventLimit: UInt64 = 100
+
+  /// The highest incarnation that it is in, or has agreed to.
+  package var incarnation: UInt64
+  /// Whether a leader confirmed its state just now.
+  package var hasLeader = false
+  /// Whether it knows that no leader can be elected, because disks were restored.
+  package var isStalled = false
+  /// The highest index that it knows to have existed, on any node.
+  package var knownIndex: UInt64 = 0
+  /// The end of its log of events; nil for a worker.
+  package var log: LogEnd?
+  /// Its newest events, oldest first. In a plan, only those that the recovering node lacks.
+  package var events: [HeldEvent] = []
+  /// The end of its datastore's log, and its revision; nil if it has no readable objects.
+  package var objects: LogEnd?
+  package var revision: UInt64?
+
+  package init(incarnation: UInt64) { self.incarnation = incarnation }
+}
+
+/// The outcome of a recovery on one node.
+package struct RecoveryPlan: Equatable, Sendable {
+  /// How a member responded.
+  package enum Response: Equatable, Sendable {
+    case holds(Holdings)
+    /// It cannot be reached, or does not know the recovering node.
+    case silent
+    /// It runs, and rules a recovery out for this reason.
+    case objects(String)
+  }
+
+  private struct Survivor: Equatable {
+    var member: Member
+    var holdings: Holdings
+  }
+
+  /// The state after the recovering node's whole log.
+  private let cluster: Cluster
+  private let own: Survivor
+  private let responses: [NodeID: Response]
+  /// Whether the voters that answered are a majority of the configuration in force.
+  private let hasMajority: Bool
+
+  /// Returns nil unless `node` is a control-plane node in `tail`, and has answered itself.
+  /// - Parameters:
+  ///   - applied: the state that the node has applied.
+  ///   - tail: the state after its whole log. Clients may have got an answer to the last events.
+  package init?(on node: NodeID, applied: Cluster, tail: Cluster, responses: [NodeID: Response]) {
+    guard let member = tail.controlPlane.first(where: { $0.id == node }),
+      case .holds(let holdings)? = responses[node]
+    else { return nil }
+    (cluster, own, self.responses) = (tail, Survivor(member: member, holdings: holdings), responses)
+    hasMajority = [applied.voters, applied.outgoingVoters].allSatisfy { voters in
+      voters.isEmpty || voters.count { responses[$0]?.holdings?.log != nil } > voters.count / 2
+    }
+  }
+
+  private var answering: [Survivor] {
+    cluster.nodes.compactMap { member in
+      responses[member.id]?.holdings.map { Survivor(member: member, holdings: $0) }
+    }
+  }
+
+  /// The control-plane nodes that answered as such, the recovering one included.
+  private var survivors: [Survivor] {
+    answering.filter { $0.member.isControlPlane && $0.holdings.log != nil }
+  }
+
+  /// The event that the recovering node appends.
+  package var event: ClusterRecovered {
+    let highest = answering.reduce(cluster.incarnation) { max($0, $1.holdings.incarnation) }
+    return cluster.recovery(
+      by: own.member.id, with: Set(survivors.map(\.member.id)), incarnation: highest + 1)
+  }
+
+  private func names(_ ids: [NodeID]) -> String {
+    joinedList(ids.map(cluster.name).sorted(), "and")
+  }
+
+  // MARK: Refusals
+
+  /// Why no recovery may happen; nil if it may.
+  package var obstacle: String? {
+    if let led = answering.first(where: \.holdings.hasLeader) {
+      return led.member.id == own.member.id
+        ? "the cluster has a quorum and works. To take a dead node out: muster remove-node NAME"
+        : "the cluster works: \(led.member.name) is in contact with a leader, and "
+          + "\(own.member.name) is cut off. See: muster doctor"
+    }
+    for member in cluster.nodes {
+      if case .objects(let why)? = responses[member.id] { return "\(member.name) \(why)" }
+    }
+    guard hasMajority, !survivors.contains(where: \.holdings.isStalled) else { return nil }
+    return "a majority of the voters answers, so they can elect a leader. If they have none in "
+      + "half a minute, see: muster doctor"
+  }
+
+  /// Why the recovery would lose what still exists, and what to do; nil if it would not.
+  package var avoidableLoss: String? {
+    let none = Holdings.LogEnd(term: 0, index: 0)
+    func rank(_ node: Survivor) -> (Holdings.LogEnd, Holdings.LogEnd) {
+      (node.holdings.objects ?? none, node.holdings.log ?? none)
+    }
+    if let best = survivors.max(by: { rank($0) < rank($1) }), rank(own) < rank(best) {
+      let what = rank(own).0 < rank(best).0 ? "objects of Kubernetes" : "events"
+      return "\(best.member.name) has newer \(what). Run muster recover there, or give them up "
+        + "with --accept-loss"
+    }
+    if let other = survivors.first(where: { rank(own).1 < rank($0).1 }) {
+      return "\(own.member.name) has the newest objects, but \(other.member.name) has newer "
+        + "events. To give those up, add --accept-loss"
+    }
+    guard lacksObjects else { return nil }
+    return "no node that answers has the objects of Kubernetes. Restore a backup instead, or add "
+      + "--accept-loss and load an export afterwards"
+  }
+
+  private var lacksObjects: Bool { cluster.datastore != nil && own.holdings.objects == nil }
+
+  // MARK: Words
+
+  /// A control-plane node, as `muster recover` shows it.
+  package struct Row: Codable, Equatable, Sendable {
+    package var name: String
+    package var datastoreRole: String?
+    /// `recovers`, `follows` or `lost`.
+    package var outcome: String
+    /// Its last event and revision; nil if they are unknown.
+    package var index: UInt64?
+    package var revision: UInt64?
+    package var hasNewestLog: Bool
+    /// Its events that the recovering node lacks.
+    package var lostEvents: [Holdings.HeldEvent]
+  }
+
+  /// All control-plane nodes, in the order of joining.
+  package var rows: [Row] {
+    let newest = survivors.compactMap(\.holdings.log).max()
+    return cluster.controlPlane.map { member in
+      let holdings = survivors.first { $0.member.id == member.id }?.holdings
+      return Row(
+        name: member.name, datastoreRole: member.datastoreRole?.name,
+        outcome: member.id == own.member.id ? "recovers" : holdings == nil ? "lost" : "follows",
+        index: holdings?.log?.index, revision: holdings?.revision,
+        hasNewestLog: holdings != nil && holdings?.log == newest, lostEvents: holdings?.events ?? []
+      )
+    }
+  }
+
+  /// What is or may be lost, one sentence each.
+  package var losses: [String] {
+    var losses: [String] = []
+    for other in survivors where other.member.id != own.member.id {
+      let (name, events) = (other.member.name, other.holdings.events)
+      if let first = events.first, events.count == Int(Holdings.eventLimit) {
+        losses.append("events of \(name) before \(first.index), if they differ too")
+      }
+      losses += events.map { "event \($0.index) of \(name): \($0.text)" }
+      if let theirs = other.holdings.objects, own.holdings.objects.map({ $0 < theirs }) ?? true {
+        losses.append("the newer objects of Kubernetes on \(name)")
+      }
+    }
+    let held = survivors.compactMap(\.holdings.log?.index).max() ?? 0
+    if let witness = answering.max(by: { $0.holdings.knownIndex < $1.holdings.knownIndex }),
+      witness.holdings.knownIndex > held
+    {
+      losses.append(
+        "the events after \(held): \(witness.member.name) knows that there was an event "
+          + "\(witness.holdings.knownIndex)")
+    }
+    if lacksObjects { losses.append("all objects of Kubernetes: \(own.member.name) has none") }
+    if !event.lost.isEmpty {
+      let what = cluster.datastore == nil ? "events" : "events and objects"
+      losses.append("any later \(what) that only \(names(event.lost)) had")
+    }
+    return losses
+  }
+
+  /// The table, what is kept and lost, and what happens to each node.
+  package var text: String {
+    let hasObjects = cluster.datastore != nil
+    let table = TextTable(
+      header: ["NAME", "DATASTORE", "LAST EVENT"] + (hasObjects ? ["REVISION"] : []),
+      rows: rows.map { row in
+        let index = row.index.map { "\($0)" + (row.hasNewestLog ? " (newest)" : "") }
+        return [
+          row.name + (row.outcome == "recovers" ? " *" : ""), row.datastoreRole ?? "-",
+          index ?? "no answer",
+        ] + (hasObjects ? [row.revision.map(String.init) ?? "-"] : [])
+      })
+    let objects = own.holdings.revision.map { ", and the objects up to revision \($0)" } ?? ""
+    let lost = losses.isEmpty ? ["nothing that any node knows of"] : losses
+    return table.render()
+      + "\nKept: events 1 to \(cluster.lastIndex) (the last at \(cluster.lastTime.rfc3339))"
+      + "\(objects).\nLost:\n" + lost.map { "  - \($0)\n" }.joined()
+      + "Afterwards:\n" + consequences.map { "  - \($0)\n" }.joined()
+  }
+
+  private var consequences: [String] {
+    let event = event
+    let workers = cluster.activeCount - cluster.controlPlane.count
+    var lines = ["\(own.member.name) decides alone, with the same cluster id, CA, keys and names"]
+    if !event.followers.isEmpty {
+      let verb = event.followers.count == 1 ? "follows and fetches" : "follow and fetch"
+      lines.append("\(names(event.followers)) \(verb) everything from \(own.member.name)")
+    }
+    if workers > 0 {
+      lines.append(workers == 1 ? "the worker follows" : "the \(workers) workers follow")
+    }
+    if !event.lost.isEmpty {
+      let verb = event.lost.count == 1 ? "is" : "are"
+      lines.append("\(names(event.lost)) \(verb) turned away until muster rejoin is run there")
+    }
+    return lines + ["open invitations are revoked"]
+  }
+}
+
+extension RecoveryPlan.Response {
+  fileprivate var holdings: Holdings? { if case .holds(let held) = self { held } else { nil } }
+}

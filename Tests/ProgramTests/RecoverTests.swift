@@ -1,0 +1,187 @@
+// `muster recover` and `muster rejoin` with real agents.
+
+import EtcdTestClient
+import Foundation
+import Testing
+
+extension Node {
+  fileprivate func file(_ name: String) throws -> String {
+    try String(contentsOfFile: "\(data)/\(name)", encoding: .utf8)
+  }
+
+  /// Returns the value of a key, once this node's datastore answers.
+  fileprivate func object(_ key: String) async throws -> String? {
+    var value: String?
+    try await eventually("the datastore of \(name) answers") {
+      do { value = try await datastore().get(key) } catch { return false }
+      return true
+    }
+    return value
+  }
+
+  /// Waits until this worker's provider.yaml lists exactly these nodes.
+  fileprivate func waitForServers(_ nodes: [Node]) async throws {
+    try await eventually("\(name) uses \(nodes.map(\.name))") {
+      let text = try file("args/traefik/provider.yaml")
+      return text.components(separatedBy: "- address: ").count == nodes.count + 1
+        && nodes.allSatisfy { text.contains($0.address + ":") }
+    }
+  }
+
+  /// Waits until `recover --dry-run` exits with that code and says that text.
+  @discardableResult
+  func waitForPlan(_ code: Int32, _ text: String) async throws -> Program.CommandResult {
+    var plan = try await run("recover", "--dry-run")
+    try await eventually("the plan of \(name) says: \(text); at first: \(plan)") {
+      if plan.code == code, (plan.out + plan.err).contains(text) { return true }
+      plan = try await run("recover", "--dry-run")
+      return false
+    }
+    return plan
+  }
+}
+
+extension ProgramInTrouble {
+  @Suite("Recovery in place", .serialized)
+  struct RecoverTests {
+    @Test("The last node goes on as the same cluster; ghosts are turned away, and rejoin")
+    func lastNode() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(3)
+        let (n1, n2, n3) = (nodes[0], nodes[1], nodes[2])
+        let worker = try await sandbox.startNode("w1")
+        try await n1.admit(worker, worker: true)
+        try await n2.datastore().put("kept", "before")
+        #expect(try await n3.object("kept") == "before")
+        let refused = try await n3.run("recover", "--yes")
+        #expect(refused.code == 3 && refused.err.contains("nothing was changed"), "\(refused)")
+        let (stale, before) = (try await n3.invitation(), try await n3.status())
+        let secrets = try ["kubernetes/ca.key", "identity/node.key", "kubeconfig"].map(n3.file)
+        for node in [n1, n2] { node.kill() }
+
+        try await n3.waitForPlan(0, "any later events and objects that only n1 and n2 had")
+        let declined = try await n3.run("recover", input: "no\n")
+        #expect(declined.code == 1 && declined.err.contains("nothing was changed"), "\(declined)")
+        try await n3.succeed("recover", "--reason", "fire", input: "yes\n")
+        let after = try await n3.status()
+        #expect(after.cluster == before.cluster && after.leader == "n3")
+        #expect(
+          try ["kubernetes/ca.key", "identity/node.key", "kubeconfig"].map(n3.file) == secrets)
+        #expect(try await n3.events().first { $0.type == "cluster.recovered" }?.reason == "fire")
+        #expect(try await n3.object("kept") == "before")
+        try await n3.datastore().put("kept", "after")
+        try await worker.waitForServers([n3])
+        #expect(try await sandbox.startNode("n4").run("join", stale).code != 0)
+
+        // Together they are a majority of the old voters.
+        for node in [n1, n2] { try node.launch() }
+        for node in [n1, n2] {
+          try await eventually("\(node.name) says why it is turned away") {
+            try await node.run("status").err.contains("recovered without this node")
+          }
+        }
+        #expect(try await n1.run("doctor").out.contains("muster rejoin"))
+        try await n1.succeed("rejoin")
+        #expect(try await n1.object("kept") == "after")
+        let archive = n1.data + "/archive/log-\(before.cluster)"
+        #expect(try await n1.succeed("events", "--file", archive).contains("datastore.founded"))
+        #expect(try await n1.succeed("why", "n1").contains("lost in a recovery"))
+        try await n3.succeed("remove-node", "n2")
+        let removed = try await n2.run("rejoin")
+        #expect(removed.code == 3 && removed.err.contains("removed or replaced"), "\(removed)")
+        try await worker.waitForServers([n1, n3])
+        try await n3.succeed("verify", "--cluster")
+      }
+    }
+
+    @Test("A survivor with newer events is named, and follows with its key once they are given up")
+    func newerSurvivor() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(4)
+        let standby = try #require(try await nodes[0].status().standbys.first)
+        let old = try #require(nodes.first { standby.hasPrefix($0.address + ":") })
+        let voters = nodes.filter { $0 !== old }
+        let newer = voters[0]
+        try await newer.datastore().put("key", "old")
+        #expect(try await old.object("key") == "old")
+        #expect(try await old.stop() == 0)
+        try await newer.datastore().put("key", "new")
+        try await newer.succeed("policy", "set", "standbys", "1")
+        #expect(try await newer.object("key") == "new")
+        let key = try newer.file("identity/node.key")
+        for node in voters.dropFirst() { node.kill() }
+        try await newer.waitUntil("status", says: "no contact to a leader")
+        try old.launch()
+
+        let plan = try await old.waitForPlan(3, "\(newer.name) has newer objects")
+        #expect(plan.out.contains("of \(newer.name): policy.changed"), "\(plan)")
+        #expect(try await old.run("recover", "--yes").code == 3)
+        try await old.succeed("recover", "--yes", "--accept-loss")
+        #expect(try await newer.object("key") == "old")
+        #expect(try await !newer.events().contains { $0.type == "policy.changed" })
+        #expect(try newer.file("identity/node.key") == key)
+
+        // A restart, a new member and the loss of the recovering node change nothing of that.
+        try await old.admit(try await sandbox.startNode("n5"))
+        newer.kill()
+        try await newer.start()
+        try await newer.succeed("status", "--wait-available")
+        try await old.succeed("verify", "--cluster")
+        old.kill()
+        try await newer.succeed("add-node", "--timeout", "40s")
+        #expect(try await newer.object("key") == "old")
+      }
+    }
+
+    @Test("Two survivors that recover at once end as one cluster")
+    func simultaneous() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(4)
+        let masters = try await nodes[0].status().masters
+        let gone = nodes.filter { masters.contains("\($0.address):19001") }.dropFirst()
+        let rest = nodes.filter { node in !gone.contains { $0 === node } }
+        for node in gone { node.kill() }
+        for node in rest { try await node.waitForPlan(0, "Afterwards") }
+        let commands = try rest.map { try $0.startCommand("recover", "--yes", "--accept-loss") }
+        var codes: [Int32] = []
+        for command in commands { codes.append(try await command.result().code) }
+        #expect(codes.contains(0), "\(codes)")
+        for node in rest {
+          try await eventually("\(node.name) has the same log as the other") {
+            try await node.run("verify", "--cluster").code == 0
+              ? try await node.run("add-node").code == 0 : false
+          }
+        }
+      }
+    }
+
+    @Test("Two nodes that recovered apart are told, and the worker serves only one of them")
+    func apart() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(3)
+        let (n1, n2) = (nodes[0], nodes[1])
+        let worker = try await sandbox.startNode("w1")
+        try await n1.admit(worker, worker: true)
+        try await worker.waitForServers(nodes)
+        try await n2.succeed("status", "--consistent")
+        for node in nodes.dropFirst() { node.kill() }
+        try await n1.waitForPlan(0, "Afterwards")
+        try await n1.succeed("recover", "--yes")
+        try await worker.waitForServers([n1])
+        n1.kill()
+        try n2.launch()
+        try await n2.waitForPlan(0, "w1 knows that there was an event")
+        try await n2.succeed("recover", "--yes")
+        let asked = try await worker.run("status")
+        #expect(asked.code != 0 && !asked.err.contains("n2:"), "\(asked)")
+        try await n1.start()
+        try await n1.waitUntil("status", says: "n2 goes on with this cluster as well")
+        try await n2.waitUntil("status", says: "n1 goes on with this cluster as well")
+        try await worker.waitForServers([n1])
+        #expect(try await n2.run("rejoin").code == 3)
+        try await n2.succeed("rejoin", "--force")
+        try await worker.waitForServers([n1, n2])
+      }
+    }
+  }
+}
