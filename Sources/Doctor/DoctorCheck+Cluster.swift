@@ -167,6 +167,11 @@ extension DoctorCheck {
       guard let kubernetes = facts.kubernetes else { return .skip("there is no node yet") }
       let next = "ls -l \(facts.path("kubernetes"))"
       if let problem = kubernetes.authorityProblem { return .fail(problem, next: next) }
+      if let stage = facts.state?.rotation?.stage, stage != .finished {
+        return .warn(
+          "a rotation is not finished, so the previous CA is still trusted",
+          next: facts.muster("kubernetes rotate-ca" + (stage == .signing ? " --finish" : "")))
+      }
       switch kubernetes.authority {
       case .value(let certificate):
         let file = facts.path("kubernetes/ca.crt")

@@ -61,7 +61,8 @@ package struct MemberDirectory: Sendable {
   }
 
   package var incarnation: UInt64 { state.incarnation }
-  package var recovery: RecoveryMark? { state.recovery }
+  /// Nil also while the log here is still in the history of an imported cluster.
+  package var recovery: RecoveryMark? { state.id == cluster ? state.recovery : nil }
   package var rotation: AuthorityRotation? { state.rotation }
   /// Whether the log here has any members.
   package var isFormed: Bool { state.isFormed }

@@ -133,6 +133,35 @@ extension ProgramInTrouble {
       }
     }
 
+    @Test("A node that is killed while it recovers keeps its objects, and recovers once")
+    func killed() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(3)
+        let node = nodes[0]
+        try await node.datastore().put("key", "value")
+        let archive = "archive/log-\(try await node.status().cluster)-before-recovery"
+        for other in nodes.dropFirst() { other.kill() }
+        // Each time at a later step: with a new log, with a new datastore, and at the switch.
+        for path in ["log.new", "log.new/datastore", archive] {
+          try await node.waitForPlan(0, "Afterwards")
+          let command = try node.startCommand("recover", "--yes")
+          while !FileManager.default.fileExists(atPath: "\(node.data)/\(path)"),
+            command.process.isRunning
+          {
+            try await Task.sleep(for: .microseconds(200))
+          }
+          node.kill()
+          _ = try await command.result()
+          try node.launch()
+          // On a busy machine, the recovery may have been complete.
+          if FileManager.default.fileExists(atPath: "\(node.data)/\(archive)") { break }
+        }
+        #expect(try await node.object("key") == "value")
+        #expect(try await node.events().count { $0.type == "cluster.recovered" } == 1)
+        try await node.succeed("verify")
+      }
+    }
+
     @Test("Two survivors that recover at once end as one cluster")
     func simultaneous() async throws {
       try await withSandbox { sandbox in

@@ -40,6 +40,8 @@ extension Program {
         try await eventually("the worker trusts both") {
           try authority(worker) == authority(nodes[0])
         }
+        let doctor = try await nodes[0].run("doctor", "--check", "K8S-01")
+        #expect(doctor.out.contains("rotate-ca --finish"), "\(doctor)")
         // The same command again begins no further rotation.
         try await nodes[2].succeed("kubernetes", "rotate-ca")
         #expect(try await worker.stop() == 0)

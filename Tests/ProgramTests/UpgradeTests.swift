@@ -22,6 +22,42 @@ extension ProgramInTrouble {
       }
     }
 
+    @Test("A recovery waits for an old survivor, takes an old worker along, and fences an old node")
+    func recovery() async throws {
+      try await withSandbox { sandbox in
+        let nodes = ["n1", "n2", "n3", "n4", "w1"].map { sandbox.addNode($0) }
+        let (n1, old, worker) = (nodes[0], nodes[3], nodes[4])
+        for node in nodes {
+          try await node.start(node === n1 ? .new : .old)
+          if node !== n1 { try await n1.admit(node, worker: node === worker) }
+        }
+        try await eventually("n4 is a standby") {
+          try await n1.status().standbys == ["\(old.address):19001"]
+        }
+        let rotation = try await n1.run("kubernetes", "rotate-ca")
+        #expect(rotation.code != 0 && rotation.err.contains("0.2.0 or later"), "\(rotation)")
+        for node in nodes[1...2] { node.kill() }
+        try await n1.waitForPlan(3, "n4 runs a version of muster before 0.2.0")
+        old.kill()
+        try await n1.succeed("recover", "--yes")
+        try await eventually("w1 follows") {
+          try String(contentsOfFile: worker.data + "/worker.json", encoding: .utf8)
+            .contains(#""incarnation":2"#)
+        }
+        try old.launch()
+        try await eventually("n4 is turned away") {
+          try await old.run("status").err.contains("lost in a recovery")
+        }
+        #expect(try await old.stop() == 0)
+        old.program = Program.executable
+        try old.launch()
+        try await eventually("n4 says what to do") {
+          try await old.run("status").err.contains("muster rejoin")
+        }
+        try await old.succeed("rejoin")
+      }
+    }
+
     @Test("Nodes join through a node of the other version, and leave", arguments: [true, false])
     func joins(isHostOld: Bool) async throws {
       try await MixedCluster.run(isHostOld ? .old : .new) { cluster in

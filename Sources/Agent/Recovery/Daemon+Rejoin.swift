@@ -71,7 +71,12 @@ extension Daemon {
   }
 
   private func lastKnownState() async throws -> Cluster {
-    guard case .departed = mode, file.role == .controlPlane else {
+    guard file.role == .controlPlane else {
+      throw Failure(
+        "cannot rejoin: a worker follows a recovery by itself. If the cluster does not know it, "
+          + "run muster leave --local, then muster join", exitCode: 6)
+    }
+    guard case .departed = mode else {
       return await (try controlPlane("rejoin")).driver.withReplica { $0.cluster }
     }
     let log = try LogReading.open(directory.log, allowsNewProcess: false)
