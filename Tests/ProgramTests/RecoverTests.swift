@@ -86,6 +86,8 @@ extension ProgramInTrouble {
         let archive = n1.data + "/archive/log-\(before.cluster)"
         #expect(try await n1.succeed("events", "--file", archive).contains("datastore.founded"))
         #expect(try await n1.succeed("why", "n1").contains("lost in a recovery"))
+        let rotation = try await n3.run("kubernetes", "rotate-ca")
+        #expect(rotation.code == 3 && rotation.err.contains("remove-node n2"), "\(rotation)")
         try await n3.succeed("remove-node", "n2")
         let removed = try await n2.run("rejoin")
         #expect(removed.code == 3 && removed.err.contains("removed or replaced"), "\(removed)")

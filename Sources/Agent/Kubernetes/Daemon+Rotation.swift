@@ -81,6 +81,11 @@ extension Daemon {
       throw refuse(
         "\(other.name) has a Kubernetes that muster does not run. Follow its own manual", 6)
     }
+    if let lost = cluster.lostNodes.first {
+      throw refuse(
+        "\(lost.name) was lost in a recovery, and could get the new key by rejoining. Bring it "
+          + "back first, or run: muster remove-node \(lost.name)", 3)
+    }
     if request.finish {
       guard let stage = cluster.rotation?.stage, stage != .trusted else {
         throw refuse("no new CA signs yet. First run: muster kubernetes rotate-ca", 3)
