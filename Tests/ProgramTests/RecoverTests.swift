@@ -177,11 +177,12 @@ extension ProgramInTrouble {
         var codes: [Int32] = []
         for command in commands { codes.append(try await command.result().code) }
         #expect(codes.contains(0), "\(codes)")
-        for node in rest {
-          try await eventually("\(node.name) has the same log as the other") {
-            try await node.run("verify", "--cluster").code == 0
-              ? try await node.run("add-node").code == 0 : false
-          }
+        try await eventually("an event through one node reaches the other") {
+          guard try await rest[0].run("add-node").code == 0,
+            try await rest[1].run("status", "--consistent").code == 0
+          else { return false }
+          let hash = try await rest[0].events().last { $0.type == "token.issued" }?.hash
+          return try await rest[1].events().contains { $0.hash == hash }
         }
       }
     }
