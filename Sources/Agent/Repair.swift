@@ -213,9 +213,7 @@ package struct Repair: Sendable {
     guard !peerNames.isEmpty || (keepsPrefix && examination.intactThrough > 0) else {
       throw Failure(advice, exitCode: 65)
     }
-    for folder in [directory.newLog, directory.newLog + ".new"] {
-      try directory.removeTree(folder)
-    }
+    try directory.removeNewLog()
     do {
       try EventLog.rebuild(
         directory.log, as: directory.newLog, of: identity, through: examination.intactThrough,

@@ -172,9 +172,7 @@ package struct Seeding {
   }
 
   func removeNewFiles() throws(Failure) {
-    for folder in [directory.newLog, directory.newLog + ".new"] {
-      try directory.removeTree(folder)
-    }
+    try directory.removeNewLog()
     try Formation.removeIdentity(directory.newIdentity, directory)
   }
 

@@ -57,7 +57,7 @@ package struct RecoveryPlan: Equatable, Sendable {
     /// It cannot be reached, or does not know the recovering node.
     case silent
     /// It runs, and rules a recovery out for this reason.
-    case objects(String)
+    case refuses(String)
   }
 
   private struct Survivor: Equatable {
@@ -119,7 +119,7 @@ package struct RecoveryPlan: Equatable, Sendable {
           + "\(own.member.name) is cut off. See: muster doctor"
     }
     for member in cluster.nodes {
-      if case .objects(let why)? = responses[member.id] { return "\(member.name) \(why)" }
+      if case .refuses(let why)? = responses[member.id] { return "\(member.name) \(why)" }
     }
     guard hasMajority, !survivors.contains(where: \.holdings.isStalled) else { return nil }
     return "a majority of the voters answers, so they can elect a leader. If they have none in "

@@ -12,18 +12,11 @@ extension ProgramInTrouble {
       "Three control-plane nodes and a worker form, lose each node in turn, and shrink",
       .enabled(if: programs != nil, "KUBERNETES_BINARIES names no folder with the real programs"))
     func story() async throws {
-      let network = try #require(TestNetwork(), "this needs root and iproute2")
-      defer { network.remove() }
-      try await withSandbox { sandbox in
-        let socket = sandbox.folder.path + "/runtime.sock"
-        let runtime = try Tool(Sandbox.componentFixtures + "/runtime", [socket], sandbox.folder)
-        defer { runtime.end() }
-        for (number, name) in zip(1..., ["n1", "n2", "n3", "w1"]) {
-          let node = sandbox.addNode(name, try network.add(number))
-          try prepare(node, runtime: socket)
-          try await measure("\(name) alone is Ready") {
+      try await withMachines { sandbox in
+        for node in sandbox.nodes {
+          try await measure("\(node.name) alone is Ready") {
             try await node.start()
-            try await waitForNodes([name], on: node)
+            try await waitForNodes([node.name], on: node)
           }
         }
         let (n1, w1) = (sandbox.nodes[0], sandbox.nodes[3])
@@ -47,17 +40,10 @@ extension ProgramInTrouble {
       "The CA is replaced while clients read, and the last node recovers with all objects",
       .enabled(if: programs != nil, "KUBERNETES_BINARIES names no folder with the real programs"))
     func rotationAndRecovery() async throws {
-      let network = try #require(TestNetwork(), "this needs root and iproute2")
-      defer { network.remove() }
-      try await withSandbox { sandbox in
-        let socket = sandbox.folder.path + "/runtime.sock"
-        let runtime = try Tool(Sandbox.componentFixtures + "/runtime", [socket], sandbox.folder)
-        defer { runtime.end() }
-        for (number, name) in zip(1..., ["n1", "n2", "n3", "w1"]) {
-          let node = sandbox.addNode(name, try network.add(number))
-          try prepare(node, runtime: socket)
+      try await withMachines { sandbox in
+        for node in sandbox.nodes {
           try await node.start()
-          if number > 1 { try await sandbox.nodes[0].admit(node, worker: name == "w1") }
+          if node.name != "n1" { try await sandbox.nodes[0].admit(node, worker: node.name == "w1") }
         }
         let (n1, w1) = (sandbox.nodes[0], sandbox.nodes[3])
         try await waitForNodes(["n1", "n2", "n3", "w1"], on: w1)
@@ -81,6 +67,21 @@ extension ProgramInTrouble {
         }
         try await sandbox.nodes[1].succeed("rejoin")
         try await waitForNodes(["n1", "n2", "w1"], on: w1)
+      }
+    }
+
+    /// Runs a test with the nodes n1, n2, n3 and w1, whose agents are not started yet.
+    private func withMachines(_ body: (Sandbox) async throws -> Void) async throws {
+      let network = try #require(TestNetwork(), "this needs root and iproute2")
+      defer { network.remove() }
+      try await withSandbox { sandbox in
+        let socket = sandbox.folder.path + "/runtime.sock"
+        let runtime = try Tool(Sandbox.componentFixtures + "/runtime", [socket], sandbox.folder)
+        defer { runtime.end() }
+        for (number, name) in zip(1..., ["n1", "n2", "n3", "w1"]) {
+          try prepare(sandbox.addNode(name, try network.add(number)), runtime: socket)
+        }
+        try await body(sandbox)
       }
     }
 

@@ -147,6 +147,7 @@ extension ProgramInTrouble {
         for path in ["log.new", "log.new/datastore", archive] {
           try await node.waitForPlan(0, "Afterwards")
           let command = try node.startCommand("recover", "--yes")
+          // Not `eventually`: a step is over before that looks again.
           while !FileManager.default.fileExists(atPath: "\(node.data)/\(path)"),
             command.process.isRunning
           {

@@ -45,7 +45,7 @@ struct RecoveryPlanTests {
     #expect(try plan([6: connected]).obstacle?.contains("n6 is in contact") == true)
     #expect(try plan([2: holds(), 3: holds()]).obstacle?.contains("a majority") == true)
     #expect(try plan([2: holds(), 3: stalled]).obstacle == nil)
-    #expect(try plan([2: .objects("is old")]).obstacle == "n2 is old")
+    #expect(try plan([2: .refuses("is old")]).obstacle == "n2 is old")
   }
 
   @Test("What another survivor has is lost only on request, and objects count before events")

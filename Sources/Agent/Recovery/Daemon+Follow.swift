@@ -85,7 +85,7 @@ extension Daemon {
   /// Creates an empty `log.new` that says what it lacks. The node then abstains until it has that:
   /// on the way, it passes old configurations in which it voted.
   private func prepareRefetch(through index: UInt64, of identity: LogIdentity) throws {
-    for folder in [directory.newLog, directory.newLog + ".new"] { try directory.removeTree(folder) }
+    try directory.removeNewLog()
     try EventLog.create(
       directory: directory.newLog, identity: identity,
       voteFile: VoteFile(term: 0, vote: 0, commit: index, boot: 0))

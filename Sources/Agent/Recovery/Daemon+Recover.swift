@@ -79,7 +79,7 @@ extension Daemon {
         try directory.remove(directory.datastoreDoubt)
         logger.notice("\(actor) recovered the cluster", metadata: ["index": "\(event.index + 1)"])
       } else {
-        try removeNewLog()
+        try directory.removeNewLog()
       }
       try await startNode()
     } catch {
@@ -133,7 +133,7 @@ extension Daemon {
     in directory: DataDirectory, endingWith envelope: Envelope, after tail: Cluster,
     _ hasObjects: Bool
   ) throws {
-    for folder in [directory.newLog, directory.newLog + ".new"] { try directory.removeTree(folder) }
+    try directory.removeNewLog()
     let log = try EventLog.open(directory: directory.log, mode: .readOnly)
     defer { log.close() }
     guard (log.lastIndex, log.lastTerm) == (tail.lastIndex, tail.term) else {
@@ -161,10 +161,6 @@ extension Daemon {
   func replaceLog() throws {
     try directory.archive(directory.log, as: "log-\(file.cluster)-before-recovery")
     try directory.move(directory.newLog, to: directory.log)
-  }
-
-  private func removeNewLog() throws {
-    for folder in [directory.newLog, directory.newLog + ".new"] { try directory.removeTree(folder) }
   }
 
   /// Waits until this node leads, and for a while until its followers count again.

@@ -119,7 +119,8 @@ extension Daemon {
       while (try? await Task.sleep(for: .seconds(5))) != nil, !node.appliedState.isClosed {
         guard node.appliedState.directory.recovery != nil else { continue }
         var alerts: [Alert] = []
-        for member in await node.driver.withReplica({ $0.cluster.lostNodes }) {
+        // The search reads all nodes, so it stays off the replica's event loop.
+        for member in await node.driver.withReplica({ $0.cluster }).lostNodes {
           guard let bytes = try? await call(member, .GET, "/v1/self", timeout: .seconds(2)),
             let answer = try? JSON.decode(SelfAnswer.self, bytes), answer.cluster == file.cluster
           else { continue }

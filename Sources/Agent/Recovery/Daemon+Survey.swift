@@ -60,10 +60,9 @@ extension Daemon {
   private static func response(for error: any Error) -> RecoveryPlan.Response {
     switch error {
     case let refusal as APIError where refusal.code == "not-allowed": .silent
-    case let refusal as APIError where refusal.code == "lost-too": .silent
-    case let refusal as APIError: .objects("says: \(refusal.error)")
+    case let refusal as APIError: .refuses("says: \(refusal.error)")
     case let failure as Failure where [4, 5, 7].contains(failure.exitCode): .silent
-    default: .objects("runs a version of muster before 0.2.0. Upgrade it, or stop its agent")
+    default: .refuses("runs a version of muster before 0.2.0. Upgrade it, or stop its agent")
     }
   }
 
@@ -81,7 +80,7 @@ extension Daemon {
   /// - Throws: `APIError` unless that is a control-plane node, or was one before a recovery.
   func holdings(for key: Digest) async throws -> Holdings {
     switch mode {
-    case .departed: throw APIError("it is no member", code: "lost-too", exitCode: 1)
+    case .departed: throw Routes.forbidden
     case .starting: throw Self.busyRecovering
     case .worker(let worker):
       guard worker.state.withLock({ $0.knows(key.description) }) else { throw Routes.forbidden }
@@ -121,7 +120,7 @@ extension Daemon {
   }
 
   /// The highest incarnation that this node is in, or has agreed to.
-  func highestIncarnation(_ node: ControlPlane) -> UInt64 {
+  private func highestIncarnation(_ node: ControlPlane) -> UInt64 {
     max(node.appliedState.directory.incarnation, file.promisedIncarnation ?? 0)
   }
 

@@ -28,6 +28,11 @@ extension DataDirectory {
     try move(old, to: new)
   }
 
+  /// Removes `log.new`, and what an interrupted attempt to create it has left.
+  package func removeNewLog() throws(Failure) {
+    for folder in [newLog, newLog + ".new"] { try removeTree(folder) }
+  }
+
   /// Removes a folder and its content if it exists. Removes symbolic links without following them.
   package func removeTree(_ folder: String) throws(Failure) {
     guard let info = FileStatus(folder) else { return }
