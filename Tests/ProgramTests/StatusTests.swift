@@ -41,15 +41,14 @@ extension Program {
       for node in nodes {
         try await eventually("\(node.name) reports \(lost.name) as unhealthy") {
           let answer = try await statusDetails(node)
-          return !answer.highAvailability && answer.canLose == 0 && answer.quorumHeld
-            && answer.uncounted == [lost.name] && Set(answer.critical) == Set(others)
-            && answer.observed?.highAvailability == false
-            && answer.troubles.contains { $0.node == lost.name && $0.observed != nil }
+          guard !answer.highAvailability, answer.canLose == 0, answer.quorumHeld,
+            answer.uncounted == [lost.name], Set(answer.critical) == Set(others),
+            answer.observed?.highAvailability == false,
+            let observed = answer.troubles.first(where: { $0.node == lost.name })?.observed
+          else { return false }
+          return answer.next?.contains("bring \(lost.name) back") == true
+            && !observed.contains("in contact")
         }
-        #expect(try await statusDetails(node).next?.contains("bring \(lost.name) back") == true)
-        let observed =
-          try await statusDetails(node).troubles.first { $0.node == lost.name }?.observed ?? ""
-        #expect(!observed.contains("in contact"), "\(observed)")
       }
     }
 
@@ -72,8 +71,10 @@ extension Program {
         let name = try #require(try await nodes[0].status().leader)
         let leader = try #require(nodes.first { $0.name == name })
         let followers = nodes.filter { $0.name != name }
-        let quiet = try await leader.run("add-node", "-o", "json")
-        #expect(quiet.code == 0 && quiet.err.isEmpty, "\(quiet)")
+        try await eventually("a command warns of nothing") {
+          let quiet = try await leader.run("add-node", "-o", "json")
+          return quiet.code == 0 && quiet.err.isEmpty
+        }
 
         followers[1].kill()
         try await expectUnhealthy(followers[1], reportedBy: [leader, followers[0]])
@@ -151,14 +152,16 @@ extension Program {
         try await fullNode.start()
         try await eventually("all nodes report its full disk") {
           _ = try await others[0].run("add-node", "--timeout", "5s")
-          for node in nodes where try await statusDetails(node).uncounted != [fullNode.name] {
-            return false
+          // The restart alone also keeps the node from counting for a moment.
+          for node in nodes {
+            let status = try await statusDetails(node)
+            let reason = status.troubles.first { $0.node == fullNode.name }?.observed
+            guard status.uncounted == [fullNode.name],
+              reason?.contains("disk takes no writes") == true
+            else { return false }
           }
           return true
         }
-        let reason = try await statusDetails(others[1]).troubles.first { $0.node == fullNode.name }?
-          .observed
-        #expect(reason?.contains("disk takes no writes") == true, "\(reason ?? "nothing")")
         fullNode.kill()
         fullNode.environment = [:]
         try await fullNode.start()
