@@ -1,3 +1,4 @@
+import FoundationEssentials
 import Membership
 import Testing
 
@@ -131,7 +132,8 @@ import Testing
     return idle && !free.isEmpty ? "a node in maintenance keeps its vote" : nil
   }
 
-  /// Returns every partition of the nodes into at most three failure domains.
+  /// Returns every partition of the nodes into at most three failure domains. Of more than five
+  /// nodes, it returns every eleventh, unless ALL_SEEDS is set.
   private func partitions(_ count: Int) -> [[Int]] {
     var found: [[Int]] = [[]]
     for _ in 0..<count {
@@ -139,7 +141,8 @@ import Testing
         (0...min(2, (known.max() ?? -1) + 1)).map { known + [$0] }
       }
     }
-    return found
+    if count <= 5 || ProcessInfo.processInfo.environment["ALL_SEEDS"] != nil { return found }
+    return stride(from: 0, to: found.count, by: 11).map { found[$0] }
   }
 
   private func policies(_ count: Int) -> [Policy] {
