@@ -19,6 +19,7 @@ extension Replica {
   mutating func greeted(_ peer: NodeID, _ greeting: PeerGreeting) {
     let record = peerRecords.recordGreeting(of: peer, greeting)
     effects.frames.append(.init(to: peer, frame: .peerRecord(record)))
+    if isLeader { roleReconciler.arrivals.insert(peer) }
   }
 
   /// Checks a peer's record of this node against the log here.

@@ -126,6 +126,7 @@ extension Replica {
       guard let caller = requests.forwarded.removeValue(forKey: id) else { continue }
       requests.retry(caller, at: now.monotonic + PendingRequests.retryDelay)
     }
+    roleReconciler.arrivals.remove(peer)
     stepRaft(.unreachable(peer.rawValue))
     if raft.leader == peer.rawValue { stepRaft(.forgetLeader) }
   }

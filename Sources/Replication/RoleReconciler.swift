@@ -22,6 +22,8 @@ struct RoleReconciler: Sendable {
   /// Workers in contact with this node that the leader does not know of.
   var unreportedWorkers: Set<NodeID> = []
   var lastReport: UInt64 = 0
+  /// Peers that connected to this leader, and have not been reported as caught up since.
+  var arrivals: Set<NodeID> = []
   private var leadingSince: UInt64 = 0
   /// The last index of the log when this node became leader.
   private var lastIndexAtElection: UInt64 = 0
@@ -57,6 +59,7 @@ struct RoleReconciler: Sendable {
     lastHandover = nil
     nextCheck = now
     lastReport = 0
+    arrivals = []
     // Contacts from an earlier term as leader are outdated, so all nodes get the full time again.
     for peer in nodes { workerContacts[peer] = now }
   }
@@ -249,7 +252,7 @@ extension Replica {
   /// Sends a report once a second. A leader tells all control-plane nodes what it observes. Others
   /// tell the leader of their own health and of workers in contact.
   private mutating func sendReport() {
-    guard now.monotonic >= nextReport else { return }
+    guard takeCaughtUpArrivals() || now.monotonic >= nextReport else { return }
     if isLeader {
       roleReconciler.lastReport = now.monotonic
       guard cluster.activeCount > 1 else { return }
@@ -266,6 +269,14 @@ extension Replica {
       effects.frames.append(.init(to: leader, frame: .observed(observations, clock: ownWall)))
       roleReconciler.unreportedWorkers = []
     }
+  }
+
+  /// Returns whether a peer has caught up since it connected. Its `status` waits for a report.
+  private mutating func takeCaughtUpArrivals() -> Bool {
+    guard isLeader, !roleReconciler.arrivals.isEmpty else { return false }
+    let caughtUp = roleReconciler.observation(of: self).caughtUp
+    defer { roleReconciler.arrivals.subtract(caughtUp) }
+    return !roleReconciler.arrivals.isDisjoint(with: caughtUp)
   }
 
   /// Whether the disk is full, or has not finished a write for an election timeout.

@@ -33,4 +33,18 @@ import Testing
       #expect(!bench.replicas[position].awaitsLeaderReport, "no report on a dead node is awaited")
     }
   }
+
+  @Test("A restarted node gets the leader's report as soon as it has caught up")
+  func earlyReport() {
+    let bench = TestBench(3)
+    bench.advance(1_000_000_000)
+    bench.give(0, .linkClosed(bench.ids[2]))
+    bench.restart(2)
+    bench.link(0, 2)
+    bench.link(1, 2)
+    // The next regular report is a second away.
+    for _ in 0..<30 { bench.advance(10_000_000) }
+    #expect(bench.replicas[2].leader == bench.ids[0] && !bench.replicas[2].awaitsLeaderReport)
+    #expect(bench.replicas[2].observedHealth.healthyVoters == Set(bench.ids))
+  }
 }

@@ -53,7 +53,7 @@ import Testing
       shape: small),
     Case(
       testDescription: "heartbeats carry a commit beyond the match",
-      faultInjection: CoreBugs.beatsCommitUnverified, from: 70, seeds: 100, seconds: 6,
+      faultInjection: CoreBugs.beatsCommitUnverified, from: 126, seeds: 300, seconds: 6,
       invariants: [.oneHistory],
       shape: small),
     Case(
@@ -81,11 +81,11 @@ import Testing
       invariants: [.oneVote, .electionSafety]),
     Case(
       testDescription: "votes do not look at logs",
-      faultInjection: CoreBugs.ignoresLogs, from: 29, seeds: 69, seconds: 10,
+      faultInjection: CoreBugs.ignoresLogs, seeds: 69, seconds: 10,
       invariants: [.leaderCompleteness, .oneHistory, .noHalt]),
     Case(
       testDescription: "late grants of pre-votes count as votes",
-      faultInjection: CoreBugs.countsPreVotes, from: 58, seeds: 78, seconds: 10,
+      faultInjection: CoreBugs.countsPreVotes, from: 263, seeds: 400, seconds: 10,
       invariants: [.electionSafety],
       shape: slow),
     Case(

@@ -20,9 +20,9 @@ struct ClusterView: Sendable {
   static func current(on node: ControlPlane, timeout: Duration) async -> ClusterView {
     let confirmed = await node.driver.confirm(timeout: timeout)
     // After a join, a start or an election, wait for the leader's first report.
-    for _ in 0..<30 {
+    for _ in 0..<150 {
       guard await node.driver.withReplica({ $0.awaitsLeaderReport }) else { break }
-      try? await Task.sleep(for: .milliseconds(50))
+      try? await Task.sleep(for: .milliseconds(10))
     }
     let timeSinceLeader = node.appliedState.sinceLeader
     let (cluster, observedHealth) = await node.driver.withReplica {
