@@ -66,7 +66,7 @@ package struct StoredStates: Sendable {
 
   /// Encodes a state that is due.
   package mutating func store(_ cluster: Cluster) -> Writes {
-    let state = cluster.packed()
+    let state = cluster.packed(expectedSize: (last?.bytes ?? 0) * 3 / 2)
     var writes = Writes()
     last = (state.index, state.size)
     let isNext = newest.map {
@@ -90,6 +90,7 @@ package struct StoredStates: Sendable {
       state.index * Self.keptBytesPerEvent - min(keptBytes, state.index * Self.keptBytesPerEvent)
     // If there is no space for a new base yet, the old one stays in use.
     for bases in [Array(bases.prefix { $0.differenceBytes < $0.bytes }), bases] {
+      if bases.isEmpty, state.size > room { continue }
       let bytes =
         bases.last.map { StoredState.difference(of: state, from: $0.state) }
         ?? StoredState.whole(state)

@@ -122,6 +122,12 @@ extension Cluster {
   /// All tokens, in the order of issue.
   package var tokens: [Token] { tokensByID.all }
 
+  /// The number of tokens.
+  package var tokenCount: Int { tokensByID.count }
+
+  /// Calls `body` with each of `tokens`, without collecting them.
+  package func forEachToken(_ body: (Token) -> Void) { tokensByID.visit(body) }
+
   package func node(_ id: NodeID) -> Member? { members[id] }
 
   /// The number of active nodes.

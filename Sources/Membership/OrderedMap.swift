@@ -63,6 +63,15 @@ where Element.ID: Sendable {
       + values.compactMap { $0?.value }
   }
 
+  /// Calls `body` with each element of `all`.
+  func visit(_ body: (Element) -> Void) {
+    if unread == nil {
+      for case let box? in values.elements(from: firstPosition) { body(box.value) }
+    } else {
+      for element in all { body(element) }
+    }
+  }
+
   /// The first element in insertion order.
   var first: Element? {
     guard unread == nil else { return all.first }

@@ -18,7 +18,7 @@ extension Envelope {
     let reason = input.text(tag: 0x32)
     guard let tag = input.rawVarint(), tag & 7 == 2, tag > 16 << 3, let end = input.fieldEnd(),
       end == bytes.count, let type = EventType(rawValue: Int(tag >> 3) - 16),
-      let event = input.event(type), input.position == end, !input.isNoncanonical
+      let event = input.event(type), input.isDone
     else { return nil }
     self.init(
       time: Timestamp(milliseconds: Int64(bitPattern: time)),
@@ -28,24 +28,28 @@ extension Envelope {
 }
 
 /// Reads fields in the order of their numbers, each at most once and in its shortest form.
-private struct CanonicalReader {
+struct CanonicalReader {
   let bytes: [UInt8]
   var position = 0
   private var end: Int
   /// Whether a field was not as `encoded` writes it.
-  private(set) var isNoncanonical = false
+  private var isNoncanonical = false
 
   init(_ bytes: [UInt8]) {
     self.bytes = bytes
     end = bytes.count
   }
 
+  /// Whether all bytes are read, and were as `encoded` writes them.
+  var isDone: Bool { position == bytes.count && !isNoncanonical }
+
   // MARK: Fields
 
   mutating func rawVarint() -> UInt64? {
     var value: UInt64 = 0
     var shift: UInt64 = 0
-    while position < end, shift < 63 {
+    // The tenth byte holds one bit.
+    while position < end, shift < 63 || bytes[position] == 1 {
       let byte = bytes[position]
       position += 1
       value |= UInt64(byte & 0x7f) << shift
@@ -61,7 +65,7 @@ private struct CanonicalReader {
     return position + Int(count)
   }
 
-  private mutating func consume(_ tag: UInt8) -> Bool {
+  mutating func consume(_ tag: UInt8) -> Bool {
     guard position < end, bytes[position] == tag else { return false }
     position += 1
     return true
@@ -89,10 +93,8 @@ private struct CanonicalReader {
       isNoncanonical = true
       return 0
     }
-    var value: UInt64 = 0
-    for offset in 0..<8 { value |= UInt64(bytes[position + offset]) << UInt64(8 * offset) }
-    position += 8
-    return value
+    defer { position += 8 }
+    return bytes.span.word(at: position).byteSwapped
   }
 
   mutating func text(tag: UInt8) -> String {
@@ -108,7 +110,7 @@ private struct CanonicalReader {
   }
 
   /// Reads a nested message; nil if it is absent or is not read to its end.
-  private mutating func message<Value>(
+  mutating func message<Value>(
     tag: UInt8, _ read: (inout CanonicalReader) -> Value?
   ) -> Value? {
     guard consume(tag) else { return nil }
@@ -130,7 +132,7 @@ private struct CanonicalReader {
 
   mutating func event(_ type: EventType) -> Event? {
     switch type {
-    case .tokenIssued: return tokenIssued()
+    case .tokenIssued: return tokenIssued().map(Event.tokenIssued)
     case .tokenRevoked:
       return (try? tokenID(varint(tag: 0x08), "")).map { .tokenRevoked(TokenRevoked(id: $0)) }
     case .nodeJoined:
@@ -155,9 +157,10 @@ private struct CanonicalReader {
     return value == 0 ? nil : NodeID(value)
   }
 
-  private mutating func tokenIssued() -> Event? {
+  mutating func tokenIssued() -> TokenIssued? {
     guard let id = try? tokenID(varint(tag: 0x08), "") else { return nil }
     var secrets: [TokenIssued.Secret] = []
+    secrets.reserveCapacity(2)
     while position < end, bytes[position] == 0x12 {
       guard let secret = message(tag: 0x12, { $0.secret() }) else { return nil }
       secrets.append(secret)
@@ -168,7 +171,7 @@ private struct CanonicalReader {
       guard let value = rawVarint() else { return nil }
       expires = Timestamp(milliseconds: Int64(bitPattern: value))
     }
-    return .tokenIssued(TokenIssued(id: id, secrets: secrets, uses: uses, expires: expires))
+    return TokenIssued(id: id, secrets: secrets, uses: uses, expires: expires)
   }
 
   private mutating func secret() -> TokenIssued.Secret? {
@@ -183,9 +186,15 @@ private struct CanonicalReader {
   }
 
   private mutating func digest(tag: UInt8) -> Digest? {
-    guard consume(tag), let stop = fieldEnd(), stop - position == 32 else { return nil }
+    guard consume(tag) else { return nil }
+    guard let stop = fieldEnd(), stop - position == 32 else {
+      isNoncanonical = true
+      return nil
+    }
     defer { position = stop }
-    return Digest(bytes: Array(bytes[position..<stop]))
+    let start = position
+    let span = bytes.span
+    return Digest(words: [4 of UInt64] { span.word(at: start + 8 * $0) })
   }
 
   private mutating func endpointRefreshed() -> Event? {

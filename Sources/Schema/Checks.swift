@@ -44,6 +44,8 @@ func checkText(_ text: String, upTo limit: Int, _ field: String) throws(Malforme
   guard text.utf8.count <= limit else {
     throw .invalid(field, why: "has \(text.utf8.count) bytes, more than \(limit)")
   }
+  let utf8 = text.utf8.span
+  if utf8.indices.allSatisfy({ (0x20..<0x7f).contains(utf8[$0]) }) { return }
   // Terminals act on C0, DEL and C1 characters.
   guard text.unicodeScalars.allSatisfy({ $0.value >= 0x20 && !(0x7f...0x9f).contains($0.value) })
   else { throw .invalid(field, why: "holds a control character") }

@@ -11,8 +11,9 @@ extension Cluster {
 
   /// Returns the state without its commands. Reading it takes about a tenth of the time that
   /// replaying its events takes.
-  package func packed() -> PackedState {
-    var out = PackedWriter()
+  /// - Parameter expectedSize: the bytes to reserve.
+  package func packed(expectedSize: Int = 0) -> PackedState {
+    var out = PackedWriter(capacity: expectedSize)
     out.beginRecord()
     out.put(Self.checkpointVersion)
     out.putFixed(id.rawValue)
@@ -60,10 +61,11 @@ extension Cluster {
     out.put(endpointIndex)
     out.putRecords(nodes) { $0.put($1) }
     out.putRecords(departed) { $0.put($1) }
-    out.putRecords(tokens) { $0.put($1) }
+    out.put(tokenCount)
+    forEachToken { token in out.putRecord { $0.put(token) } }
     out.beginRecord()
     out.putCertificates(nodes)
-    return PackedState(index: lastIndex, bytes: out.bytes, starts: out.starts)
+    return PackedState(index: lastIndex, bytes: out.finish(), starts: out.starts)
   }
 
   /// Returns the remembered commands.
@@ -75,7 +77,7 @@ extension Cluster {
       before = session
     }
     out.put(recentCommands.forgottenUntil) { $0.put($1) }
-    return out.bytes
+    return out.finish()
   }
 
   /// Reads a packed state to its last byte.
@@ -222,11 +224,13 @@ extension PackedWriter {
     put(token.index)
     put(token.time)
     put(token.actor)
-    put(token.redemptions) { out, redemption in
-      out.putFixed(redemption.node.rawValue)
-      out.put(redemption.name)
-      out.put(redemption.index)
-      out.put(redemption.time)
+    put(token.redemptions.count)
+    for place in 0..<token.redemptions.count {
+      let redemption = token.redemptions[place]
+      putFixed(redemption.node.rawValue)
+      put(redemption.name)
+      put(redemption.index)
+      put(redemption.time)
     }
     put(token.revocation) { out, revocation in
       out.put(revocation.index)

@@ -143,6 +143,11 @@ extension Raft.Message.Append {
       previousTerm: try bounded(wire.previousTerm, "Append.previous_term"),
       commit: try bounded(wire.commit, "Append.commit"),
       entries: try wire.entries.map(Entry.decoded))
+    try checkSequence()
+  }
+
+  /// Throws unless each entry follows the one before.
+  func checkSequence() throws(MalformedData) {
     var (index, term) = (previousIndex, previousTerm)
     for entry in entries {
       guard entry.index == index + 1, entry.term >= term else {

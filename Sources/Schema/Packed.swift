@@ -6,12 +6,20 @@ import Membership
 /// Writes values in sequence.
 struct PackedWriter {
   /// The written bytes, and spare room: appending single bytes takes several times as long.
-  private var buffer: [UInt8] = []
+  private var buffer: [UInt8]
   private var count = 0
   /// The offsets where records begin.
   private(set) var starts: [Int] = []
 
-  var bytes: [UInt8] { Array(buffer.prefix(count)) }
+  /// - Parameter capacity: how many bytes are expected.
+  init(capacity: Int = 0) { buffer = Array(repeating: 0, count: capacity) }
+
+  /// Returns the written bytes, and empties the writer.
+  mutating func finish() -> [UInt8] {
+    buffer.removeLast(buffer.count - count)
+    count = 0
+    return exchange(&buffer, with: [])
+  }
 
   /// Begins a new record: states are compared record by record.
   mutating func beginRecord() { starts.append(count) }
@@ -83,27 +91,35 @@ struct PackedWriter {
     for value in values { body(&self, value) }
   }
 
-  /// Writes each value as a record of its own that begins with its length.
+  /// Writes a record that begins with its length.
+  mutating func putRecord(_ body: (inout PackedWriter) -> Void) {
+    beginRecord()
+    putWithLength(body)
+  }
+
+  /// Writes the number of values, and each as a record.
   mutating func putRecords<Value>(
     _ values: [Value], _ body: (inout PackedWriter, Value) -> Void
   ) {
     put(values.count)
-    for value in values {
-      beginRecord()
-      let start = count
-      // The length nearly always fits into one byte.
-      put(0 as UInt64)
-      body(&self, value)
-      let length = count - start - 1
-      if length < 0x80 {
-        buffer[start] = UInt8(length)
-      } else {
-        // A slice would share the buffer, and the next write would copy all of it.
-        let record = Array(buffer[start + 1..<count])
-        count = start
-        put(length)
-        put(raw: record[...])
-      }
+    for value in values { putRecord { body(&$0, value) } }
+  }
+
+  /// Writes the length of what `body` writes, and then that.
+  mutating func putWithLength(_ body: (inout PackedWriter) -> Void) {
+    let start = count
+    // Most lengths fit into one byte.
+    put(0 as UInt64)
+    body(&self)
+    let length = count - start - 1
+    if length < 0x80 {
+      buffer[start] = UInt8(length)
+    } else {
+      // A slice would share the buffer, and the next write would copy all of it.
+      let written = Array(buffer[start + 1..<count])
+      count = start
+      put(length)
+      put(raw: written[...])
     }
   }
 }

@@ -63,15 +63,17 @@ package enum StoredState {
 
   /// Returns the state with its commands, as a node needs it to continue.
   package static func newest(_ state: PackedState, commands: [UInt8]) -> [UInt8] {
-    withChecksum(Kind.newest, state.bytes + commands)
+    withChecksum(Kind.newest, state.bytes, commands)
   }
 
-  private static func withChecksum(_ kind: UInt64, _ bytes: [UInt8]) -> [UInt8] {
-    var out = PackedWriter()
-    out.put(kind)
-    out.put(raw: bytes[...])
-    out.putFixed(kind &+ checksum(bytes[...]))
-    return out.bytes
+  private static func withChecksum(_ kind: UInt64, _ parts: [UInt8]...) -> [UInt8] {
+    var bytes = [UInt8(kind)]
+    bytes.reserveCapacity(parts.reduce(9) { $0 + $1.count })
+    for part in parts { bytes += part }
+    var sum = PackedWriter()
+    sum.putFixed(kind &+ checksum(bytes.dropFirst()))
+    bytes += sum.finish()
+    return bytes
   }
 
   package static func difference(of state: PackedState, from base: BaseState) -> [UInt8] {
@@ -113,7 +115,7 @@ package enum StoredState {
     }
     put()
     out.putFixed(Kind.difference &+ checksum(state.bytes[...]))
-    return out.bytes
+    return out.finish()
   }
 
   /// Returns the index of the base that is needed to read the state; nil if none is.

@@ -217,13 +217,11 @@ package final class Daemon: Sendable {
     // The caller may know this worker as a control-plane node; this error makes it ask others.
     if case .worker = mode { _ = try controlPlane("answer for the cluster") }
     guard case .controlPlane(let node) = mode else { throw Routes.forbidden }
-    let directory = node.appliedState.directory
-    if let departed = directory.departed(key) {
-      throw Self.departed(NodeFile.DepartureRecord(departed))
+    let (departed, member) = node.appliedState.withDirectory {
+      ($0.departed(key), $0.member(key) ?? $0.introduced[key])
     }
-    guard let member = directory.member(key) ?? directory.introduced[key] else {
-      throw Routes.forbidden
-    }
+    if let departed { throw Self.departed(NodeFile.DepartureRecord(departed)) }
+    guard let member else { throw Routes.forbidden }
     return member
   }
 

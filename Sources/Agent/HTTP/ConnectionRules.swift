@@ -51,17 +51,18 @@ final class ConnectionRules: ChannelDuplexHandler, RemovableChannelHandler {
       let answer = HTTPResponseHead(version: .http1_1, status: .continue)
       context.writeAndFlush(Self.wrapOutboundOut(.head(answer)), promise: nil)
     }
-    context.fireChannelRead(Self.wrapInboundOut(.head(head)))
+    context.fireChannelRead(isLast ? Self.wrapInboundOut(.head(head)) : data)
   }
 
   func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
     switch Self.unwrapOutboundIn(data) {
     case .head(var head):
-      if let asked = pendingResponses.first, asked.isLast {
-        // HTTP/1.0 has no chunked encoding: the end of the connection ends the response.
-        if asked.isOld { head.version = .http1_0 }
-        head.headers.replaceOrAdd(name: "connection", value: "close")
+      guard let asked = pendingResponses.first, asked.isLast else {
+        return context.write(data, promise: promise)
       }
+      // HTTP/1.0 has no chunked encoding: the end of the connection ends the response.
+      if asked.isOld { head.version = .http1_0 }
+      head.headers.replaceOrAdd(name: "connection", value: "close")
       context.write(Self.wrapOutboundOut(.head(head)), promise: promise)
     case .end:
       if !pendingResponses.isEmpty { pendingResponses.removeFirst() }

@@ -122,7 +122,7 @@ final class PendingConnectionHandler: ChannelDuplexHandler, RemovableChannelHand
 
   func channelRead(context: ChannelHandlerContext, data: NIOAny) {
     if case .end = unwrapInboundIn(data) {
-      deadline?.cancel()
+      deadline.take()?.cancel()
       requests += 1
       if isWaiting, requests > 0 {
         isWaiting = false

@@ -86,6 +86,10 @@ final class AppliedState: Sendable {
   }
 
   var directory: MemberDirectory { state.withLock { $0.directory } }
+  /// Reads the directory without copying it.
+  func withDirectory<T: Sendable>(_ body: (MemberDirectory) -> T) -> T {
+    state.withLock { body($0.directory) }
+  }
   /// Returns the endpoints for followers, encoded once for all of them.
   func endpointsAnswer() throws -> (answer: EndpointsAnswer, body: ByteBuffer) {
     let answer = state.withLock { $0.directory.endpoints }

@@ -44,6 +44,8 @@ struct FrameDecoder {
     guard buffer.readableBytes >= Self.headerBytes + count else { return nil }
     buffer.moveReaderIndex(forwardBy: Self.headerBytes)
     guard let payload = buffer.readBytes(length: count) else { return nil }
+    // TLS reuses its buffer for the next read, and copies it if it is still held here.
+    if buffer.readableBytes == 0 { buffer = ByteBuffer() }
     return LinkFrame(group: group, payload: payload)
   }
 
