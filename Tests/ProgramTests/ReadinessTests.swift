@@ -131,7 +131,7 @@ extension Program {
       }
     }
 
-    @Test("a server that changes every second causes no events")
+    @Test("a server that fails for some seconds, again and again, causes no events")
     func flaps() async throws {
       try await withSandbox { sandbox in
         try await createCertificate(sandbox.folder)
@@ -143,9 +143,12 @@ extension Program {
           try await recordedReadiness(n1, "n1") == "yes"
         }
         let before = try await n1.events().count
-        for second in 0..<14 {
-          try server.setStatusCode(second % 2 == 0 ? 503 : 200)
-          try await Task.sleep(for: .seconds(1))
+        // Each phase is longer than the two seconds between probes, which could else miss them all.
+        for _ in 0..<3 {
+          try server.setStatusCode(503)
+          try await Task.sleep(for: .seconds(3))
+          try server.setStatusCode(200)
+          try await Task.sleep(for: .seconds(6))
         }
         #expect(try await n1.events().count == before)
         #expect(try await recordedReadiness(n1, "n1") == "yes")
