@@ -22,7 +22,12 @@ extension Program {
             protocol_version = 'HTTP/1.1'
             def do_GET(self):
                 body = name.encode()
-                self.send_response(int(open(folder + '/' + name + '.code').read()))
+                code = int(open(folder + '/' + name + '.code').read())
+                if code == 0 and self.headers['User-Agent'] != 'muster-proxy':
+                    with open(folder + '/' + name + '.code.flaps', 'ab') as flaps:
+                        code = 200 if flaps.tell() % 2 else 503
+                        flaps.write(b'.')
+                self.send_response(code or 200)
                 self.send_header('Content-Length', str(len(body)))
                 self.end_headers()
                 self.wfile.write(body)
@@ -47,6 +52,10 @@ extension Program {
       func setStatusCode(_ code: Int) throws {
         try "\(code)".write(to: file, atomically: true, encoding: .utf8)
       }
+      /// Answers the agent's probes with 503 and 200 in turn.
+      func flap() throws { try setStatusCode(0) }
+      /// The number of probes since `flap`.
+      var flaps: Int { FileManager.default.contents(atPath: file.path + ".flaps")?.count ?? 0 }
       func end() { tool.end() }
     }
 
@@ -131,7 +140,7 @@ extension Program {
       }
     }
 
-    @Test("a server that fails for some seconds, again and again, causes no events")
+    @Test("a server that fails every other probe causes no events")
     func flaps() async throws {
       try await withSandbox { sandbox in
         try await createCertificate(sandbox.folder)
@@ -143,13 +152,9 @@ extension Program {
           try await recordedReadiness(n1, "n1") == "yes"
         }
         let before = try await n1.events().count
-        // Each phase is longer than the two seconds between probes, which could else miss them all.
-        for _ in 0..<3 {
-          try server.setStatusCode(503)
-          try await Task.sleep(for: .seconds(3))
-          try server.setStatusCode(200)
-          try await Task.sleep(for: .seconds(6))
-        }
+        try server.flap()
+        // Probes are two seconds apart, so these take longer than a change has to last.
+        try await eventually("nine probes", within: .seconds(120)) { server.flaps >= 9 }
         #expect(try await n1.events().count == before)
         #expect(try await recordedReadiness(n1, "n1") == "yes")
       }
