@@ -33,13 +33,15 @@ struct PublicInterface {
       try #require(!answer.out.isEmpty, "muster \(question): \(answer)")
       try add(json: answer.out, of: words[0])
     }
-    for (name, node) in nodes where ["n1", "w1"].contains(name) {
+    // Only the leader has some metrics, and any voter may lead.
+    for (name, node) in nodes {
       let answer = try await Tool(
         "curl",
         ["--silent", "--unix-socket", node.data + "/agent.sock", "http://localhost/metrics"],
         node.folder
       ).result()
       add(metrics: answer.out)
+      guard ["n1", "w1"].contains(name) else { continue }
       add(directory: node.data, of: name == "n1" ? "control-plane" : "worker")
     }
     try add(sources: root)
