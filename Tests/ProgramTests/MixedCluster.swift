@@ -1,23 +1,33 @@
-// A cluster whose nodes change between the last release and this version.
+// A cluster whose nodes change between a release and this version.
 
 import Foundation
 import Testing
 
 /// Three control-plane nodes and a worker, with clients that append all along.
 final class MixedCluster {
-  enum InstalledVersion {
-    case old, new
+  enum InstalledVersion: String {
+    /// The release without a datastore, which reads only event schema 1.
+    case firstRelease = "0.1.0"
+    case lastRelease = "0.2.0"
+    case new
 
-    var program: URL { self == .new ? Program.executable : URL(filePath: releasedPath ?? "") }
+    static let releases: [Self] = [.lastRelease, .firstRelease]
+
+    var program: URL {
+      self == .new ? Program.executable : URL(filePath: "\(releasedPath ?? "")/muster-\(rawValue)")
+    }
   }
 
-  /// The program of the last release.
-  static let releasedPath = ProcessInfo.processInfo.environment["RELEASED_MUSTER"]
+  /// The folder with the programs that `tools/build-release` builds.
+  static let releasedPath = ProcessInfo.processInfo.environment["RELEASED_PROGRAMS"]
 
   let sandbox: Sandbox
   let voters: [Node]
   let worker: Node
   private var clients: [Appender]
+  /// The acknowledged values of the datastore's keys.
+  private var written: [String: String] = [:]
+  private var writeCount = 0
 
   /// Runs `body` with a cluster of one version. Then checks that no event is lost or duplicated.
   static func run(
@@ -63,8 +73,9 @@ final class MixedCluster {
   func install(_ version: InstalledVersion, on node: Node) async throws {
     if node.agent?.process.isRunning == true { try #require(try await node.stop() == 0) }
     try await node.start(version)
-    // The old program has no such flag, so the manual asks a node that runs the new one.
-    let asked = try #require(([node] + voters).first { $0.program == Program.executable })
+    // Release 0.1.0 has no such flag, so the manual asks a node that runs a later one.
+    let asked = try #require(
+      ([node] + voters).first { $0.program != InstalledVersion.firstRelease.program })
     try await asked.succeed("status", "--wait-available", "--timeout", "60s")
     try await waitUntilWhole()
   }
@@ -89,6 +100,33 @@ final class MixedCluster {
     for client in quick { client.stop() }
   }
 
+  /// Creates an object and changes a shared one through each of the nodes.
+  func writeObjects(through nodes: [Node]) async throws {
+    for node in nodes {
+      for key in ["/registry/\(writeCount)", "/registry/shared"] {
+        writeCount += 1
+        let value = "write \(writeCount), through \(node.name)"
+        try await node.putObject(key, value)
+        written[key] = value
+      }
+    }
+  }
+
+  /// Checks that the nodes have the same objects, and applied each write once.
+  func checkObjects(on nodes: [Node]) async throws {
+    var first: [StoredObject]?
+    for node in nodes {
+      let (objects, revision) = try await node.objects()
+      let values = objects.map {
+        (String(decoding: $0.key, as: UTF8.self), String(decoding: $0.value, as: UTF8.self))
+      }
+      #expect(Dictionary(uniqueKeysWithValues: values) == written, "on \(node.name)")
+      #expect(revision == UInt64(1 + writeCount), "on \(node.name)")
+      #expect(objects == first ?? objects, "on \(node.name)")
+      first = first ?? objects
+    }
+  }
+
   private func waitForEvents(_ count: Int) async throws {
     let goal = acknowledged.count + count
     try await eventually("clients append \(count) events", within: .seconds(180)) {
@@ -108,7 +146,7 @@ final class MixedCluster {
       }
       histories.append(events)
       #expect(Set(commands).count == commands.count, "on \(node.name)")
-      // Before the datastore begins, every frame must be one that the old program understands.
+      // Each program must understand every frame, unless the log has events too new for it.
       let droppedFrames = node.log.split(separator: "\n").filter { $0.contains("malformed") }
       if !node.log.contains("a newer one wrote it") { #expect(droppedFrames == []) }
     }

@@ -1,4 +1,4 @@
-// What the manual's page Upgrades says, played with the real program of the last release.
+// What the manual's page Upgrades says, played with the real programs of the releases.
 
 import EtcdAPI
 import Foundation
@@ -8,170 +8,97 @@ extension ProgramInTrouble {
   @Suite(
     "Upgrades", .enabled(if: MixedCluster.releasedPath != nil, "run tools/test --upgrades"))
   struct UpgradeTests {
-    @Test("No order of upgrades fails a request", arguments: 0...2, [true, false])
-    func order(leaderPosition: Int, isWorkerFirst: Bool) async throws {
-      try await MixedCluster.run(.old) { cluster in
-        var order = try await cluster.voters(leaderAt: leaderPosition)
-        order.insert(cluster.worker, at: isWorkerFirst ? 0 : 3)
-        for node in order { try await cluster.install(.new, on: node) }
+    typealias InstalledVersion = MixedCluster.InstalledVersion
+
+    /// When the leader and the worker are upgraded.
+    struct Order {
+      var leaderPosition: Int
+      var isWorkerFirst: Bool
+
+      static let all = (0...2).flatMap { position in
+        [true, false].map { Order(leaderPosition: position, isWorkerFirst: $0) }
+      }
+    }
+
+    @Test("No order of upgrades fails a request", arguments: InstalledVersion.releases, Order.all)
+    func order(release: InstalledVersion, order: Order) async throws {
+      try await MixedCluster.run(release) { cluster in
+        var nodes = try await cluster.voters(leaderAt: order.leaderPosition)
+        nodes.insert(cluster.worker, at: order.isWorkerFirst ? 0 : 3)
+        let old = "muster-" + release.rawValue
+        #expect(try await cluster.voters[0].succeed("nodes", "-o", "wide").contains(old))
+        for node in nodes { try await cluster.install(.new, on: node) }
         #expect(cluster.failures == [])
         try await eventually("the log has each node's new version") {
-          try await !cluster.voters[0].succeed("nodes", "-o", "wide").contains("muster-0.1.0")
+          try await !cluster.voters[0].succeed("nodes", "-o", "wide").contains(old)
         }
         #expect(try await datastoreRefusal(on: cluster.voters[0]) == nil)
       }
     }
 
-    @Test("A recovery waits for an old survivor, takes an old worker along, and fences an old node")
-    func recovery() async throws {
-      try await withSandbox { sandbox in
-        let nodes = ["n1", "n2", "n3", "n4", "w1"].map { sandbox.addNode($0) }
-        let (n1, old, worker) = (nodes[0], nodes[3], nodes[4])
-        for node in nodes {
-          try await node.start(node === n1 ? .new : .old)
-          if node !== n1 { try await n1.admit(node, worker: node === worker) }
+    @Test(
+      "Objects written through old and new nodes survive an upgrade and the way back",
+      arguments: [false, true])
+    func objects(isKilled: Bool) async throws {
+      try await MixedCluster.run(.lastRelease) { cluster in
+        try await cluster.writeObjects(through: cluster.voters)
+        for version in [InstalledVersion.new, .lastRelease] {
+          for node in try await cluster.voters(leaderAt: 1) {
+            if isKilled { node.kill() } else { try #require(try await node.stop() == 0) }
+            // The node must fetch these with its next version.
+            try await cluster.writeObjects(through: cluster.voters.filter { $0 !== node })
+            try await cluster.install(version, on: node)
+            try await cluster.writeObjects(through: cluster.voters)
+            try await cluster.checkObjects(on: cluster.voters)
+          }
+          try await cluster.install(version, on: cluster.worker)
         }
-        try await eventually("n4 is a standby") {
-          try await n1.status().standbys == ["\(old.address):19001"]
-        }
-        let rotation = try await n1.run("kubernetes", "rotate-ca")
-        #expect(rotation.code != 0 && rotation.err.contains("0.2.0 or later"), "\(rotation)")
-        for node in nodes[1...2] { node.kill() }
-        try await n1.waitForPlan(3, "n4 runs a version of muster before 0.2.0")
-        old.kill()
-        try await n1.succeed("recover", "--yes")
-        try await eventually("w1 follows") {
-          try String(contentsOfFile: worker.data + "/worker.json", encoding: .utf8)
-            .contains(#""incarnation":2"#)
-        }
-        try old.launch()
-        try await eventually("n4 is turned away") {
-          try await old.run("status").err.contains("lost in a recovery")
-        }
-        #expect(try await old.stop() == 0)
-        old.program = Program.executable
-        try old.launch()
-        try await eventually("n4 says what to do") {
-          try await old.run("status").err.contains("muster rejoin")
-        }
-        try await old.succeed("rejoin")
+        if !isKilled { #expect(cluster.failures == []) }
       }
     }
 
-    @Test("Nodes join through a node of the other version, and leave", arguments: [true, false])
-    func joins(isHostOld: Bool) async throws {
-      try await MixedCluster.run(isHostOld ? .old : .new) { cluster in
-        let other: MixedCluster.InstalledVersion = isHostOld ? .new : .old
-        let host = cluster.voters[0]
+    @Test("The datastore, backups and arbiters do not wait for a node of the last release")
+    func noRefusals() async throws {
+      try await MixedCluster.run(.new) { cluster in
+        let nodes = try await cluster.voters(leaderAt: 0)
+        let (new, old) = (nodes[0], nodes[2])
+        try await cluster.install(.lastRelease, on: old)
+        try await cluster.writeObjects(through: [new, old])
+        for node in [new, old] { try await backUp(node) }
+        #expect(
+          try await newEvents(on: old) == ["datastore.founded", "backup.taken", "backup.taken"])
+        try await new.succeed("role", old.name, "arbiter")
+        #expect(try await old.run("kubernetes", "status").err.contains("is an arbiter"))
+        try await cluster.checkObjects(on: nodes)
+      }
+    }
+
+    @Test(
+      "Nodes join through a node of the other version, and leave",
+      arguments: InstalledVersion.releases, [true, false])
+    func joins(release: InstalledVersion, isHostOld: Bool) async throws {
+      try await MixedCluster.run(isHostOld ? release : .new) { cluster in
+        let other = isHostOld ? .new : release
+        let (host, hasDatastore) = (cluster.voters[0], release != .firstRelease)
         try await cluster.install(other, on: cluster.voters[2])
+        if hasDatastore { try await cluster.writeObjects(through: cluster.voters) }
         for name in ["n4", "w2"] {
           let node = cluster.sandbox.addNode(name)
           try await node.start(other)
           try await host.admit(node, worker: name == "w2")
           try await cluster.waitUntilWhole()
+          if hasDatastore, name == "n4" { try await cluster.checkObjects(on: [host, node]) }
           try await host.succeed("role", name, name == "w2" ? "control-plane" : "worker")
           try await cluster.waitUntilWhole()
+          if hasDatastore, name == "w2" { try await cluster.checkObjects(on: [host, node]) }
           try await node.succeed("leave")
           try await host.succeed("remove-node", name)
         }
       }
     }
 
-    @Test("Each node can go back with this version's files, and forth", arguments: [false, true])
-    func downgrade(isKilled: Bool) async throws {
-      try await MixedCluster.run(.new) { cluster in
-        try await cluster.appendQuickly(2100)  // for a checkpoint
-        var oldLogs = ""
-        for node in try await cluster.voters(leaderAt: 1).prefix(2) + [cluster.worker] {
-          if isKilled, node !== cluster.worker {
-            try await killWithEventsInJournal(node, of: cluster)
-          }
-          if isKilled { node.kill() }
-          try await cluster.install(.old, on: node)
-          oldLogs += node.agent?.err ?? ""
-          try await cluster.install(.new, on: node)
-        }
-        #expect(oldLogs.contains("the whole log is read"), "a node had stored its checkpoint")
-        if !isKilled { #expect(cluster.failures == []) }
-      }
-    }
-
-    @Test("The new schema waits for a node that is old, old and down, or old again")
-    func refusals() async throws {
-      try await MixedCluster.run(.old) { cluster in
-        let nodes = try await cluster.voters(leaderAt: 2)
-        for node in nodes.prefix(2) { try await cluster.install(.new, on: node) }
-        try await expectRefusals(in: cluster, naming: nodes[2])
-        try #require(try await nodes[2].stop() == 0)
-        try await expectRefusals(in: cluster, naming: nodes[2])
-        try await cluster.install(.new, on: nodes[2])
-        try await cluster.install(.old, on: nodes[0])
-        try await expectRefusals(in: cluster, naming: nodes[0])
-        try await cluster.install(.new, on: nodes[0])
-        // The worker is still old.
-        #expect(try await datastoreRefusal(on: nodes[1]) == nil)
-        try await backUp(nodes[1])
-        #expect(try await newEvents(on: nodes[1]) == ["datastore.founded", "backup.taken"])
-        try await cluster.waitUntilWhole()
-      }
-    }
-
-    @Test("Once the new schema began, the old program runs only on workers, and harms no log")
-    func tooLate() async throws {
-      try await MixedCluster.run(.new) { cluster in
-        let nodes = try await cluster.voters(leaderAt: 0)
-        try #require(try await nodes[2].stop() == 0)
-        #expect(try await datastoreRefusal(on: nodes[0]) == nil)
-        // The first gets the event from the leader. The second has it in its log.
-        for node in [nodes[2], nodes[1]] {
-          if node === nodes[1] { try #require(try await node.stop() == 0) }
-          node.program = MixedCluster.InstalledVersion.old.program
-          try node.launch()
-          let end = try #require(try await node.agent?.result())
-          #expect(end.code == 65 && end.err.contains("a newer one wrote it"), "\(end)")
-          try await cluster.install(.new, on: node)
-          #expect(try await datastoreRefusal(on: node) == nil)
-        }
-        try await cluster.install(.old, on: cluster.worker)
-        let joiner = cluster.sandbox.addNode("n4")
-        try await joiner.start(.old)
-        let join = try await joiner.run("join", nodes[0].invitation())
-        for refused in [join, try await nodes[0].run("role", "w1", "control-plane")] {
-          #expect(refused.code == 6 && refused.err.contains("Install a newer one"), "\(refused)")
-        }
-        try await nodes[0].admit(joiner, worker: true)
-      }
-    }
-
-    /// Kills the agent at a moment when its log has events that the old program does not see.
-    private func killWithEventsInJournal(_ node: Node, of cluster: MixedCluster) async throws {
-      func lastIndex() async throws -> UInt64 {
-        let line = try await node.succeed("events", "HEAD", "-o", "json")
-        return try JSONDecoder().decode(EventAnswer.self, from: Data(line.utf8)).index
-      }
-      try await eventually("the journal has events", within: .seconds(180)) {
-        try await cluster.appendQuickly(30) { node.kill() }
-        let all = try await lastIndex()
-        node.program = MixedCluster.InstalledVersion.old.program
-        if try await lastIndex() < all { return true }
-        try await cluster.install(.new, on: node)
-        return false
-      }
-    }
-
-    private func expectRefusals(in cluster: MixedCluster, naming old: Node) async throws {
-      let reason = "or later, and \(old.name) does not"
-      for node in cluster.voters where node !== old {
-        let refusal = try await datastoreRefusal(on: node)
-        #expect(refusal?.contains(reason) == true, "\(refusal ?? "it began")")
-        let backup = try await backUp(node)
-        #expect(backup.contains(reason))
-        #expect(try await newEvents(on: node) == [])
-      }
-    }
-
     /// Writes to the datastore, and returns why that failed.
-    private func datastoreRefusal(on node: Node) async throws -> String? {
+    func datastoreRefusal(on node: Node) async throws -> String? {
       let datastore = try await Program.DatastoreTests.Client(node)
       var refusal: String?
       do { try await datastore.put("/key", "value") } catch { refusal = "\(error)" }
@@ -181,7 +108,7 @@ extension ProgramInTrouble {
 
     /// Takes a backup, and returns what the command printed, as one line.
     @discardableResult
-    private func backUp(_ node: Node) async throws -> String {
+    func backUp(_ node: Node) async throws -> String {
       let file = node.folder.appending(path: UUID().uuidString).path
       let key = String(repeating: "5a", count: 32)
       let result = try await node.run("backup", file, "--key-file", "-", input: key)
@@ -189,7 +116,7 @@ extension ProgramInTrouble {
       return (result.out + result.err).replacing(/\s+/, with: " ")
     }
 
-    private func newEvents(on node: Node) async throws -> [String] {
+    func newEvents(on node: Node) async throws -> [String] {
       try await node.events().map(\.type).filter(["datastore.founded", "backup.taken"].contains)
     }
   }
