@@ -1,0 +1,10 @@
+// The C++ headers that most files of BoringSSL include. .ci/run precompiles them.
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <iterator>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <type_traits>
+#include <utility>
