@@ -233,7 +233,7 @@ struct HookFolderTests {
     #expect(open.programs.isEmpty && open.refusal?.contains("chmod go-w") == true)
   }
 
-  @Test("A program of another user is refused", .enabled(if: getuid() == 0))
+  @Test("A program of another user is refused", .enabled(if: getuid() == 0, "needs root"))
   func foreign() throws {
     let scratch = try ScratchDataDirectory()
     defer { scratch.remove() }

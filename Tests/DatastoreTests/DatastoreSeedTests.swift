@@ -14,7 +14,9 @@ import Testing
     #expect(DatastoreWorld(seed: seed).run() == nil, "replay with DATASTORE_SEED=\(seed)")
   }
 
-  @Test("A seed can be replayed", .enabled(if: number("DATASTORE_SEED") != nil))
+  @Test(
+    "A seed can be replayed",
+    .enabled(if: number("DATASTORE_SEED") != nil, "DATASTORE_SEED names no seed"))
   func replay() throws {
     let world = DatastoreWorld(seed: try #require(Self.number("DATASTORE_SEED")))
     world.trace = { print($0) }

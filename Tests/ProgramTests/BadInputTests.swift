@@ -69,14 +69,14 @@ extension ProgramInTrouble {
       }
     }
 
-    @Test("A node keeps the host name of its first start, in lower case; localhost is refused")
+    @Test(
+      "A node keeps the host name of its first start, in lower case; localhost is refused",
+      .needsUnshare("--uts", "hostname", "x"))
     func hostNames() async throws {
       try await withSandbox { sandbox in
         func launcher(_ name: String) -> [String] {
           ["/usr/bin/env", "unshare", "--uts", "sh", "-c", "hostname \(name) && exec \"$@\"", "sh"]
         }
-        let probe = try await Tool("unshare", ["--uts", "hostname", "x"], sandbox.folder).result()
-        guard probe.code == 0 else { return print("skipped: no permission to set a host name") }
         let data = sandbox.folder.appendingPathComponent("named").path
         let address = Sandbox.makeAddress()
         for (name, expected) in [("Rack-7.Lab.Example", "rack-7.lab.example"), ("other", nil)] {
@@ -147,20 +147,18 @@ extension ProgramInTrouble {
       }
     }
 
+    private static let faketime = "/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1"
+
     @Test(
-      "A join warns if the clocks differ by a minute, and fails at no cost if they differ by hours")
+      "A join warns if the clocks differ by a minute, and fails at no cost if they differ by hours",
+      .needs(faketime, from: "libfaketime"))
     func clocks() async throws {
-      let library = "/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1"
-      guard FileManager.default.fileExists(atPath: library) else {
-        print("skipped: libfaketime is not installed (Debian: faketime)")
-        return
-      }
       try await withSandbox { sandbox in
         let cluster = try await sandbox.startNode("n1")
         func joiner(_ name: String, _ offset: String) async throws -> Node {
           let node = sandbox.addNode(name)
           node.environment = [
-            "LD_PRELOAD": library, "FAKETIME": offset, "DONT_FAKE_MONOTONIC": "1",
+            "LD_PRELOAD": Self.faketime, "FAKETIME": offset, "DONT_FAKE_MONOTONIC": "1",
             // Otherwise the library changes `environ`, relative to which Swift finds arguments.
             "FAKETIME_SHARED": "/none /none",
           ]

@@ -48,7 +48,16 @@ extension ProgramInTrouble {
       }
     }
 
-    @Test("There is no countdown without a terminal, with --yes, or if no availability is lost")
+    @Test("There is no countdown without a terminal")
+    func withoutTerminal() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(3)
+        let outcome = try await nodes[0].run("policy", "set", "voters", "1")
+        #expect(outcome.code == 0 && !(outcome.out + outcome.err).contains("Ctrl-C"), "\(outcome)")
+      }
+    }
+
+    @Test("There is no countdown with --yes, or if no availability is lost")
     func atOnce() async throws {
       try await withSandbox { sandbox in
         let nodes = try await sandbox.startCluster(3)

@@ -129,7 +129,7 @@ extension ProgramInTrouble {
       let history = record.all
       let reads = history.count { if case .members? = $0.answer { true } else { false } }
       let joins = history.count { if case .done? = $0.answer { true } else { false } }
-      #expect(joins <= 3 && reads >= 3, "\(joins) joined, \(reads) reads")
+      #expect((1...3).contains(joins) && reads >= 3, "\(joins) joined, \(reads) reads")
       let model = TokenModel(initial: .init(left: 3, members: Set(members)))
       #expect(
         LinearizabilityChecker(model).check(history) == .linearizable,
@@ -140,28 +140,39 @@ extension ProgramInTrouble {
     private func injectFaults(_ cluster: [Node], _ network: TestNetwork?) async throws {
       func leader() async throws -> Int {
         for (index, node) in cluster.enumerated() {
-          let outcome = try await node.run("status", "--format", "json", "--timeout", "1s")
-          guard outcome.code == 0,
-            let status = try? JSONDecoder().decode(StatusAnswer.self, from: Data(outcome.out.utf8)),
-            let name = status.leader
-          else { continue }
+          guard let name = try await reportedLeader(on: node) else { continue }
           return cluster.firstIndex { $0.name == name } ?? index
         }
         return 0
       }
-      let cut = try await leader()
-      network?.disconnect(cut + 1)
-      try await Task.sleep(for: .milliseconds(1800))
-      network?.reconnect(cut + 1)
+      /// Waits until one of the other nodes names a leader other than this one.
+      func waitForSuccessor(of old: Int) async throws {
+        let other = cluster[(old + 1) % cluster.count]
+        try await eventually("another node than \(cluster[old].name) leads") {
+          let name = try await reportedLeader(on: other)
+          return name != nil && name != cluster[old].name
+        }
+      }
+      if let network {
+        let cut = try await leader()
+        network.disconnect(cut + 1)
+        try await waitForSuccessor(of: cut)
+        network.reconnect(cut + 1)
+      }
       let killed = try await leader()
       cluster[killed].kill()
-      try await Task.sleep(for: .milliseconds(500))
+      try await waitForSuccessor(of: killed)
       try await cluster[killed].start()
       let paused = try await leader()
       let id = try #require(cluster[paused].agent?.id)
       kill(id, SIGSTOP)
-      try await Task.sleep(for: .milliseconds(1500))
+      try await waitForSuccessor(of: paused)
       kill(id, SIGCONT)
+    }
+
+    private func reportedLeader(on node: Node) async throws -> String? {
+      let outcome = try await node.run("status", "--format", "json", "--timeout", "1s")
+      return try? JSONDecoder().decode(StatusAnswer.self, from: Data(outcome.out.utf8)).leader
     }
 
     /// A client that runs one command after another on one node.

@@ -62,20 +62,27 @@ extension ProgramInTrouble {
     func restarts() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
-        var acknowledged: Set<String> = []
+        var acknowledged: [String] = []
         for round in 0..<6 {
-          let running = try (0..<3).map { _ in try node.startCommand("add-node", "--format", "json")
+          let commands = try (0..<4).map { _ in try node.startCommand("add-node") }
+          // The kill follows the first, second or third answer, while the others are under way.
+          let count = 1 + round % 3
+          try await eventually("\(count) commands have an answer", pause: .milliseconds(1)) {
+            commands.count { !$0.out.isEmpty } >= count
           }
-          try await Task.sleep(for: .milliseconds(round * 30))
           node.kill()
-          for one in running { _ = try await one.result() }
+          var ids: [String] = []
+          for command in commands {
+            let answer = try await command.result()
+            guard answer.code == 0 else { continue }
+            ids.append(String(try #require(answer.out.split(separator: " ").last?.prefix(10))))
+          }
+          #expect(ids.count >= count)
+          acknowledged += ids
           try await node.start()
-          let answer = try await node.succeed("add-node")
-          let id = try #require(answer.split(separator: " ").last?.prefix(10))
-          acknowledged.insert(String(id))
+          let list = try await node.succeed("token", "list")
+          #expect(acknowledged.filter { !list.contains($0) } == [], "lost by kill \(round + 1)")
         }
-        let list = try await node.succeed("token", "list")
-        for id in acknowledged { #expect(list.contains(id)) }
         let indexes = try await node.events().map(\.index)
         #expect(indexes == Array(1...UInt64(indexes.count)))
       }

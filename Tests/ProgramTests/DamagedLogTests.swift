@@ -158,9 +158,10 @@ extension Program {
       }
     }
 
-    @Test("Without permission to read the data directory, commands say that and suggest sudo")
+    @Test(
+      "Without permission to read the data directory, commands say that and suggest sudo",
+      .needsRoot)
     func rights() async throws {
-      guard getuid() == 0 else { return print("skipped: not root") }
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
         let open = sandbox.folder.appendingPathComponent("program").path

@@ -152,9 +152,10 @@ extension ProgramInTrouble {
     }
 
     @Test(
-      "With one-way and flapping links, there is one leader per term, and no event is lost")
+      "With one-way and flapping links, there is one leader per term, and no event is lost",
+      .needsNetworkNamespaces)
     func oneWayLinks() async throws {
-      guard let network = TestNetwork() else { return }
+      let network = try #require(TestNetwork())
       defer { network.remove() }
       try await withSandbox { sandbox in
         let nodes = try await cluster(sandbox, network)
@@ -213,9 +214,11 @@ extension ProgramInTrouble {
       }
     }
 
-    @Test("After a power failure, which closes no connection, another node takes over")
+    @Test(
+      "After a power failure, which closes no connection, another node takes over",
+      .needsNetworkNamespaces)
     func powerFailure() async throws {
-      guard let network = TestNetwork() else { return }
+      let network = try #require(TestNetwork())
       defer { network.remove() }
       try await withSandbox { sandbox in
         let machines = try await cluster(sandbox, network, workers: 1)

@@ -274,10 +274,10 @@ extension ProgramInTrouble {
       }
     }
 
-    @Test("A node of another version is refused with both versions, and its token stays valid")
+    @Test(
+      "A node of another version is refused with both versions, and its token stays valid",
+      .needs("/usr/bin/curl", from: "curl"))
     func versions() async throws {
-      let curl = "/usr/bin/curl"
-      guard FileManager.default.isExecutableFile(atPath: curl) else { return }
       try await withSandbox { sandbox in
         let cluster = try await sandbox.startNode("n1")
         let node = try await sandbox.startNode("n2")

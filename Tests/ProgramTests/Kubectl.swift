@@ -108,15 +108,10 @@ final class Tool {
   }
 
   func result(within limit: Duration = .seconds(60)) async throws -> Program.CommandResult {
-    let deadline = ContinuousClock.now + limit
-    while process.isRunning {
-      guard ContinuousClock.now < deadline else {
-        self.end()
-        throw Program.TimeoutError(
-          description: "\(process.arguments ?? []) did not end in \(limit): "
-            + text(out) + text(err))
-      }
-      try await Task.sleep(for: .milliseconds(5))
+    guard try await process.ends(within: limit) else {
+      end()
+      throw Program.TimeoutError(
+        description: "\(process.arguments ?? []) did not end in \(limit): " + text(out) + text(err))
     }
     return Program.CommandResult(code: process.terminationStatus, out: text(out), err: text(err))
   }

@@ -6,9 +6,11 @@ import Testing
 extension Program {
   @Suite("Ordinary problems of machines")
   struct MachineTests {
-    @Test("An agent waits for its machine's network, and records each new address")
+    @Test(
+      "An agent waits for its machine's network, and records each new address",
+      .needsNetworkNamespaces)
     func lateNetwork() async throws {
-      guard let network = TestNetwork() else { return }
+      let network = try #require(TestNetwork())
       defer { network.remove() }
       try await withSandbox { sandbox in
         let (address, launcher) = try network.add(1)
@@ -123,17 +125,15 @@ extension Program {
       }
     }
 
-    @Test("Another container can read a log that is being written, also from a read-only mount")
+    @Test(
+      "Another container can read a log that is being written, also from a read-only mount",
+      .needsUnshare("--pid", "--fork", "--mount-proc", "true"))
     func containers() async throws {
       try await withSandbox { sandbox in
         // With the /proc of the machine, Dispatch may not find its threads, and then traps.
         let container = [
           "/usr/bin/env", "unshare", "--pid", "--fork", "--kill-child", "--mount-proc",
         ]
-        let probe = try await Tool(
-          "unshare", ["--pid", "--fork", "--mount-proc", "true"], sandbox.folder
-        ).result()
-        guard probe.code == 0 else { return print("skipped: no permission to create containers") }
         let node = sandbox.addNode("n1")
         // The agent and the command both have process ID 1.
         node.launcher = container

@@ -117,9 +117,11 @@ extension Program {
       }
     }
 
-    @Test("Where other machines can read the metrics, they need the node's token")
+    @Test(
+      "Where other machines can read the metrics, they need the node's token",
+      .needsNetworkNamespaces)
     func token() async throws {
-      guard let network = TestNetwork() else { return }
+      let network = try #require(TestNetwork())
       defer { network.remove() }
       try await withSandbox { sandbox in
         let node = sandbox.addNode("n1", try network.add(1))

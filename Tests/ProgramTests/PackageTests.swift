@@ -4,8 +4,7 @@ import Foundation
 import Testing
 
 extension Program {
-  @Suite(
-    "The package", .enabled(if: FileManager.default.isExecutableFile(atPath: "/usr/bin/dpkg-deb")))
+  @Suite("The package", .needs("/usr/bin/dpkg-deb", from: "dpkg"))
   struct PackageTests {
     private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
       .deletingLastPathComponent().deletingLastPathComponent()
@@ -19,15 +18,20 @@ extension Program {
       return outcome.out
     }
 
+    /// Returns the package that `MUSTER_PACKAGE` names, or makes one in `folder`.
+    private func package(in folder: URL) async throws -> String {
+      if let path = ProcessInfo.processInfo.environment["MUSTER_PACKAGE"] { return path }
+      let files = try await run(
+        Self.root.path + "/tools/package", "--quick", "--program", Program.executable.path,
+        "--output", folder.path, in: folder)
+      return String(try #require(files.split(separator: "\n").first { $0.hasSuffix(".deb") }))
+    }
+
     @Test("The package has a program that runs, its unit, completions, and a page for each command")
     func contents() async throws {
       try await withSandbox { sandbox in
         let folder = sandbox.folder
-        let files = try await run(
-          Self.root.path + "/tools/package", "--quick", "--program", Program.executable.path,
-          "--output", folder.path, in: folder
-        ).split(separator: "\n").map(String.init)
-        let package = files.first { $0.hasSuffix(".deb") } ?? "none"
+        let package = try await package(in: folder)
         let system = folder.appending(path: "system").path
         _ = try await run("dpkg-deb", "--extract", package, system, in: folder)
 

@@ -99,30 +99,44 @@ extension Program {
 
     /// Waits until the process exits. After `limit`, kills it and throws.
     func result(within limit: Duration = .seconds(90)) async throws -> CommandResult {
-      let end = ContinuousClock.now + limit
-      while process.isRunning {
-        guard ContinuousClock.now < end else {
-          kill(id, SIGKILL)
-          throw TimeoutError(
-            description: "muster \(process.arguments ?? []) did not end in \(limit): \(out)\(err)")
-        }
-        try await Task.sleep(for: .milliseconds(5))
+      guard try await process.ends(within: limit) else {
+        kill(id, SIGKILL)
+        throw TimeoutError(
+          description: "muster \(process.arguments ?? []) did not end in \(limit): \(out)\(err)")
       }
       return CommandResult(code: process.terminationStatus, out: out, err: err)
     }
   }
 }
 
+extension Process {
+  /// Waits until the process has exited, and returns false if it still runs after `limit`.
+  func ends(within limit: Duration) async throws -> Bool {
+    let start = ContinuousClock.now
+    while isRunning {
+      let waited = ContinuousClock.now - start
+      guard waited < limit else { return false }
+      try await Task.sleep(for: min(max(waited / 10, .milliseconds(5)), .milliseconds(100)))
+    }
+    return true
+  }
+}
+
 /// Waits until `isTrue` returns true, and throws after `limit`.
+///
+/// Most conditions start a process, which takes processor time from the agents. So the pause
+/// between two tries grows with the time waited, from 50 ms to 1 s.
+/// - Parameter pause: A fixed pause instead, for a cheap condition that must be noticed at once.
 func eventually(
-  _ condition: String, within limit: Duration = .seconds(40),
+  _ condition: String, within limit: Duration = .seconds(40), pause: Duration? = nil,
   _ isTrue: () async throws -> Bool
 ) async throws {
-  let end = ContinuousClock.now + limit
+  let start = ContinuousClock.now
   while try await !isTrue() {
-    guard ContinuousClock.now < end else {
+    let waited = ContinuousClock.now - start
+    guard waited < limit else {
       throw Program.TimeoutError(description: "still not true after \(limit): \(condition)")
     }
-    try await Task.sleep(for: .milliseconds(50))
+    try await Task.sleep(for: pause ?? min(max(waited / 2, .milliseconds(50)), .seconds(1)))
   }
 }

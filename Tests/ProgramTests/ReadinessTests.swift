@@ -160,9 +160,11 @@ extension Program {
       }
     }
 
-    @Test("port 16443 of a control-plane node leads to the API servers, except with --no-proxy")
+    @Test(
+      "port 16443 of a control-plane node leads to the API servers, except with --no-proxy",
+      .needsNetworkNamespaces)
     func loopback() async throws {
-      guard let network = TestNetwork() else { return }
+      let network = try #require(TestNetwork())
       defer { network.remove() }
       try await withSandbox { sandbox in
         let n1 = sandbox.addNode("n1", try network.add(1))

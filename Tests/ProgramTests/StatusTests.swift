@@ -169,9 +169,11 @@ extension Program {
       }
     }
 
-    @Test("During a partition each side reports what it observes; afterwards all agree")
+    @Test(
+      "During a partition each side reports what it observes; afterwards all agree",
+      .needsNetworkNamespaces)
     func partition() async throws {
-      guard let network = TestNetwork() else { return }
+      let network = try #require(TestNetwork())
       defer { network.remove() }
       try await withSandbox { sandbox in
         var nodes: [Node] = []

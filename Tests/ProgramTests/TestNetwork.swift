@@ -10,6 +10,13 @@ final class TestNetwork {
   private let prefix: String
   private var names: [String] = []
 
+  /// Whether this process can create a network.
+  static let isAvailable: Bool = {
+    let network = TestNetwork()
+    network?.remove()
+    return network != nil
+  }()
+
   /// Returns nil without `ip` (Debian's package iproute2) or the permission to create namespaces.
   init?() {
     let number = Self.networkCount.withLock { count in
@@ -66,16 +73,5 @@ final class TestNetwork {
 
   private func runInHub(_ words: String...) -> Bool { Self.ip(["-n", prefix + "hub"] + words) }
   private static func ip(_ words: String...) -> Bool { ip(words) }
-
-  private static func ip(_ words: [String]) -> Bool {
-    let process = Process()
-    process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-    process.arguments = ["ip"] + words
-    process.environment = ["PATH": "/usr/sbin:/sbin:/usr/bin:/bin"]
-    process.standardOutput = FileHandle.nullDevice
-    process.standardError = FileHandle.nullDevice
-    do { try process.run() } catch { return false }
-    process.waitUntilExit()
-    return process.terminationStatus == 0
-  }
+  private static func ip(_ words: [String]) -> Bool { succeeds(["ip"] + words) }
 }

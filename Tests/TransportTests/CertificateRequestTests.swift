@@ -5,7 +5,7 @@ import Testing
 
 @testable import Transport
 
-@Suite("Certificate requests", .enabled(if: hasOpenSSL))
+@Suite("Certificate requests", .enabled(if: hasOpenSSL, "needs openssl"))
 struct CertificateRequestTests {
   private let scratch: Scratch
   private let authority: KubernetesAuthority

@@ -39,7 +39,7 @@ import Testing
     }
   }
 
-  @Test("a CA made by openssl is accepted unchanged", .enabled(if: hasOpenSSL))
+  @Test("a CA made by openssl is accepted unchanged", .enabled(if: hasOpenSSL, "needs openssl"))
   func foreign() throws {
     let scratch = try Scratch()
     let (key, certificate) = (scratch.file("ca.key"), scratch.file("ca.crt"))
@@ -84,7 +84,9 @@ import Testing
     }
   }
 
-  @Test("of two certificates for one key the one that expires last signs", .enabled(if: hasOpenSSL))
+  @Test(
+    "of two certificates for one key the one that expires last signs",
+    .enabled(if: hasOpenSSL, "needs openssl"))
   func sameKey() throws {
     let scratch = try Scratch()
     let key = scratch.file("ca.key")
@@ -108,7 +110,7 @@ import Testing
 
   @Test(
     "openssl accepts a server certificate for every name and address, and for no other",
-    .enabled(if: hasOpenSSL))
+    .enabled(if: hasOpenSSL, "needs openssl"))
   func serverCertificate() throws {
     let scratch = try Scratch()
     let authority = try KubernetesAuthority.generate()
@@ -137,7 +139,7 @@ import Testing
 
   @Test(
     "openssl finds user and groups in a client certificate, and rejects it for a server",
-    .enabled(if: hasOpenSSL))
+    .enabled(if: hasOpenSSL, "needs openssl"))
   func clientCertificate() throws {
     let scratch = try Scratch()
     let authority = try KubernetesAuthority.generate()
@@ -152,7 +154,9 @@ import Testing
     #expect(subject.contains("admin"))
   }
 
-  @Test("an authority that the operator provides may have an RSA key", .enabled(if: hasOpenSSL))
+  @Test(
+    "an authority that the operator provides may have an RSA key",
+    .enabled(if: hasOpenSSL, "needs openssl"))
   func foreignAuthority() throws {
     let scratch = try Scratch()
     let (status, text) = try run(

@@ -114,7 +114,7 @@ import Testing
 
   @Test(
     "openssl computes the same digests, verifies the self-signed certificate, and finds no expiry",
-    .enabled(if: hasOpenSSL))
+    .enabled(if: hasOpenSSL, "needs openssl"))
   func judgedByOpenSSL() throws {
     let scratch = try Scratch()
     let identity = try NodeIdentity.loadOrCreate(in: scratch.path)

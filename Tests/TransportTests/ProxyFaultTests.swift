@@ -41,7 +41,8 @@ import Testing
 
   @Test(
     "no new TLS connection fails when a server dies or stops, and it is used again later",
-    .enabled(if: TLSServer.isPossible), arguments: [SIGKILL, SIGTERM, SIGSTOP])
+    .enabled(if: TLSServer.isPossible, "needs openssl and python3"),
+    arguments: [SIGKILL, SIGTERM, SIGSTOP])
   func serverFailure(signal: Int32) async throws {
     let scratch = try Scratch()
     var servers: [TLSServer] = []
@@ -73,7 +74,7 @@ import Testing
 
   @Test(
     "an open connection is closed when its server stops answering, and not while it is healthy",
-    .enabled(if: TLSServer.isPossible))
+    .enabled(if: TLSServer.isPossible, "needs openssl and python3"))
   func silence() async throws {
     let scratch = try Scratch()
     let server = try await TLSServer(scratch)

@@ -156,7 +156,7 @@ private func tlsClient(
 
   @Test(
     "the cluster API asks openssl for a client certificate and accepts one with any kind of key",
-    .enabled(if: hasOpenSSL))
+    .enabled(if: hasOpenSSL, "needs openssl"))
   func openSSLClient() async throws {
     let scratch = try Scratch()
     let keys = Recorder<[UInt8]?>()
@@ -190,7 +190,7 @@ private func tlsClient(
 
   @Test(
     "in a resumed session the server sees the key that the first session proved",
-    .enabled(if: hasOpenSSL))
+    .enabled(if: hasOpenSSL, "needs openssl"))
   func resumption() async throws {
     let scratch = try Scratch()
     let keys = Recorder<[UInt8]?>()
