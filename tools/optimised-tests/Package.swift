@@ -1,0 +1,51 @@
+// swift-tools-version:6.2
+// The simulator and the tests that search many cases, which tools/test-lanes builds with
+// optimisation. In the main package, that would also optimise all other targets and dependencies.
+// Symbolic links lead to the sources.
+import PackageDescription
+
+let settings: [SwiftSetting] = [
+  .swiftLanguageMode(.v6),
+  .enableUpcomingFeature("ExistentialAny"),
+  .enableUpcomingFeature("InternalImportsByDefault"),
+  .enableUpcomingFeature("MemberImportVisibility"),
+  .treatAllWarnings(as: .error),
+]
+
+let package = Package(
+  name: "optimised-tests",
+  platforms: [.macOS(.v15)],
+  dependencies: [
+    .package(url: "https://github.com/apple/swift-collections.git", from: "1.3.0"),
+    .package(url: "https://github.com/apple/swift-protobuf.git", from: "1.39.0", traits: []),
+  ],
+  targets: [
+    .target(name: "Raft", swiftSettings: settings),
+    .target(
+      name: "Membership",
+      dependencies: [.product(name: "HashTreeCollections", package: "swift-collections")],
+      swiftSettings: settings),
+    .target(name: "Projections", dependencies: ["Membership"], swiftSettings: settings),
+    .target(name: "Datastore", swiftSettings: settings),
+    .target(
+      name: "Schema",
+      dependencies: [
+        "Membership", "Raft", .product(name: "SwiftProtobuf", package: "swift-protobuf"),
+      ],
+      exclude: ["Protos"], swiftSettings: settings),
+    .target(
+      name: "Replication",
+      dependencies: [
+        "Raft", "Membership", "Projections", "Schema", "Datastore",
+        .product(name: "DequeModule", package: "swift-collections"),
+      ],
+      swiftSettings: settings),
+    .target(name: "Simulator", dependencies: ["Replication"], swiftSettings: settings),
+    .executableTarget(name: "muster-sim", dependencies: ["Simulator"], swiftSettings: settings),
+    .target(name: "Linearizability", path: "Tests/Linearizability", swiftSettings: settings),
+    .testTarget(name: "MembershipTests", dependencies: ["Membership"], swiftSettings: settings),
+    .testTarget(
+      name: "SimulationTests", dependencies: ["Linearizability", "Simulator"],
+      swiftSettings: settings),
+  ]
+)

@@ -1,0 +1,1 @@
+../../../../Tests/MembershipTests/ClusterHarness.swift
