@@ -1,0 +1,308 @@
+"""Debian machines with systemd and containerd, as namespaces of this one."""
+
+import contextlib
+import hashlib
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import TypeVar
+
+Value = TypeVar("Value")
+
+TOOLS = Path(__file__).resolve().parent
+ROOT = TOOLS.parent.parent
+LAB = Path(os.environ.get("LAB") or ROOT / ".build/lab").resolve()
+DESK = "10.0.0.254"
+# Without the caller's proxies and kubeconfig.
+ENVIRONMENT = {
+    "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+    "HOME": "/root",
+    "LANG": "C.UTF-8",
+    "TERM": os.environ.get("TERM", "dumb"),
+    "LAB": str(LAB),
+    "PYTHONDONTWRITEBYTECODE": "1",
+}
+
+# Step 1 of "Run Kubernetes", with a link in place of the unpacked release.
+INSTALL = """
+[ ! -d /shared/libraries ] || { echo /shared/libraries >/etc/ld.so.conf.d/lab.conf; ldconfig; }
+dpkg --install --force-unsafe-io /shared/muster.deb >/dev/null
+mkdir -p /opt/kubernetes /opt/cni
+ln -s /media/kubernetes /opt/kubernetes/bin
+ln -s /usr/lib/cni /opt/cni/bin
+echo br_netfilter >/etc/modules-load.d/kubernetes.conf
+echo net.ipv4.ip_forward=1 >/etc/sysctl.d/90-kubernetes.conf
+systemctl restart systemd-modules-load systemd-sysctl
+install -d -m 700 /var/lib/muster
+echo 'kubernetes: /opt/kubernetes/bin' >/var/lib/muster/agent.yaml
+systemctl enable --quiet --now muster
+"""
+
+CONTAINERD = f"""version = 2
+[plugins."io.containerd.grpc.v1.cri"]
+  restrict_oom_score_adj = true # root may lack CAP_SYS_RESOURCE here
+  cni = {{bin_dir = "/usr/lib/cni", conf_dir = "/etc/cni/net.d"}}
+[plugins."io.containerd.grpc.v1.cri".registry.mirrors."*"]
+  endpoint = ["http://{DESK}:5000"]
+"""
+
+NETWORK_UNIT = """[Unit]
+ConditionPathExists=/etc/pod-network
+[Service]
+Type=oneshot
+ExecStart=sh -e /etc/pod-network
+"""
+
+
+class LabError(Exception):
+    """A step failed. The text says which, and why."""
+
+
+def run(*command: str | Path, stdin: str = "", limit: float = 300) -> str:
+    """Returns the output of a command, which must succeed."""
+    words = [str(word) for word in command]
+    try:
+        result = subprocess.run(
+            words, input=stdin, capture_output=True, text=True, env=ENVIRONMENT, timeout=limit, check=False
+        )
+    except subprocess.TimeoutExpired:
+        raise LabError(f"this did not end in {limit:.0f} s: {words[-1].strip()}") from None
+    if result.returncode:
+        raise LabError(f"exit code {result.returncode} of: {words[-1].strip()}\n{result.stdout}{result.stderr}")
+    return result.stdout
+
+
+def wait_until(what: str, condition: Callable[[], Value | None], seconds: float = 180, pause: float = 0.1) -> Value:
+    """Returns the first true result of `condition`. A step that fails in it counts as false."""
+    end = time.monotonic() + seconds
+    while True:
+        reason = ""
+        try:
+            if result := condition():
+                return result
+        except LabError as error:
+            reason = f"\n{error}"
+        if time.monotonic() > end:
+            raise LabError(f"waited {seconds:.0f} s in vain for {what}{reason}")
+        time.sleep(pause)
+
+
+def write(path: Path, text: str) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+
+
+def start_time(pid: int) -> str | None:
+    with contextlib.suppress(OSError):
+        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+        return fields[19] if fields[0] != "Z" else None
+    return None
+
+
+def binaries() -> Path:
+    """The folder with the programs of Kubernetes."""
+    return Path(os.environ.get("KUBERNETES_BINARIES") or LAB / "kubernetes/bin").resolve()
+
+
+class Machine:
+    """The machine nK, which has the address 10.0.0.K, or the desk."""
+
+    def __init__(self, name: str) -> None:
+        if not re.fullmatch(r"desk|n[1-9][0-9]?", name):
+            raise LabError(f"machines are called n1 to n99, not {name}")
+        self.name = name
+        self.folder = LAB / "machines" / name
+
+    @property
+    def address(self) -> str:
+        return DESK if self.name == "desk" else f"10.0.0.{self.name[1:]}"
+
+    @property
+    def pid(self) -> int | None:
+        """Its first process; None if it is off. The start time tells it from a later one."""
+        with contextlib.suppress(OSError):
+            pid, started = (self.folder / "pid").read_text().split()
+            return int(pid) if start_time(int(pid)) == started else None
+        return None
+
+    def path(self, path: str) -> Path:
+        """Returns where this process finds a file of the machine."""
+        return Path(f"/proc/{self._running()}/root{path}")
+
+    def enter(self) -> list[str]:
+        """Returns the words that run a command on the machine."""
+        spaces = ["--net", "--mount", f"--wdns={os.getcwd()}"] if self.name == "desk" else ["--all"]
+        return ["nsenter", f"--target={self._running()}", *spaces]
+
+    def shell(self, script: str, stdin: str = "") -> str:
+        return run(*self.enter(), "sh", "-ec", script, stdin=stdin)
+
+    def make(self) -> None:
+        if self.folder.exists():
+            raise LabError(f"{self.name} exists; boot or scrap it")
+        if not (LAB / "debian").exists():
+            raise LabError("the lab has no Debian yet; run: tools/lab/install")
+        for folder in "root", "scratch", "disk/shared", "disk/media/kubernetes":
+            (self.folder / folder).mkdir(parents=True)
+        run("cp", "-a", LAB / "debian/var", self.folder)
+        etc = self.folder / "disk/etc"
+        for path, text in {
+            "hostname": self.name,
+            "machine-id": os.urandom(16).hex(),
+            "hosts": f"127.0.0.1 localhost\n127.0.1.1 {self.name}",
+            "resolv.conf": f"nameserver {DESK}",
+            "containerd/config.toml": CONTAINERD,
+            "systemd/journald.conf": "[Journal]\nReadKMsg=no",
+            "systemd/system/pod-network.service": NETWORK_UNIT,
+            "systemd/system/multi-user.target.d/lab.conf": "[Unit]\nWants=pod-network.service",
+        }.items():
+            write(etc / path, text + "\n")
+        for unit in "sys-kernel-debug.mount", "sys-kernel-tracing.mount", "fstrim.timer":
+            (etc / "systemd/system" / unit).symlink_to("/dev/null")
+
+    def boot(self) -> None:
+        if self.pid or not self.folder.exists():
+            raise LabError(f"{self.name} runs already, or was never made")
+        self.power_off()  # It may have shut itself down.
+        switch = desk()
+        enter_cgroups = "".join(f"echo 0 >'{group}/cgroup.procs'\n" for group in self._make_cgroups())
+        spaces = ["unshare", "--net", "--mount", "--uts", "--ipc", "--pid", "--cgroup", "--fork"]
+        init = [TOOLS / "init", self.address, LAB / "debian", LAB / "shared", binaries()]
+        parent = self._spawn(["sh", "-ec", enter_cgroups + 'exec "$@"', "sh", *spaces, *init])
+        self._remember(int(wait_until(self.name, lambda: run("pgrep", "--parent", str(parent.pid)))))
+        switch.shell(
+            f"ip link add {self.name} up master switch type veth peer name eth0 "
+            f"address 02:00:00:00:00:{int(self.name[1:]):02x} netns {self.pid}"
+        )
+        assert parent.stdin
+        parent.stdin.write(b"\n")
+        parent.stdin.close()
+        wait_until(f"systemd; see {self.folder}/console.log", self.path("/run/systemd/private").exists)
+
+    def unplug(self) -> None:
+        """Cuts the cable beyond the machine's own link, so that its packets are lost without a sign."""
+        desk().shell(f"ip link set {self.name} nomaster")
+
+    def plug(self) -> None:
+        desk().shell(f"ip link set {self.name} master switch")
+
+    def power_off(self) -> None:
+        # The cable first: a machine without power closes no connection.
+        if self.name != "desk" and Machine("desk").pid:
+            desk().shell(f"ip link delete {self.name} 2>/dev/null || true")
+        if pid := self.pid:
+            os.kill(pid, signal.SIGKILL)
+            wait_until(f"the end of {self.name}", lambda: not self.pid)
+        if (file := self.folder / "cgroups").exists():
+            for group in filter(os.path.exists, file.read_text().split("\n")):
+                remove_cgroup(group)
+            file.unlink()
+
+    def scrap(self) -> None:
+        self.power_off()
+        run("rm", "-rf", "--one-file-system", self.folder)
+
+    def _running(self) -> int:
+        if pid := self.pid:
+            return pid
+        raise LabError(f"{self.name} is off")
+
+    def _remember(self, pid: int) -> None:
+        write(self.folder / "pid", f"{pid} {start_time(pid)}")
+
+    def _spawn(self, command: Sequence[str | Path]) -> subprocess.Popen[bytes]:
+        self.folder.mkdir(parents=True, exist_ok=True)
+        with open(self.folder / "console.log", "ab") as log:
+            return subprocess.Popen(
+                command,
+                cwd=self.folder,
+                stdin=subprocess.PIPE,
+                stdout=log,
+                stderr=log,
+                env=ENVIRONMENT,
+                start_new_session=True,
+            )
+
+    def _make_cgroups(self) -> list[Path]:
+        """Makes a cgroup below the caller's in each hierarchy, so that its limits go on to hold."""
+        name = f"lab-{hashlib.sha256(bytes(self.folder)).hexdigest()[:8]}-{self.name}"
+        groups = []
+        for line in Path("/proc/self/cgroup").read_text().split():
+            _, controllers, path = line.split(":", 2)
+            root = Path("/sys/fs/cgroup", controllers.removeprefix("name=") or "unified")
+            group = (root if root.exists() else root.parent) / path[1:] / name
+            group.mkdir(exist_ok=True)
+            if controllers == "cpuset":
+                for file in "cpuset.cpus", "cpuset.mems":
+                    (group / file).write_text((group.parent / file).read_text())
+            groups.append(group)
+        write(self.folder / "cgroups", "\n".join(map(str, groups)))
+        return groups
+
+
+def remove_cgroup(path: str) -> None:
+    wait_until(f"the end of {path}", lambda: run("find", path, "-depth", "-type", "d", "-delete") == "")
+
+
+def desk() -> Machine:
+    """Returns the running desk. It has the switch, the registry and a DNS server that knows no name."""
+    machine = Machine("desk")
+    if not machine.pid:
+        write(machine.folder / "resolv.conf", f"nameserver {DESK}\n")
+        script = f"""
+            mount --bind resolv.conf /etc/resolv.conf
+            ip link set lo up
+            ip link add switch up address 02:00:00:00:00:fe type bridge
+            ip address add {DESK}/24 dev switch
+            exec "$@" """
+        server = [sys.executable, str(TOOLS / "registry.py")]
+        process = machine._spawn(["unshare", "--net", "--mount", "sh", "-ec", script, "sh", *server])
+        # Remembered only now, since until then the process may be in this machine's network.
+        words = Path(f"/proc/{process.pid}/cmdline")
+        wait_until(
+            f"the desk; see {machine.folder}/console.log",
+            lambda: words.read_text().split("\0")[1:] == [server[1], ""],
+            seconds=20,
+        )
+        machine._remember(process.pid)
+    return machine
+
+
+def machines() -> list[Machine]:
+    return [Machine(folder.name) for folder in sorted(LAB.glob("machines/n*"))]
+
+
+def share(package: Path) -> None:
+    """Puts muster's package into /shared, with Swift's libraries if its program needs them."""
+    shared = LAB / "shared"
+    shared.mkdir(parents=True, exist_ok=True)
+    shutil.copy(package, shared / "muster.deb")
+    run("dpkg-deb", "--extract", package, LAB / "unpacked")
+    for library in re.findall(r"=> (/\S*/swift/\S*)", run("ldd", LAB / "unpacked/usr/bin/muster")):
+        if not (shared / "libraries" / Path(library).name).exists():
+            (shared / "libraries").mkdir(exist_ok=True)
+            shutil.copy(library, shared / "libraries")
+    shutil.rmtree(LAB / "unpacked")
+
+
+def up(names: Sequence[str], package: Path | None) -> None:
+    """Makes and boots machines, and installs the package on them if there is one."""
+    (LAB / "shared").mkdir(parents=True, exist_ok=True)
+    if package:
+        share(package)
+    for machine in map(Machine, names):
+        machine.make()
+        machine.boot()
+        if package:
+            machine.shell(INSTALL)
+
+
+def down() -> None:
+    for machine in [*machines(), Machine("desk")]:
+        machine.scrap()

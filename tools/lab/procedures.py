@@ -1,0 +1,70 @@
+"""Procedures that concern the whole cluster. Each begins and ends with a whole one."""
+
+import subprocess
+
+from cluster import Cluster, objects, ready_condition
+from machines import ENVIRONMENT, LabError, wait_until
+from truth import expect
+
+KUBELET = "muster kubectl get --raw /api/v1/nodes/n4/proxy/healthz"
+
+
+def rotate_ca(cluster: Cluster) -> None:
+    """The CA is replaced while a client with the old kubeconfig reads."""
+    server, worker = cluster.machines[0], cluster.machines[3]
+    worker.shell("umask 077; cat >/root/old.conf", stdin=server.shell("muster config"))
+    token = server.shell("muster kubectl create token default").strip()
+    worker.shell("umask 077; cat >/root/token", stdin=f"Authorization: Bearer {token}")
+    as_admin = "/opt/kubernetes/bin/kubectl --kubeconfig /root/old.conf --server https://127.0.0.1:16443 get node n4"
+    as_pod = "curl --silent --insecure --header @/root/token https://127.0.0.1:16443/api"
+    reads = f"rm -f /root/done; until [ -e /root/done ]; do {as_admin} >/dev/null; sleep 1; done"
+    with subprocess.Popen([*worker.enter(), "sh", "-ec", reads], env=ENVIRONMENT) as client:
+        try:
+            cluster.type(server, "muster kubernetes rotate-ca")
+        finally:
+            worker.shell("touch /root/done")
+    if client.returncode:
+        raise LabError("a read failed during the rotation")
+    expect("an old token works after the rotation", worker, as_pod, "APIVersions")
+    expect("the API server reaches a kubelet after the rotation", server, KUBELET, "ok")
+    cluster.type(server, "muster kubernetes rotate-ca --finish")
+    expect("the old token is refused at the end", worker, as_pod, "Unauthorized")
+    expect("the old kubeconfig is refused at the end", worker, as_admin, "certificate")
+    expect("the API server reaches a kubelet at the end", server, KUBELET, "ok")
+    server.shell("muster kubectl --namespace kube-system delete pods --all")
+    cluster.save_credentials()
+    cluster.wait_until_whole(server)
+
+
+def recover(cluster: Cluster) -> None:
+    """Two of three control-plane nodes are lost; the last one goes on, and takes them back."""
+    survivor, *lost = cluster.servers
+    survivor.shell("muster kubectl create configmap kept")
+    for machine in lost:
+        machine.power_off()
+    wait_until("the recovery", lambda: cluster.type(survivor, "muster recover --yes"), pause=2)
+    expect("objects survive a recovery", survivor, "muster kubectl delete configmap kept", "deleted")
+    wait_until(
+        "the Nodes n1 and n4 alone",
+        lambda: [ready_condition(node).get("status") for node in objects(survivor, "nodes")] == ["True"] * 2,
+        pause=1,
+    )
+    for machine in lost:
+        machine.boot()
+        expect(f"{machine.name} is turned away", machine, "muster status", "muster rejoin")
+        cluster.type(machine, "muster rejoin")
+    cluster.wait_until_whole(survivor)
+
+
+def remove_node(cluster: Cluster) -> None:
+    """A worker that runs is removed, and joins again."""
+    server, worker = cluster.machines[0], cluster.machines[3]
+    if "n4 was drained." not in cluster.type(server, "muster remove-node n4 --force --reason test --timeout 80s"):
+        raise LabError("remove-node did not drain n4")
+    wait_until("the end of n4's components", lambda: not worker.shell("systemctl show --property Id 'muster-*'"))
+    cluster.type(worker, "muster leave")
+    cluster.join(worker)
+    cluster.wait_until_whole(server)
+
+
+PROCEDURES = {"remove-node": remove_node, "rotate-ca": rotate_ca, "recover": recover}

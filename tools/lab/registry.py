@@ -1,0 +1,104 @@
+"""The lab's images. As a program, it serves them in place of every other registry, and answers DNS."""
+
+import contextlib
+import hashlib
+import http.server
+import io
+import json
+import os
+import re
+import socket
+import tarfile
+import threading
+from collections.abc import Sequence
+from pathlib import Path
+
+from machines import DESK, ENVIRONMENT, LAB
+
+IMAGES = LAB / "images"
+
+
+def store(kind: str, content: bytes) -> dict[str, str | int]:
+    """Stores a blob, and returns its descriptor."""
+    digest = "sha256:" + hashlib.sha256(content).hexdigest()
+    (IMAGES / "blobs").mkdir(parents=True, exist_ok=True)
+    if not (IMAGES / "blobs" / digest).exists():
+        (new := IMAGES / f"new-{os.getpid()}").write_bytes(content)
+        new.rename(IMAGES / "blobs" / digest)
+    return {"mediaType": f"application/vnd.oci.image.{kind}", "digest": digest, "size": len(content)}
+
+
+def layer(source: Path) -> dict[str, str | int]:
+    content = io.BytesIO()
+    with tarfile.open(fileobj=content, mode="w") as archive:
+        for path in sorted(source.iterdir()) if source.is_dir() else [source]:
+            archive.add(path, path.name)
+    return store("layer.v1.tar", content.getvalue())
+
+
+def add_image(
+    name: str,
+    sources: Sequence[Path],
+    entrypoint: list[str] | None = None,
+    cmd: list[str] | None = None,
+    user: str = "",
+) -> None:
+    """Makes an image with a layer for each folder or program. A tag is a link to its manifest."""
+    layers = [layer(source) for source in sources]
+    if entrypoint is None and sources[-1].is_file():
+        entrypoint = ["/" + sources[-1].name]
+    settings = {
+        "os": "linux",
+        "architecture": {"x86_64": "amd64", "aarch64": "arm64"}[os.uname().machine],
+        "config": {"Entrypoint": entrypoint, "Cmd": cmd, "User": user, "Env": [f"PATH={ENVIRONMENT['PATH']}"]},
+        "rootfs": {"type": "layers", "diff_ids": [layer["digest"] for layer in layers]},
+    }
+    content = {"schemaVersion": 2, "config": store("config.v1+json", json.dumps(settings).encode()), "layers": layers}
+    manifest = store("manifest.v1+json", json.dumps(content).encode())
+    if "/" not in name:
+        name = "library/" + name
+    if "." not in name.partition("/")[0]:
+        name = "docker.io/" + name
+    tag = IMAGES / "tags" / (name if ":" in name else name + ":latest")
+    tag.parent.mkdir(parents=True, exist_ok=True)
+    tag.unlink(missing_ok=True)
+    tag.symlink_to(IMAGES / "blobs" / str(manifest["digest"]))
+
+
+class Registry(http.server.BaseHTTPRequestHandler):
+    def do_GET(self) -> None:
+        match = re.fullmatch(r"/v2/([\w./-]+)/(manifests|blobs)/([\w.:-]+)\?ns=([\w.-]+)", self.path)
+        if not match or ".." in self.path:
+            return self.send_error(404)
+        name, kind, reference, host = match.groups()
+        path = f"blobs/{reference}" if ":" in reference else f"tags/{host}/{name}:{reference}"
+        if not (file := (IMAGES / path).resolve()).exists():
+            return self.send_error(404)
+        self.send_response(200)
+        if kind == "manifests":
+            self.send_header("Content-Type", "application/vnd.oci.image.manifest.v1+json")
+        self.send_header("Content-Length", str(file.stat().st_size))
+        self.send_header("Docker-Content-Digest", file.name)
+        self.end_headers()
+        if self.command == "GET":
+            with open(file, "rb") as content:
+                self.connection.sendfile(content)
+        return None
+
+    do_HEAD = do_GET
+
+
+def serve() -> None:
+    registry = http.server.ThreadingHTTPServer((DESK, 5000), Registry)
+    threading.Thread(target=registry.serve_forever, daemon=True).start()
+    with socket.socket(type=socket.SOCK_DGRAM) as dns:
+        dns.bind((DESK, 53))
+        while True:
+            query, client = dns.recvfrom(4096)
+            question = query[12 : query.find(0, 12) + 5]
+            with contextlib.suppress(OSError):  # NXDOMAIN
+                dns.sendto(query[:2] + b"\x81\x83\0\1" + bytes(6) + question, client)
+
+
+if __name__ == "__main__":
+    serve()
