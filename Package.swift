@@ -180,7 +180,8 @@ let package = Package(
     .target(
       name: "Components",
       dependencies: [
-        "Membership", "YAML", "Transport", "CLinux", "LocalNode",
+        "Membership", "Projections", "YAML", "Transport", "CLinux", "LocalNode",
+        .product(name: "NIOPosix", package: "swift-nio"),
         .product(name: "AsyncHTTPClient", package: "async-http-client"),
         .product(name: "Crypto", package: "swift-crypto"),
         .product(name: "Logging", package: "swift-log"),

@@ -35,6 +35,25 @@ enum ChildProcess {
   /// - Throws: `Failure` if it fails, or has not ended after half a minute.
   @discardableResult
   static func run(_ words: [String]) async throws -> [String] {
+    let (status, lines) = try await run(words, reading: lastLines)
+    guard status == 0 else {
+      throw Failure("\(words[0]) \(ending(status))" + (lines.last.map { ": \($0)" } ?? ""))
+    }
+    return lines
+  }
+
+  /// Runs a program to its end, and returns its status and all of its output.
+  static func output(of words: [String]) async throws -> (status: Int32, text: String) {
+    try await run(words) { descriptor in
+      var bytes = [UInt8](repeating: 0, count: max(0, Int(lseek(descriptor, 0, SEEK_END))))
+      let count = max(0, pread(descriptor, &bytes, bytes.count, 0))
+      return String(decoding: bytes[..<count], as: UTF8.self)
+    }
+  }
+
+  private static func run<Output>(_ words: [String], reading read: (Int32) -> Output) async throws
+    -> (Int32, Output)
+  {
     let output = clinux_memory_file("output")
     guard output >= 0 else { throw Failure.system("keep the output of", words[0]) }
     defer { close(output) }
@@ -50,11 +69,7 @@ enum ChildProcess {
       }
       try? await Task.sleep(for: .milliseconds(10))
     }
-    let lines = lastLines(of: output)
-    guard status == 0 else {
-      throw Failure("\(words[0]) \(ending(status))" + (lines.last.map { ": \($0)" } ?? ""))
-    }
-    return lines
+    return (status, read(output))
   }
 
   /// Describes a status of waitpid(2).

@@ -1,6 +1,6 @@
 import FoundationEssentials
 package import LocalNode
-import Membership
+package import Membership
 import NIOCore
 
 /// A program of Kubernetes. They start in this order.
@@ -21,7 +21,7 @@ package enum Component: String, CaseIterable, Codable, CodingKeyRepresentable, S
 package struct ComponentNode: Sendable {
   var directory: DataDirectory
   var id: NodeID
-  var name: String
+  package private(set) var name: String
   var role: NodeRole
   /// The IP address at which other nodes reach it, and the one that its servers bind to.
   var address: Host
@@ -42,10 +42,12 @@ package struct ComponentNode: Sendable {
   var loopback: Host { address.isLoopback ? address : .ipv4(0x7f00_0001) }
   var isIPv6: Bool { if case .ipv6 = address { true } else { false } }
 
-  /// The node's own API server, as `HOST:PORT`.
-  package var apiserver: String {
-    "\((listen.isUnspecified ? .ipv4(0x7f00_0001) : listen).bracketed):\(port)"
+  /// The node's own API server.
+  var apiserver: Address? {
+    Address(host: listen.isUnspecified ? .ipv4(0x7f00_0001) : listen, port: UInt16(clamping: port))
   }
+  /// Where its own requests to Kubernetes go; nil on a worker without a proxy.
+  package var anyAPIServer: Address? { proxy ?? (role == .worker ? nil : apiserver) }
 }
 
 extension ComponentNode {

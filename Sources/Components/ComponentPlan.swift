@@ -104,8 +104,12 @@ struct ComponentPlan: Sendable {
       "requestheader-group-headers": "X-Remote-Group",
       "requestheader-username-headers": "X-Remote-User",
       "profiling": "false",
+      // Proxies learn in time that it has lost its datastore.
+      "etcd-healthcheck-timeout": "1s",
+      "etcd-readycheck-timeout": "1s",
+      // It serves until kube-proxy on every node has taken it out of the Service.
+      "shutdown-delay-duration": "3s",
       // Otherwise open watches delay every stop by a minute.
-      "shutdown-send-retry-after": "true",
       "shutdown-watch-termination-grace-period": "2s",
     ]
   }

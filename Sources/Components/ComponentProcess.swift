@@ -32,11 +32,11 @@ struct ComponentProcess: Sendable {
     }
   }
 
-  /// Ends it, by force after ten seconds.
-  func stop() async {
+  /// Ends it by force: at once, or after ten seconds in which it may end by itself.
+  func stop(isOrderly: Bool = true) async {
     // A task of its own, since a cancelled one cannot sleep.
     await Task {
-      for signal in [SIGTERM, SIGKILL] where ending() == nil {
+      for signal in isOrderly ? [SIGTERM, SIGKILL] : [SIGKILL] where ending() == nil {
         kill(-pid, signal)
         for _ in 0..<500 {
           guard ending() == nil else { return }

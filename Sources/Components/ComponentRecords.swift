@@ -17,6 +17,8 @@ struct ComponentRecords: Codable, Equatable, Sendable {
   var option: String?
   var folder: String?
   var isStopped = false
+  /// How many starts of the agent in a row have neither lasted nor ended in an orderly way.
+  var unsteadyStarts: Int?
   /// The last flags of the operator with which each component came up.
   var provenFlags: [Component: ComponentFlags] = [:]
   var rejections: [Component: Rejection] = [:]

@@ -1,4 +1,5 @@
 import LocalNode
+import Transport
 
 /// Something that an operator has to know about a component.
 struct ComponentProblem: Error, Equatable {
@@ -15,6 +16,13 @@ final class ComponentState {
   var restarts = 0
   /// Whether an operator asked for a restart.
   var mustRestart = false
+  /// Whether an earlier agent started the process, and it has not been ready since.
+  var isOrphan = false
+  /// Whether an API server is kept from starting.
+  var isHeld = false
+  /// Whether a kubelet may have registered its Node, and since when that is gone.
+  var mayBeRegistered = false
+  var unregisteredSince: Duration?
 
   /// The operator's flags in use; nil until their file is read.
   var overrides: ComponentFlags?
@@ -22,6 +30,8 @@ final class ComponentState {
   var plan: ComponentPlan?
   var inputs: String?
   var nextCheck = Duration.zero
+  /// The credentials with which an API server is asked whether it is ready.
+  var credentials: ClientCredentials?
 
   /// Why it last ended, or is not ready.
   var failure: ComponentProblem?

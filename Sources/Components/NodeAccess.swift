@@ -6,81 +6,106 @@
 //
 // Every control-plane node makes the same changes, and each can be repeated.
 
-package import Membership
+import Membership
 import NIOHTTP1
 
 /// What Kubernetes has of the members.
 struct NodeAccess: Equatable {
-  enum Change: Equatable {
+  enum Change: Hashable {
+    /// Ends the rights of a former member.
+    case revoke(NodeID)
+    /// Deletes its role, and before that the Node with that name, if one is given.
+    case remove(NodeID, node: String?)
     case grant(NodeID, name: String)
-    /// Also deletes the Node with that name, if one is given.
-    case revoke(NodeID, node: String?)
     case label(node: String, isControlPlane: Bool)
+    /// A kubelet reports only addresses of its own interfaces, so behind NAT it reports none.
+    case address(node: String, Host)
+    /// Lets API servers call kubelets.
+    case admitAPIServers
+  }
+
+  struct NodeSummary: Equatable {
+    var isLabelled = false
+    var address: String?
+    /// The last address that muster gave it.
+    var givenAddress: String?
+    /// Why it is not Ready; nil if it is.
+    var unreadiness: String?
   }
 
   static let prefix = "muster:node:"
   static let apiserverUser = "kube-apiserver-kubelet-client"
   static let controlPlaneLabel = "node-role.kubernetes.io/control-plane"
+  static let addressAnnotation = "muster/address"
 
-  var roles: Set<NodeID> = []
-  var bindings: Set<NodeID> = []
-  /// The Nodes, and whether they are labelled as control-plane nodes.
-  var nodes: [String: Bool] = [:]
+  /// The objects by their names.
+  var roles: [String: Bool] = [:]
+  var bindings: [String: Bool] = [:]
+  var nodes: [String: NodeSummary] = [:]
 
-  /// Returns the changes after which Kubernetes agrees with the log.
+  private func hasRights(_ id: NodeID) -> Bool {
+    roles["\(Self.prefix)\(id)"] != nil && bindings["\(Self.prefix)\(id)"] != nil
+  }
+
+  /// Returns the changes after which Kubernetes agrees with the log, revocations first. None
+  /// depends on another.
   func changes(toward cluster: Cluster) -> [Change] {
-    var changes: [Change] = []
-    for id in roles.union(bindings).sorted() {
-      let gone = cluster.departed(id)
-      // An unknown id may be that of a member which this node's log does not have yet.
-      guard gone != nil || cluster.node(id)?.record.isArbiter == true else { continue }
+    // An unknown id may be that of a member which this node's log does not have yet.
+    func former(_ names: some Sequence<String>) -> [NodeID] {
+      Set(names).compactMap { NodeID(String($0.trimmingPrefix(Self.prefix))) }
+        .filter { cluster.departed($0) != nil || cluster.node($0)?.record.isArbiter == true }
+        .sorted()
+    }
+    var changes: [Change] = former(bindings.keys).map { .revoke($0) }
+    for id in former(Array(roles.keys) + bindings.keys) {
       let name = cluster.name(of: id)
       let isTaken = cluster.node(named: name).map { $0.isActive && !$0.record.isArbiter } ?? false
       // The machines of a restored cluster come back, and their pods must go on.
-      changes.append(.revoke(id, node: isTaken || gone?.how == .clusterSuperseded ? nil : name))
+      let stays = isTaken || cluster.departed(id)?.how == .clusterSuperseded
+      changes.append(.remove(id, node: stays ? nil : name))
     }
-    for member in cluster.kubelets {
-      if !roles.contains(member.id) || !bindings.contains(member.id) {
-        changes.append(.grant(member.id, name: member.name))
-      }
-      if nodes[member.name] == !member.isControlPlane {
+    for member in cluster.nodes where member.isActive && member.record.kubernetes != nil {
+      if !hasRights(member.id) { changes.append(.grant(member.id, name: member.name)) }
+      guard let node = nodes[member.name] else { continue }
+      if node.isLabelled != member.isControlPlane {
         changes.append(.label(node: member.name, isControlPlane: member.isControlPlane))
       }
+      let host = member.record.endpoints.cluster.host
+      guard node.address == nil || node.address == node.givenAddress, !host.isLoopback else {
+        continue
+      }
+      if node.address != "\(host.resolved)" {
+        changes.append(.address(node: member.name, host.resolved))
+      }
     }
+    if bindings["muster:" + Self.apiserverUser] == nil { changes.append(.admitAPIServers) }
     return changes
   }
-}
 
-extension Cluster {
-  /// The members on which muster runs a kubelet.
-  fileprivate var kubelets: [Member] { nodes.filter { $0.isActive && $0.record.kubernetes != nil } }
-}
-
-extension AdminClient {
-  private static let roles = "/apis/rbac.authorization.k8s.io/v1/clusterroles"
-  private static let bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
-
-  /// Makes Kubernetes agree with the log.
-  /// - Returns: whether every control-plane node has registered, and so has its label.
-  package func reconcile(_ cluster: Cluster) async throws -> Bool {
-    func ids(_ objects: [Metadata]) -> Set<NodeID> {
-      Set(objects.compactMap { NodeID(String($0.name.trimmingPrefix(NodeAccess.prefix))) })
+  /// Returns why members cannot run pods. Arbiters are not meant to.
+  func problems(in cluster: Cluster) -> [NodeID: String] {
+    var problems: [NodeID: String] = [:]
+    for member in cluster.nodes where member.isActive && !member.record.isArbiter {
+      let (node, isOurs) = (nodes[member.name], member.record.kubernetes != nil)
+      if isOurs, !hasRights(member.id) {
+        problems[member.id] = "the kubelet has no rights in Kubernetes"
+      } else if let node {
+        problems[member.id] =
+          node.unreadiness ?? (node.address == nil ? "the Node has no address" : nil)
+      } else {
+        problems[member.id] =
+          isOurs || member.record.isKeyless ? "the Node is missing" : "no kubelet runs there"
+      }
     }
-    let own = "?labelSelector=app.kubernetes.io%2Fmanaged-by%3Dmuster"
-    let bindings = try await list(Self.bindings + own)
-    var access = NodeAccess(roles: ids(try await list(Self.roles + own)), bindings: ids(bindings))
-    for node in try await list("/api/v1/nodes") {
-      access.nodes[node.name] = node.labels?[NodeAccess.controlPlaneLabel] != nil
-    }
-    for change in access.changes(toward: cluster) { try await apply(change) }
-    let name = "muster:" + NodeAccess.apiserverUser
-    if !bindings.contains(where: { $0.name == name }) {
-      try await bind(name, user: NodeAccess.apiserverUser, role: "system:kubelet-api-admin")
-    }
-    return cluster.kubelets.allSatisfy { !$0.isControlPlane || access.nodes[$0.name] != nil }
+    return problems
   }
+}
 
-  private func apply(_ change: NodeAccess.Change) async throws {
+extension KubernetesClient {
+  static let roles = "/apis/rbac.authorization.k8s.io/v1/clusterroles"
+  static let bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
+
+  func apply(_ change: NodeAccess.Change) async throws {
     switch change {
     case .grant(let id, let name):
       let user = NodeAccess.prefix + id.description
@@ -95,16 +120,27 @@ extension AdminClient {
         """
       try await create(user, in: Self.roles, rules)
       try await bind(user, user: user, role: user)
-    case .revoke(let id, let node):
+    case .revoke(let id):
       try await send(.DELETE, "\(Self.bindings)/\(NodeAccess.prefix)\(id)", tolerating: [404])
+    case .remove(let id, let node):
       if let node { try await send(.DELETE, "/api/v1/nodes/\(node)", tolerating: [404]) }
-      // The role goes last: while it exists, an interrupted revocation is repeated.
+      // The role goes last: while it exists, an interrupted removal is repeated.
       try await send(.DELETE, "\(Self.roles)/\(NodeAccess.prefix)\(id)", tolerating: [404])
     case .label(let node, let isControlPlane):
       let label = "\(quoted(NodeAccess.controlPlaneLabel)): \(isControlPlane ? quoted("") : "null")"
       try await send(
         .PATCH, "/api/v1/nodes/\(node)", #"{"metadata": {"labels": {\#(label)}}}"#,
         tolerating: [404])
+    case .address(let node, let host):
+      let patch = """
+        {"metadata": {"annotations": {\(quoted(NodeAccess.addressAnnotation)): \(quoted("\(host)"))}},
+         "status": {"addresses": [{"type": "InternalIP", "address": \(quoted("\(host)"))},
+                                  {"type": "Hostname", "address": \(quoted(node))}]}}
+        """
+      try await send(.PATCH, "/api/v1/nodes/\(node)/status", patch, tolerating: [404])
+    case .admitAPIServers:
+      let user = NodeAccess.apiserverUser
+      try await bind("muster:" + user, user: user, role: "system:kubelet-api-admin")
     }
   }
 

@@ -122,7 +122,7 @@ extension Supervisor {
   }
 
   /// Waits for a whole round that begins after this call.
-  private func nextRound() async throws {
+  func nextRound() async throws {
     let end = rounds + (isInRound ? 2 : 1)
     wake()
     try await wait { rounds >= end }

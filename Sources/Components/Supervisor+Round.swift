@@ -11,7 +11,9 @@ extension Supervisor {
 
   func supervise(_ component: Component) async {
     guard let state = states[component] else { return }
+    if component == .apiserver, await holdAPIServer(state) { return }
     await observe(component, state)
+    if component == .kubelet { checkRegistration(state) }
     // What runs goes on while the programs are unusable.
     guard let programs, folderProblem == nil else { return }
     guard programs.components.contains(component) else { return await stop(state) }
@@ -55,11 +57,12 @@ extension Supervisor {
     else { return true }
     if state.process != nil, !state.mustRestart { return server.isSettled }
     // If it fails, the proxy leads to other API servers.
-    return server.isReady || server.failure != nil || server.obstacle != nil
+    return server.isReady || server.isHeld || server.failure != nil || server.obstacle != nil
   }
 
-  private func stop(_ state: ComponentState) async {
-    await state.process?.stop()
+  func stop(_ state: ComponentState, isOrderly: Bool = true) async {
+    await state.process?.stop(isOrderly: isOrderly)
+    (state.isOrphan, state.mayBeRegistered) = (false, false)
     (state.process, state.verdict, state.mustRestart) = (nil, .starting, false)
   }
 
@@ -74,8 +77,10 @@ extension Supervisor {
     launcher.rotateLog(component)
     // The plan says where it answers.
     guard let plan = state.plan, process.inputs == state.inputs else { return }
-    let answer = await ask(plan.readinessURL)
+    let answer = await ask(plan.readinessURL, with: state.credentials)
     guard !Task.isCancelled else { return }
+    if component == .apiserver { await restartIfOrphaned(state, answer) }
+    guard state.process != nil else { return }
     let before = state.verdict
     state.verdict = state.policy.observe(answer, at: now)
     switch state.verdict {
@@ -123,8 +128,11 @@ extension Supervisor {
       plan: plan, server: try await server(programs.release), now: .now,
       fetch: { [host] in try await host.certificate($0) })
     let digest = try await files.update()
-    state.plan = plan
-    state.inputs = "\(programs.release),\(percentEncoded(programs.path)),\(digest)"
+    let inputs = "\(programs.release),\(percentEncoded(programs.path)),\(digest)"
+    if component == .apiserver, inputs != state.inputs {
+      state.credentials = node.directory.readinessCredentials()
+    }
+    (state.plan, state.inputs) = (plan, inputs)
     if let runtime = plan.runtime, state.isOutdated, !node.directory.exists(runtime) {
       (state.inputs, state.nextCheck) = (nil, .zero)
       throw ComponentProblem(
@@ -144,7 +152,7 @@ extension Supervisor {
     }
     // A component must not be newer than an API server that it calls.
     guard let proxy = node.proxy, await !host.hasAPIServer(before: release) else {
-      return node.apiserver
+      return node.apiserver?.description ?? ""
     }
     return "\(proxy)"
   }

@@ -9,6 +9,8 @@ package import Membership
 package import NIOCore
 import NIOHTTP1
 import NIOSSL
+import Synchronization
+import Transport
 
 /// What the components of a node need from its cluster.
 package protocol ComponentHost: Sendable {
@@ -18,6 +20,8 @@ package protocol ComponentHost: Sendable {
   func skewViolation(of release: KubernetesRelease) async throws -> String?
   /// Returns whether another API server is a minor version behind this release.
   func hasAPIServer(before release: KubernetesRelease) async -> Bool
+  /// Asks the API servers of the other nodes, and returns whether one is ready.
+  func hasOtherReadyAPIServer() async -> Bool
   /// Returns whether this node is in contact with a majority of the control plane.
   func isAvailable() async -> Bool
   /// Has the log record the release that this node runs.
@@ -44,6 +48,11 @@ package actor Supervisor {
   private(set) var rounds = 0
   private(set) var isInRound = false
   var isChanging = false
+  /// When the rounds began, and until when the API server stays away if another one is ready.
+  var began = Duration.zero
+  var heldUntil = Duration.zero
+  /// Whether Kubernetes has this node's Node; nil if that is unknown.
+  nonisolated let hasNode = Mutex<Bool?>(nil)
   private(set) var task: Task<Void, Never>?
   private var pause: Task<Void, any Error>?
 
@@ -59,10 +68,6 @@ package actor Supervisor {
     (self.node, self.host, self.logger) = (node, host, logger)
     launcher = ComponentLauncher(node.directory)
     var configuration = ClusterClient.configuration
-    // The checks send no secret, and some components sign their own certificates.
-    configuration.tlsConfiguration = .makeClientConfiguration()
-    configuration.tlsConfiguration?.certificateVerification = .none
-    configuration.tlsConfiguration?.trustRoots = .certificates([])
     configuration.httpVersion = .http1Only
     http = HTTPClient(eventLoopGroupProvider: .shared(group), configuration: configuration)
     var stored = ComponentRecords.load(node.directory)
@@ -81,7 +86,10 @@ package actor Supervisor {
     for process in launcher.running() {
       states[process.component]?.process = process
       states[process.component]?.policy.started(at: now)
+      states[process.component]?.isOrphan = true
+      states[process.component]?.mayBeRegistered = true
     }
+    noteStart()
     task = Task {
       while !Task.isCancelled {
         isInRound = true
@@ -100,6 +108,8 @@ package actor Supervisor {
     wake()
     await task?.value
     try? await http.shutdown()
+    records.unsteadyStarts = nil
+    try? saveRecords()
   }
 
   func wake() { pause?.cancel() }
@@ -107,7 +117,9 @@ package actor Supervisor {
   /// Stops components and deletes their credentials, unless they are those of `node`.
   package static func clear(_ directory: DataDirectory, keeping node: ComponentNode?) async {
     guard node != nil || directory.exists(directory.components) else { return }
-    await stop(ComponentLauncher(directory).running().filter { $0.scope != node?.scope })
+    await stop(
+      ComponentLauncher(directory).running().filter { $0.scope != node?.scope }, hasDatastore: false
+    )
     var records = ComponentRecords.load(directory)
     guard node == nil || records.scope != node?.scope else { return }
     try? directory.removeTree(ComponentFile.folder(in: directory))
@@ -117,18 +129,19 @@ package actor Supervisor {
 
   /// Stops the components of a node whose agent does not run, until `muster kubernetes start`.
   package static func stop(_ directory: DataDirectory) async throws {
-    await stop(ComponentLauncher(directory).running())
+    await stop(ComponentLauncher(directory).running(), hasDatastore: false)
     var records = ComponentRecords.load(directory)
     records.isStopped = true
     try records.save(directory)
   }
 
-  private static func stop(_ processes: [ComponentProcess]) async {
+  /// - Parameter hasDatastore: whether the API server has the datastore that its clients know.
+  private static func stop(_ processes: [ComponentProcess], hasDatastore: Bool) async {
     // The API server is the last, so that the others can still write.
     for isLast in [false, true] {
       await withDiscardingTaskGroup { stops in
         for process in processes where (process.component == .apiserver) == isLast {
-          stops.addTask { await process.stop() }
+          stops.addTask { await process.stop(isOrderly: hasDatastore || !isLast) }
         }
       }
     }
@@ -137,8 +150,9 @@ package actor Supervisor {
   private func round() async {
     // On a full disk, a later round saves them.
     defer { try? saveRecords() }
+    if now - began >= Self.steadyAfter { records.unsteadyStarts = nil }
     guard !records.isStopped else {
-      await Self.stop(states.values.compactMap(\.process))
+      await Self.stop(states.values.compactMap(\.process), hasDatastore: true)
       for component in Component.allCases { states[component] = ComponentState() }
       return
     }
@@ -201,14 +215,25 @@ package actor Supervisor {
 
   // MARK: Readiness
 
-  func ask(_ url: String?) async -> RestartPolicy.Answer {
+  /// The checks send no secret, and some components sign their own certificates.
+  private static var tls: TLSConfiguration {
+    var tls = TLSConfiguration.makeClientConfiguration()
+    (tls.certificateVerification, tls.trustRoots) = (.none, .certificates([]))
+    return tls
+  }
+
+  func ask(_ url: String?, with credentials: ClientCredentials?) async -> RestartPolicy.Answer {
     guard let url else { return .ready }
-    guard let response = try? await http.execute(HTTPClientRequest(url: url), timeout: .seconds(3))
-    else { return .silence }
+    var request = HTTPClientRequest(url: url)
+    var tls = Self.tls
+    credentials?.apply(to: &tls)
+    request.tlsConfiguration = tls
+    guard let response = try? await http.execute(request, timeout: .seconds(3)) else {
+      return .silence
+    }
     // Reading the whole body lets the connection be reused.
     _ = await TimeLimit.run(.seconds(1)) { try? await response.body.collect(upTo: 64 << 10) }
-    // With 401, the operator turned anonymous requests off. An API server says 403 while it starts.
-    return [200, 401].contains(response.status.code) ? .ready : .unready
+    return response.status == .ok ? .ready : .unready
   }
 
   /// The state of all components.
@@ -223,5 +248,10 @@ package actor Supervisor {
     return answer
   }
 
-  package var isAPIServerReady: Bool { states[.apiserver]?.isReady == true }
+  package var runsKubeProxy: Bool { states[.proxy]?.process != nil }
+
+  /// Returns the value that a component's flag has.
+  package func flag(_ name: String, of component: Component) -> String? {
+    states[component]?.plan?.flags[name]
+  }
 }

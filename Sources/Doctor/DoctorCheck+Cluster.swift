@@ -100,9 +100,9 @@ extension DoctorCheck {
       guard let status = facts.agentStatus else { return .skip("the agent reports no status") }
       // MicroK8s workers have no agent, so their status is unknown; joining nodes get some time.
       let expected = status.nodes.filter {
-        $0.status != "Unknown" && !["left", "joining"].contains($0.state)
+        ($0.status != "Unknown" || $0.reason != nil) && !["left", "joining"].contains($0.state)
       }
-      let missing = expected.filter { $0.status != "Ready" }.map(\.name)
+      let missing = expected.filter { $0.status != "Ready" && $0.reason == nil }.map(\.name)
       return missing.isEmpty
         ? .pass("\(expected.count) of \(expected.count)")
         : .warn(

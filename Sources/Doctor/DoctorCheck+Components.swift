@@ -1,17 +1,17 @@
 // Checks of the Kubernetes that muster runs, and of what it needs beside muster.
 
-import FoundationEssentials
 import LocalNode
 import Membership
+import NIOCore
+import NIOPosix
 import Projections
 
 /// What the doctor knows about the Kubernetes that muster runs on this node.
 struct ComponentFacts: Sendable {
   var answer: ComponentsAnswer
   var hasRuntime = true
-  var hasNetworkConfiguration = true
+  var hasConntrack = true
 
-  static let networkFolder = "/etc/cni/net.d"
   var runtime: String { answer.runtime ?? "/run/containerd/containerd.sock" }
 
   /// Returns nil if the agent does not answer, or runs no Kubernetes.
@@ -21,11 +21,13 @@ struct ComponentFacts: Sendable {
         "GET", "/v1/kubernetes", timeout: .milliseconds(2500))
     else { return nil }
     var facts = ComponentFacts(answer: answer)
-    facts.hasRuntime = directory.exists(facts.runtime)
-    let files = (try? FileManager.default.contentsOfDirectory(atPath: networkFolder)) ?? []
-    facts.hasNetworkConfiguration = files.contains { name in
-      [".conf", ".conflist", ".json"].contains(where: name.hasSuffix)
-    }
+    let bootstrap = ClientBootstrap(group: .singletonMultiThreadedEventLoopGroup)
+    let runtime = try? await bootstrap.connectTimeout(.seconds(1))
+      .connect(unixDomainSocketPath: facts.runtime).get()
+    try? await runtime?.close()
+    facts.hasRuntime = runtime != nil
+    facts.hasConntrack = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin"]
+      .contains { directory.exists($0 + "/conntrack") }
     return facts
   }
 }
@@ -50,24 +52,45 @@ extension DoctorCheck {
       found.hasRuntime
         ? .pass(found.runtime)
         : .fail(
-          "there is none at \(found.runtime), so no pod runs here",
-          fix: "apt-get install containerd")
+          "none answers at \(found.runtime), so no pod runs here",
+          fix: "apt-get install containerd && systemctl start containerd")
     },
-    componentCheck("K8S-06", "network plugin") { facts, found in
-      found.hasNetworkConfiguration
-        ? .pass("configured in \(ComponentFacts.networkFolder)")
-        : .warn(
-          "\(ComponentFacts.networkFolder) has no configuration, so this Node stays NotReady; "
-            + "install a plugin once, on a control-plane node",
-          fix: facts.muster("kubectl apply -f \(flannel)"))
+    componentCheck("K8S-06", "network plugin") { facts, _ in
+      guard let own = facts.ownNode else { return .skip("the agent reports no status") }
+      guard let reason = own.reason else { return .pass("the kubelet reports a ready network") }
+      guard NodeRow.isLackOfNetwork(reason) else { return .skip("the Node is not Ready") }
+      return .warn(
+        "this Node stays NotReady: \(reason). Install a plugin once, on a control-plane node",
+        fix: facts.muster("kubectl apply -f \(flannel)"))
     },
     componentCheck("K8S-07", "cluster DNS") { facts, found in
-      guard let hasDNS = found.answer.hasDNS else { return .skip("no API server is ready here") }
-      return hasDNS
-        ? .pass("its service exists")
-        : .warn(
+      guard let hasDNS = found.answer.hasDNS else { return .skip("no API server answers") }
+      guard let address = found.answer.dnsAddress else {
+        return .warn(
           "there is none, so pods cannot resolve names",
           fix: facts.muster("kubectl apply -f /usr/share/doc/muster/examples/dns.yaml"))
+      }
+      return hasDNS
+        ? .pass("\(address) answers")
+        : .warn(
+          "no answer from \(address), so pods here cannot resolve names",
+          next: facts.muster("kubectl -n kube-system get pods -l k8s-app=kube-dns -o wide"))
+    },
+    componentCheck("K8S-08", "this node in Kubernetes") { facts, _ in
+      guard let own = facts.ownNode else { return .skip("the agent reports no status") }
+      guard let reason = own.reason else { return .pass("its Node is Ready") }
+      if NodeRow.isLackOfNetwork(reason) { return .skip("it waits for a network plugin") }
+      return .fail("it is not Ready: \(reason)", next: facts.muster("status"))
+    },
+    componentCheck("K8S-09", "conntrack") { _, found in
+      guard found.answer.components.contains(where: { $0.name == "kube-proxy" }) else {
+        return .skip("muster runs no kube-proxy here")
+      }
+      return found.hasConntrack
+        ? .pass("installed")
+        : .warn(
+          "it is missing, so pods here keep their connections to an API server that fails",
+          fix: "apt-get install conntrack")
     },
   ]
 
@@ -77,6 +100,15 @@ extension DoctorCheck {
   ) -> DoctorCheck {
     DoctorCheck(id, title) { facts in
       facts.components.map { evaluate(facts, $0) } ?? .skip("no agent runs Kubernetes here")
+    }
+  }
+}
+
+extension DoctorFacts {
+  /// This node as `muster status` shows it; nil unless that knows of its Node.
+  fileprivate var ownNode: ReportedStatus.Node? {
+    agentStatus?.nodes.first {
+      $0.name == node.value?.name && ($0.status == "Ready" || $0.reason != nil)
     }
   }
 }

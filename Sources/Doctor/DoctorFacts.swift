@@ -115,6 +115,8 @@ struct DoctorFacts: Sendable {
       var role: String
       var status: String
       var state: String
+      /// Why the Node of a member in contact is not Ready.
+      var reason: String?
     }
     var highAvailability: Bool
     var canLose: Int

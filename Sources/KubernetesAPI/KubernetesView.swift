@@ -63,7 +63,7 @@ package struct KubernetesView: Sendable {
   {
     var readiness = NodeReadiness()
     for row in NodeTable(cluster, now: now, observedHealth: health).rows {
-      readiness.statuses[row.id] = row.status
+      readiness.statuses[row.id] = row.agentStatus
       if row.isHere {
         readiness.contacts[row.id] = now
       } else if let age = row.contactAge {

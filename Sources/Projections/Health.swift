@@ -1,5 +1,6 @@
 // Judges the cluster's health by a list of assertions. The result is a pure function of the
-// gathered facts. What could not be checked counts as failed.
+// gathered facts. What could not be checked counts as failed, but a node that is away fails only the
+// first assertion that misses it.
 
 package import Membership
 
@@ -143,8 +144,7 @@ extension HealthFacts {
 
   fileprivate var voters: (Bool, String) {
     let all = Set(cluster.voters + cluster.outgoingVoters).sorted()
-    let healthy = observedHealth.hasLeader ? observedHealth.healthyVoters : []
-    let missing = all.filter { !healthy.contains($0) }.map { cluster.name(of: $0) }
+    let missing = missingVoters
     guard observedHealth.hasLeader else { return (false, "unknown without a leader") }
     if let names = unobservedNodes { return (false, names) }
     return missing.isEmpty
@@ -159,10 +159,19 @@ extension HealthFacts {
     return names.isEmpty ? nil : notHeardFrom(names)
   }
 
-  /// Says which nodes did not answer; nil if all did.
-  private var missingAnswers: String? {
-    let unanswered = replicas.filter { $0.applied == nil }.map(\.name)
-    return unanswered.isEmpty ? nil : "\(joinedList(unanswered, "and")) did not answer"
+  /// The names of the voters that the assertion `voters` reports.
+  private var missingVoters: [String] {
+    guard observedHealth.hasLeader, unobservedNodes == nil else { return [] }
+    return Set(cluster.voters + cluster.outgoingVoters).subtracting(observedHealth.healthyVoters)
+      .sorted().map { cluster.name(of: $0) }
+  }
+
+  /// The names of the nodes that did not answer. The assertion `voters` or `applied` reports them.
+  private var silent: [String] { replicas.filter { $0.applied == nil }.map(\.name) }
+
+  /// Returns the result of an assertion that holds for all nodes that answered.
+  private func holds(_ detail: String) -> (Bool, String) {
+    (true, silent.isEmpty ? detail : "\(detail); without \(joinedList(silent, "and"))")
   }
 
   fileprivate var applied: (Bool, String) {
@@ -171,11 +180,10 @@ extension HealthFacts {
       guard let applied = replica.applied, newest - applied > Health.lagLimit else { return nil }
       return "\(replica.name) is \(newest - applied) entries behind"
     }
-    let unanswered = replicas.filter { $0.applied == nil }.map { replica in
-      "\(replica.name): \(replica.problem ?? "it did not answer")"
-    }
+    let unanswered = replicas.filter { $0.applied == nil && !missingVoters.contains($0.name) }
+      .map { "\($0.name): \($0.problem ?? "it did not answer")" }
     let problems = unanswered + behind
-    return problems.isEmpty ? (true, "index \(newest)") : (false, problems.joined(separator: "; "))
+    return problems.isEmpty ? holds("index \(newest)") : (false, problems.joined(separator: "; "))
   }
 
   fileprivate var history: (Bool, String) {
@@ -185,8 +193,7 @@ extension HealthFacts {
         false, "\(joinedList(divergent, "and")) \(verb) from the others at index \(comparedAt)"
       )
     }
-    if let problem = missingAnswers { return (false, problem) }
-    return (true, "the same hash at index \(comparedAt)")
+    return holds("the same hash at index \(comparedAt)")
   }
 
   /// Machines left over from a preceding cluster are not a fault.
@@ -199,13 +206,23 @@ extension HealthFacts {
 
   /// Nil if muster runs no Kubernetes.
   fileprivate var kubernetes: (Bool, String)? {
-    let problems = alerts.filter { $0.kind == Alert.kubernetes }.map(\.text)
+    var problems = alerts.filter { $0.kind == Alert.kubernetes }.map(\.text)
+    guard cluster.runsKubernetes || !problems.isEmpty else { return nil }
+    let table = NodeTable(cluster, now: cluster.lastTime, observedHealth: observedHealth)
+    let servers = cluster.runsKubernetes ? cluster.apiServers : []
+    let unready = servers.filter { !$0.servesKubernetes(observedHealth) }.map(\.name)
+    let unreported = unready.filter { !silent.contains($0) }
+    if !unreported.isEmpty {
+      problems.append("no API server is ready on \(joinedList(unreported, "and"))")
+    }
+    var reachable = table
+    reachable.rows.removeAll { silent.contains($0.name) }
+    problems += reachable.reasons
     guard problems.isEmpty else { return (false, problems.joined(separator: "; ")) }
-    guard cluster.runsKubernetes else { return nil }
-    let unready = cluster.apiServers.filter { !$0.apiserverReady }.map(\.name)
-    return unready.isEmpty
-      ? (true, "\(counted(cluster.apiServers.count, "API server")) ready")
-      : (false, "no API server is ready on \(joinedList(unready, "and"))")
+    let nodes = table.rows.filter { !$0.isArbiter && $0.state != .left }
+    return holds(
+      "\(servers.count - unready.count) of \(counted(servers.count, "API server")) and "
+        + "\(nodes.count { $0.status == .ready }) of \(counted(nodes.count, "Node")) ready")
   }
 
   fileprivate var roles: (Bool, String) {
@@ -240,21 +257,19 @@ extension HealthFacts {
   }
 
   fileprivate func clocks(_ limit: Int64) -> (Bool, String) {
-    if let problem = missingAnswers { return (false, problem) }
     let known = replicas.compactMap { replica in
       replica.clockAhead.map { (name: replica.name, ahead: $0, error: replica.clockError) }
     }
     guard let first = known.min(by: { $0.ahead < $1.ahead }),
       let last = known.max(by: { $0.ahead < $1.ahead })
-    else { return (true, "one clock") }
+    else { return holds("one clock") }
     let difference = last.ahead - first.ahead
     return difference - first.error - last.error <= limit
-      ? (true, "\(difference) ms at most")
+      ? holds("\(difference) ms at most")
       : (false, "\(last.name) is \(difference) ms ahead of \(first.name)")
   }
 
   fileprivate func space(_ leastFree: Int, _ mostFill: Double) -> (Bool, String) {
-    if let problem = missingAnswers { return (false, problem) }
     var short: [String] = []
     for replica in replicas {
       guard let free = replica.diskFree, let fill = replica.logUsage else { continue }
@@ -262,18 +277,20 @@ extension HealthFacts {
       if fill >= mostFill { short.append("\(replica.name)'s log is \(Int(fill * 100)) % full") }
     }
     let least = replicas.compactMap(\.diskFree).min().map { "\($0 >> 20) MiB free at least" }
-    return short.isEmpty ? (true, least ?? "") : (false, short.joined(separator: "; "))
+    return short.isEmpty ? holds(least ?? "") : (false, short.joined(separator: "; "))
   }
 
   fileprivate var suspicion: (Bool, String) {
     // The leader is alive, but leaders of older releases do not record their own recovery.
-    let suspected = cluster.controlPlane
+    let answering = cluster.controlPlane.filter { !silent.contains($0.name) }
+    let suspected =
+      answering
       .filter { $0.isSuspected && !(observedHealth.hasLeader && $0.id == cluster.leader) }
       .map { "\($0.name) is suspected" }
-    let lost = cluster.controlPlane.filter { $0.replicaLostSince != nil }
+    let lost = answering.filter { $0.replicaLostSince != nil }
       .map { "\($0.name) lacks what it had acknowledged" }
     let all = suspected + lost
-    return all.isEmpty ? (true, "none") : (false, all.joined(separator: "; "))
+    return all.isEmpty ? holds("none") : (false, all.joined(separator: "; "))
   }
 
   fileprivate var workers: (Bool, String) {

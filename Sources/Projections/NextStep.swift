@@ -51,9 +51,10 @@ struct NextStep {
     // report may itself be a second old.
     let unreachable = nodes.rows.filter {
       $0.state != .joining && $0.state != .left && $0.state != .maintenance
-        && ($0.status == .notReady || unhealthyReasons[$0.id] == .link)
+        && ($0.agentStatus == .notReady || unhealthyReasons[$0.id] == .link)
     }
     if !unreachable.isEmpty { return removalAdvice(for: unreachable) }
+    if let advice = kubernetesAdvice { return advice }
     if !away.isEmpty {
       return joinedList(away.map { "muster maintenance exit \($0)" }, "and") + ", once "
         + (away.count == 1 ? "its work is done" : "their work is done")
@@ -61,15 +62,24 @@ struct NextStep {
     return growthAdvice
   }
 
+  private var kubernetesAdvice: String? {
+    let rows = nodes.rows.filter { $0.reason != nil && $0.state != .maintenance }
+    guard let first = rows.first else { return nil }
+    if rows.compactMap(\.reason).allSatisfy(NodeRow.isLackOfNetwork) {
+      return "install a network plugin (muster doctor on \(first.name) has the command)"
+    }
+    return "muster doctor on \(first.name) says what its Kubernetes lacks"
+  }
+
   private func isOutOfContact(_ row: NodeRow) -> Bool {
     if row.state == .joining { return false }
     let isOverdue = row.role == .controlPlane && (row.contactAge ?? 0) >= NodeProblem.contactTimeout
-    return row.status == .notReady || isOverdue || unhealthyReasons[row.id] == .link
+    return row.agentStatus == .notReady || isOverdue || unhealthyReasons[row.id] == .link
   }
 
   /// Whether the node has been out of contact for so long that it counts as dead.
   private func isPresumedDead(_ row: NodeRow) -> Bool {
-    guard row.status == .notReady else { return false }
+    guard row.agentStatus == .notReady else { return false }
     // A new leader may never have heard from the node. Then the age of the suspicion decides.
     return row.contactAge.map { $0 >= Self.removalDelay }
       ?? (row.role == .worker || row.hasLongBeenSuspected(at: now))
@@ -122,7 +132,8 @@ struct NextStep {
     let count = cluster.controlPlane.count
     guard cluster.policy.voters >= 3 else { return nil }
     guard count < 3 else { return spreadAdvice }
-    let workers = nodes.rows.filter { $0.role == .worker && $0.status == .ready }.prefix(3 - count)
+    let workers = nodes.rows.filter { $0.role == .worker && $0.agentStatus == .ready }.prefix(
+      3 - count)
     let missing = 3 - count - workers.count
     var steps = [joinedList(workers.map { "muster role \($0.name) control-plane" }, "and")]
     if missing > 0 {

@@ -9,12 +9,19 @@ extension NodeTable {
   /// Returns what `muster nodes` prints. The wide table has every column on any screen.
   package func text(wide: Bool, on screen: Screen) -> String {
     var table = table(wide: wide)
-    guard screen.isTerminal else { return table.render() }
+    guard screen.isTerminal else {
+      guard rows.contains(where: { $0.reason != nil }) else { return table.render() }
+      // Each line stays one node, for programs that read the table.
+      table.header.append("REASON")
+      table.rows = zip(table.rows, rows).map { $0 + [$1.reason ?? "-"] }
+      return table.render()
+    }
     if !wide {
       table.header.append("CONTACT")
       table.rows = table.rows.map { $0 + [""] }
     }
     return decorated(table, on: screen, width: wide ? nil : screen.width)
+      + reasons.map { screen.wrapped($0) + "\n" }.joined()
   }
 
   /// Returns a table that has a row for each node, with marks and colours, fitted to `width`.

@@ -30,7 +30,12 @@ package struct NodeRow: Hashable, Sendable {
   package var id: NodeID
   package var name: String
   package var role: NodeRole
+  /// Where muster runs Kubernetes, it is Ready only if its agent and its Node are.
   package var status: Status
+  /// The status of its agent alone.
+  package var agentStatus: Status
+  /// Why its Node is not Ready although its agent may be in contact.
+  package var reason: String?
   package var state: State
   package var datastoreRole: DatastoreRole?
   package var isLeader: Bool
@@ -90,11 +95,18 @@ package struct NodeTable: Hashable, Sendable {
       let isNew =
         health?.hasLeader == true && observation == nil && member.datastoreRole == nil
         && age < NodeTable.joinGracePeriod
+      // A MicroK8s worker has no agent, so only its Node can tell.
+      let isInContact = member.isActive && (status == .ready || member.record.isKeyless)
+      let node = isInContact ? health?.kubernetes?.status(of: member) : nil
+      var state = NodeTable.state(
+        member, status: health?.unhealthyReasons[member.id] == .link ? .notReady : status,
+        isNew: isNew, cluster)
+      if let node, state == .ready || state == .unknown {
+        state = node.status == .ready ? .ready : node.status == .notReady ? .notReady : .unknown
+      }
       return NodeRow(
-        id: member.id, name: member.name, role: member.record.role, status: status,
-        state: NodeTable.state(
-          member, status: health?.unhealthyReasons[member.id] == .link ? .notReady : status,
-          isNew: isNew, cluster),
+        id: member.id, name: member.name, role: member.record.role, status: node?.status ?? status,
+        agentStatus: status, reason: node?.reason, state: state,
         datastoreRole: member.datastoreRole,
         isLeader: member.isActive && member.isControlPlane && cluster.leader == member.id
           && health?.hasLeader != false,
@@ -114,7 +126,7 @@ package struct NodeTable: Hashable, Sendable {
     for i in rows.indices { rows[i].isHere = rows[i].id == caller }
   }
 
-  /// Returns whether a member is up: as observed or, without an observation, as recorded.
+  /// Returns whether a member's agent is up: as observed or, without an observation, as recorded.
   package static func status(
     _ member: Member, isHere: Bool, observedHealth health: ObservedHealth?
   ) -> NodeRow.Status {

@@ -40,6 +40,8 @@ package struct ObservedHealth: Hashable, Sendable {
   package var age: Int64
   /// Why no leader is elected; nil if there is one, or if nodes are simply unreachable.
   package var stalledElection: StalledElection?
+  /// Nil unless muster runs Kubernetes.
+  package var kubernetes: ObservedKubernetes?
 
   package init(
     observer: NodeID, hasLeader: Bool, healthyVoters: Set<NodeID>,

@@ -41,6 +41,7 @@ extension StatusReport {
         + " events get the same time\n"
     }
     text += "kubernetes: \(kubernetesText)\n"
+    for reason in nodes.reasons { text += "  \(reason)\n" }
     if let pending { text += "under way: \(pending)\n" }
     let table =
       screen.isTerminal
@@ -130,7 +131,9 @@ extension StatusReport {
       ("index", row.index.map(String.init)), ("lag", row.lag.map(String.init)),
     ]
     return "  - name: \(quoted(row.name))\n"
-      + fields.map { "    \($0.0): \($0.1 ?? "null")\n" }.joined()
+      + (fields + (row.reason.map { [("reason", quoted($0))] } ?? [])).map {
+        "    \($0.0): \($0.1 ?? "null")\n"
+      }.joined()
   }
 }
 

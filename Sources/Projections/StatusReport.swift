@@ -75,7 +75,7 @@ package struct StatusReport: Hashable, Sendable {
     kubernetes =
       realAPIServers || servers.contains(where: \.record.hasKubernetes)
       ? .servers(
-        ready: servers.count { $0.apiserverReady && !$0.isSuspected }, total: servers.count)
+        ready: servers.count { $0.servesKubernetes(health) }, total: servers.count)
       : .membershipOnly
     cluster = state.id
     incarnation = state.incarnation

@@ -14,6 +14,12 @@ package struct ClientCredentials: Sendable {
     key = try identity.tlsKey
   }
 
+  /// The certificates and the key in one PEM text.
+  package init(pem: [UInt8]) throws {
+    certificates = try NIOSSLCertificate.fromPEMBytes(pem)
+    key = try NIOSSLPrivateKey(bytes: pem, format: .pem)
+  }
+
   /// Adds the certificate and its key to a client's TLS settings.
   package func apply(to configuration: inout TLSConfiguration) {
     guard let key else { return }

@@ -12,7 +12,7 @@ package enum ProxyFactory {
 
   package static func make(
     _ group: any EventLoopGroup, logger: Logger, options given: ProxyOptions = ProxyOptions(),
-    credentials: ClientCredentials?,
+    credentials: ClientCredentials?, renewCredentials: (@Sendable () -> ClientCredentials?)? = nil,
     onNotice: @escaping @Sendable (ProxyNotice) -> Void = { _ in }
   ) -> TCPProxy {
     var options = given
@@ -24,7 +24,8 @@ package enum ProxyFactory {
         "at most \(options.maxConnections) connections: more need a higher limit of open files")
     }
     return TCPProxy(
-      group: group, options: options, seed: Random.number(), credentials: credentials
+      group: group, options: options, seed: Random.number(), credentials: credentials,
+      renewCredentials: renewCredentials
     ) { notice in
       logger.log(level: notice.isWarning ? .warning : .info, "\(notice)")
       onNotice(notice)

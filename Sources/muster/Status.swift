@@ -141,7 +141,10 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
     do {
       let answer: AvailabilityAnswer = try await agent.client.call(
         "GET", "/v1/status?format=json", timeout: .seconds(10))
-      return answer.obstacle
+      if let obstacle = answer.obstacle { return obstacle }
+      let components: ComponentsAnswer? = try? await agent.client.call(
+        "GET", "/v1/kubernetes?brief=1", timeout: .seconds(10))
+      return components?.isAPIServerStarting == true ? "the API server here is starting" : nil
     } catch is NotRunning {
       return "muster is not running"
     } catch let error as APIError where error.exitCode == 7 || error.exitCode == 5 {

@@ -98,14 +98,75 @@ struct ComponentRuleTests {
         gone(6, "n6", .clusterSuperseded),
       ])
     let access = NodeAccess(
-      roles: Set((1...7).map { NodeID($0) }), bindings: [NodeID(1)],
-      nodes: ["n1": false, "n2": false, "foreign": true])
+      roles: objects(1...7), bindings: objects([1, 6]),
+      nodes: [
+        "n1": .init(address: "10.0.0.1"), "n2": .init(address: "10.0.0.2"),
+        "foreign": .init(isLabelled: true),
+      ])
     let expected: [NodeAccess.Change] = [
-      .revoke(NodeID(3), node: "n3"), .revoke(NodeID(4), node: "n4"), .revoke(NodeID(5), node: nil),
-      .revoke(NodeID(6), node: nil), .label(node: "n1", isControlPlane: true),
-      .grant(NodeID(2), name: "n2"),
+      .revoke(NodeID(6)), .remove(NodeID(3), node: "n3"), .remove(NodeID(4), node: "n4"),
+      .remove(NodeID(5), node: nil), .remove(NodeID(6), node: nil),
+      .label(node: "n1", isControlPlane: true), .grant(NodeID(2), name: "n2"), .admitAPIServers,
     ]
     #expect(access.changes(toward: cluster) == expected)
+  }
+
+  private func objects(_ ids: some Sequence<UInt64>) -> [String: Bool] {
+    Dictionary(uniqueKeysWithValues: ids.map { ("\(NodeAccess.prefix)\(NodeID($0))", true) })
+  }
+
+  @Test("A Node gets its member's address unless its kubelet has reported one")
+  func address() {
+    var worker = member(1, "kubelet.1.34.0")
+    worker.record.endpoints.cluster = DoctorTests.address("10.8.0.1:25000")
+    func isGiven(_ address: String?, last: String?) -> Bool {
+      NodeAccess(nodes: ["n1": .init(address: address, givenAddress: last)])
+        .changes(toward: DoctorTests.state([worker]))
+        .contains(.address(node: "n1", .ipv4(0x0a08_0001)))
+    }
+    #expect(isGiven(nil, last: nil) && isGiven("10.7.0.1", last: "10.7.0.1"))
+    #expect(!isGiven("10.8.0.1", last: "10.8.0.1") && !isGiven("10.9.0.1", last: "10.8.0.1"))
+  }
+
+  @Test("A member has a problem if its Node is not Ready, missing, without address or rights")
+  func problems() {
+    let members = (1...5).map { member($0, "kubelet.1.34.0") } + [member(6, "arbiter")]
+    let good = NodeAccess.NodeSummary(address: "10.0.0.1")
+    let access = NodeAccess(
+      roles: objects(1...5), bindings: objects(1...4),
+      nodes: ["n1": good, "n2": .init(unreadiness: "no network"), "n3": .init(), "n5": good])
+    let expected = [
+      NodeID(2): "no network", NodeID(3): "the Node has no address",
+      NodeID(4): "the Node is missing", NodeID(5): "the kubelet has no rights in Kubernetes",
+    ]
+    #expect(access.problems(in: DoctorTests.state(members)) == expected)
+  }
+
+  @Test("Only the established connections that conntrack lists are ended, each by both its ends")
+  func socketFilter() {
+    let flows = """
+      tcp      6 9 ESTABLISHED src=10.244.4.2 dst=10.96.0.1 sport=45024 dport=443 src=10.0.0.1 \
+      dst=10.0.0.4 sport=6443 dport=45024 [ASSURED] mark=0 use=1
+      tcp      6 9 SYN_SENT src=10.244.4.2 dst=10.96.0.1 sport=45026 dport=443 [UNREPLIED]
+      tcp      6 9 ESTABLISHED src=fd00::2 dst=fd00:10:96::1 sport=7 dport=443 src=fd00::1
+      conntrack v1.4.7 (conntrack-tools): 3 flow entries have been deleted.
+      """
+    #expect(
+      ServiceFailover.socketFilter(for: flows)
+        == "( src 10.244.4.2:45024 and dst 10.96.0.1:443 ) or "
+        + "( src [fd00::2]:7 and dst [fd00:10:96::1]:443 )")
+    #expect(ServiceFailover.socketFilter(for: "0 flow entries have been deleted.") == nil)
+  }
+
+  @Test("The doctor reads a certificate that shares its file with its key")
+  func certificateWithKey() throws {
+    let directory = DataDirectory("/tmp/muster-files-\(UUID().uuidString)")
+    defer { try? directory.removeTree(directory.path) }
+    let text = try CertificateKind.node.issue(
+      by: try KubernetesFiles(directory).authority(), for: NodeID(1), names: [],
+      now: DoctorTests.now)
+    let end = try CertificateDates.validity(ofPEM: text).until
+    #expect(end == DoctorTests.now.milliseconds / 1000 + 365 * 86_400)
   }
 
   @Test("Certificates stay until they are old, damaged, or of another address or CA")

@@ -22,8 +22,14 @@ extension DoctorTests {
       $0.components?.answer.components = [.init(name: "kubelet", state: .starting)]
     },
     DoctorCase("K8S-05", .fail) { $0.components?.hasRuntime = false },
-    DoctorCase("K8S-06", .warn) { $0.components?.hasNetworkConfiguration = false },
+    DoctorCase("K8S-06", .warn) { $0.agentStatus?.nodes[0].reason = "NetworkReady=false" },
     DoctorCase("K8S-07", .warn) { $0.components?.answer.hasDNS = false },
+    DoctorCase("K8S-07", .warn) { $0.components?.answer.dnsAddress = nil },
+    DoctorCase("K8S-08", .fail) { $0.agentStatus?.nodes[0].reason = "the Node is missing" },
+    DoctorCase("K8S-09", .warn) {
+      $0.components?.answer.components = [.init(name: "kube-proxy", state: .ready)]
+      $0.components?.hasConntrack = false
+    },
   ]
 
   private static let files: [DoctorCase] = [

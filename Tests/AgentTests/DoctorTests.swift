@@ -88,6 +88,7 @@ struct DoctorTests {
     facts.hasUnitFile = true
     facts.components = ComponentFacts(answer: ComponentsAnswer(folder: "/opt/bin"))
     facts.components?.answer.hasDNS = true
+    facts.components?.answer.dnsAddress = "10.96.0.10"
     facts.socketAnswers = true
     facts.isClockSynchronized = true
     facts.node = .value(nodeFile(role))

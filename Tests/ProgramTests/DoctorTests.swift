@@ -59,8 +59,7 @@ extension ProgramInTrouble {
             let unhealthy = try await node.run("health", "-o", "json")
             let answer = try JSONDecoder().decode(HealthOutput.self, from: Data(unhealthy.out.utf8))
             let failing = answer.assertions.filter { !$0.holds }.map(\.id)
-            return unhealthy.code == 1 && !answer.healthy && failing.contains("voters")
-              && failing.contains("history") && !failing.contains("leader")
+            return unhealthy.code == 1 && !answer.healthy && failing == ["voters"]
           }
         }
         let late = try await nodes[1].run("health", "--wait", "--timeout", "1s")

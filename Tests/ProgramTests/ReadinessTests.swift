@@ -23,10 +23,10 @@ extension Program {
             def do_GET(self):
                 body = name.encode()
                 code = int(open(folder + '/' + name + '.code').read())
-                if code == 0 and self.headers['User-Agent'] != 'muster-proxy':
-                    with open(folder + '/' + name + '.code.flaps', 'ab') as flaps:
-                        code = 200 if flaps.tell() % 2 else 503
-                        flaps.write(b'.')
+                if code in (0, 403) and self.headers['User-Agent'] != 'muster-proxy':
+                    with open(folder + '/' + name + '.code.probes', 'ab') as probes:
+                        code = code or (200 if probes.tell() % 2 else 503)
+                        probes.write(b'.')
                 self.send_response(code or 200)
                 self.send_header('Content-Length', str(len(body)))
                 self.end_headers()
@@ -54,8 +54,8 @@ extension Program {
       }
       /// Answers the agent's probes with 503 and 200 in turn.
       func flap() throws { try setStatusCode(0) }
-      /// The number of probes since `flap`.
-      var flaps: Int { FileManager.default.contents(atPath: file.path + ".flaps")?.count ?? 0 }
+      /// The number of the agent's probes that got 403, or came after `flap`.
+      var probes: Int { FileManager.default.contents(atPath: file.path + ".probes")?.count ?? 0 }
       func end() { tool.end() }
     }
 
@@ -111,7 +111,9 @@ extension Program {
         // A server that refuses the agent's request (403) is ready. One that fails (500) is not.
         let before = try await events(of: n2)
         try servers[1].setStatusCode(403)
-        try await Task.sleep(for: .seconds(4))
+        // Probes are two seconds apart, so these take longer than a change has to last.
+        try await eventually("seven probes", within: .seconds(120)) { servers[1].probes >= 7 }
+        #expect(try await recordedReadiness(n1, "n2") == "yes")
         try servers[1].setStatusCode(500)
         try await eventually("n2's is recorded as not ready") {
           try await recordedReadiness(n1, "n2") == "no"
@@ -154,7 +156,7 @@ extension Program {
         let before = try await n1.events().count
         try server.flap()
         // Probes are two seconds apart, so these take longer than a change has to last.
-        try await eventually("nine probes", within: .seconds(120)) { server.flaps >= 9 }
+        try await eventually("nine probes", within: .seconds(120)) { server.probes >= 9 }
         #expect(try await n1.events().count == before)
         #expect(try await recordedReadiness(n1, "n1") == "yes")
       }

@@ -72,8 +72,17 @@ import Testing
     },
     Case(
       testDescription: "a node that does not answer",
-      fails: ["applied", "history", "clocks", "space"], says: "n2: refused"
+      fails: ["applied"], says: "n2: refused"
     ) { $0.replicas[1] = .init(name: "n2", problem: "refused") },
+    Case(testDescription: "a dead voter", fails: ["voters"], says: "not n2: 2 of 3") {
+      var builder = ClusterBuilder(controlPlane: 3)
+      builder.suspect(2)
+      builder.join(4, .worker)
+      ($0.cluster, $0.endpointIndexes[NodeID(4)]) = (builder.cluster, builder.cluster.endpointIndex)
+      $0.replicas[1] = .init(name: "n2", problem: "refused")
+      $0.observedHealth.healthyVoters = nodes(1, 3)
+      $0.observedHealth.observations[NodeID(2)]?.ready = false
+    },
     Case(
       testDescription: "a different history", fails: ["history"],
       says: "n3 differs from the others at index"

@@ -55,7 +55,7 @@ enum Architecture {
     ]),
     "Components": system.union(foundation).union([
       "AsyncHTTPClient", "CLinux", "Crypto", "LocalNode", "Logging", "Membership", "NIOCore",
-      "NIOHTTP1", "NIOSSL", "Transport", "YAML",
+      "NIOHTTP1", "NIOPosix", "NIOSSL", "Projections", "Transport", "YAML",
     ]),
     "KubernetesAPI": system.union(foundation).union([
       "History", "LocalNode", "Membership", "Projections",

@@ -25,8 +25,8 @@ import Testing
   func order() {
     var (table, ids) = table()
     for id in ids.dropFirst() {
-      let first = table.failed(id, why: "is dead", silent: true, byCheck: false, at: 0)
-      let second = table.failed(id, why: "is dead", silent: true, byCheck: false, at: 1)
+      let first = table.failed(id, why: "is dead", byCheck: false, at: 0)
+      let second = table.failed(id, why: "is dead", byCheck: false, at: 1)
       #expect(first && !second, "only the first failure is a change")
     }
     for _ in 0..<20 {
@@ -47,7 +47,7 @@ import Testing
     var now: UInt64 = 100 * second
     var waits: [UInt64] = []
     for _ in 0..<6 {
-      _ = table.failed(id, why: "is dead", silent: false, byCheck: true, at: now)
+      _ = table.failed(id, why: "is dead", byCheck: true, at: now)
       var wait: UInt64 = 0
       while !table.answered(id, byCheck: true, at: now + wait) { wait += second / 2 }
       waits.append(wait)
@@ -55,7 +55,7 @@ import Testing
     }
     #expect(waits == [0, 1, 2, 4, 8, 8].map { $0 * second })
     now += 60 * second
-    _ = table.failed(id, why: "is dead", silent: false, byCheck: true, at: now)
+    _ = table.failed(id, why: "is dead", byCheck: true, at: now)
     let isBack = table.answered(id, byCheck: true, at: now)
     #expect(isBack, "after a long healthy time there is no penalty")
   }
@@ -64,7 +64,7 @@ import Testing
     "a new list keeps the state of servers that stay, and drops removed ones without connections")
   func list() {
     var (table, ids) = table()
-    _ = table.failed(ids[0], why: "is dead", silent: false, byCheck: false, at: 0)
+    _ = table.failed(ids[0], why: "is dead", byCheck: false, at: 0)
     let taken = table.take(except: [ids[2], ids[0]])
     let other = HostPort("10.0.0.9", 1)
     let change = table.setList([names[0], other, other])

@@ -99,7 +99,7 @@ import Testing
     await proxy.shutdown()
   }
 
-  @Test("a check presents the node's credentials, but not again to a server that rejects them")
+  @Test("a check presents the node's credentials, then renewed ones, then none")
   func credentials() async throws {
     let identity = try NodeIdentity.generate()
     let shown = Recorder<Bool>()
@@ -114,12 +114,12 @@ import Testing
     let notices = Recorder<ProxyNotice>()
     var options = ProxyOptions()
     options.checkInterval = .milliseconds(100)
+    let credentials = try ClientCredentials(identity)
     let proxy = TCPProxy(
-      group: loops, backends: [address], options: options,
-      credentials: try ClientCredentials(identity)
-    ) { notices.record($0) }
+      group: loops, backends: [address], options: options, credentials: credentials,
+      renewCredentials: { credentials }, log: { notices.record($0) })
     await notices.wait { $0.contains { "\($0)".contains("is not ready (500)") } }
-    #expect(Array(shown.facts.prefix(2)) == [true, false])
+    #expect(Array(shown.facts.prefix(3)) == [true, true, false])
     await proxy.shutdown()
     try await server.close()
   }

@@ -17,11 +17,17 @@ data:
   Corefile: |
     .:1053 {
       kubernetes cluster.local in-addr.arpa ip6.arpa {
+        pods insecure
         fallthrough in-addr.arpa ip6.arpa
       }
       forward . /etc/resolv.conf
       cache 30
       errors
+      loop
+      # It answers for this long after SIGTERM, until every node has taken it out of the Service.
+      health {
+        lameduck 5s
+      }
       ready
       reload
     }
@@ -63,6 +69,7 @@ spec:
           image: coredns/coredns:1.12.1
           args: [-conf, /configuration/Corefile]
           volumeMounts: [{name: configuration, mountPath: /configuration}]
-          readinessProbe: {httpGet: {path: /ready, port: 8181}}
+          readinessProbe: {httpGet: {path: /ready, port: 8181}, timeoutSeconds: 3}
+          livenessProbe: {httpGet: {path: /health, port: 8080}, timeoutSeconds: 5, failureThreshold: 5}
           resources: {requests: {cpu: 20m, memory: 32Mi}}
           securityContext: {readOnlyRootFilesystem: true}

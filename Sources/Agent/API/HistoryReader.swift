@@ -199,6 +199,7 @@ package struct HistoryReader: Sendable {
     struct NodeStatus: Decodable {
       var name: String
       var status: String
+      var reason: String?
       var contactMilliseconds: Int64?
     }
     var nodes: [NodeStatus]
@@ -228,7 +229,8 @@ package struct HistoryReader: Sendable {
   )? {
     await status().map { status in
       func nodes(_ state: String) -> Set<String> {
-        Set(status.nodes.filter { $0.status == state }.map(\.name))
+        // A node with a reason is in contact; only its Node is not Ready.
+        Set(status.nodes.filter { ($0.reason == nil ? $0.status : "Ready") == state }.map(\.name))
       }
       return (nodes("Ready"), nodes("NotReady"), Set(status.uncounted), status.agentName)
     }

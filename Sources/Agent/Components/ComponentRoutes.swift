@@ -43,6 +43,11 @@ extension Routes {
       daemon.componentAlerts.withLock { $0.note(alerts, from: member.id, at: MonotonicClock.now()) }
       return AgentResponse.text("")
     }
+    route(router, .post, "/v1/kubernetes/withdraw") { request, context in
+      try daemon.requirePeer(await requireKey(context))
+      await daemon.setWithdrawn(Query(request).flag("on"))
+      return AgentResponse.text("")
+    }
     route(router, .post, "/v1/arbiter") { request, context in
       try daemon.requirePeer(await requireKey(context))
       let isArbiter = Query(request).flag("on")
@@ -53,16 +58,13 @@ extension Routes {
   }
 
   private func componentCommands(_ router: AgentRouter) {
-    route(router, .get, "/v1/kubernetes") { _, _ in
+    route(router, .get, "/v1/kubernetes") { request, _ in
       let supervisor = try daemon.requireSupervisor()
       var answer = await supervisor.answer
-      if await supervisor.isAPIServerReady {
-        answer.hasDNS =
-          await TimeLimit.run(.seconds(1)) {
-            try? await AdminClient.with(
-              supervisor.node.apiserver, daemon.directory, group: daemon.httpGroup
-            ) { try await $0.hasDNS() }
-          } ?? nil
+      if !Query(request).flag("brief"),
+        let dns = await TimeLimit.run(.seconds(2), { try? await daemon.askDNS(supervisor) }) ?? nil
+      {
+        (answer.dnsAddress, answer.hasDNS) = dns
       }
       return try AgentResponse.json(answer)
     }
@@ -75,6 +77,18 @@ extension Routes {
 }
 
 extension Daemon {
+  /// Returns the address of the cluster's DNS Service, and whether it answers this machine.
+  fileprivate func askDNS(_ supervisor: Supervisor) async throws -> (String?, Bool)? {
+    guard let server = supervisor.node.anyAPIServer else { return nil }
+    let address = try await KubernetesClient.with(
+      server, as: file.role == .worker ? .kubelet(supervisor.node.name) : .administrator, directory,
+      group: httpGroup
+    ) { try await $0.dnsAddress() }
+    guard let address else { return (nil, false) }
+    let domain = await supervisor.flag("cluster-domain", of: .kubelet) ?? "cluster.local"
+    return (address, await ClusterDNS.answers(at: address, domain: domain, group: httpGroup))
+  }
+
   fileprivate func requireSupervisor() throws -> Supervisor {
     if let supervisor { return supervisor }
     if case .departed(let departure) = mode { throw Self.departed(departure) }

@@ -24,6 +24,7 @@ extension Daemon {
     try newFile.save(directory)
     state.withLock { $0.file = newFile }
     guard case .controlPlane(let node) = mode else { return }
+    await releaseComponents(withdraws: true)
     await stopComponents()
     await stopKubernetes()
     updateSettings { ($0.isArbiter, $0.kubernetesRelease) = (isArbiter, nil) }

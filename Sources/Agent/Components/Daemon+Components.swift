@@ -8,6 +8,7 @@ import NIOCore
 import NIOHTTP1
 import Replication
 import Synchronization
+import Transport
 
 /// The supervisor of a running node, and the tasks beside it.
 struct RunningComponents: Sendable {
@@ -29,18 +30,25 @@ extension Daemon {
     let supervisor = Supervisor(node, folder: folder, host: self, group: httpGroup, logger: logger)
     if let release = await supervisor.release { updateSettings { $0.kubernetesRelease = release } }
     await supervisor.begin()
-    var tasks = [Task { await self.reportProblems(of: supervisor) }]
-    if case .controlPlane(let plane) = mode {
-      tasks.append(Task { await self.reconcileNodes(plane, supervisor) })
+    var tasks = [
+      Task { await self.reportProblems(of: supervisor) },
+      Task { [httpGroup] in await supervisor.keepRegistered(group: httpGroup) },
+    ]
+    var proxy = servers.withLock { $0.proxy?.proxy }
+    if case .worker(let worker) = mode { proxy = worker.proxy }
+    if let proxy {
+      let failover = PodFailover(supervisor: supervisor, context: context)
+      tasks.append(Task { await failover.run(proxy) })
     }
     servers.withLock { $0.components = RunningComponents(supervisor: supervisor, tasks: tasks) }
   }
 
   /// Stops supervising the components, which go on.
-  func releaseComponents() async {
+  /// - Parameter withdraws: whether the API server ends if another one is ready.
+  func releaseComponents(withdraws: Bool = false) async {
     guard let running = servers.withLock({ $0.components.take() }) else { return }
     for task in running.tasks { task.cancel() }
-    await running.supervisor.end()
+    await withdraws ? running.supervisor.endWithAgent() : running.supervisor.end()
     for task in running.tasks { await task.value }
   }
 
@@ -49,35 +57,6 @@ extension Daemon {
     await releaseComponents()
     await Supervisor.clear(directory, keeping: nil)
     componentAlerts.withLock { $0 = ComponentAlerts() }
-  }
-
-  /// Keeps the Nodes and their rights in step with the log, as `NodeAccess` describes.
-  private func reconcileNodes(_ node: ControlPlane, _ supervisor: Supervisor) async {
-    var (seen, due, lastError) = (UInt64(0), UInt64(0), "")
-    var reconciled: [NodeRecord] = []
-    while (try? await Task.sleep(for: .milliseconds(500))) != nil {
-      let (index, now) = (node.appliedState.appliedIndex, MonotonicClock.now())
-      guard index != seen || now >= due, await supervisor.isAPIServerReady,
-        await node.driver.confirm(timeout: .seconds(1))
-      else { continue }
-      seen = index
-      let cluster = await node.driver.withReplica { $0.cluster }
-      let members = cluster.nodes.filter(\.isActive).map(\.record)
-      guard members != reconciled || now >= due else { continue }
-      due = now + Duration.seconds(3).nanoseconds
-      do {
-        let isComplete = try await AdminClient.with(
-          supervisor.node.apiserver, directory, group: httpGroup
-        ) { try await $0.reconcile(cluster) }
-        (reconciled, lastError) = (members, "")
-        // Somebody may delete a role, or load other objects.
-        if isComplete { due = now + Duration.seconds(60).nanoseconds }
-      } catch {
-        guard "\(error)" != lastError, !Task.isCancelled else { continue }
-        lastError = "\(error)"
-        logger.warning("the Nodes of Kubernetes are not updated yet: \(error)")
-      }
-    }
   }
 
   /// Returns a warning for a new member that will be no Node of the Kubernetes that muster runs.
@@ -155,6 +134,24 @@ extension Daemon: ComponentHost {
       replica.cluster.controlPlane.contains {
         $0.id != own && $0.record.kubernetes?.minor ?? .max < release.minor
       }
+    }
+  }
+
+  package func hasOtherReadyAPIServer() async -> Bool {
+    guard case .controlPlane(let node) = mode else { return false }
+    let (own, directory, group) = (file.nodeID, directory, httpGroup)
+    let others = await node.driver.withReplica { $0.cluster.apiServers.filter { $0.id != own } }
+    return await withTaskGroup { checks in
+      for address in others.compactMap(\.record.endpoints.apiserver) {
+        checks.addTask {
+          let isReady = try? await KubernetesClient.with(
+            address, directory, group: group, patience: .seconds(2)
+          ) { await $0.isReady() }
+          return isReady == true
+        }
+      }
+      defer { checks.cancelAll() }
+      return await checks.contains(true)
     }
   }
 

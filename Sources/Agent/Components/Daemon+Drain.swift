@@ -1,12 +1,15 @@
-// Moves the pods off a node before it leaves or is removed. Afterwards its kubelet cannot end them.
+// Moves the pods and the clients of its API server off a node before it leaves or is removed.
+// Afterwards its kubelet cannot end pods, and its API server has no datastore.
 
 import Components
 import LocalNode
 import Logging
 import Membership
+import NIOHTTP1
 import Projections
 import Replication
 import Schema
+import Synchronization
 
 extension Daemon {
   /// Submits a request. If it takes out a node on which muster runs a kubelet, that node is drained
@@ -19,16 +22,57 @@ extension Daemon {
     let start = MonotonicClock.now()
     guard let target = request.command.departingNode,
       await node.driver.withReplica({ $0.cluster.runsKubernetes }),
-      await expectedRefusal(of: request, on: node) == nil,
-      let drain = await drain(target, on: node, within: timeout / 2)
+      await expectedRefusal(of: request, on: node) == nil
     else { return await node.driver.submit(request, timeout: timeout) }
-    report(drain.summary)
+    let drain = await drain(target, on: node, within: timeout / 2)
+    if let drain { report(drain.summary) }
+    let withdrawn = await withdrawAPIServer(of: target, on: node)
     let left = max(timeout - .nanoseconds(MonotonicClock.now() - start), timeout / 4)
     let outcome =
       Task.isCancelled
       ? .unknown(reason: "it was cancelled") : await node.driver.submit(request, timeout: left)
-    if case .committed = outcome {} else { await drain.undo() }
+    if case .committed = outcome { return outcome }
+    await resumeAPIServer(of: withdrawn)
+    await drain?.undo()
     return outcome
+  }
+
+  /// Has a node's API server withdraw, if muster runs one there and the node is in contact.
+  /// - Returns: the node, if it was asked.
+  func withdrawAPIServer(of target: String, on node: ControlPlane) async -> Member? {
+    guard let member = await reachableKubernetesMember(target, on: node), member.isControlPlane
+    else { return nil }
+    await setWithdrawn(true, on: member)
+    return member
+  }
+
+  /// Undoes `withdrawAPIServer`, also if the caller's task is cancelled.
+  func resumeAPIServer(of member: Member?) async {
+    guard let member else { return }
+    await Task { await setWithdrawn(false, on: member) }.value
+  }
+
+  /// Withdraws this node's API server, or lets it start again.
+  func setWithdrawn(_ isWithdrawn: Bool) async {
+    await isWithdrawn ? supervisor?.withdrawAPIServer() : supervisor?.resumeAPIServer()
+  }
+
+  private func setWithdrawn(_ isWithdrawn: Bool, on member: Member) async {
+    if member.id == file.nodeID { return await setWithdrawn(isWithdrawn) }
+    // Release 0.2.0 does not know this request.
+    _ = try? await client.call(
+      .POST, "/v1/kubernetes/withdraw?on=\(isWithdrawn)", at: member.record.endpoints.cluster,
+      key: member.record.key, timeout: .seconds(12))
+  }
+
+  /// Returns a member if muster runs Kubernetes on it, and it is in contact.
+  private func reachableKubernetesMember(_ target: String, on node: ControlPlane) async -> Member? {
+    let (cluster, health) = await node.driver.withReplica { ($0.cluster, $0.observedHealth) }
+    guard let member = cluster.node(matching: target), member.isActive,
+      member.record.kubernetes != nil,
+      member.id == file.nodeID || health.observations[member.id]?.ready == true
+    else { return nil }
+    return member
   }
 
   /// Drains a member for half of the time at most, and then makes a change that ends its kubelet.
@@ -56,19 +100,18 @@ extension Daemon {
   private func drain(
     _ target: String, on node: ControlPlane, within limit: Duration
   ) async -> (summary: String, undo: @Sendable () async -> Void)? {
-    let (cluster, health) = await node.driver.withReplica { ($0.cluster, $0.observedHealth) }
-    let servers = cluster.servingAPIServers
-    guard let member = cluster.node(matching: target), member.isActive,
-      member.record.kubernetes != nil,
-      member.id == file.nodeID || health.observations[member.id]?.ready == true,
-      let server = (servers.first { $0.id == file.nodeID } ?? servers.first)?.record.endpoints
-        .apiserver?.description
+    let servers = await node.driver.withReplica { $0.cluster.servingAPIServers }
+    let direct = (servers.first { $0.id == file.nodeID } ?? servers.first)?.record.endpoints
+      .apiserver
+    // The proxy finds a server also while this node's own has withdrawn.
+    guard let member = await reachableKubernetesMember(target, on: node),
+      let server = self.servers.withLock({ $0.proxy == nil }) ? direct : settings.proxyAddress
     else { return nil }
     let (name, deadline) = (member.name, MonotonicClock.now() + limit.nanoseconds)
     var isCordoned = false
     let summary: String
     do {
-      let left = try await AdminClient.with(server, directory, group: httpGroup) { client in
+      let left = try await KubernetesClient.with(server, directory, group: httpGroup) { client in
         isCordoned = try await client.cordon(name, true)
         return try await client.evictPods(of: name, until: deadline)
       }
@@ -83,11 +126,11 @@ extension Daemon {
     return (
       summary,
       { [self, isCordoned] in
-        guard isCordoned else { return }
         // A task of its own, since the caller's may be cancelled.
         _ = await Task {
-          try? await AdminClient.with(server, directory, group: httpGroup) {
-            try await $0.cordon(name, false)
+          try? await KubernetesClient.with(server, directory, group: httpGroup) {
+            try await $0.markLeaving(name, false)
+            if isCordoned { try await $0.cordon(name, false) }
           }
         }.value
       }

@@ -1,5 +1,6 @@
 // Reports this node's addresses and the readiness of its API server to the log.
 
+import Components
 import LocalNode
 import Membership
 import Replication
@@ -29,7 +30,8 @@ extension Daemon {
     return APIServerWatch(
       endpoint, group: httpGroup,
       authority: try KubernetesFiles(directory).authorityPEM()?.certificate,
-      isSupervised: settings.kubernetes != nil, logger: logger,
+      credentials: settings.kubernetes == nil ? nil : directory.readinessCredentials(),
+      logger: logger,
       recorded: {
         await node.driver.withReplica { replica in
           replica.cluster.node(ownID).flatMap { $0.isActive ? $0.apiserverReady : nil }

@@ -37,6 +37,7 @@ extension Daemon {
     guard case .controlPlane(let node) = mode else { return [] }
     return successionAlerts(node.appliedState.directory) + node.appliedState.duplicateAlerts
       + componentAlerts.withLock { $0.current(at: MonotonicClock.now()) } + rivals.withLock { $0 }
+      + (servers.withLock { $0.observer }?.alerts ?? [])
   }
 
   private func successionAlerts(_ directory: MemberDirectory) -> [Alert] {

@@ -187,7 +187,7 @@ extension Daemon {
   /// answered, and the node stops last.
   private func stop() async {
     state.withLock { $0.isStopping = true }
-    await releaseComponents()
+    await releaseComponents(withdraws: true)
     if case .controlPlane(let node) = mode {
       await node.handOver()
       // Answers long polls and ends streams.
@@ -248,6 +248,7 @@ extension Daemon {
     do {
       switch newMode {
       case .controlPlane(let node):
+        await Supervisor.endOrphanedAPIServer(directory, host: self)
         try await startKubernetes(node)
         beginFollowingRotations(node)
       case .worker(let worker):

@@ -83,6 +83,7 @@ package final class Daemon: Sendable {
     var proxy: ControlPlaneProxy?
     var watch: APIServerWatch?
     var datastore: DatastoreServer?
+    var observer: KubernetesObserver?
     var components: RunningComponents?
     var local: HTTPServer?
     var metrics: HTTPServer?

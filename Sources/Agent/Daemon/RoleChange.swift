@@ -70,7 +70,13 @@ extension Daemon {
     let request = Membership.Request(
       id: id, command: command, actor: actor, reason: roleChange.reason, origin: file.nodeID)
     let index = try await draining(isArbiter ? member : nil, on: node, until: deadline, report) {
-      try await submitUntilDecided(request, of: member, on: node, until: deadline)
+      let withdrawn = role == .worker ? await withdrawAPIServer(of: change.target, on: node) : nil
+      do {
+        return try await submitUntilDecided(request, of: member, on: node, until: deadline)
+      } catch {
+        await resumeAPIServer(of: withdrawn)
+        throw error
+      }
     }
     report(
       ProgressLine(

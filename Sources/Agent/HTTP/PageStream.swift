@@ -28,6 +28,8 @@ struct PageStream: Sendable {
     var quorumHeld: Bool
     /// The names of members that are out of contact.
     var missing: [String]
+    /// The names of the other members whose Node is not Ready.
+    var notReady: [String]
   }
 
   /// Tells the page how current its data is.
@@ -113,21 +115,23 @@ struct PageStream: Sendable {
   }
 
   private func presentState() async -> PresentState {
-    let (cluster, health) = await node.driver.withReplica { ($0.cluster, $0.observedHealth) }
+    let (cluster, health) = await node.observed()
     let availability = HighAvailability(cluster, observedHealth: health)
     let isVoter = cluster.voters.contains(health.observer)
     let linked = node.appliedState.linkedPeers(respondingOnly: isVoter)
-    let missing = NodeTable(cluster, now: .now, observedHealth: health).rows.filter { row in
+    let rows = NodeTable(cluster, now: .now, observedHealth: health).rows
+    let missing = rows.filter { row in
       // Without a leader's report, a node knows only its own links to the voters.
       guard health.hasLeader else {
         return row.datastoreRole == .voter && !row.isHere && !linked.contains(row.id)
       }
-      return row.state == .notReady
-        || row.status == .notReady && row.state != .left && row.state != .joining
+      return row.state == .notReady && row.reason == nil
+        || row.agentStatus == .notReady && row.state != .left && row.state != .joining
     }
     return PresentState(
       time: Timestamp.now.milliseconds, canLose: availability.canLose,
-      quorumHeld: availability.quorumHeld, missing: missing.map(\.name))
+      quorumHeld: availability.quorumHeld, missing: missing.map(\.name),
+      notReady: rows.filter { $0.reason != nil }.map(\.name))
   }
 
   private func records(

@@ -85,14 +85,14 @@ extension Daemon {
       do {
         let finding = try WhatIf(
           change, on: observed.state,
-          unreachable: Set(rows.filter { $0.status == .notReady }.map(\.name)),
+          unreachable: Set(rows.filter { $0.agentStatus == .notReady }.map(\.name)),
           unhealthy: Set(report.highAvailability.uncounted),
           alive: Set(
             rows.filter {
               $0.contactAge.map { $0 < contactTimeout }
                 ?? ($0.role == .controlPlane && !$0.hasLongBeenSuspected(at: .now))
             }.map(\.name)),
-          inContact: Set(rows.filter { $0.status == .ready }.map(\.name)),
+          inContact: Set(rows.filter { $0.agentStatus == .ready }.map(\.name)),
           basis: basis)
         return Preview(finding, subject: target)
       } catch let error as HistoryQueryError {

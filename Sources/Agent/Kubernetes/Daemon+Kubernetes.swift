@@ -22,7 +22,11 @@ extension Daemon {
     var proxy = servers.withLock { $0.proxy }
     if proxy == nil { proxy = await ControlPlaneProxy.start(context, node.appliedState) }
     let datastore = await DatastoreServer.start(context, node.datastore)
-    servers.withLock { [proxy] in ($0.proxy, $0.datastore) = (proxy, datastore) }
+    let observer = KubernetesObserver(node, settings: settings, proxy: proxy?.proxy)
+    node.kubernetes.withLock { $0 = observer }
+    servers.withLock { [proxy] in
+      ($0.proxy, $0.datastore, $0.observer) = (proxy, datastore, observer)
+    }
   }
 
   func writeWorkerKubeconfig() throws {
@@ -32,6 +36,7 @@ extension Daemon {
 
   /// - Parameter keepsProxy: whether the way to the other API servers stays open.
   func stopKubernetes(keepsProxy: Bool = false) async {
+    await servers.withLock { $0.observer.take() }?.stop()
     let (server, proxy, watch, datastore) = servers.withLock {
       (
         $0.kubernetes.take(), keepsProxy ? nil : $0.proxy.take(), $0.watch.take(),

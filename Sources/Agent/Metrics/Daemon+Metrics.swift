@@ -115,9 +115,8 @@ extension Daemon {
   // MARK: Control-plane nodes
 
   private func addCluster(of node: ControlPlane, to page: inout MetricsPage) async {
-    let (cluster, health, clockOffset, abstains) = await node.driver.withReplica {
-      ($0.cluster, $0.observedHealth, $0.clockOffset, $0.abstains)
-    }
+    let (cluster, health) = await node.observed()
+    let (clockOffset, abstains) = await node.driver.withReplica { ($0.clockOffset, $0.abstains) }
     let availability = HighAvailability(cluster, observedHealth: health)
     let datastore = DatastoreNodes(cluster)
     let rows = NodeTable(cluster, now: .now, observedHealth: health).rows
@@ -138,8 +137,9 @@ extension Daemon {
       ("muster_standbys", "Nodes that can replace a voter.", datastore.standbys.count),
       ("muster_nodes", "Members of the cluster.", rows.count),
       (
-        "muster_nodes_not_ready", "Members without contact, except those in maintenance.",
-        rows.count { $0.status == .notReady && $0.state != .maintenance }
+        "muster_nodes_not_ready",
+        "Members without contact or without a Ready Node, except those in maintenance.",
+        rows.count { ($0.status == .notReady || $0.reason != nil) && $0.state != .maintenance }
       ),
       ("muster_has_leader", "Whether this node knows a leader.", leader == nil ? 0 : 1),
       ("muster_is_leader", "Whether this node leads.", isLeader ? 1 : 0),

@@ -1,9 +1,10 @@
 // Checks this node's real API server, and has the log record when it becomes ready or unready.
 //
-// Every two seconds it sends an anonymous `GET /readyz` over TLS. Any answer below 500 counts as
-// ready, also 401 or 403 from a server that refuses anonymous requests. A certificate that this
-// cluster's Kubernetes CA did not issue does not count as unready, but is logged once: workers that
-// trust that CA would refuse the server.
+// Every two seconds it sends `GET /readyz` over TLS. A server that muster runs is asked with
+// credentials, and must answer 200. Of another server, any answer below 500 counts as ready, also 401
+// or 403 from one that refuses anonymous requests. A certificate that this cluster's Kubernetes CA did
+// not issue does not count as unready there, but is logged once: workers that trust that CA would
+// refuse the server.
 
 import AsyncHTTPClient
 import LocalNode
@@ -25,12 +26,12 @@ final class APIServerWatch: Sendable {
 
   /// Starts checking `endpoint`, until `stop()`.
   /// - Parameters:
-  ///   - isSupervised: whether muster runs the server.
+  ///   - credentials: what to present, if muster runs the server.
   ///   - recorded: returns what the log says; nil if this node is no active member.
   ///   - tell: reports the new state to the log; returns whether the log accepted it.
   init(
-    _ endpoint: Address, group: any EventLoopGroup, authority: String?, isSupervised: Bool,
-    logger: Logger,
+    _ endpoint: Address, group: any EventLoopGroup, authority: String?,
+    credentials: ClientCredentials?, logger: Logger,
     recorded: @escaping @Sendable () async -> Bool?,
     tell: @escaping @Sendable (_ isReady: Bool) async -> Bool
   ) {
@@ -41,9 +42,9 @@ final class APIServerWatch: Sendable {
     self.http = http
     task = Task {
       var probe = Probe(
-        http: http, endpoint: endpoint, authority: authority, isSupervised: isSupervised,
+        http: http, endpoint: endpoint, authority: authority, credentials: credentials,
         logger: logger)
-      var readiness = ReadinessDebouncer(trustsFirstReady: isSupervised)
+      var readiness = ReadinessDebouncer(trustsFirstReady: credentials != nil)
       while !Task.isCancelled {
         let isReady = await probe.look()
         if Task.isCancelled { return }
@@ -68,8 +69,9 @@ final class APIServerWatch: Sendable {
     let http: HTTPClient
     let endpoint: Address
     let authority: String?
-    let isSupervised: Bool
+    let credentials: ClientCredentials?
     let logger: Logger
+    var isSupervised: Bool { credentials != nil }
     /// Whether another CA than the cluster's Kubernetes CA issued the server's certificate.
     var hasForeignCertificate = false
 
@@ -104,13 +106,13 @@ final class APIServerWatch: Sendable {
       var configuration = TLSConfiguration.makeClientConfiguration()
       configuration.certificateVerification = roots == nil ? .none : .noHostnameVerification
       if let roots { configuration.trustRoots = roots }
+      credentials?.apply(to: &configuration)
       var request = HTTPClientRequest(url: "https://\(endpoint)/readyz")
       request.tlsConfiguration = configuration
       let response = try await http.execute(request, timeout: APIServerWatch.timeout)
       // Reading the whole body lets the connection be reused.
       _ = try? await response.body.collect(upTo: 64 << 10)
-      // With muster's flags, a server says 403 until it has read its roles.
-      return response.status.code < 500 && !(isSupervised && response.status == .forbidden)
+      return isSupervised ? response.status == .ok : response.status.code < 500
     }
   }
 }

@@ -11,6 +11,7 @@ import NIOCore
 import Raft
 import Replication
 import Schema
+import Synchronization
 import Transport
 
 final class ControlPlane: Sendable {
@@ -20,6 +21,8 @@ final class ControlPlane: Sendable {
   let driver: ReplicaDriver
   let links: PeerLinks
   let datastore: DatastoreMember
+  /// Nil until this node serves Kubernetes.
+  let kubernetes = Mutex<KubernetesObserver?>(nil)
 
   /// What a running node reports to its agent.
   struct Hooks: Sendable {

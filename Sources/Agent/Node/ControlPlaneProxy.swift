@@ -2,6 +2,7 @@
 // an operator's kubectl, reach the API servers as on a worker: 127.0.0.1:16443 works on every node
 // without a load balancer. The list of servers comes from the applied state.
 
+import Components
 import LocalNode
 import Logging
 import Membership
@@ -22,13 +23,16 @@ final class ControlPlaneProxy: Sendable {
     }
     guard !listener.hosts.isEmpty else { return nil }
     var options = context.settings.proxyOptions
-    // There are few clients, so one thread and infrequent checks are enough. A client notices a
-    // failed server by itself.
+    // There are few clients, so one thread is enough.
     options.threads = 1
-    options.checkInterval = .seconds(10)
+    // muster's own read-only API fails only with its agent, and a client notices that by itself.
+    if context.settings.apiserverEndpoint == nil, !context.settings.isArbiter {
+      options.checkInterval = .seconds(10)
+    }
     let proxy = ProxyFactory.make(
       context.group, logger: context.logger, options: options,
-      credentials: try? ClientCredentials(context.identity))
+      credentials: try? ClientCredentials(context.identity),
+      renewCredentials: { [directory = context.directory] in directory.readinessCredentials() })
     var bound = 0
     for host in listener.hosts {
       do {
@@ -71,6 +75,9 @@ extension Settings {
   var proxyOptions: ProxyOptions {
     var options = ProxyOptions()
     options.isForbiddenUnready = kubernetes != nil
+    if kubernetes != nil {
+      (options.checkInterval, options.keepsCheckConnections) = (.seconds(1), true)
+    }
     return options
   }
 

@@ -25,9 +25,7 @@ struct ClusterView: Sendable {
       try? await Task.sleep(for: .milliseconds(10))
     }
     let timeSinceLeader = node.appliedState.sinceLeader
-    let (cluster, observedHealth) = await node.driver.withReplica {
-      ($0.cluster, $0.observedHealth)
-    }
+    let (cluster, observedHealth) = await node.observed()
     return ClusterView(
       state: cluster, observedHealth: observedHealth,
       basis: confirmed
@@ -168,6 +166,8 @@ struct NodeJSON: Encodable {
   var role: String
   var status: String
   var state: String
+  /// Why its Node is not Ready; else left out.
+  var reason: String?
   var datastoreRole: String?
   var leader: Bool
   var address: String
@@ -190,6 +190,7 @@ struct NodeJSON: Encodable {
     role = row.role.name
     status = row.status.rawValue
     state = row.state.rawValue
+    reason = row.reason
     datastoreRole = row.datastoreRole?.name
     leader = row.isLeader
     address = row.endpoints.cluster.description

@@ -8,6 +8,7 @@
 // an older incarnation. It accepts a lower index only if a leader confirmed that there is no newer
 // list. With a newer incarnation, it gives up all servers that are not in it.
 
+import Components
 import FoundationEssentials
 import LocalNode
 import Logging
@@ -76,8 +77,9 @@ final class WorkerNode: Sendable {
     let noticeHandler = Mutex<(@Sendable (ProxyNotice) -> Void)?>(nil)
     let proxy = ProxyFactory.make(
       context.group, logger: context.logger, options: context.settings.proxyOptions,
-      credentials: try ClientCredentials(context.identity)
-    ) { notice in noticeHandler.withLock { $0 }?(notice) }
+      credentials: try ClientCredentials(context.identity),
+      renewCredentials: { directory.readinessCredentials() },
+      onNotice: { notice in noticeHandler.withLock { $0 }?(notice) })
     let worker = WorkerNode(
       context: context, client: client, proxy: proxy, hooks: hooks, state: state,
       arguments: try ProxyArguments.load(directory))

@@ -296,11 +296,13 @@ function headline(state, words) {
   by("verdict").dataset.state = state;
   if (by("verdict").textContent !== words) by("verdict").textContent = words;
 }
-function verdict(when, { canLose, quorumHeld, missing }, nobody) {
-  const names = missing.slice(0, 5).map(name => shortened(name, 32));
-  if (missing.length > 5) names.push(`${missing.length - 5} more`);
-  const who = !names.length ? nobody
-    : `${new Intl.ListFormat("en").format(names)} ${names.length === 1 ? "is" : "are"} missing`;
+function subject(all, predicate) {
+  const names = all.slice(0, 5).map(name => shortened(name, 32));
+  if (all.length > 5) names.push(`${all.length - 5} more`);
+  return all.length ? `${new Intl.ListFormat("en").format(names)} ${all.length === 1 ? "is" : "are"} ${predicate}` : "";
+}
+function verdict(when, { canLose, quorumHeld, missing, notReady = [] }, nobody) {
+  const who = [subject(missing, "missing"), subject(notReady, "not Ready")].filter(Boolean).join(", ") || nobody;
   const loss = !quorumHeld ? "there is no quorum, so nothing can be changed"
     : canLose ? `the cluster can lose ${canLose} ${canLose === 1 ? "voter" : "voters"}`
     : "the cluster cannot lose a voter";

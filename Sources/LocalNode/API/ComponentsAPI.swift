@@ -39,10 +39,20 @@ package struct ComponentsAnswer: Codable, Sendable {
   package var components: [Row] = []
   /// The path of the socket at which the kubelet expects the container runtime.
   package var runtime: String?
-  /// Whether the cluster has a DNS service; nil if this node does not know.
+  /// Whether the cluster's DNS answers this machine; nil if no API server tells where it is.
   package var hasDNS: Bool?
+  /// The address of its Service; nil if there is none.
+  package var dnsAddress: String?
 
   package init(folder: String) { self.folder = folder }
+
+  /// Whether this node's API server is about to be ready.
+  package var isAPIServerStarting: Bool {
+    problem == nil
+      && components.contains {
+        $0.name == "kube-apiserver" && [.waiting, .starting].contains($0.state)
+      }
+  }
 
   /// Returns the problems as `status`, `health` and `doctor` show them.
   package func alerts(on node: String) -> [Alert] {

@@ -99,6 +99,8 @@ package struct DatastoreReplica: Sendable {
   var nextExpiry: UInt64 = 0
   let electionTimeout: UInt64
   var haltReason: String?
+  /// When each member's answer to a heartbeat last made this leader repeat a probe.
+  private var lastProbes: [PeerID: UInt64] = [:]
 
   /// How long a request or a read may take, in nanoseconds. etcd's clients expect about that.
   package static let timeLimit: UInt64 = 7_000_000_000
@@ -159,7 +161,7 @@ package struct DatastoreReplica: Sendable {
     case .tick: stepRaft(.tick)
     case .message(let message):
       noteAbstention(of: message)
-      if !mustIgnore(message) { stepRaft(.receive(message)) }
+      if !mustIgnore(message), !repeatsProbe(message) { stepRaft(.receive(message)) }
     case .submit(let caller, let kind, let bytes):
       guard !submissions.isFull else {
         effects.answers.append((caller, .tooMany))
@@ -227,6 +229,19 @@ package struct DatastoreReplica: Sendable {
     } catch {
       return false
     }
+  }
+
+  /// Returns whether a message would make this leader send the same probe again too soon.
+  ///
+  /// Each read is a heartbeat, so a member that was paused answers thousands at once. Raft repeats
+  /// its probe for each answer, with all the entries that the member lacks.
+  private mutating func repeatsProbe(_ message: Message) -> Bool {
+    guard case .heartbeatResponse = message.body, let progress = raft.progress(of: message.from),
+      progress.state == .probe, progress.isPaused
+    else { return false }
+    if let last = lastProbes[message.from], now < last + electionTimeout / 20 { return true }
+    lastProbes[message.from] = now
+    return false
   }
 
   private mutating func drainRaft() {

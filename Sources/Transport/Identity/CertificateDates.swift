@@ -19,8 +19,10 @@ package enum CertificateDates {
 }
 
 extension Certificate {
-  /// Returns every certificate in a PEM text; an authority under renewal has two.
+  /// Returns every certificate in a PEM text; an authority under renewal has two. Other blocks,
+  /// such as a key, are ignored.
   static func all(inPEM text: String) throws -> [Certificate] {
-    try PEMDocument.parseMultiple(pemString: text).map { try Certificate(pemDocument: $0) }
+    try PEMDocument.parseMultiple(pemString: text).filter { $0.discriminator == "CERTIFICATE" }
+      .map { try Certificate(pemDocument: $0) }
   }
 }

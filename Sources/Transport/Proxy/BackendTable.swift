@@ -27,17 +27,17 @@ struct BackendTable {
     /// When it last answered a client.
     var lastAnswer: UInt64 = 0
     var connections = 0
+    /// When the last check that it passed began.
+    var lastPassed: UInt64?
+    /// Nil unless it failed its last check.
+    var outage: BackendOutage?
   }
 
   struct BackendFailure {
     var why: String
-    /// When it began, in nanoseconds of the monotonic clock.
-    var since: UInt64
     /// The server is not considered healthy before this time, whatever a check finds.
     var until: UInt64
     var failedChecks = 0
-    /// Whether the server does not answer at all, so that its open connections are useless.
-    var isSilent: Bool
   }
 
   /// A server that fails again within this time of its recovery is avoided for longer.
@@ -118,12 +118,11 @@ struct BackendTable {
 
   /// Records that the server failed a client or a check.
   /// - Returns: whether it was considered healthy until now.
-  mutating func failed(_ id: ID, why: String, silent: Bool, byCheck: Bool, at now: UInt64) -> Bool {
+  mutating func failed(_ id: ID, why: String, byCheck: Bool, at now: UInt64) -> Bool {
     var hasChanged = false
     change(id) { backend in
       if var failure = backend.failure {
         failure.why = why
-        failure.isSilent = failure.isSilent || silent
         if byCheck { failure.failedChecks += 1 }
         backend.failure = failure
         return
@@ -135,8 +134,7 @@ struct BackendTable {
         backend.relapses == 0
         ? 0 : min(500_000_000 << UInt64(backend.relapses), Self.longestPenalty)
       backend.failure = BackendFailure(
-        why: why, since: now, until: now + penalty, failedChecks: byCheck ? 1 : 0,
-        isSilent: silent)
+        why: why, until: now + penalty, failedChecks: byCheck ? 1 : 0)
     }
     return hasChanged
   }
@@ -147,9 +145,10 @@ struct BackendTable {
     var hasChanged = false
     change(id) { backend in
       if !byCheck { backend.lastAnswer = now }
-      guard let failure = backend.failure else { return }
-      backend.failure?.isSilent = false
-      guard now >= failure.until else { return }
+      // A server without its datastore still greets clients.
+      guard byCheck || backend.outage == nil || backend.outage?.kind == .closed,
+        let failure = backend.failure, now >= failure.until
+      else { return }
       backend.failure = nil
       backend.recoveredAt = now
       hasChanged = true
@@ -159,7 +158,7 @@ struct BackendTable {
 
   // MARK: Inside
 
-  private mutating func change(_ id: ID, _ body: (inout Backend) -> Void) {
+  mutating func change(_ id: ID, _ body: (inout Backend) -> Void) {
     guard let index = backends.firstIndex(where: { $0.id == id }) else { return }
     body(&backends[index])
   }

@@ -25,11 +25,17 @@ package struct ProxyOptions: Hashable, Sendable {
   package var isForbiddenUnready: Bool = false
   /// The time between two checks of a healthy server; others are checked more often.
   package var checkInterval = TimeAmount.seconds(2)
+  /// Whether a healthy server is asked again on the same connection, which spares it a handshake.
+  package var keepsCheckConnections: Bool = false
   /// How long one check may take.
-  package var checkTimeout = TimeAmount.seconds(2)
+  package var checkTimeout = TimeAmount.milliseconds(1500)
+  /// How long a server may be silent or unready before all its connections are closed, if another
+  /// server is ready.
+  package var failoverDelay = TimeAmount.milliseconds(2500)
   /// How long connections to a removed server may go on.
   package var drainGrace = TimeAmount.minutes(10)
-  /// How long a server may leave every check unanswered before its open connections are closed.
+  /// How long a server may leave every check unanswered before its silent connections are closed,
+  /// if no other server is ready.
   package var silenceLimit = TimeAmount.seconds(10)
   /// The most clients at one time; further ones wait.
   package var maxConnections = 8192
@@ -46,7 +52,7 @@ package enum ProxyNotice: Hashable, Sendable, CustomStringConvertible {
   case down(HostPort, why: String)
   case up(HostPort)
   case allDown
-  /// Connections were closed because their server is gone.
+  /// Connections were closed because their server is gone, or cannot serve.
   case connectionsClosed(HostPort, connections: Int)
   case connectionLimitReached(limit: Int)
   case noDescriptors(String)
@@ -58,7 +64,7 @@ package enum ProxyNotice: Hashable, Sendable, CustomStringConvertible {
     case .up(let server): "API server \(server) is used again"
     case .allDown: "no API server is known to be well: each client tries all of them"
     case .connectionsClosed(let server, let count):
-      "closed \(count) connections to \(server): it is gone"
+      "closed \(count) connections to \(server): it does not serve"
     case .connectionLimitReached(let limit):
       "\(limit) connections are open, the limit of this proxy: further clients wait until one ends"
     case .noDescriptors(let text):
@@ -103,4 +109,6 @@ package struct ProxyBackend: Hashable, Sendable {
   package var connections: Int
   /// Whether the server is listed, or was removed and still has connections.
   package var isListed: Bool
+  /// Whether it passed its last check.
+  package var isReady: Bool
 }

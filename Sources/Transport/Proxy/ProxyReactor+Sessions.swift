@@ -42,15 +42,15 @@ extension ProxyReactor {
         pauseForResources("connect: " + Socket.errorText(code))
         return close(session, reset: true)
       case .failed(let code):
-        failed(session, Self.failureReason(code), silent: code != ECONNREFUSED)
+        failed(session, Self.failureReason(code))
       }
     }
   }
 
   /// Records that the session's server failed, and disconnects from it.
-  func failed(_ session: ProxySession, _ why: String, silent: Bool) {
+  func failed(_ session: ProxySession, _ why: String) {
     shared.meter.failures.increment()
-    if let id = session.backend { shared.failed(id, why: why, silent: silent, byCheck: false) }
+    if let id = session.backend { shared.failed(id, why: why, byCheck: false) }
     disconnectServer(session, reset: true)
   }
 
@@ -98,7 +98,7 @@ extension ProxyReactor {
     if session.phase == .connecting {
       let code = server.pendingError
       guard code == 0, !ready.broken, ready.writable else {
-        failed(session, Self.failureReason(code), silent: code != ECONNREFUSED)
+        failed(session, Self.failureReason(code))
         return connectToServer(session)
       }
       // The server may already have sent something: this event is not repeated, so go on with it.
@@ -116,7 +116,7 @@ extension ProxyReactor {
     guard session.hello != nil, !session.up.sourceEnded,
       shared.table.withLock({ $0.hasHealthyBackend(except: session.tried) })
     else { return }
-    failed(session, "accepted a client and did not answer it in time", silent: true)
+    failed(session, "accepted a client and did not answer it in time")
     connectToServer(session)
   }
 
@@ -221,7 +221,7 @@ extension ProxyReactor {
       isToBlame = false
     }
     if isToBlame {
-      failed(session, "closed a connection before it said anything", silent: false)
+      failed(session, "closed a connection before it said anything")
       connectToServer(session)
       return false
     }

@@ -254,7 +254,7 @@ final class ProxyReactor {
     while let timeout = connecting.first, timeout.at <= now {
       connecting.removeFirst()
       if let session = session(timeout), session.phase == .connecting {
-        failed(session, "did not accept a connection in time", silent: true)
+        failed(session, "did not accept a connection in time")
         connectToServer(session)
       }
     }

@@ -42,10 +42,10 @@ final class ProxyShared: Sendable {
     if isDue { log(notice) }
   }
 
-  func failed(_ id: BackendTable.ID, why: String, silent: Bool, byCheck: Bool) {
+  func failed(_ id: BackendTable.ID, why: String, byCheck: Bool) {
     let now = now
     let (name, hasChanged, isLast) = table.withLock { table in
-      let hasChanged = table.failed(id, why: why, silent: silent, byCheck: byCheck, at: now)
+      let hasChanged = table.failed(id, why: why, byCheck: byCheck, at: now)
       return (table[id]?.name, hasChanged, !table.hasHealthyBackend(except: []))
     }
     guard hasChanged, let name else { return }

@@ -35,16 +35,19 @@ package final class TCPProxy: Sendable {
   ///   - options: timeouts and limits.
   ///   - seed: for random choices; different seeds keep many proxies from choosing alike.
   ///   - credentials: what the health checks present.
+  ///   - renewCredentials: returns what they present after a server has rejected that.
   ///   - log: receives notices for the operator, on any thread.
   package init(
     group: any EventLoopGroup, backends: [HostPort] = [], options: ProxyOptions = ProxyOptions(),
     seed: UInt64 = 1, credentials: ClientCredentials? = nil,
+    renewCredentials: (@Sendable () -> ClientCredentials?)? = nil,
     log: @escaping @Sendable (ProxyNotice) -> Void = { _ in }
   ) {
     shared = ProxyShared(options: options, seed: seed, clock: group.next(), log: log)
     state = Mutex(State())
     threads = NIOThreadPool(numberOfThreads: max(1, options.threads))
-    checks = HealthChecks(shared, group: group, seed: seed, credentials: credentials)
+    let probe = HealthProbe(shared, group: group, credentials: credentials, renew: renewCredentials)
+    checks = HealthChecks(shared, probe: probe, seed: seed)
     shared.onClientFailure.withLock { [checks] in $0 = { checks.checkSoon($0) } }
     checks.closeConnections.withLock { cut in
       cut = { [weak self] id, moment in self?.broadcast(.closeConnections(id, heardBefore: moment))
@@ -139,7 +142,7 @@ package final class TCPProxy: Sendable {
       if let address = try? SocketAddress.makeAddressResolvingHost(name.host, port: name.port) {
         shared.table.withLock { $0.resolve(id, to: address) }
       } else {
-        shared.failed(id, why: "has a name that is not known", silent: false, byCheck: false)
+        shared.failed(id, why: "has a name that is not known", byCheck: false)
       }
     }
   }
@@ -153,9 +156,18 @@ package final class TCPProxy: Sendable {
       table.backends.map {
         ProxyBackend(
           address: $0.name, failureReason: $0.failure?.why, connections: $0.connections,
-          isListed: $0.isListed)
+          isListed: $0.isListed, isReady: $0.lastPassed != nil && $0.outage == nil)
       }
     }
+  }
+
+  /// Returns the outages of servers, several times a second while they are new. Only the last
+  /// caller's stream gets them.
+  package func outages() -> AsyncStream<[ProxyOutage]> {
+    let (stream, continuation) = AsyncStream<[ProxyOutage]>.makeStream(
+      bufferingPolicy: .bufferingNewest(1))
+    checks.follower.withLock { $0 = continuation }
+    return stream
   }
 
   /// The number of clients on each thread.
