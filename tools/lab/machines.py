@@ -173,7 +173,7 @@ class Machine:
         switch = desk()
         enter_cgroups = "".join(f"echo 0 >'{group}/cgroup.procs'\n" for group in self._make_cgroups())
         spaces = ["unshare", "--net", "--mount", "--uts", "--ipc", "--pid", "--cgroup", "--fork"]
-        init = [TOOLS / "init", self.address, LAB / "debian", LAB / "shared", binaries()]
+        init: list[str | Path] = [TOOLS / "init", self.address, LAB / "debian", LAB / "shared", binaries()]
         parent = self._spawn(["sh", "-ec", enter_cgroups + 'exec "$@"', "sh", *spaces, *init])
         self._remember(int(wait_until(self.name, lambda: run("pgrep", "--parent", str(parent.pid)))))
         switch.shell(
