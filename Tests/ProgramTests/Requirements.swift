@@ -1,4 +1,4 @@
-// What some tests need of the machine. A test that lacks it is reported as skipped, with the reason.
+// What some tests need of the machine. A test that lacks it is skipped with a reason.
 
 import Foundation
 import Testing
