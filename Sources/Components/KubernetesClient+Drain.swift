@@ -12,7 +12,7 @@ extension KubernetesClient {
     var effect: String
     var timeAdded: String?
 
-    static let leaving = Taint(key: "muster/leaving", effect: "NoExecute")
+    static let leaving = Taint(key: NodeAccess.leavingTaint, effect: "NoExecute")
   }
   private struct NodeObject: Decodable {
     struct Spec: Decodable {

@@ -20,6 +20,8 @@ struct NodeAccess: Equatable {
     case label(node: String, isControlPlane: Bool)
     /// A kubelet reports only addresses of its own interfaces, so behind NAT it reports none.
     case address(node: String, Host)
+    /// Removes the taint that an interrupted drain has left, once the operator uncordons the Node.
+    case untaint(node: String)
     /// Lets API servers call kubelets.
     case admitAPIServers
   }
@@ -31,11 +33,26 @@ struct NodeAccess: Equatable {
     var givenAddress: String?
     /// Why it is not Ready; nil if it is.
     var unreadiness: String?
+    var isCordoned = false
+    /// Whether it has the taint of a drain.
+    var isLeaving = false
+
+    /// Returns the address that muster should give it; nil if it has the right one.
+    func missingAddress(of host: Host) -> Host? {
+      guard case .name = host else {
+        let isOurs = address == nil || address == givenAddress
+        return isOurs && !host.isLoopback && address != "\(host)" ? host : nil
+      }
+      // Control-plane nodes may resolve a name differently, so the first one decides.
+      guard address == nil, case let resolved = host.resolved, resolved != host else { return nil }
+      return resolved.isLoopback ? nil : resolved
+    }
   }
 
   static let prefix = "muster:node:"
   static let apiserverUser = "kube-apiserver-kubelet-client"
   static let controlPlaneLabel = "node-role.kubernetes.io/control-plane"
+  static let leavingTaint = "muster/leaving"
   static let addressAnnotation = "muster/address"
 
   /// The objects by their names.
@@ -70,12 +87,9 @@ struct NodeAccess: Equatable {
       if node.isLabelled != member.isControlPlane {
         changes.append(.label(node: member.name, isControlPlane: member.isControlPlane))
       }
-      let host = member.record.endpoints.cluster.host
-      guard node.address == nil || node.address == node.givenAddress, !host.isLoopback else {
-        continue
-      }
-      if node.address != "\(host.resolved)" {
-        changes.append(.address(node: member.name, host.resolved))
+      if node.isLeaving, !node.isCordoned { changes.append(.untaint(node: member.name)) }
+      if let host = node.missingAddress(of: member.record.endpoints.cluster.host) {
+        changes.append(.address(node: member.name, host))
       }
     }
     if bindings["muster:" + Self.apiserverUser] == nil { changes.append(.admitAPIServers) }
@@ -89,6 +103,8 @@ struct NodeAccess: Equatable {
       let (node, isOurs) = (nodes[member.name], member.record.kubernetes != nil)
       if isOurs, !hasRights(member.id) {
         problems[member.id] = "the kubelet has no rights in Kubernetes"
+      } else if node?.isLeaving == true {
+        problems[member.id] = "it is drained to leave; to keep it: kubectl uncordon \(member.name)"
       } else if let node {
         problems[member.id] =
           node.unreadiness ?? (node.address == nil ? "the Node has no address" : nil)
@@ -138,6 +154,7 @@ extension KubernetesClient {
                                   {"type": "Hostname", "address": \(quoted(node))}]}}
         """
       try await send(.PATCH, "/api/v1/nodes/\(node)/status", patch, tolerating: [404])
+    case .untaint(let node): try await markLeaving(node, false)
     case .admitAPIServers:
       let user = NodeAccess.apiserverUser
       try await bind("muster:" + user, user: user, role: "system:kubelet-api-admin")

@@ -97,6 +97,7 @@ package final class NodeReconciler: Sendable {
         case .grant(_, let name): "give \(name) its rights"
         case .label(let node, _): "label the Node \(node)"
         case .address(let node, _): "give the Node \(node) its address"
+        case .untaint(let node): "remove a taint from the Node \(node)"
         case .admitAPIServers: "let API servers call kubelets"
         }
       let text =

@@ -21,7 +21,15 @@ struct WatchedNode: WatchedObject {
     var type: String
     var address: String
   }
+  struct Spec: Decodable {
+    struct Taint: Decodable {
+      var key: String
+    }
+    var unschedulable: Bool?
+    var taints: [Taint]?
+  }
   var metadata: KubernetesClient.Metadata
+  var spec: Spec?
   var status: Status?
 
   var summary: NodeAccess.NodeSummary {
@@ -31,7 +39,9 @@ struct WatchedNode: WatchedObject {
       isLabelled: metadata.labels?[NodeAccess.controlPlaneLabel] != nil,
       address: status?.addresses?.first { $0.type.hasSuffix("IP") }?.address,
       givenAddress: metadata.annotations?[NodeAccess.addressAnnotation],
-      unreadiness: ready?.status == "True" ? nil : words ?? "its kubelet has not reported yet")
+      unreadiness: ready?.status == "True" ? nil : words ?? "its kubelet has not reported yet",
+      isCordoned: spec?.unschedulable == true,
+      isLeaving: spec?.taints?.contains { $0.key == NodeAccess.leavingTaint } == true)
   }
 }
 

@@ -17,7 +17,7 @@ package struct ServiceFailover: Equatable, Sendable {
   package var resetsConnections: Bool
 
   package init(_ outage: ProxyOutage) {
-    removesEndpoint = outage.duration < .seconds(25)
+    removesEndpoint = (.seconds(1) ..< .seconds(25)).contains(outage.duration)
     // This is repeated, since kube-proxy may lead a connection to the same server again at first.
     resetsConnections = outage.holdsClients && outage.duration < .seconds(15)
   }

@@ -58,10 +58,14 @@ extension Supervisor {
   /// Stops the API server if it is to stay away.
   /// - Returns: whether it is.
   func holdAPIServer(_ state: ComponentState) async -> Bool {
-    state.isHeld = now < heldUntil ? await host.hasOtherReadyAPIServer() : false
+    // With a full disk it would go on saying that it is ready, and refuse every write.
+    let isBroken = await host.isDatastoreBroken()
+    state.isHeld = isBroken || now < heldUntil ? await host.hasOtherReadyAPIServer() : false
     guard state.isHeld else { return false }
     if state.process != nil { logger.info("the API server withdraws") }
-    await stop(state)
+    await stop(state, isOrderly: !isBroken)
+    let text = "it is stopped while the datastore here has failed or has a full disk"
+    state.obstacle = isBroken ? ComponentProblem(text: text, fix: "muster doctor") : nil
     return true
   }
 

@@ -22,6 +22,8 @@ package protocol ComponentHost: Sendable {
   func hasAPIServer(before release: KubernetesRelease) async -> Bool
   /// Asks the API servers of the other nodes, and returns whether one is ready.
   func hasOtherReadyAPIServer() async -> Bool
+  /// Returns whether this node's datastore has failed, or has a full disk.
+  func isDatastoreBroken() async -> Bool
   /// Returns whether this node is in contact with a majority of the control plane.
   func isAvailable() async -> Bool
   /// Has the log record the release that this node runs.

@@ -142,9 +142,14 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
       let answer: AvailabilityAnswer = try await agent.client.call(
         "GET", "/v1/status?format=json", timeout: .seconds(10))
       if let obstacle = answer.obstacle { return obstacle }
-      let components: ComponentsAnswer? = try? await agent.client.call(
-        "GET", "/v1/kubernetes?brief=1", timeout: .seconds(10))
-      return components?.isAPIServerStarting == true ? "the API server here is starting" : nil
+      do {
+        let components: ComponentsAnswer = try await agent.client.call(
+          "GET", "/v1/kubernetes?brief=1", timeout: .seconds(10))
+        return components.apiserverObstacle
+      } catch let error as APIError where error.exitCode != 7 {
+        // The agent runs no Kubernetes.
+        return nil
+      }
     } catch is NotRunning {
       return "muster is not running"
     } catch let error as APIError where error.exitCode == 7 || error.exitCode == 5 {

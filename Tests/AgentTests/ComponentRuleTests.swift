@@ -128,6 +128,18 @@ struct ComponentRuleTests {
     #expect(!isGiven("10.8.0.1", last: "10.8.0.1") && !isGiven("10.9.0.1", last: "10.8.0.1"))
   }
 
+  @Test("The taint of a drain is reported, and goes once its Node is uncordoned")
+  func taint() {
+    let cluster = DoctorTests.state([member(1, "kubelet.1.34.0")])
+    var access = NodeAccess(
+      roles: objects([1]), bindings: objects([1]),
+      nodes: ["n1": .init(address: "10.0.0.1", isCordoned: true, isLeaving: true)])
+    #expect(!access.changes(toward: cluster).contains(.untaint(node: "n1")))
+    #expect(access.problems(in: cluster)[NodeID(1)]?.hasSuffix("kubectl uncordon n1") == true)
+    access.nodes["n1"]?.isCordoned = false
+    #expect(access.changes(toward: cluster).contains(.untaint(node: "n1")))
+  }
+
   @Test("A member has a problem if its Node is not Ready, missing, without address or rights")
   func problems() {
     let members = (1...5).map { member($0, "kubelet.1.34.0") } + [member(6, "arbiter")]

@@ -33,8 +33,8 @@ import Testing
     health.kubernetes = ObservedKubernetes(nodes: nodes, readyServers: servers)
     let facts = HealthFacts(
       cluster: cluster, observedHealth: health, isConfirmed: true,
-      replicas: (1...3).map {
-        .init(name: "n\($0)", applied: $0 == dead ? nil : cluster.lastIndex)
+      replicas: (1...3).map { (n: Int) in
+        .init(name: "n\(n)", applied: n == dead ? nil : cluster.lastIndex)
       },
       comparedAt: 1, divergent: [], endpointIndexes: [NodeID(4): cluster.endpointIndex])
     return (

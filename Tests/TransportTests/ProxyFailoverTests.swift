@@ -172,10 +172,11 @@ import Testing
     let (client, recorder) = try await watch(try await proxy.listen(on: loopback))
     proxy.setBackends([one.address, two.address])
 
-    await first.fail(["shutdown"])
+    for _ in 0..<3 { await first.fail(["shutdown"]) }
     #expect(client.isActive, "it finishes its requests")
+    await first.fail([])
     await second.fail(["etcd"])
-    await first.fail(["etcd", "shutdown"])
+    for _ in 0..<2 { await first.fail(["etcd", "shutdown"]) }
     #expect(client.isActive, "no other server is ready")
     var outages = proxy.outages().makeAsyncIterator()
     second.reasons.withLock { $0 = [] }

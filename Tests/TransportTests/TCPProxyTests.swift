@@ -239,9 +239,8 @@ private final class RecordingGroup: EventLoopGroup {
     var options = ProxyOptions()
     options.checkTimeout = .seconds(60)
     options.connectTimeout = .seconds(60)
-    let proxy = TCPProxy(group: group, backends: [silent.address], options: options) {
-      notices.record($0)
-    }
+    let proxy = TCPProxy(
+      group: group, backends: [silent.address], options: options, log: { notices.record($0) })
     // The check uses the second loop; the first is the proxy's clock.
     await group.loopRequests.wait { $0.count == 2 }
     await proxy.shutdown()

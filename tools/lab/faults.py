@@ -113,6 +113,28 @@ def isolate(scene: Scene) -> None:
     scene.type(f"iptables --delete {rule}")
 
 
+def fill_disk(scene: Scene) -> None:
+    machine, data = scene.machine, "/var/lib/muster"
+    machine.shell(
+        f"systemctl stop muster; mv {data} {data}.disk; mkdir {data}; mount -t tmpfs -o size=1g,mode=700 disk {data}\n"
+        f"cp -a {data}.disk/. {data}; systemctl start muster; muster status --wait-available"
+    )
+    scene.type(f"cat /dev/zero >{data}/filler || true")
+    # The datastore needs more room for these.
+    scene.witness.shell(
+        "head -c 700000 /dev/urandom >/root/large\n"
+        "for n in 1 2 3 4 5 6; do muster kubectl create configmap large-$n --from-file /root/large; sleep 2; done"
+    )
+    scene.last(30)
+    scene.witness.shell("muster kubectl delete configmap $(seq -f large-%g 6)")
+    if machine in scene.cluster.servers and "disk" not in machine.shell("journalctl --unit muster --since -1min"):
+        scene.violations.add("the datastore did not notice the full disk")
+    machine.shell(
+        f"rm {data}/filler; systemctl stop muster; rm -r {data}.disk; cp -a {data} {data}.disk\n"
+        f"umount --lazy {data}; rmdir {data}; mv {data}.disk {data}; systemctl start muster"
+    )
+
+
 def power_off(scene: Scene) -> None:
     scene.machine.power_off()
     scene.last(60)
@@ -168,6 +190,7 @@ FAULTS = {
     "leave": Fault("it leaves, and joins again", leave, tuple(KINDS)),
     "hang": Fault("the agent hangs for half a minute", hang, ("web", "dns")),
     "isolate": Fault("the agent is cut off from the control plane for half a minute", isolate, ("web", "dns")),
+    "full-disk": Fault("the disk of its data directory is full", fill_disk, ("web", "dns")),
     "role": Fault("it changes its role, and changes back", change_role, tuple(KINDS)),
 }
 

@@ -61,8 +61,12 @@ extension Routes {
     route(router, .get, "/v1/kubernetes") { request, _ in
       let supervisor = try daemon.requireSupervisor()
       var answer = await supervisor.answer
-      if !Query(request).flag("brief"),
-        let dns = await TimeLimit.run(.seconds(2), { try? await daemon.askDNS(supervisor) }) ?? nil
+      if Query(request).flag("brief") {
+        if case .controlPlane(let node) = daemon.mode, let own = daemon.file.nodeID {
+          answer.isListed = await node.driver.withReplica { $0.cluster.node(own)?.apiserverReady }
+        }
+      } else if let dns = await TimeLimit.run(.seconds(2), { try? await daemon.askDNS(supervisor) })
+        ?? nil
       {
         (answer.dnsAddress, answer.hasDNS) = dns
       }

@@ -48,6 +48,12 @@ extension Daemon {
   func releaseComponents(withdraws: Bool = false) async {
     guard let running = servers.withLock({ $0.components.take() }) else { return }
     for task in running.tasks { task.cancel() }
+    if withdraws, case .controlPlane(let node) = mode {
+      // Agents that stop at the same moment take turns, so that the last API server stays.
+      let servers = await node.driver.withReplica { $0.cluster.apiServers.map(\.id) }
+      let turn = servers.firstIndex { $0 == file.nodeID } ?? 0
+      try? await Task.sleep(for: .milliseconds(500 * min(turn, 6)))
+    }
     await withdraws ? running.supervisor.endWithAgent() : running.supervisor.end()
     for task in running.tasks { await task.value }
   }
@@ -140,7 +146,10 @@ extension Daemon: ComponentHost {
   package func hasOtherReadyAPIServer() async -> Bool {
     guard case .controlPlane(let node) = mode else { return false }
     let (own, directory, group) = (file.nodeID, directory, httpGroup)
-    let others = await node.driver.withReplica { $0.cluster.apiServers.filter { $0.id != own } }
+    // Proxies list only those that the log has as ready.
+    let others = await node.driver.withReplica {
+      $0.cluster.apiServers.filter { $0.id != own && $0.apiserverReady && !$0.isSuspected }
+    }
     return await withTaskGroup { checks in
       for address in others.compactMap(\.record.endpoints.apiserver) {
         checks.addTask {
@@ -153,6 +162,11 @@ extension Daemon: ComponentHost {
       defer { checks.cancelAll() }
       return await checks.contains(true)
     }
+  }
+
+  package func isDatastoreBroken() async -> Bool {
+    guard case .controlPlane(let node) = mode else { return false }
+    return await node.datastore.isBroken
   }
 
   package func isAvailable() async -> Bool {

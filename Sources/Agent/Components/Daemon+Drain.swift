@@ -26,7 +26,7 @@ extension Daemon {
     else { return await node.driver.submit(request, timeout: timeout) }
     let drain = await drain(target, on: node, within: timeout / 2)
     if let drain { report(drain.summary) }
-    let withdrawn = await withdrawAPIServer(of: target, on: node)
+    let withdrawn = await withdrawAPIServer(of: target, on: node, within: timeout / 4 + .seconds(3))
     let left = max(timeout - .nanoseconds(MonotonicClock.now() - start), timeout / 4)
     let outcome =
       Task.isCancelled
@@ -39,10 +39,12 @@ extension Daemon {
 
   /// Has a node's API server withdraw, if muster runs one there and the node is in contact.
   /// - Returns: the node, if it was asked.
-  func withdrawAPIServer(of target: String, on node: ControlPlane) async -> Member? {
+  func withdrawAPIServer(
+    of target: String, on node: ControlPlane, within limit: Duration = .seconds(15)
+  ) async -> Member? {
     guard let member = await reachableKubernetesMember(target, on: node), member.isControlPlane
     else { return nil }
-    await setWithdrawn(true, on: member)
+    await TimeLimit.run(limit) { await self.setWithdrawn(true, on: member) }
     return member
   }
 
@@ -129,8 +131,8 @@ extension Daemon {
         // A task of its own, since the caller's may be cancelled.
         _ = await Task {
           try? await KubernetesClient.with(server, directory, group: httpGroup) {
+            if isCordoned { _ = try? await $0.cordon(name, false) }
             try await $0.markLeaving(name, false)
-            if isCordoned { try await $0.cordon(name, false) }
           }
         }.value
       }

@@ -81,6 +81,7 @@ extension Daemon {
           ProgressLine(
             progress: "leaving without the cluster's consent: the others must run "
               + "`muster remove-node \(name)`"))
+        await setWithdrawn(true)
         intent.departed = true
       }
     }

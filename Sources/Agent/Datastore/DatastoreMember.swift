@@ -318,6 +318,16 @@ final class DatastoreMember: Sendable {
     }.get()
   }
 
+  /// Whether it has failed, or takes no writes because its disk is full.
+  var isBroken: Bool {
+    get async {
+      let isBroken = loop.submit {
+        self.state.value.failure != nil || self.state.value.node?.isDiskFull == true
+      }
+      return (try? await isBroken.get()) == true
+    }
+  }
+
   /// The number of connections of clients that know no other node.
   var localConnections: Int {
     get async {

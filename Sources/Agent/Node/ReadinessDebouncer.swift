@@ -12,7 +12,7 @@ struct ReadinessDebouncer: Equatable, Sendable {
   private var differsSince: UInt64?
   /// The times of the reports within the last hour.
   private var reportTimes: [UInt64] = []
-  /// Whether the first report is made at once if the server is ready.
+  /// Whether the first readiness is reported at once, also after a start that was reported as slow.
   private let trustsFirstReady: Bool
 
   init(trustsFirstReady: Bool = false) { self.trustsFirstReady = trustsFirstReady }
@@ -28,7 +28,7 @@ struct ReadinessDebouncer: Equatable, Sendable {
       differsSince = nil
       return false
     }
-    if trustsFirstReady, isReady, reportTimes.isEmpty { return true }
+    if trustsFirstReady, isReady, reportTimes.count < 2 { return true }
     let since = differsSince ?? now
     differsSince = since
     return now - min(now, since) >= requiredDuration(at: now)

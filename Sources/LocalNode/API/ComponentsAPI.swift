@@ -43,15 +43,19 @@ package struct ComponentsAnswer: Codable, Sendable {
   package var hasDNS: Bool?
   /// The address of its Service; nil if there is none.
   package var dnsAddress: String?
+  /// Whether the log has this node's API server as ready. Only `?brief=1` tells, in place of DNS.
+  package var isListed: Bool?
 
   package init(folder: String) { self.folder = folder }
 
-  /// Whether this node's API server is about to be ready.
-  package var isAPIServerStarting: Bool {
-    problem == nil
-      && components.contains {
-        $0.name == "kube-apiserver" && [.waiting, .starting].contains($0.state)
-      }
+  /// Why this node's API server cannot yet stand in for another; nil if it can, or none is to run.
+  package var apiserverObstacle: String? {
+    guard let row = components.first(where: { $0.name == "kube-apiserver" }), row.state != .stopped
+    else { return nil }
+    guard row.state == .ready else {
+      return "the API server here is not ready" + ((problem ?? row.problem).map { ": \($0)" } ?? "")
+    }
+    return isListed == false ? "the API server here is not in the list of the proxies yet" : nil
   }
 
   /// Returns the problems as `status`, `health` and `doctor` show them.

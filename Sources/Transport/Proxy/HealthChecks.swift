@@ -137,7 +137,7 @@ final class HealthChecks: Sendable {
     let (now, delay) = (shared.now, UInt64(shared.options.failoverDelay.nanoseconds))
     let (replaceable, abandoned, hasNewOutage) = shared.table.withLock { table in
       (
-        table.replaceable(at: now, settling: 0),
+        table.replaceable(at: now, settling: 600_000_000),
         table.replaceable(at: now, settling: 1_000_000_000).map(\.backend.id),
         table.backends.contains { now < $0.outage.map { $0.since + 8 * delay } ?? 0 }
       )
@@ -148,7 +148,10 @@ final class HealthChecks: Sendable {
       if isOverdue, outage.holdsClients, backend.connections > 0 {
         close(backend.id, heardBefore: .max)
       }
-      guard let address = backend.address.flatMap({ HostPort($0) }) else { continue }
+      // A server that is unready after it refused connections is starting.
+      guard outage.kind != .unready || outage.holdsOldClients,
+        let address = backend.address.flatMap({ HostPort($0) })
+      else { continue }
       outages.append(
         ProxyOutage(
           address: address, duration: .nanoseconds(now - min(now, outage.since)),
