@@ -148,9 +148,10 @@ extension KubernetesClient {
         .PATCH, "/api/v1/nodes/\(node)", #"{"metadata": {"labels": {\#(label)}}}"#,
         tolerating: [404])
     case .address(let node, let host):
+      let address = quoted("\(host)")
       let patch = """
-        {"metadata": {"annotations": {\(quoted(NodeAccess.addressAnnotation)): \(quoted("\(host)"))}},
-         "status": {"addresses": [{"type": "InternalIP", "address": \(quoted("\(host)"))},
+        {"metadata": {"annotations": {\(quoted(NodeAccess.addressAnnotation)): \(address)}},
+         "status": {"addresses": [{"type": "InternalIP", "address": \(address)},
                                   {"type": "Hostname", "address": \(quoted(node))}]}}
         """
       try await send(.PATCH, "/api/v1/nodes/\(node)/status", patch, tolerating: [404])

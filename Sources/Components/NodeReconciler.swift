@@ -1,5 +1,5 @@
-// Keeps the Nodes and their rights in step with the log, as `NodeAccess` describes. It wakes when the
-// members or the objects change, and repeats what failed.
+// Keeps the Nodes and their rights in step with the log, as `NodeAccess` describes. It wakes when
+// the members or the objects change, and repeats what failed.
 
 package import LocalNode
 package import Logging

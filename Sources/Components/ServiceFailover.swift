@@ -1,5 +1,5 @@
-// Moves pods off an API server that failed. They reach it through the Service `kubernetes`, not through
-// muster's proxy.
+// Moves pods off an API server that failed. They reach it through the Service `kubernetes`, not
+// through muster's proxy.
 //
 // Kubernetes by itself takes up to 25 s to drop a dead server from that Service, and never ends the
 // open connections to one that only lacks its datastore.

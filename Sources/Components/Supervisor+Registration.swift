@@ -31,8 +31,8 @@ extension Supervisor {
     }
   }
 
-  /// Has the kubelet restarted if its Node is gone. A kubelet that has never registered keeps trying
-  /// by itself.
+  /// Has the kubelet restarted if its Node is gone. A kubelet that has never registered keeps
+  /// trying by itself.
   func checkRegistration(_ state: ComponentState) {
     let exists = hasNode.withLock { $0 }
     if exists == true, state.process != nil { state.mayBeRegistered = true }

@@ -1,8 +1,8 @@
 // An API server is of use only with the datastore of its own agent. While another one is ready, it
 // therefore ends before the agent does, and does not come back while the agent keeps crashing.
 //
-// An API server that gets SIGTERM leaves the Service `kubernetes`, finishes its requests and sends its
-// clients elsewhere. It needs the datastore for that.
+// An API server that gets SIGTERM leaves the Service `kubernetes`, finishes its requests and sends
+// its clients elsewhere. It needs the datastore for that.
 
 package import LocalNode
 import Logging

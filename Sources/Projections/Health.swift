@@ -1,6 +1,6 @@
 // Judges the cluster's health by a list of assertions. The result is a pure function of the
-// gathered facts. What could not be checked counts as failed, but a node that is away fails only the
-// first assertion that misses it.
+// gathered facts. What could not be checked counts as failed, but a node that is away fails only
+// the first assertion that misses it.
 
 package import Membership
 

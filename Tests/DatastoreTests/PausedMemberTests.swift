@@ -3,7 +3,7 @@ import Replication
 import Testing
 
 @Suite struct PausedMemberTests {
-  @Test("A burst of answers to old heartbeats costs the leader one probe, and a later answer another")
+  @Test("A burst of answers to old heartbeats causes one probe, and a later answer another")
   func burst() throws {
     let world = DatastoreWorld(seed: 1)
     var leader: DatastoreReplica?

@@ -10,8 +10,8 @@ import Replication
 import Synchronization
 import Transport
 
-/// Watches and reconciles the Nodes while muster runs Kubernetes in this node's cluster. Arbiters do
-/// that, too.
+/// Watches and reconciles the Nodes while muster runs Kubernetes in this node's cluster. Arbiters
+/// do that, too.
 final class KubernetesObserver: Sendable {
   private let watch = NodeWatch()
   private let reconciler: NodeReconciler

@@ -1,10 +1,10 @@
 // Checks this node's real API server, and has the log record when it becomes ready or unready.
 //
 // Every two seconds it sends `GET /readyz` over TLS. A server that muster runs is asked with
-// credentials, and must answer 200. Of another server, any answer below 500 counts as ready, also 401
-// or 403 from one that refuses anonymous requests. A certificate that this cluster's Kubernetes CA did
-// not issue does not count as unready there, but is logged once: workers that trust that CA would
-// refuse the server.
+// credentials, and must answer 200. Of another server, any answer below 500 counts as ready, also
+// 401 or 403 from one that refuses anonymous requests. A certificate that this cluster's Kubernetes
+// CA did not issue does not count as unready there, but is logged once: workers that trust that CA
+// would refuse the server.
 
 import AsyncHTTPClient
 import LocalNode

@@ -1,7 +1,9 @@
-// Decides when clients must leave a server that fails its checks. A value without sockets or clocks.
+// Decides when clients must leave a server that fails its checks. A value without sockets or
+// clocks.
 //
-// Without a leader, the datastore makes all API servers fail together, and closing connections would
-// only add to the trouble. So clients leave a server only on fresh evidence that another one serves.
+// Without a leader, the datastore makes all API servers fail together, and closing connections
+// would only add to the trouble. So clients leave a server only on fresh evidence that another one
+// serves.
 
 /// An unbroken series of failed checks of one server.
 struct BackendOutage: Equatable {

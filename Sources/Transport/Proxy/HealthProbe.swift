@@ -1,6 +1,6 @@
 // One check of a server. That a server accepts a connection proves little: the kernel accepts for a
-// stopped process too. So a check completes a TLS handshake and then requests /readyz, where a server
-// can say that it wants no clients.
+// stopped process too. So a check completes a TLS handshake and then requests /readyz, where a
+// server can say that it wants no clients.
 //
 // The check presents this node's credentials, if any, because an API server may answer nobody else.
 // A server that rejects them (401) is asked with renewed ones, or else anonymously.
