@@ -33,7 +33,7 @@ struct DoctorFactCollector: Sendable {
   let directory: DataDirectory
 
   func facts() async -> DoctorFacts {
-    guard var facts = await TimeLimit.runBlocking(.milliseconds(1500), { gatherLocalFacts() })
+    guard var facts = await TimeLimit.runBlocking(.seconds(3), { gatherLocalFacts() })
     else {
       var facts = DoctorFacts(directory: directory.path, user: geteuid(), now: .now)
       facts.files = [.init(path: "", kind: .folder, mode: 0o700, owner: geteuid(), size: 0)]
