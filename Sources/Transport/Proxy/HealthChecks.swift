@@ -144,7 +144,9 @@ final class HealthChecks: Sendable {
     }
     var outages: [ProxyOutage] = []
     for (backend, outage) in replaceable {
-      let isOverdue = now >= outage.since + delay && abandoned.contains(backend.id)
+      // An API server repeats its last verdict, so a quick bad answer tells of an old failure.
+      let due = min(outage.since + delay, outage.noticed + delay / 2)
+      let isOverdue = now >= due && abandoned.contains(backend.id)
       if isOverdue, outage.holdsClients, backend.connections > 0 {
         close(backend.id, heardBefore: .max)
       }

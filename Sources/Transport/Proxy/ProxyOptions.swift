@@ -30,7 +30,7 @@ package struct ProxyOptions: Hashable, Sendable {
   /// How long one check may take.
   package var checkTimeout = TimeAmount.milliseconds(1500)
   /// How long a server may be silent or unready before all its connections are closed, if another
-  /// server is ready.
+  /// server is ready. After the end of its first failed check, half of this time is enough.
   package var failoverDelay = TimeAmount.milliseconds(2500)
   /// How long connections to a removed server may go on.
   package var drainGrace = TimeAmount.minutes(10)
