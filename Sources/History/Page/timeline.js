@@ -306,7 +306,7 @@ function verdict(when, { canLose, quorumHeld, missing, notReady = [] }, nobody) 
   const loss = !quorumHeld ? "there is no quorum, so nothing can be changed"
     : canLose ? `the cluster can lose ${canLose} ${canLose === 1 ? "voter" : "voters"}`
     : "the cluster cannot lose a voter";
-  headline(!quorumHeld ? "lost" : canLose && !names.length ? "safe" : "thin", `${when} ${loss}; ${who}.`);
+  headline(!quorumHeld ? "lost" : canLose && !missing.length && !notReady.length ? "safe" : "thin", `${when} ${loss}; ${who}.`);
 }
 function recordedVerdict() {
   if (!story.events.length) return;
