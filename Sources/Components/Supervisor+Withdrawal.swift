@@ -8,7 +8,7 @@ package import LocalNode
 import Logging
 
 extension Supervisor {
-  /// The time after which a start of the agent no longer counts as one of a crash loop.
+  /// An agent that has run for this long is not in a crash loop.
   static let steadyAfter = Duration.seconds(60)
 
   /// Ends the API server in an orderly way if another one is ready, and starts none for a while.
