@@ -19,6 +19,9 @@ struct ComponentRecords: Codable, Equatable, Sendable {
   var isStopped = false
   /// How many starts of the agent in a row have neither lasted nor ended in an orderly way.
   var unsteadyStarts: Int?
+  /// After an orderly end of the agent: when the components last reached an API server through it,
+  /// in nanoseconds of the monotonic clock.
+  var endedAt: UInt64?
   /// The last flags of the operator with which each component came up.
   var provenFlags: [Component: ComponentFlags] = [:]
   var rejections: [Component: Rejection] = [:]

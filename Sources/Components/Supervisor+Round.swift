@@ -14,6 +14,7 @@ extension Supervisor {
     if component == .apiserver, await holdAPIServer(state) { return }
     await observe(component, state)
     if component == .kubelet { checkRegistration(state) }
+    if component == .proxy { await checkContact(state) }
     // What runs goes on while the programs are unusable.
     guard let programs, folderProblem == nil else { return }
     guard programs.components.contains(component) else { return await stop(state) }

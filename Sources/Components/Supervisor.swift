@@ -22,6 +22,8 @@ package protocol ComponentHost: Sendable {
   func hasAPIServer(before release: KubernetesRelease) async -> Bool
   /// Asks the API servers of the other nodes, and returns whether one is ready.
   func hasOtherReadyAPIServer() async -> Bool
+  /// Returns whether this node's proxy has a ready API server; true if there is no proxy.
+  func reachesAPIServer() async -> Bool
   /// Returns whether this node's datastore has failed, or has a full disk.
   func isDatastoreBroken() async -> Bool
   /// Returns whether this node is in contact with a majority of the control plane.
@@ -53,6 +55,7 @@ package actor Supervisor {
   /// When the rounds began, and until when the API server stays away if another one is ready.
   var began = Duration.zero
   var heldUntil = Duration.zero
+  var contact = APIContact()
   /// Whether Kubernetes has this node's Node; nil if that is unknown.
   nonisolated let hasNode = Mutex<Bool?>(nil)
   private(set) var task: Task<Void, Never>?
@@ -91,6 +94,8 @@ package actor Supervisor {
       states[process.component]?.isOrphan = true
       states[process.component]?.mayBeRegistered = true
     }
+    contact = APIContact(after: records, at: now)
+    records.endedAt = nil
     noteStart()
     task = Task {
       while !Task.isCancelled {
@@ -111,6 +116,7 @@ package actor Supervisor {
     await task?.value
     try? await http.shutdown()
     records.unsteadyStarts = nil
+    records.endedAt = (contact.lostAt ?? now).nanoseconds
     try? saveRecords()
   }
 

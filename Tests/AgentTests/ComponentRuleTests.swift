@@ -67,6 +67,25 @@ struct ComponentRuleTests {
     }
   }
 
+  @Test("kube-proxy restarts once after a long time without an API server, never after a short one")
+  func contact() {
+    func restarts(_ contact: APIContact, _ story: [(Int, Bool)]) -> [Int] {
+      var contact = contact
+      return story.filter { contact.observe(isInContact: $1, at: .seconds($0)) }.map(\.0)
+    }
+    let story = [(0, true), (20, false), (29, true), (60, true), (70, false), (90, false)]
+    #expect(restarts(APIContact(), story + [(91, true), (92, true)]) == [91])
+
+    func restartsAfterAgent(endedAt: Int? = nil, crashes: Int? = nil) -> Bool {
+      var records = ComponentRecords()
+      records.endedAt = endedAt.map { Duration.seconds($0).nanoseconds }
+      records.unsteadyStarts = crashes
+      return restarts(APIContact(after: records, at: .seconds(100)), [(101, true)]) == [101]
+    }
+    #expect(restartsAfterAgent(endedAt: 80) && !restartsAfterAgent(endedAt: 95))
+    #expect(restartsAfterAgent(crashes: 3) && !restartsAfterAgent(crashes: 1))
+  }
+
   @Test("A node may run the releases that the skew policy allows")
   func skew() {
     func allowed(_ suffixes: [String], on node: UInt64, as role: NodeRole) -> [Int] {

@@ -76,16 +76,14 @@ import Testing
   func shapes() throws {
     var story = try HistoryBuilder.sample()
     try story.continueInNewCluster()
-    for state in story.states {
-      for fact in Facts(state).all {
-        try Expectation(fact.path).check(story.history)
-        let isKnown = Facts.pathPatterns.contains { shape in
-          let parts = shape.split(separator: "*", omittingEmptySubsequences: false)
-          return parts.count == 1
-            ? fact.path == shape : fact.path.hasPrefix(parts[0]) && fact.path.hasSuffix(parts[1])
-        }
-        #expect(isKnown, "\(fact.path)")
+    for path in Set(story.states.flatMap { Facts($0).all.map(\.path) }) {
+      try Expectation(path).check(story.history)
+      let isKnown = Facts.pathPatterns.contains { shape in
+        let parts = shape.split(separator: "*", omittingEmptySubsequences: false)
+        return parts.count == 1
+          ? path == shape : path.hasPrefix(parts[0]) && path.hasSuffix(parts[1])
       }
+      #expect(isKnown, "\(path)")
     }
   }
 

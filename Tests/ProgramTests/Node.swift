@@ -57,7 +57,11 @@ final class Node {
     guard let agent else { return 0 }
     _ = Foundation.kill(agent.id, SIGTERM)
     let code = try await agent.result(within: .seconds(30)).code
-    if code != 0 { print("--- \(name) ended with \(code):\n\(log.suffix(4000))") }
+    // With the mark of a failure, so that tools/test-lanes repeats it.
+    if code != 0 {
+      let fatal = log.firstRange(of: "Fatal error").map { log[$0.lowerBound...].prefix(500) }
+      print("✘ \(name) ended with \(code): \(fatal ?? "")\n\(log.suffix(4000))")
+    }
     return code
   }
 

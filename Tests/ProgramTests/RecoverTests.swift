@@ -127,6 +127,7 @@ extension ProgramInTrouble {
         try await old.admit(try await sandbox.startNode("n5"))
         newer.kill()
         try await newer.start()
+        try await newer.waitUntil("status", says: "high-availability: yes")
         try await newer.succeed("status", "--wait-available")
         try await old.succeed("verify", "--cluster")
         old.kill()

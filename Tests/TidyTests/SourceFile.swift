@@ -41,6 +41,9 @@ struct SourceFile {
   private static func split(
     _ line: Substring, inLongLiteral: inout Bool
   ) -> (code: String, comment: String) {
+    if !inLongLiteral, !line.utf8.contains(where: { $0 == 0x22 || $0 == 0x2f }) {
+      return (String(line), "")  // It has neither a quote nor a slash.
+    }
     var code = ""
     var rest = line[...]
     // The delimiter that ends the current string literal.
@@ -81,14 +84,13 @@ enum PackageFiles {
     .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
 
   /// The Swift files in Sources, Tests and Examples, except generated code.
-  static let swiftFiles: [SourceFile] = files(below: ["Sources", "Tests"]).filter {
-    $0.isSwift && !$0.isGenerated
-  }
+  static let swiftFiles: [SourceFile] = sources.filter { $0.isSwift && !$0.isGenerated }
 
   /// All files that people read: code, the manifest, scripts and documents.
   static let textFiles: [SourceFile] =
-    files(below: ["Sources", "Tests", "tools", ".ci"])
-    + ["Package.swift", "README.md"].compactMap(file)
+    sources + files(below: ["tools", ".ci"]) + ["Package.swift", "README.md"].compactMap(file)
+
+  private static let sources = files(below: ["Sources", "Tests"])
 
   static func file(_ path: String) -> SourceFile? {
     guard let text = try? String(contentsOf: root.appending(path: path), encoding: .utf8) else {

@@ -150,10 +150,10 @@ import Testing
   @Test("Two types never share a name")
   func typeNamesAreUnique() {
     var places: [String: [String]] = [:]
+    let type = /(?:\w+ )*(?:struct|class|enum|actor|protocol|typealias) (\w+)/
     for file in PackageFiles.swiftFiles where file.target != nil {
-      for line in file.lines {
-        // Nested types have an indentation, and the name of the outer one before theirs.
-        let type = /(?:\w+ )*(?:struct|class|enum|actor|protocol|typealias) (\w+)/
+      // Nested types have an indentation, and the name of the outer one before theirs.
+      for line in file.lines where !line.code.hasPrefix(" ") {
         guard let name = line.code.prefixMatch(of: type)?.1 else { continue }
         places[String(name), default: []].append("\(file.path):\(line.number)")
       }

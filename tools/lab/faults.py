@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from cluster import Cluster, objects, ready_condition
-from machines import LabError, Machine
+from machines import LabError, Machine, wait_until
 from traffic import KINDS, Request, Traffic, seconds_of_failure
 from truth import expect
 
@@ -14,6 +14,8 @@ from truth import expect
 FAILOVER_LIMIT = 5
 # A kubelet renews its lease every 10 s, and its Node is NotReady after 50 s.
 LEASE_LIMIT = 25
+# The seconds in which all machines of a whole cluster have the rules of a new Service.
+SERVICE_LIMIT = 10
 
 
 class Scene:
@@ -48,6 +50,19 @@ class Scene:
         failures = [line for line in report.splitlines() if ": FAIL" in line]
         if len(failures) != 1 or self.machine.name not in failures[0]:
             self.violations.add(f"health reports {len(failures)} failures instead of one that names the machine")
+
+    def expect_current_services(self) -> None:
+        """No kube-proxy is left pausing between its attempts to reach an API server."""
+
+        def lagging() -> list[str]:
+            return [each.name for each in self.cluster.machines if "default/new" not in each.shell("iptables-save")]
+
+        self.witness.shell("muster kubectl create service clusterip new --tcp 80")
+        try:
+            wait_until("the rules", lambda: not lagging(), seconds=SERVICE_LIMIT, pause=0.5)
+        except LabError:
+            self.violations.add(f"a new Service has no rules on {', '.join(lagging())} after {SERVICE_LIMIT} s")
+        self.witness.shell("muster kubectl delete service new")
 
     def facts(self) -> dict[str, object]:
         """Returns what must stay as it is on the other machines."""
@@ -216,6 +231,7 @@ def play(cluster: Cluster, machine: Machine, fault: Fault) -> Outcome:
         try:
             fault.play(scene)
             cluster.wait_until_whole(scene.witness)
+            scene.expect_current_services()
             traffic.wait_until_calm(since=time.monotonic())
             after = scene.facts()
         except LabError as error:

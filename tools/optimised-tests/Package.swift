@@ -43,6 +43,9 @@ let package = Package(
     .target(name: "Simulator", dependencies: ["Replication"], swiftSettings: settings),
     .executableTarget(name: "muster-sim", dependencies: ["Simulator"], swiftSettings: settings),
     .target(name: "Linearizability", path: "Tests/Linearizability", swiftSettings: settings),
+    .testTarget(
+      name: "DatastoreTests", dependencies: ["Linearizability", "Replication"],
+      swiftSettings: settings),
     .testTarget(name: "MembershipTests", dependencies: ["Membership"], swiftSettings: settings),
     .testTarget(
       name: "SimulationTests", dependencies: ["Linearizability", "Simulator"],

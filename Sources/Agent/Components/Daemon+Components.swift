@@ -25,6 +25,15 @@ extension Daemon {
     return ComponentNode(settings, file, hasProxy: hasProxy)
   }
 
+  /// The proxy through which components reach the API servers.
+  private var localProxy: TCPProxy? {
+    if case .worker(let worker) = mode {
+      worker.proxy
+    } else {
+      servers.withLock { $0.proxy?.proxy }
+    }
+  }
+
   func startComponents() async {
     guard let node = componentNode, let folder = settings.kubernetes else { return }
     let supervisor = Supervisor(node, folder: folder, host: self, group: httpGroup, logger: logger)
@@ -34,9 +43,7 @@ extension Daemon {
       Task { await self.reportProblems(of: supervisor) },
       Task { [httpGroup] in await supervisor.keepRegistered(group: httpGroup) },
     ]
-    var proxy = servers.withLock { $0.proxy?.proxy }
-    if case .worker(let worker) = mode { proxy = worker.proxy }
-    if let proxy {
+    if let proxy = localProxy {
       let failover = PodFailover(supervisor: supervisor, context: context)
       tasks.append(Task { await failover.run(proxy) })
     }
@@ -162,6 +169,10 @@ extension Daemon: ComponentHost {
       defer { checks.cancelAll() }
       return await checks.contains(true)
     }
+  }
+
+  package func reachesAPIServer() -> Bool {
+    localProxy?.backends.contains(where: \.isReady) ?? true
   }
 
   package func isDatastoreBroken() async -> Bool {

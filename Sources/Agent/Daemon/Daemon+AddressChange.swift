@@ -1,6 +1,7 @@
 // Restarts the agent if its machine gets another address, as with a new DHCP lease. All its sockets
 // listen on the old address, so the process starts itself again and finds the new one.
 
+import FoundationEssentials
 import LocalNode
 import Logging
 import Membership
@@ -47,6 +48,10 @@ func restartProcess() -> Failure {
   // The new program inherits the limit and signal settings that this one changed.
   if var limit = OpenFiles.inherited {
     setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
+  }
+  // SwiftNIO's sockets would stay open otherwise.
+  for name in (try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")) ?? [] {
+    if let descriptor = Int32(name), descriptor > 2 { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }
   }
   for number in [SIGTERM, SIGINT] { signal(number, SIG_DFL) }
   var emptySet = sigset_t()

@@ -65,17 +65,13 @@ extension Daemon {
       try Formation.recover(directory)
       logger.info("formed a cluster of its own", metadata: ["cluster": "\(file.cluster)"])
     }
-    let coreGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-    let datastoreGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-    let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+    // The event loops end with the process: a background task may use one until then.
     let daemon = Daemon(
       lock: lock, settings: settings, identity: identity, file: file, logger: logger,
-      coreGroup: coreGroup, datastoreGroup: datastoreGroup, group: group)
-    let outcome = await daemon.serve()
-    try? await datastoreGroup.shutdownGracefully()
-    try? await group.shutdownGracefully()
-    try? await coreGroup.shutdownGracefully()
-    try outcome.get()
+      coreGroup: MultiThreadedEventLoopGroup(numberOfThreads: 1),
+      datastoreGroup: MultiThreadedEventLoopGroup(numberOfThreads: 1),
+      group: MultiThreadedEventLoopGroup(numberOfThreads: 1))
+    try await daemon.serve().get()
     if daemon.mustRestart { throw restartProcess() }
   }
 
