@@ -144,9 +144,12 @@ def fill_disk(scene: Scene) -> None:
     scene.witness.shell("muster kubectl delete configmap $(seq -f large-%g 6)")
     if machine in scene.cluster.servers and "disk" not in machine.shell("journalctl --unit muster --since -1min"):
         scene.violations.add("the datastore did not notice the full disk")
+    scene.type(f"rm {data}/filler")
+    scene.cluster.wait_until_whole(scene.witness)
+    # The service does not start while systemd remembers a disk that is not mounted.
     machine.shell(
-        f"rm {data}/filler; systemctl stop muster; rm -r {data}.disk; cp -a {data} {data}.disk\n"
-        f"umount --lazy {data}; rmdir {data}; mv {data}.disk {data}; systemctl start muster"
+        f"systemctl stop muster; rm -r {data}.disk; cp -a {data} {data}.disk; umount --lazy {data}\n"
+        f"rmdir {data}; mv {data}.disk {data}; systemctl daemon-reload; systemctl reset-failed; systemctl start muster"
     )
 
 
