@@ -74,11 +74,15 @@ extension KubernetesClient {
   }
 
   /// Evicts a node's pods as far as their disruption budgets allow, and waits until they are gone.
-  /// - Parameter deadline: when to stop, by the monotonic clock.
+  /// - Parameters:
+  ///   - deadline: when to stop, by the monotonic clock.
+  ///   - mustStop: ends the wait with a `CancellationError`.
   /// - Returns: the number of pods that are left, without those of DaemonSets.
-  package func evictPods(of node: String, until deadline: UInt64) async throws -> Int {
+  package func evictPods(of node: String, until deadline: UInt64, mustStop: () -> Bool) async throws
+    -> Int
+  {
     var (evicted, isMarked): (Set<String>, Bool) = ([], false)
-    while true {
+    while !mustStop() {
       let all: [Pod] = try await list("/api/v1/pods?fieldSelector=spec.nodeName%3D\(node)")
       // A mirror pod would come back at once.
       let pods = all.filter {
@@ -103,5 +107,6 @@ extension KubernetesClient {
       }
       try await Task.sleep(for: .milliseconds(250))
     }
+    throw CancellationError()
   }
 }

@@ -127,6 +127,16 @@ package struct KubernetesClient: Sendable {
     try JSON.decode(ObjectList<Item>.self, try await send(.GET, path) ?? []).items ?? []
   }
 
+  /// Describes an error of this client, and says whether a later attempt may succeed.
+  package static func problem(_ error: any Error) -> (text: String, mayPass: Bool) {
+    switch error {
+    case let refusal as RefusedRequest:
+      ("the API server says: \(refusal)", refusal.status == 429 || refusal.status >= 500)
+    case is Failure: ("\(error)", false)
+    default: ("no API server answers", true)
+    }
+  }
+
   /// Returns whether the server says that it is ready.
   package func isReady() async -> Bool { (try? await send(.GET, "/readyz")) != nil }
 }

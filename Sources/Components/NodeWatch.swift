@@ -100,9 +100,7 @@ package final class NodeWatch: Sendable {
             (state.graceEnd, failures) = (MonotonicClock.now() + Duration.seconds(5).nanoseconds, 0)
           }
           state.lists = []
-          state.problem =
-            (error as? KubernetesClient.RefusedRequest).map { "the API server says: \($0)" }
-            ?? "no API server answers"
+          state.problem = KubernetesClient.problem(error).text
         }
       }
       failures += 1

@@ -53,7 +53,7 @@ extension DoctorCheck {
         ? .pass(found.runtime)
         : .fail(
           "none answers at \(found.runtime), so no pod runs here",
-          fix: "apt-get install containerd && systemctl start containerd")
+          fix: "systemctl start containerd || apt-get install containerd")
     },
     componentCheck("K8S-06", "network plugin") { facts, _ in
       guard let own = facts.ownNode else { return .skip("the agent reports no status") }

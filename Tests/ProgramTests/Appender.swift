@@ -51,7 +51,11 @@ final class Appender: Sendable {
     var index = start
     var connection: UnixSocketConnection?
     while !shouldStop.withLock({ $0 }) {
-      if pause > 0 { Thread.sleep(forTimeInterval: pause) }
+      if pause > 0 {
+        // A stopping agent may close an idle connection just when the next request is sent.
+        connection = nil
+        Thread.sleep(forTimeInterval: pause)
+      }
       let request = TokenRequest()
       let deadline = Date(timeIntervalSinceNow: 60)
       while true {

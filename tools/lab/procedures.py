@@ -67,4 +67,30 @@ def remove_node(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
-PROCEDURES = {"remove-node": remove_node, "rotate-ca": rotate_ca, "recover": recover}
+def interrupt_drain(cluster: Cluster) -> None:
+    """A disruption budget holds up a leave, whose agent is restarted; then the leave is cancelled."""
+    server, leaver = cluster.machines[0], cluster.machines[2]
+    cordon = f"muster kubectl get node {leaver.name} --output jsonpath='[{{.spec.unschedulable}}]'"
+    server.shell("muster kubectl create pdb web --selector app=web --min-available 4")
+    leaver.shell("systemd-run --quiet --collect muster leave --yes --timeout 20m")
+    expect("a leave cordons its Node", server, cordon, "[true]")
+    leaver.shell("systemctl restart muster")
+    expect("the leave goes on after a restart", leaver, "journalctl --unit muster --since -1min", "resuming a leave")
+    expect("it waits for the budget again", server, cordon, "[true]")
+    leaver.shell("muster status --wait-available")
+    apiserver = "systemctl show --property MainPID muster-kube-apiserver"
+    before = leaver.shell(apiserver)
+    cluster.type(leaver, "muster leave --cancel")
+    expect("a cancelled leave uncordons its Node", server, cordon, "[]")
+    server.shell("muster kubectl delete pdb web")
+    cluster.wait_until_whole(server)
+    if leaver.shell(apiserver) != before:
+        raise LabError("a cancelled leave restarted the API server")
+
+
+PROCEDURES = {
+    "interrupt-drain": interrupt_drain,
+    "remove-node": remove_node,
+    "rotate-ca": rotate_ca,
+    "recover": recover,
+}

@@ -25,7 +25,13 @@ extension Daemon {
       await expectedRefusal(of: request, on: node) == nil
     else { return await node.driver.submit(request, timeout: timeout) }
     let drain = await drain(target, on: node, within: timeout / 2)
-    if let drain { report(drain.summary) }
+    if let drain {
+      report(drain.summary)
+      guard !isInterrupted else {
+        await drain.undo()
+        return .unknown(reason: "the drain was interrupted")
+      }
+    }
     let withdrawn = await withdrawAPIServer(of: target, on: node, within: timeout / 4 + .seconds(3))
     let left = max(timeout - .nanoseconds(MonotonicClock.now() - start), timeout / 4)
     let outcome =
@@ -88,6 +94,7 @@ extension Daemon {
     }
     report(ProgressLine(progress: drain.summary))
     do {
+      if isInterrupted { throw Failure("the drain was interrupted; try again", exitCode: 7) }
       let value = try await change()
       report(ProgressLine(progress: "note: reboot \(member.name) to end the containers left there"))
       return value
@@ -96,6 +103,9 @@ extension Daemon {
       throw error
     }
   }
+
+  /// Whether the command was cancelled, or the agent stops. A drain then ends before its time.
+  private var isInterrupted: Bool { Task.isCancelled || isStopping }
 
   /// Drains a node; returns nil if it has no kubelet of muster's, or is out of contact.
   /// - Returns: a sentence, and a function that lets pods come to the node again.
@@ -109,20 +119,32 @@ extension Daemon {
     guard let member = await reachableKubernetesMember(target, on: node),
       let server = self.servers.withLock({ $0.proxy == nil }) ? direct : settings.proxyAddress
     else { return nil }
-    let (name, deadline) = (member.name, MonotonicClock.now() + limit.nanoseconds)
+    let (name, start) = (member.name, MonotonicClock.now())
+    let deadline = start + limit.nanoseconds
+    // Without any answer, Kubernetes may be down for good. Later, another API server takes over.
+    var lastAttempt = min(deadline, start + Duration.seconds(10).nanoseconds)
     var isCordoned = false
-    let summary: String
-    do {
-      let left = try await KubernetesClient.with(server, directory, group: httpGroup) { client in
-        isCordoned = try await client.cordon(name, true)
-        return try await client.evictPods(of: name, until: deadline)
-      }
-      summary =
-        left == 0
-        ? "\(name) was drained."
-        : "\(name) was drained but for \(counted(left, "pod")), which did not end in time."
-    } catch {
-      summary = "\(name) was not drained: \(error)."
+    var summary = "The drain of \(name) was interrupted."
+    while !isInterrupted {
+      do {
+        let left = try await KubernetesClient.with(server, directory, group: httpGroup) { client in
+          if try await client.cordon(name, true) { isCordoned = true }
+          lastAttempt = deadline
+          return try await client.evictPods(of: name, until: deadline) { self.isStopping }
+        }
+        summary =
+          left == 0
+          ? "\(name) was drained."
+          : "\(name) was drained but for \(counted(left, "pod")), which did not end in time."
+        break
+      } catch  where !isInterrupted {
+        let problem = KubernetesClient.problem(error)
+        if !problem.mayPass || MonotonicClock.now() >= lastAttempt {
+          summary = "\(name) was not drained: \(problem.text)."
+          break
+        }
+        try? await Task.sleep(for: .milliseconds(500))
+      } catch {}
     }
     logger.notice("\(summary)")
     return (

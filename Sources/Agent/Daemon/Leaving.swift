@@ -170,6 +170,10 @@ extension Daemon {
     case .refused(let code, let exitCode, let message):
       try directory.remove(directory.leaveIntent)
       throw APIError(message, code: code, exitCode: exitCode)
+    case .unknown where isStopping:
+      throw APIError(
+        "the agent stops. The leave goes on once it runs again; `muster leave --cancel` drops it",
+        code: "timed-out", exitCode: 7)
     case .unknown(let reason):
       throw APIError(
         "timed out: \(reason). \(next)",
