@@ -100,9 +100,11 @@ extension Program {
     /// Waits until the process exits. After `limit`, kills it and throws.
     func result(within limit: Duration = .seconds(90)) async throws -> CommandResult {
       guard try await process.ends(within: limit) else {
+        let state = (try? String(contentsOfFile: "/proc/\(id)/stat", encoding: .utf8)) ?? "gone"
         kill(id, SIGKILL)
         throw TimeoutError(
-          description: "muster \(process.arguments ?? []) did not end in \(limit): \(out)\(err)")
+          description: "muster \(process.arguments ?? []) did not end in \(limit) "
+            + "(its process: \(state.prefix(30))): \(out)\(err)")
       }
       return CommandResult(code: process.terminationStatus, out: out, err: err)
     }
