@@ -42,6 +42,7 @@ struct DoctorFactCollector: Sendable {
       return facts
     }
     guard facts.accessProblem == nil, facts.file("")?.kind == .folder else { return facts }
+    facts.listeners = DoctorProcesses.listeners(withProcessesOf: [])
     let hasSocket = facts.file("agent.sock") != nil
     async let status = hasSocket ? self.agentStatus() : (nil, nil)
     async let components = hasSocket ? ComponentFacts.gather(directory) : nil
@@ -61,15 +62,22 @@ struct DoctorFactCollector: Sendable {
       }
     }
     let localFacts = facts
+    async let portHolders = localFacts.agent == nil ? listeners(on: localFacts.ports) : nil
     async let apiservers = localFacts.isWorker ? apiservers(localFacts) : []
     facts.peers = await peers(localFacts)
     facts.apiservers = await apiservers
+    facts.listeners = await portHolders ?? facts.listeners
     facts.components = await components
     (facts.agentStatus, facts.socketAnswers) = await status
     facts.hasProxy = await hasProxy ?? facts.hasProxy
     facts.datastore = await datastore
     facts.backup = await backup
     return facts
+  }
+
+  /// Returns the listeners with the processes that hold `ports`; nil if that takes too long.
+  private func listeners(on ports: [Int]) async -> [DoctorFacts.ListeningPort]? {
+    await TimeLimit.runBlocking(.seconds(2)) { DoctorProcesses.listeners(withProcessesOf: ports) }
   }
 
   private func gatherLocalFacts() -> DoctorFacts {
@@ -85,7 +93,6 @@ struct DoctorFactCollector: Sendable {
       directory.exists("/run/systemd/timesync")
       ? directory.exists("/run/systemd/timesync/synchronized") : nil
     facts.addresses = ThisMachine.addresses().map(\.host)
-    facts.listeners = DoctorProcesses.listeners()
     guard let own = DoctorFiles.file(directory.path, named: "") else {
       if errno == EACCES { facts.accessProblem = "a parent folder cannot be accessed" }
       return facts

@@ -43,13 +43,13 @@ enum DoctorProcesses {
       .first { $0.hasSuffix(".service") && !$0.hasPrefix("user@") }
   }
 
-  /// Returns all TCP ports that processes listen on, with the process where permissions allow it.
-  static func listeners() -> [DoctorFacts.ListeningPort] {
-    var byInode: [(inode: String, listener: DoctorFacts.ListeningPort)] = []
-    for path in ["/proc/net/tcp", "/proc/net/tcp6"] {
-      byInode += parse(ProcFiles.text(path) ?? "")
-    }
-    let owners = owners(of: Set(byInode.map(\.inode)))
+  /// Returns all TCP ports that processes listen on.
+  /// - Parameter ports: the ports whose process is wanted, where permissions allow it. That search
+  ///   takes as long as the machine has open files.
+  static func listeners(withProcessesOf ports: [Int]) -> [DoctorFacts.ListeningPort] {
+    let byInode = ["/proc/net/tcp", "/proc/net/tcp6"].flatMap { parse(listenerLines(of: $0)) }
+    let wanted = Set(byInode.filter { ports.contains($0.listener.port) }.map(\.inode))
+    let owners = wanted.isEmpty ? [:] : owners(of: wanted)
     return byInode.map { inode, listener in
       var listener = listener
       listener.pid = owners[inode]
@@ -58,6 +58,20 @@ enum DoctorProcesses {
       }
       return listener
     }
+  }
+
+  /// Returns a table of sockets up to its first connection. Linux lists the listeners first, and a
+  /// busy node has tens of thousands of connections.
+  static func listenerLines(of path: String) -> String {
+    guard let file = fopen(path, "re") else { return "" }
+    defer { fclose(file) }
+    var (table, buffer) = ("", [CChar](repeating: 0, count: 512))
+    while let read = fgets(&buffer, Int32(buffer.count), file) {
+      let line = String(cString: read)
+      guard table.isEmpty || line.contains(" 0A ") else { break }
+      table += line
+    }
+    return table
   }
 
   /// Returns the listening sockets of /proc/net/tcp: the lines with the state 0A.

@@ -1,3 +1,4 @@
+import Foundation
 import Testing
 
 @testable import Agent
@@ -16,6 +17,16 @@ struct DoctorProcessesTests {
     #expect(ProcFiles.holder(ofInode: 1234, in: text) == 4711)
     #expect(ProcFiles.holder(ofInode: 77, in: text) == nil)
     #expect(ProcFiles.holder(ofInode: 34, in: text) == nil)
+  }
+
+  @Test("The connections in a table of sockets are not read, however many there are")
+  func manyConnections() throws {
+    let start = "sl local_address st\n 0: 010F007F:61A8 0:0 0A 0:0\n 1: 0:61A9 0:0 0A 0:0\n"
+    let connections = String(repeating: " 2: 010F007F:61A8 0100007F:CC78 01 0:0\n", count: 40_000)
+    let file = FileManager.default.temporaryDirectory.appendingPathComponent(UUID().uuidString)
+    try (start + connections).write(to: file, atomically: false, encoding: .utf8)
+    defer { try? FileManager.default.removeItem(at: file) }
+    #expect(DoctorProcesses.listenerLines(of: file.path).count == start.count)
   }
 
   @Test("Listening sockets are returned with their addresses, connections are left out")
