@@ -1,3 +1,5 @@
+import FoundationEssentials
+
 #if canImport(Glibc)
   package import Glibc
 #endif
@@ -11,6 +13,15 @@ package enum OpenFiles {
     let code = getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
     return code == 0 ? limit : nil
   }()
+
+  /// The descriptors that were open when this was first read. The agent reads it as it starts.
+  package static let inheritedDescriptors = Set(descriptors().filter { fcntl($0, F_GETFD) == 0 })
+
+  /// Returns the open descriptors of this process.
+  package static func descriptors() -> [Int32] {
+    ((try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")) ?? [])
+      .compactMap { Int32($0) }
+  }
 
   /// Raises the limit as far as the system allows, and returns it.
   @discardableResult

@@ -49,9 +49,11 @@ func restartProcess() -> Failure {
   if var limit = OpenFiles.inherited {
     setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
   }
-  // SwiftNIO's sockets would stay open otherwise.
-  for name in (try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")) ?? [] {
-    if let descriptor = Int32(name), descriptor > 2 { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }
+  // SwiftNIO's sockets would stay open otherwise. What the agent inherited does stay open: its
+  // parent may hold a lock with it, or take its closing for the agent's end.
+  for descriptor in OpenFiles.descriptors() {
+    if OpenFiles.inheritedDescriptors.contains(descriptor) { continue }
+    _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
   }
   for number in [SIGTERM, SIGINT] { signal(number, SIG_DFL) }
   var emptySet = sigset_t()

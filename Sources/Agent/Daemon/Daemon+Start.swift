@@ -32,6 +32,7 @@ extension Daemon {
     // An ignored SIGCHLD would hide the exit status of hooks.
     signal(SIGCHLD, SIG_DFL)
     OpenFiles.raiseLimit()
+    _ = OpenFiles.inheritedDescriptors
     let options = try givenOptions.merged()
     let directory = DataDirectory(options.dataDirectory)
     try directory.prepare()
