@@ -10,6 +10,8 @@ import Testing
 
   @Test("The simulation finds planted bugs", arguments: cases)
   func found(bug: PlantedBug, seeds: ClosedRange<UInt64>) {
-    #expect(seeds.contains { DatastoreWorld(seed: $0, bug: bug).run() != nil })
+    let first = seeds.first { DatastoreWorld(seed: $0, bug: bug).run() != nil }
+    #expect(first != nil)
+    if let first, first > seeds.lowerBound { print("\(bug): begin its seeds at \(first)") }
   }
 }
