@@ -61,7 +61,8 @@ extension Machine {
   /// Returns whether the peer knows a committed entry that this log lacks or contradicts, and
   /// records the peer. Parts of the cluster have then diverged.
   mutating func contradicts(_ response: Message.VoteResponse, of peer: PeerID) -> Bool {
-    guard !response.rejected, response.commit > 0,
+    // An entry that a snapshot has replaced here cannot be compared.
+    guard !response.rejected, response.commit > 0, response.commit >= log.firstIndex - 1,
       !log.matches(response.commit, response.commitTerm)
     else { return false }
     contradictedBy = peer

@@ -223,8 +223,9 @@ public struct Machine: Sendable {
         leaderState.lastHeartbeat.addingSaturated(options.heartbeatInterval),
         electionTimerStart.addingSaturated(options.electionTimeout))
     }
-    guard mayCampaign else { return .max }
     let due = electionTimerStart.addingSaturated(randomizedElectionTimeout)
+    // A node that does not campaign still has to forget a silent leader.
+    guard mayCampaign else { return leader != nil && options.checkQuorum ? due : .max }
     return min(due, campaignSchedule?.at ?? .max)
   }
 }

@@ -149,10 +149,20 @@ import Testing
     #expect(group[1].machine.deadline == group.now + 1)
   }
 
-  @Test("a node that may not lead has no deadline")
+  @Test("a node that may not lead, and knows no leader, has no deadline")
   func learnerHasNoDeadline() throws {
     let group = Group(voters: [1], learners: [2])
     #expect(group[2].machine.deadline == .max)
+  }
+
+  @Test("a node that may not lead forgets a silent leader at its deadline")
+  func learnerForgetsLeader() throws {
+    var group = Group(voters: [1], learners: [2])
+    try group.elect(1)
+    try #require(group[2].machine.leader == 1 && group[2].machine.deadline <= group.now + 20)
+    group.now = group[2].machine.deadline
+    try group.step(2, .tick)
+    #expect(group[2].machine.leader == nil && group[2].machine.deadline == .max)
   }
 
   @Test("followers whose link to the leader closed elect another within milliseconds")
