@@ -109,13 +109,25 @@ package final class SnapshotFile: Sendable {
   }
 
   package func write(_ bytes: ArraySlice<UInt8>, at offset: Int) throws {
-    let count = bytes.withUnsafeBytes {
-      pwrite(descriptor, $0.baseAddress, $0.count, off_t(offset))
+    guard writeAll(bytes, to: descriptor, at: offset) else {
+      throw DatastoreFault(system: "write", path)
     }
-    guard count == bytes.count else { throw DatastoreFault(system: "write", path) }
   }
 
   package func sync() throws {
     guard fsync(descriptor) == 0 else { throw DatastoreFault(system: "sync", path) }
   }
+}
+
+/// Writes all bytes, or returns false with the reason in `errno`. A write that a full disk cuts
+/// short reports no error; only the next one does.
+func writeAll(_ bytes: ArraySlice<UInt8>, to descriptor: Int32, at offset: Int) -> Bool {
+  var rest = bytes
+  while !rest.isEmpty {
+    let start = off_t(offset + bytes.count - rest.count)
+    let count = rest.withUnsafeBytes { pwrite(descriptor, $0.baseAddress, $0.count, start) }
+    guard count > 0 else { return false }
+    rest = rest.dropFirst(count)
+  }
+  return true
 }

@@ -6,11 +6,16 @@ import Raft
 
 extension RequestLog {
   /// Reads all batches that follow one another.
-  /// - Throws: `DatastoreFault` if a later batch is intact although an earlier one is not: the
-  ///   disk has lost entries that were durable.
+  /// - Throws: `DatastoreFault` if the disk has lost entries that were durable: a file is cut short
+  ///   or missing, or a later batch is intact although an earlier one is not.
   static func restore(_ directory: String, isReadOnly: Bool) throws -> State {
     var state = State()
+    // First, since a running node records a new file after it has created it.
+    let extent = try LogExtent(in: directory)
     let numbers = try files(in: directory)
+    if let extent, numbers.last ?? 0 < extent.lastFile {
+      throw DatastoreFault("\(directory)/log-\(extent.lastFile) is missing")
+    }
     var isFirst = true
     for number in numbers {
       let path = "\(directory)/log-\(number)"
@@ -18,6 +23,10 @@ extension RequestLog {
       guard descriptor >= 0 else { throw DatastoreFault(system: "open", path) }
       state.files.append(File(number: number, descriptor: descriptor))
       let bytes = try read(descriptor, path)
+      if let extent, number <= extent.lastFile, bytes.count < extent.fileSize {
+        throw DatastoreFault(
+          "\(path) is cut short, from \(extent.fileSize) to \(bytes.count) bytes")
+      }
       var offset = 0
       while let batch = LogBatch(in: bytes.span, at: offset), batch.file == number,
         isFirst || batch.number == state.nextBatch
@@ -83,7 +92,7 @@ extension RequestLog {
     guard descriptor >= 0 else { throw DatastoreFault(system: "create", path) }
     let zeros = [UInt8](repeating: 0, count: LogBatch.blockSize)
     for offset in stride(from: 0, to: size, by: zeros.count) {
-      guard pwrite(descriptor, zeros, zeros.count, off_t(offset)) == zeros.count else {
+      guard writeAll(zeros[...], to: descriptor, at: offset) else {
         let fault = DatastoreFault(system: "create", path)
         Glibc.close(descriptor)
         unlink(path)

@@ -64,6 +64,14 @@ package final class RequestLog: StableLog, Sendable {
     self.directory = directory
     self.fileSize = fileSize
     state = Mutex(try Self.restore(directory, isReadOnly: isReadOnly))
+    guard !isReadOnly, let last = state.withLock({ $0.files.last }) else { return }
+    // A crash may have interrupted the creation of a file.
+    for file in state.withLock({ $0.files }) where lseek(file.descriptor, 0, SEEK_END) < fileSize {
+      guard ftruncate(file.descriptor, off_t(fileSize)) == 0, fsync(file.descriptor) == 0 else {
+        throw DatastoreFault(system: "extend", path(file.number))
+      }
+    }
+    LogExtent(lastFile: last.number, fileSize: fileSize).store(in: directory)
   }
 
   deinit { for file in state.withLock({ $0.files }) { Glibc.close(file.descriptor) } }
@@ -125,8 +133,7 @@ package final class RequestLog: StableLog, Sendable {
     let (file, offset) = try place(for: size.roundedUpToBlocks)
     let (bytes, places) = LogBatch.encode(
       entries, file: file.number, number: number, after: previous, hardState)
-    guard pwrite(file.descriptor, bytes, bytes.count, off_t(offset)) == bytes.count,
-      fdatasync(file.descriptor) == 0
+    guard writeAll(bytes[...], to: file.descriptor, at: offset), fdatasync(file.descriptor) == 0
     else { throw DatastoreFault(system: "write", directory) }
     state.withLock { state in
       state.replace(
@@ -152,6 +159,7 @@ package final class RequestLog: StableLog, Sendable {
     let file = File(
       number: number, descriptor: try descriptor ?? Self.create(path(number), fileSize))
     try Self.sync(directory)
+    LogExtent(lastFile: number, fileSize: fileSize).store(in: directory)
     state.withLock { state in
       state.files.append(file)
       state.nextOffset = 0

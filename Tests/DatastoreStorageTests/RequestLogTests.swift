@@ -27,6 +27,27 @@ import Testing
     }
   }
 
+  @Test("A log that lost its end is not taken for a shorter one", arguments: [0, 4096, 5000, nil])
+  func cutShort(size: Int?) throws {
+    let log = try open()
+    for index in 1...5 as ClosedRange<Index> {
+      try log.append(entries(index...index, size: fileSize / 3), nil)
+    }
+    let last = try #require(try folder.logFiles.last)
+    if let size { truncate(last, off_t(size)) } else { unlink(last) }
+    let fault = #expect(throws: DatastoreFault.self) { try open() }
+    #expect(fault?.cause == .damage && fault?.description.contains(last) == true)
+  }
+
+  @Test("A file whose creation a crash interrupted is no damage", arguments: [0, 8192])
+  func interruptedCreation(size: Int) throws {
+    try open().append(entries(1...2, size: 10), nil)
+    try Data(count: size).write(to: URL(filePath: folder.path + "/log-2"))
+    let log = try open()
+    try log.append(entries(3...3, size: 10), nil)
+    try expect(log, entries(1...2, size: 10) + entries(3...3, size: 10))
+  }
+
   @Test("Entries of all kinds, the vote and the commit index survive")
   func survive() throws {
     let steps: [ConfigurationChange.Step] = [
