@@ -26,6 +26,25 @@ extension Span where Element == UInt8 {
     }
   }
 
+  /// Returns a digest of these bytes, which finds accidents and no attacks. It is stored, and
+  /// compared between releases, so it must never change.
+  func digest(after seed: UInt64) -> UInt64 {
+    withUnsafeBytes { bytes in
+      var state = seed.mixed(with: UInt64(bytes.count))
+      var offset = 0
+      while offset + 8 <= bytes.count {
+        let word = bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+        state = state.mixed(with: word.littleEndian)
+        offset += 8
+      }
+      while offset < bytes.count {
+        state = state.mixed(with: UInt64(bytes[offset]))
+        offset += 1
+      }
+      return state
+    }
+  }
+
   /// Returns a copy.
   package var array: [UInt8] { withUnsafeBufferPointer { Array($0) } }
 }
@@ -38,4 +57,12 @@ extension [UInt8] {
 
   /// Returns whether these bytes come before `other`.
   func precedes(_ other: [UInt8]) -> Bool { span.compare(to: other.span) < 0 }
+}
+
+extension UInt64 {
+  /// Returns the next state of a digest. Different words give different states.
+  func mixed(with word: UInt64) -> UInt64 {
+    let product = (self ^ word) &* 0x9E37_79B9_7F4A_7C15
+    return product ^ product >> 32
+  }
 }

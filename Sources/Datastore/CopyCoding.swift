@@ -28,7 +28,7 @@ extension Record {
       default: break
       }
     }
-    guard !key.isEmpty, (1...modified).contains(created), modified <= Int64.max else {
+    guard !key.isEmpty, created > 0, created <= modified, modified <= Int64.max else {
       throw MalformedMessage("a record has no key or no revision")
     }
     self.init(
@@ -59,6 +59,14 @@ extension LoadRequest {
     guard copy != 0, zip(revisions, revisions.dropFirst()).allSatisfy({ $0 <= $1 }),
       revision == 0 || revision >= revisions.last ?? 0, revision <= Int64.max
     else { throw MalformedMessage("the records of a copy are not in the order of revisions") }
+  }
+
+  /// Whether later requests can count on from all numbers without an overflow. A part for which
+  /// that is not so must stay out of the log, since all members would stop at it.
+  package var hasRoomToCount: Bool {
+    let limit: UInt64 = 1 << 62
+    return revision < limit && leases.allSatisfy { $0.seconds > -Int64(limit) }
+      && records.allSatisfy { $0.id.revision < limit && $0.fields.version < limit }
   }
 
   package func encoded() -> [UInt8] {

@@ -57,6 +57,13 @@ package struct RecordFields: Hashable, Sendable {
   }
 
   package var isDeletion: Bool { version == 0 }
+
+  /// Returns the digest of all that a client sees of the record.
+  func digest(_ key: Span<UInt8>, _ value: Span<UInt8>) -> UInt64 {
+    let content = value.digest(after: key.digest(after: 0))
+    return content.mixed(with: id.revision).mixed(with: created).mixed(with: version)
+      .mixed(with: UInt64(bitPattern: lease))
+  }
 }
 
 /// One change of one key: a value, or its deletion.

@@ -58,7 +58,7 @@ extension Store {
     // Clients that know the replaced records must read everything again, so the copy gets a
     // revision after theirs if its own is lower.
     if !isLoading, revision > 1 { compacted = revision + 1 }
-    (revision, copy, keyCount) = (0, number, 0)
+    (revision, copy, keyCount, digest) = (0, number, 0, 0)
     (recent, leases, changedLeases) = (RecentRecords(), [:], [])
     disk = NoDurableRecords()
     replacements += 1

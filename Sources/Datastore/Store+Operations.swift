@@ -78,7 +78,8 @@ extension Store {
     }
     try write(
       request.key, request.keepsValue ? old?.value ?? [] : request.value, created: fields.created,
-      version: fields.version + 1, lease: request.keepsLease ? fields.lease : request.lease,
+      version: min(fields.version, .max - 1) + 1,
+      lease: request.keepsLease ? fields.lease : request.lease,
       after: pointer, &writer)
     return old
   }

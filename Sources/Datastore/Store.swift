@@ -19,6 +19,9 @@ package struct Store: Sendable {
   var (replacements, replacementsOnDisk) = (0, 0)
   /// How many keys have a value.
   package internal(set) var keyCount = 0
+  /// The sum of the digests of all keys that have a value. A write changes it by two records, so
+  /// members can compare their objects at no cost, however many they have.
+  package internal(set) var digest: UInt64 = 0
   package internal(set) var leases: [LeaseID: Lease] = [:]
   /// Leases that were granted or ended since the last flush.
   var changedLeases: Set<LeaseID> = []
@@ -34,6 +37,8 @@ package struct Store: Sendable {
     package var revision: Revision = 1
     package var compacted: Revision = 0
     package var copy: UInt64 = 0
+    /// Nil if it has to be computed from the records, as for files of 0.2.0.
+    package var digest: UInt64?
     package var leases: [LeaseID: LeaseTerms] = [:]
 
     package init() {}
@@ -47,17 +52,28 @@ package struct Store: Sendable {
     (revision, compacted, copy) = (summary.revision, summary.compacted, summary.copy)
     for (id, terms) in summary.leases { leases[id] = Lease(terms: terms) }
     var (keyCount, attached): (Int, [RecordID]) = (0, [])
+    var undigested: [RecordID] = []
     try disk.forEachKey(in: KeyRange([], end: [0])) { _, pointer in
       if !pointer.isDeletion { keyCount += 1 }
+      if !pointer.isDeletion, summary.digest == nil { undigested.append(pointer.id) }
       if pointer.hasLease { attached.append(pointer.id) }
       return true
     }
     self.keyCount = keyCount
+    digest = summary.digest ?? 0
+    for id in undigested.sorted() { digest &+= digest(of: id) }
     for id in attached {
       var lease: LeaseID = 0
       _ = try disk.withRecord(at: id) { fields, _, _ in lease = fields.lease }
       leases[lease]?.records.insert(id)
     }
+  }
+
+  /// Returns the digest of a record; 0 if it is damaged. Other members then find a difference.
+  private func digest(of id: RecordID) -> UInt64 {
+    var digest: UInt64 = 0
+    _ = try? withRecord(at: id) { fields, key, value in digest = fields.digest(key, value) }
+    return digest
   }
 
   // MARK: Applying
@@ -131,17 +147,21 @@ package struct Store: Sendable {
   ) throws {
     let id = RecordID(writer.revision, writer.part)
     writer.part += 1
-    if let previous, previous.hasLease, let lease = try fields(at: previous.id)?.lease {
+    if let previous, previous.hasLease, let lease = try self.fields(at: previous.id)?.lease {
       leases[lease]?.records.remove(previous.id)
     }
     if lease != 0 { leases[lease]?.records.insert(id) }
-    if let previous, !previous.isDeletion { keyCount -= 1 }
-    if version > 0 { keyCount += 1 }
-    recent.append(
-      Record(
-        fields: RecordFields(
-          id: id, created: created, version: version, lease: lease, previous: previous?.id),
-        key: key, value: value))
+    if let previous, !previous.isDeletion {
+      keyCount -= 1
+      digest &-= digest(of: previous.id)
+    }
+    let fields = RecordFields(
+      id: id, created: created, version: version, lease: lease, previous: previous?.id)
+    if version > 0 {
+      keyCount += 1
+      digest &+= fields.digest(key.span, value.span)
+    }
+    recent.append(Record(fields: fields, key: key, value: value))
   }
 
   mutating func delete(_ key: Key, before pointer: RecordPointer, _ writer: inout Writer) throws {
@@ -169,6 +189,7 @@ package struct Store: Sendable {
   package mutating func takeFlush() -> Flush {
     var summary = Summary()
     (summary.revision, summary.compacted, summary.copy) = (revision, compacted, copy)
+    summary.digest = digest
     let changed = changedLeases.map { (id: LeaseID) in (id, self.leases[id]?.terms) }
     let leases = Dictionary(uniqueKeysWithValues: changed)
     changedLeases = []

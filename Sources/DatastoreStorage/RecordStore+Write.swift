@@ -1,6 +1,7 @@
 // Writes records to the disk, and removes those that a compaction made unreadable.
 
 package import Datastore
+import Glibc
 import LMDB
 
 extension RecordStore {
@@ -9,8 +10,9 @@ extension RecordStore {
   /// - Parameter mark: What the log has now; nil if the records come from elsewhere.
   /// - Throws: `DatastoreFault`. Nothing was written then.
   package func write(_ flush: Store.Flush, position: [UInt8], mark: LogMark? = nil) throws {
+    let size = flush.records.reduce(0) { $0 + $1.key.count + $1.value.count }
     do {
-      try environment.write { transaction in
+      try commit(about: size) { transaction in
         if flush.replacesAll {
           for table in [keys.table, records, leases] { try transaction.removeAll(from: table) }
           try transaction.delete(Self.cleanedKey, from: state)
@@ -38,6 +40,7 @@ extension RecordStore {
         summary.append(bigEndian: flush.summary.revision)
         summary.append(bigEndian: flush.summary.compacted)
         summary.append(bigEndian: flush.summary.copy)
+        if let digest = flush.summary.digest { summary.append(bigEndian: digest) }
         try transaction.putSealed(summary, for: Self.summaryKey, in: state)
         try transaction.putSealed(position, for: Self.positionKey, in: state)
         if let mark {
@@ -49,6 +52,21 @@ extension RecordStore {
     } catch let error as LMDBError {
       throw DatastoreFault("write to \(directory)", error)
     }
+  }
+
+  /// Writes a transaction of about so many bytes.
+  ///
+  /// If a full disk cuts a write short, LMDB reports EIO, as for a broken disk. Reserving the space
+  /// tells the two apart: that fails with ENOSPC, or the transaction fails although it has room.
+  private func commit(about size: Int, _ body: (borrowing WriteTransaction) throws -> Void) throws {
+    for room in [2 * size + (1 << 20), 4 * size + (32 << 20)] {
+      do {
+        return try environment.write(body)
+      } catch let error as LMDBError where error.code == EIO {
+        try environment.extend(by: room, step: 1 << 16)
+      }
+    }
+    try environment.write(body)
   }
 
   /// The number of records that one call of `clean` looks at.
@@ -79,7 +97,7 @@ extension RecordStore {
     // among them stays until then, because a watch may begin there.
     let next = isLast ? RecordID(compacted) : seen.last?.fields.id ?? RecordID(compacted)
     do {
-      try environment.write { transaction in
+      try commit(about: 0) { transaction in
         for (fields, key) in seen {
           if let previous = fields.previous { try transaction.delete(previous.row, from: records) }
           guard fields.isDeletion, fields.id.revision < compacted else { continue }

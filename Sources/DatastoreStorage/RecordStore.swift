@@ -5,7 +5,7 @@
 // - `records`: each record under its id. So new records are written one after another, and a watch
 //   reads them in order.
 // - `leases`: the terms of each lease.
-// - `state`: revision, compaction and the position in the log of requests.
+// - `state`: revision, compaction, digest and the position in the log of requests.
 //
 // Keys and records have checksums: LMDB has none, and would return damaged bytes as they are.
 //
@@ -56,6 +56,7 @@ package final class RecordStore: DurableRecords, Sendable {
         let copy = row.span.bigEndian64(at: 16)
       else { throw DatastoreFault("the datastore's state is damaged") }
       (summary.revision, summary.compacted, summary.copy) = (revision, compacted, copy)
+      summary.digest = row.span.bigEndian64(at: 24)
       try transaction.withCursor(on: leases) { cursor in
         var isFound = try cursor.move(to: .first)
         while isFound {

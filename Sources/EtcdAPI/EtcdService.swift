@@ -158,6 +158,9 @@ package final class EtcdService {
   func submit(_ call: GRPCCall, _ kind: RequestKind, _ message: ArraySlice<UInt8>) throws {
     // A part of a copy has all records of a revision, with more about each than their requests had.
     if kind != .load, message.count > Self.maxRequestBytes { throw GRPCStatus.requestTooLarge }
+    if kind == .load, try !LoadRequest(message: message).hasRoomToCount {
+      throw MalformedMessage("a revision, version or lease of the copy is out of range")
+    }
     if backend.isFull, kind == .put { throw GRPCStatus.noSpace }
     backend.submit(kind, message) { [self] in answer(call, $0) }
   }

@@ -132,8 +132,11 @@ extension ProgramInTrouble {
       }
     }
 
-    @Test("On a full disk writes are refused, and with space again all goes on")
-    func fullDisk() async throws {
+    /// - Parameter room: The bytes that stay free. A write that fits only in part is cut short.
+    @Test(
+      "On a full disk writes are refused, and with space again all goes on",
+      arguments: [0, 100 << 10] as [UInt64])
+    func fullDisk(room: UInt64) async throws {
       try await withSandbox { sandbox in
         let node = sandbox.addNode("n1")
         try FileManager.default.createDirectory(
@@ -151,6 +154,7 @@ extension ProgramInTrouble {
         #expect(FileManager.default.createFile(atPath: filler, contents: nil))
         let file = try FileHandle(forWritingTo: URL(filePath: filler))
         while (try? file.write(contentsOf: Data(count: 4096))) != nil {}
+        try file.truncate(atOffset: try file.seekToEnd() - room)
         let client = try await Client(node)
         let value = String(repeating: "v", count: 1 << 20)
         var written = 0

@@ -43,6 +43,33 @@ import Testing
     try store.apply(StoreRequest(.load, part.encoded()[...]))
   }
 
+  @Test("No numbers in a part end a node, when it is applied or at the next write")
+  func extremeNumbers() throws {
+    let numbers: [UInt64] = [0, 1, 2, 1 << 62, (1 << 63) - 1, 1 << 63, .max]
+    var applied = 0
+    for (created, modified, version) in numbers.flatMap({ created in
+      numbers.flatMap { modified in numbers.map { (created, modified, $0) } }
+    }) {
+      var part = ProtobufWriter()
+      part.add(1, 7 as UInt64)
+      part.add(2, true)
+      part.addMessage(5) {
+        $0.add(1, "k")
+        for (field, number) in [(2, created), (3, modified), (4, version)] as [(UInt64, UInt64)] {
+          $0.add(field, number)
+        }
+      }
+      part.add(6, modified)
+      guard let request = try? StoreRequest(.load, part.bytes[...]) else { continue }
+      var store = try Store()
+      #expect(try store.apply(request) == .loaded)
+      try store.apply(.put("k", "v"))
+      #expect(store.keyCount == 1)
+      applied += 1
+    }
+    #expect(applied == 70)
+  }
+
   @Test("A copy has the records, revisions and leases of its source, and goes on after them")
   func isEqual() throws {
     var (source, copy) = (try Self.source(), try Store())

@@ -60,12 +60,17 @@ private struct ModelRun {
   private mutating func restart() throws {
     records.close()
     records = try RecordStore(directory: folder.path)
-    let restored = try records.restored()
+    let (restored, digest) = (try records.restored(), store.digest)
+    if var summary = restored?.summary {
+      let stored = summary.digest
+      summary.digest = nil
+      #expect(try Store(disk: records, summary: summary).digest == stored)
+    }
     store = try Store(disk: records, summary: restored?.summary ?? Store.Summary())
     let position = restored.flatMap { Int(String(decoding: $0.position, as: UTF8.self)) } ?? 0
     for request in log[position...] { _ = try store.apply(request, returnsRecords: false) }
     flush = nil
-    #expect(store.revision == model.revision)
+    #expect(store.revision == model.revision && store.digest == digest)
     #expect(store.leases.mapValues(\.terms) == model.leases)
   }
 
