@@ -1,6 +1,7 @@
 """What happens to the machines. Each function returns the name of the machine that it concerns."""
 import shutil
 import signal
+import subprocess
 import time
 
 from machines import ip
@@ -121,6 +122,46 @@ def restore_old_disk(cluster, machine):
     machine.start_agent()
 
 
+def await_writes(cluster, number: int) -> None:
+    count = cluster.load.counts["acknowledged"] + number
+    wait_until(f"{number} objects are written", lambda: cluster.load.counts["acknowledged"] > count)
+
+
+def restore_snapshot(cluster, machine) -> None:
+    """The disk is put back to a snapshot of the running agent. Only objects were written since."""
+    machine.agent.send_signal(signal.SIGSTOP)
+    machine.copy(machine.data, machine.folder / "copy")
+    machine.agent.send_signal(signal.SIGCONT)
+    await_writes(cluster, 200)
+    machine.stop_agent(signal.SIGKILL)
+    machine.copy(machine.folder / "copy", machine.data)
+    machine.start_agent()
+
+
+def fill_disk(cluster, machine) -> None:
+    """The agent moves to a disk of its own, which is nearly full for a while."""
+    def mount(*words: str) -> None:
+        subprocess.run(["mount", *words, machine.data], check=True)
+
+    machine.stop_agent()
+    machine.copy(machine.data, machine.folder / "copy")
+    mount("-t", "tmpfs", "-o", "size=4g,mode=700", "tmpfs")
+    subprocess.run(["cp", "-a", f"{machine.folder}/copy/.", machine.data], check=True)
+    machine.start_agent()
+    cluster.settle()
+    mount("-o", f"remount,size={shutil.disk_usage(machine.data).used + (100 << 10)}")
+    wait_until(f"{machine.name} finds its disk full",
+               lambda: machine.status("datastore").get("disk") == "full", within=600)
+    await_writes(cluster, 200)
+    mount("-o", "remount,size=4g")
+    cluster.settle()
+    machine.stop_agent()
+    machine.copy(machine.data, machine.folder / "copy")
+    subprocess.run(["umount", "--lazy", machine.data], check=True)
+    machine.copy(machine.folder / "copy", machine.data)
+    machine.start_agent()
+
+
 def nothing(cluster, machine):
     """To compare with: how long clients wait where all is well."""
     count = cluster.load.counts["acknowledged"] + 100
@@ -149,6 +190,8 @@ FAULTS = {
     "role changed": (change_role, "any", LIMIT),
     "datastore lost": (lose_datastore, "any", LIMIT),
     "old disk restored": (restore_old_disk, "any", LIMIT),
+    "snapshot restored": (restore_snapshot, "any", SILENCE),
+    "disk nearly full": (fill_disk, "any", LIMIT),
     "nothing": (nothing, "any", LIMIT),
 }
 
