@@ -245,9 +245,13 @@ let package = Package(
         .product(name: "CryptoExtras", package: "swift-crypto"),
       ],
       swiftSettings: settings),
+    .target(name: "Linearizability", swiftSettings: settings),
     .target(
       name: "Simulator",
-      dependencies: ["Replication", "Schema", "Projections", "Raft", "Membership"],
+      dependencies: [
+        "Replication", "Schema", "Projections", "Raft", "Membership", "Datastore",
+        "Linearizability",
+      ],
       swiftSettings: settings),
 
     // L4: words in, words out.
@@ -347,11 +351,9 @@ let package = Package(
         "WorkerProxy",
       ],
       swiftSettings: settings),
-    .target(
-      name: "Linearizability", path: "Tests/Linearizability", swiftSettings: settings),
     .testTarget(
       name: "DatastoreTests",
-      dependencies: ["Datastore", "Linearizability", "Raft", "Replication"],
+      dependencies: ["Datastore", "Raft", "Replication", "Simulator"],
       swiftSettings: settings),
     .testTarget(
       name: "SimulationTests",

@@ -9,8 +9,9 @@ package import Replication
 package struct DatastoreHost: Sendable {
   /// Sends encoded frames to a peer.
   package var send: @Sendable (_ frames: [[UInt8]], _ peer: PeerID) -> Void
-  /// The datastore cannot go on. The host keeps serving everything else.
-  package var failed: @Sendable (String) -> Void
+  /// The datastore cannot go on. The host keeps serving everything else. If it is outvoted, its
+  /// objects differ from those of a majority, and the host replaces them.
+  package var failed: @Sendable (_ reason: String, _ isOutvoted: Bool) -> Void
   package var members: @Sendable () -> [EtcdMember]
   /// Called when the members have changed or caught up.
   package var progressed: @Sendable (DatastoreProgress) -> Void
@@ -26,7 +27,7 @@ package struct DatastoreHost: Sendable {
 
   package init(
     send: @escaping @Sendable ([[UInt8]], PeerID) -> Void,
-    failed: @escaping @Sendable (String) -> Void,
+    failed: @escaping @Sendable (String, Bool) -> Void,
     members: @escaping @Sendable () -> [EtcdMember],
     progressed: @escaping @Sendable (DatastoreProgress) -> Void,
     abstains: @escaping @Sendable (Bool) -> Void,

@@ -29,7 +29,7 @@ extension DatastoreNode {
   private func flush(_ now: UInt64) {
     isFlushing = true
     lastFlush = now
-    let position = replica.position
+    let position = replica.storedPosition
     let flush = replica.takeFlush()
     let (records, log, loop, needed) = (records, log, loop, neededIndex(now))
     let node = NIOLoopBound(self, eventLoop: loop)
@@ -66,6 +66,7 @@ extension DatastoreNode {
     let isFull = isFlushBlocked || appender?.isBlocked == true
     guard isFull != isDiskFull else { return }
     isDiskFull = isFull
+    step(.disk(full: isFull))
     if isFull {
       host.logger.error(
         """

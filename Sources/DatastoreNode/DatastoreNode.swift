@@ -37,10 +37,6 @@ package final class DatastoreNode {
   private var timer: Scheduled<Void>?
   private var timerDue = UInt64.max
   private var clockTask: RepeatedTask?
-  /// The membership's leader. It should lead the datastore as well, because it has to know which
-  /// nodes are caught up before it changes their roles.
-  package var preferredLeader: PeerID?
-  private var lastTransfer: UInt64 = 0
   private var reported: DatastoreProgress?
   private var reportedIndex: UInt64 = 0
   var isFlushing = false
@@ -104,8 +100,6 @@ package final class DatastoreNode {
     }
     if options.isDoubtful {
       replica.step(options.hasLostObjects ? .lostObjects : .trust(false), at: now)
-    } else if position.configuration.voters == [options.node] {
-      replica.step(.campaign, at: now)
     }
     runSoon()
   }
@@ -134,8 +128,10 @@ package final class DatastoreNode {
     let now = host.clock()
     if now >= replica.deadline { replica.step(.tick, at: now) }
     let effects = replica.takeEffects()
-    if let reason = effects.halt { return stop(because: reason) }
+    if let reason = effects.halt { return stop(because: reason, isOutvoted: effects.isOutvoted) }
     if replica.raft.abstains, !isDoubtStored { storeDoubt(true) }
+    logFindings(effects)
+    for (peer, note) in effects.notes { host.send([DatastoreFrame.note(note).encoded()], peer) }
     send(effects.messages)
     append(effects.appends)
     // Only what is on the disk survives the next crash.
@@ -146,7 +142,12 @@ package final class DatastoreNode {
     for (caller, answer) in effects.answers { answers.removeValue(forKey: caller)?(answer) }
     for (caller, isCurrent) in effects.reads { reads.removeValue(forKey: caller)?(isCurrent) }
     if effects.leadershipChanged { logLeader() }
-    if effects.leadershipChanged || replica.position.rolesIndex != reportedIndex { report() }
+    // A node that does not count says at once when it does again.
+    if effects.leadershipChanged || effects.hasForgotten || reported?.condition != .fit
+      || replica.position.rolesIndex != reportedIndex
+    {
+      report()
+    }
     flushIfDue(now, isWanted: effects.needsFlush)
     schedule(effects.deadline)
   }
@@ -165,6 +166,7 @@ package final class DatastoreNode {
         // Forwarded requests keep their first sender, who is a member as well.
         guard message.to == options.node else { return }
         step(.message(message))
+      case .note(let note): step(.note(note, from: peer))
       case .part(let part): receive(part, from: peer)
       case .receipt(let receipt): receive(receipt, from: peer)
       }
@@ -282,18 +284,7 @@ package final class DatastoreNode {
     watchDisk()
     endStalledTransfers(now)
     report()
-    handOverToPreferredLeader(now)
     flushIfDue(now)
-  }
-
-  private func handOverToPreferredLeader(_ now: UInt64) {
-    guard let target = preferredLeader, target != options.node,
-      now >= lastTransfer + 10_000_000_000,
-      replica.successor(among: [target]) != nil
-    else { return }
-    lastTransfer = now
-    replica.step(.transferLeadership(target), at: now)
-    runSoon()
   }
 
   private func report() {
@@ -304,27 +295,13 @@ package final class DatastoreNode {
     host.progressed(progress)
   }
 
-  private func logLeader() {
-    let message: Logger.Message =
-      switch replica.leader {
-      case options.node?: "this node leads the datastore"
-      case let leader?: "\(name(of: leader)) leads the datastore"
-      case nil: "the datastore has no leader"
-      }
-    host.logger.info(message, metadata: ["term": "\(replica.raft.term)"])
-  }
-
-  func name(of peer: PeerID) -> String {
-    host.members().first { $0.id == peer }?.name ?? "node \(peer)"
-  }
-
   // MARK: Stopping
 
-  func stop(because reason: String) {
+  func stop(because reason: String, isOutvoted: Bool = false) {
     guard !isStopped else { return }
     // What is in memory may not fit what is on the disk.
     close(storesRecords: false)
-    host.failed(reason)
+    host.failed(reason, isOutvoted)
   }
 
   /// Ends all calls, and closes the files.
@@ -345,7 +322,7 @@ package final class DatastoreNode {
     service?.stop()
     service = nil
     let flush = storesRecords && !isFlushing && blockedJobs == nil ? replica.takeFlush() : nil
-    let (position, records, log) = (replica.position, records, log)
+    let (position, records, log) = (replica.storedPosition, records, log)
     let (recordThread, threads) = (recordThread, threads)
     // After everything that the threads still have to write.
     (appender?.thread ?? recordThread).execute {

@@ -116,6 +116,8 @@ package enum UnhealthyReason: UInt8, Sendable, CaseIterable {
   case forgotten = 2
   /// It has not answered since its link closed.
   case link = 3
+  /// Its datastore does not run, has no leader, abstains, is far behind, or has a full disk.
+  case datastore = 4
 }
 
 /// What the leader observes when it decides. It is not replicated: events record what follows from

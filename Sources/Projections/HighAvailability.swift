@@ -117,7 +117,11 @@ extension ObservedHealth {
   /// The nodes that can acknowledge events, even if they do not count yet. Those that are not
   /// observed yet may be well.
   fileprivate var acknowledgingNodes: Set<NodeID> {
-    unobserved.union(observations.filter { $0.value.ready && unhealthyReasons[$0.key] == nil }.keys)
+    let answering = observations.filter { $0.value.ready && unhealthyReasons[$0.key] == nil }
+    let lackDatastore = unhealthyReasons.filter {
+      $0.value == .datastore && observations[$0.key]?.ready != false
+    }
+    return unobserved.union(answering.keys).union(lackDatastore.keys)
   }
 }
 

@@ -132,6 +132,7 @@ package struct NodeProblem: Hashable, Sendable {
     case .disk: "its disk takes no writes"
     case .forgotten: "it still lacks events that it had acknowledged"
     case .link: "its link closed"
+    case .datastore: "it does not count in the datastore"
     case nil: "it does not count yet"
     }
   }

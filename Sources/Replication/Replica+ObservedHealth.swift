@@ -82,10 +82,14 @@ extension Replica {
   /// leader.
   private var ownObservations: [PeerObservation] {
     [options.node, leader].compactMap { $0 }.map {
-      let isUnfit = $0 == options.node && isDiskUnfit
+      let reason = $0 == options.node ? ownUnhealthyReason : nil
       return PeerObservation(
-        node: $0, silence: 0, isHealthy: !isUnfit, unhealthyReason: isUnfit ? .disk : nil)
+        node: $0, silence: 0, isHealthy: reason == nil, unhealthyReason: reason)
     }
+  }
+
+  private var ownUnhealthyReason: UnhealthyReason? {
+    isDiskUnfit ? .disk : countsInDatastore(options.node) ? nil : .datastore
   }
 
   /// What a leader observes of all nodes, itself included.
@@ -96,8 +100,8 @@ extension Replica {
         let durable = raft.progress(of: options.node.rawValue)?.match ?? 0
         return PeerObservation(
           node: node.id, silence: 0, lag: raft.commitIndex - min(raft.commitIndex, durable),
-          isHealthy: !isDiskUnfit, skew: clockOffsets.skew,
-          unhealthyReason: isDiskUnfit ? .disk : nil)
+          isHealthy: ownUnhealthyReason == nil, skew: clockOffsets.skew,
+          unhealthyReason: ownUnhealthyReason)
       }
       let contact =
         node.isControlPlane
@@ -107,7 +111,8 @@ extension Replica {
       return PeerObservation(
         node: node.id, silence: (now.monotonic - min(now.monotonic, last)) / 1_000_000,
         lag: match.map { raft.commitIndex - min(raft.commitIndex, $0) },
-        isHealthy: observation.caughtUp.contains(node.id), skew: clockOffsets.skew(of: node.id),
+        isHealthy: observation.caughtUp.contains(node.id) && countsInDatastore(node.id),
+        skew: clockOffsets.skew(of: node.id),
         unhealthyReason: unhealthyReason(of: node.id))
     }
   }
@@ -118,7 +123,7 @@ extension Replica {
     guard let progress = raft.progress(of: node.rawValue) else { return nil }
     if progress.abstains { return .forgotten }
     if roleReconciler.unfitDisks.contains(node) { return .disk }
-    return progress.state == .probe ? .link : nil
+    return progress.state == .probe ? .link : countsInDatastore(node) ? nil : .datastore
   }
 
   /// Handles another node's report. A leader learns about workers from it, other nodes about all
@@ -132,6 +137,11 @@ extension Replica {
             roleReconciler.unfitDisks.remove(node)
           } else {
             roleReconciler.unfitDisks.insert(node)
+          }
+          if observed.unhealthyReason == .datastore {
+            roleReconciler.fitDatastores.remove(node)
+          } else {
+            roleReconciler.fitDatastores.insert(node)
           }
           continue
         }

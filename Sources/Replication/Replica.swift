@@ -63,8 +63,8 @@ package struct Replica: Sendable {
   package private(set) var rejectedMessages: [String: UInt64] = [:]
   /// The leader's last report on the other nodes, when it arrived, and the index applied here then.
   var lastLeaderReport: (observations: [PeerObservation], at: UInt64, index: UInt64)?
-  /// The index of the last applied event that changed the voters or learners.
-  var rolesIndex: UInt64 = 0
+  /// No applied event after this index changed the voters or learners.
+  var rolesIndex: UInt64
   /// What this node's datastore last reported; nil if it does not run.
   var datastoreProgress: DatastoreProgress?
   /// When workers were promoted. They restart for it, so contact begins a moment later.
@@ -95,6 +95,7 @@ package struct Replica: Sendable {
     peerRecords = PeerRecords(records.filter { $0.node != options.node })
     peerRecordsStoredAt = clock.monotonic
     self.cluster = cluster
+    rolesIndex = cluster.lastIndex
     now = clock
     self.log = log
     // Late answers to an earlier start's requests must match none of these numbers.

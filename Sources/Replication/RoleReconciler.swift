@@ -39,6 +39,10 @@ struct RoleReconciler: Sendable {
   var lastHandover: UInt64?
   /// Peers that reported that their disk is full or too slow.
   var unfitDisks: Set<NodeID> = []
+  /// Peers that reported to this leader that they count in the datastore.
+  var fitDatastores: Set<NodeID> = []
+  /// What the last report said about datastores, and who led then.
+  var reportedDatastores: (leader: NodeID?, fit: Set<NodeID>) = (nil, [])
 
   /// How many entries a node may lag behind and still count as caught up.
   static let caughtUpLag: UInt64 = 256
@@ -60,6 +64,7 @@ struct RoleReconciler: Sendable {
     nextCheck = now
     lastReport = 0
     arrivals = []
+    fitDatastores = []
     // Contacts from an earlier term as leader are outdated, so all nodes get the full time again.
     for peer in nodes { workerContacts[peer] = now }
   }
@@ -209,7 +214,8 @@ extension Replica {
   }
 
   /// Leaves the joint configuration, or completes a departure. A leader that loses its vote this
-  /// way first tries, for three election timeouts, to hand over to a caught-up voter.
+  /// way first tries to hand over to a caught-up voter: for three election timeouts, and for as long
+  /// as it does not see the new voters in the datastore.
   private mutating func finishChange(_ state: Cluster, _ observation: Observation) {
     // Wait until the applied state has caught up with the tail.
     guard (cluster.joint != nil) == (state.joint != nil) else { return }
@@ -219,14 +225,15 @@ extension Replica {
       let waited = now.monotonic - min(now.monotonic, roleReconciler.handoverOffered ?? 0)
       if let target = candidates.first,
         roleReconciler.handoverOffered == nil || waited < 3 * options.raft.electionTimeout
+          || !datastoreHasNewVoters
       {
         if roleReconciler.handoverOffered == nil { roleReconciler.handoverOffered = now.monotonic }
         return stepRaft(.transferLeader(to: target.id.rawValue))
       }
       if candidates.isEmpty { return }
-    } else if state.joint != nil, !datastoreHasNewVoters {
-      return
     }
+    // Otherwise a node could depart with the only copy of the objects.
+    guard state.joint == nil || datastoreHasNewVoters else { return }
     ask(.settle)
   }
 
@@ -252,7 +259,8 @@ extension Replica {
   /// Sends a report once a second. A leader tells all control-plane nodes what it observes. Others
   /// tell the leader of their own health and of workers in contact.
   private mutating func sendReport() {
-    guard takeCaughtUpArrivals() || now.monotonic >= nextReport else { return }
+    let hasNews = takeDatastoreNews()
+    guard takeCaughtUpArrivals() || hasNews || now.monotonic >= nextReport else { return }
     if isLeader {
       roleReconciler.lastReport = now.monotonic
       guard cluster.activeCount > 1 else { return }
@@ -265,10 +273,22 @@ extension Replica {
       var observations = roleReconciler.unreportedWorkers.sorted().map {
         PeerObservation(node: $0, silence: 0)
       }
-      observations.append(PeerObservation(node: options.node, silence: 0, isHealthy: !isDiskUnfit))
+      observations.append(
+        PeerObservation(
+          node: options.node, silence: 0, isHealthy: !isDiskUnfit,
+          unhealthyReason: countsInDatastore(options.node) ? nil : .datastore))
       effects.frames.append(.init(to: leader, frame: .observed(observations, clock: ownWall)))
       roleReconciler.unreportedWorkers = []
     }
+  }
+
+  /// Returns whether the last report is outdated about datastores, or went to another leader.
+  private mutating func takeDatastoreNews() -> Bool {
+    guard cluster.datastore != nil else { return false }
+    var fit = isLeader ? roleReconciler.fitDatastores : []
+    if countsInDatastore(options.node) { fit.insert(options.node) }
+    defer { roleReconciler.reportedDatastores = (leader, fit) }
+    return roleReconciler.reportedDatastores != (leader, fit)
   }
 
   /// Returns whether a peer has caught up since it connected. Its `status` waits for a report.
@@ -285,10 +305,16 @@ extension Replica {
     return now.monotonic - min(now.monotonic, oldest) > options.raft.electionTimeout
   }
 
-  /// Hands over if this node's disk or clock is unfit. Attempts are spaced out, since a failed one
-  /// blocks writes for an election timeout.
+  /// Hands over if this node's disk or clock is unfit, or its datastore is broken and the
+  /// successor's is not. Attempts are spaced out, since a failed one blocks writes for an election
+  /// timeout.
   private mutating func handOverIfUnfit() {
-    if isDiskUnfit || clockOffsets.isWrong, raft.transferTarget == nil { retryHandOver() }
+    let isBroken =
+      datastoreProgress?.condition == .broken && successor().map(countsInDatastore) == true
+    guard isDiskUnfit || clockOffsets.isWrong || isBroken, raft.transferTarget == nil else {
+      return
+    }
+    retryHandOver()
   }
 
   /// Hands over, unless the last attempt was less than three election timeouts ago.
@@ -320,11 +346,12 @@ extension Replica {
       .max { rank($0) < rank($1) }?.id
   }
 
-  /// Ranks a voter as a successor. The lowest are in maintenance, the next have a borrowed vote;
-  /// among equals the longer log wins.
-  private func rank(_ member: Member) -> (Int, UInt64) {
+  /// Ranks a voter as a successor. The lowest do not count in the datastore, the next are in
+  /// maintenance, the next have a borrowed vote; among equals the longer log wins.
+  private func rank(_ member: Member) -> (Int, Int, UInt64) {
     let borrowed = cluster.controlPlane.contains { $0.voteLentTo == member.id }
     let stays = member.maintenance != nil ? 0 : borrowed ? 1 : 2
-    return (stays, raft.progress(of: member.id.rawValue)?.match ?? 0)
+    let match = raft.progress(of: member.id.rawValue)?.match ?? 0
+    return (countsInDatastore(member.id) ? 1 : 0, stays, match)
   }
 }

@@ -98,6 +98,8 @@ extension WorldOptions {
   package func command(from drawn: WorldOptions, shape: String?) -> String {
     var words = ["muster-sim --seed \(seed)"]
     if let shape { words.append(shape) }
+    if hasObjects { words.append("--objects") }
+    if let datastoreBug { words.append("--plant \(datastoreBug.rawValue)") }
     if let plantedBug { words.append("--plant \(plantedBug.rawValue)") }
     words.append("--millis \((duration + millisecond - 1) / millisecond)")
     let gone = Feature.allCases.filter { drawn.has($0) && !has($0) }

@@ -60,12 +60,15 @@ package final class SimulatedNode {
   var seen = Seen()
   /// A violation that is reported only if the other checks find nothing more specific.
   var abstainerViolation: Violation?
+  /// Since when its datastore can acknowledge nothing.
+  var brokenSince: UInt64?
   /// Consecutive wakes without time passing.
   var idleWakes = 0
 
   /// Holds the replica, which is large, so that it is never copied.
   final class Running {
     var replica: Replica
+    var wiring = DatastoreWiring()
 
     init(_ replica: Replica) { self.replica = replica }
 

@@ -36,6 +36,9 @@ extension SplitMix64 {
     return between(low, max(low, min(high, top)))
   }
 
+  /// Returns a time up to `limit`. Short ones are as likely as long ones.
+  mutating func time(upTo limit: UInt64) -> UInt64 { below(limit >> below(6 as UInt64)) + 1 }
+
   /// Returns a random element; nil if there is none.
   package mutating func pick<Element>(_ all: [Element]) -> Element? {
     all.isEmpty ? nil : all[below(all.count)]

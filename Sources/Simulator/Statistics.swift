@@ -28,6 +28,8 @@ package struct Statistics: Sendable, Equatable {
   package var corrupted = 0
   /// Refusals by code.
   package var refusals: [String: Int] = [:]
+  /// What happened in the datastores, by name.
+  package var objects: [String: Int] = [:]
   /// Frames received, by the receiver's role and the message's kind.
   package var coverage = [Int](repeating: 0, count: Self.roles.count * Self.kinds.count)
   /// The time from the end of the faults to recovery, in simulated nanoseconds, summed up.
@@ -85,6 +87,7 @@ package struct Statistics: Sendable, Equatable {
     for kind in faults.indices { faults[kind] += other.faults[kind] }
     corrupted += other.corrupted
     for (code, count) in other.refusals { refusals[code, default: 0] += count }
+    objects.merge(other.objects, uniquingKeysWith: +)
     for pair in coverage.indices { coverage[pair] += other.coverage[pair] }
     recovery += other.recovery
     longestRecovery = max(longestRecovery, other.longestRecovery)

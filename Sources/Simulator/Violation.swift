@@ -33,6 +33,8 @@ package enum Invariant: String, Sendable, CaseIterable {
   case leaderRecovery = "a leader does not stay suspected"
   case contactRecovery = "a node in contact does not stay suspected"
   case healthAgreement = "recorded and observed health soon agree"
+  case objects = "no acknowledged write is lost, and all members serve the same objects"
+  case availability = "if the status says that a node may be lost, both groups can do without it"
   case expectation = "the expectations of a scenario hold"
 }
 

@@ -24,7 +24,9 @@ extension World {
     guard injectsFaults else { return }
     let mean = options.requestInterval
     schedule(.newRequest, after: workload.dice.between(mean / 4, 2 * mean))
-    guard workload.openCount < 64, operations.count < options.requestLimit else { return }
+    guard workload.openCount < 64, operations.count < options.requestLimit, !faultsPause else {
+      return
+    }
     guard let (command, target) = workload.drawCommand(truth, options, at: now) else {
       if let node = workload.dice.pick(nodes.filter(\.isUp)) { read(at: node) }
       return

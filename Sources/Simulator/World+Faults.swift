@@ -15,6 +15,7 @@ extension World {
   func inject(_ kind: FaultKind) throws(Violation) {
     guard injectsFaults else { return }
     scheduleFault(kind)
+    guard !faultsPause else { return }
     let up = nodes.filter(\.isUp)
     // Leaders are hit more often than other nodes.
     let leader = up.first(where: \.isLeader)
@@ -107,7 +108,7 @@ extension World {
     guard members.count >= 4, truth.isControlPlaneMember(victim.id),
       members.allSatisfy({ $0.isUp && $0.running?.replica.cluster.lastIndex == truth.lastIndex }),
       truth.joint == nil, truth.departure == nil, truth.voters.count == 3,
-      !workload.isDeparting(at: now),
+      !workload.isDeparting(at: now), areObjectsSettled,
       !truth.nodes.contains(where: { workload.lostNodes.contains($0.id) }),
       members.allSatisfy({ $0.lostUpTo == nil && $0.running?.raft.abstains == false })
     else { return }
@@ -157,7 +158,9 @@ extension World {
       members.allSatisfy({ $0.seen.changes.allSatisfy { $0 <= truth.lastIndex } })
     else { return }
     statistics.faults[kind.rawValue] += 1
+    let restoreObjects = kind == .restoredDisk ? objectsToRestore(of: victim) : nil
     try crash(victim)
+    restoreObjects?()
     let whole = victim.disk.synced
     var image = whole
     if kind == .damage {
@@ -195,6 +198,7 @@ extension World {
   /// - Parameter absent: Nodes to stop, which stay down.
   package func heal(without absent: [SimulatedNode] = []) {
     injectsFaults = false
+    objects?.faultsGoOn = false
     note(6, 0, 0, 0) { "healed" }
     restoreLinks()
     for node in absent { kill(node) }

@@ -11,6 +11,7 @@ extension World {
   ) -> World {
     let world = World(options, trace: trace)
     world.run(for: options.duration)
+    world.run(for: 30 * second) { !$0.faultsPause }
     let absent = world.chooseAbsentNodes()
     world.heal(without: absent)
     if !absent.isEmpty {
@@ -18,6 +19,7 @@ extension World {
       world.heal()
     }
     world.recover()
+    world.statistics.objects = world.objects?.counts ?? [:]
     return world
   }
 
@@ -119,6 +121,7 @@ extension World {
           .liveness, "a request of a recovered cluster: \(workload.operations[number].state)")
       }
     }
+    recoverObjects()
     awaitHealthAgreement()
     guard violation == nil else { return }
     do throws(Violation) {

@@ -35,6 +35,7 @@ extension World {
     let node = SimulatedNode(index: index, record: record, clock: clock, dice: dice)
     nodes.append(node)
     indexes[record.id] = index
+    objects?.addNode(record.id.rawValue)
     return node
   }
 
@@ -67,6 +68,7 @@ extension World {
       Replica(
         options: settings, cluster: cluster, hardState: hardState, log: node.disk,
         peerRecords: node.peerRecords, at: node.clock.clock(at: now)))
+    _ = running.wiring.follow(cluster)
     node.running = running
     try invariants.started(node)
     note(1, UInt64(node.index), UInt64(node.boot), running.raft.term) {
@@ -84,7 +86,8 @@ extension World {
 
   /// Tells a node that its datastore has the members of the newest applied roles.
   func reportDatastore(_ node: SimulatedNode, boot: Int) {
-    guard node.boot == boot, let cluster = node.running?.replica.cluster, cluster.datastore != nil
+    guard objects == nil, node.boot == boot, let cluster = node.running?.replica.cluster,
+      cluster.datastore != nil
     else { return }
     let members = cluster.controlPlane.map(\.id.rawValue)
     post(
@@ -104,6 +107,7 @@ extension World {
       if let memory = node.unstoredPeerRecords { node.peerRecords = memory }
     }
     node.disk.crash(forgettingVote: options.plantedBug == .forgetsVote)
+    objects?.crash(node.index)
     node.running = nil
     node.boot += 1
     node.inbox = []
@@ -238,6 +242,7 @@ extension World {
     if effects.events.contains(where: { $0.envelope.event.type != .leaderElected }) {
       schedule(.datastoreFollows(node.index, boot: node.boot), after: second / 20)
     }
+    wireDatastore(of: node, effects)
     if let memory = effects.peerRecords {
       node.unstoredPeerRecords = memory
       if effects.abstentionMessage != nil { node.peerRecords = memory }
@@ -281,6 +286,7 @@ extension World {
     case .nodeLeft(let left): gone = left.node
     case .nodeRemoved(let removed): gone = removed.node
     case .nodeDemoted(let demoted): gone = demoted.node
+    case .rolesSettled: return try checkDatastoreVoters()
     case .nodePromoted(let promoted): return startPromoted(promoted.node)
     default: return
     }
@@ -302,6 +308,7 @@ extension World {
       node.earlierDisks = []
       node.diskBeforeLoss = nil
       node.lostUpTo = nil
+      objects?.removeFiles(node.index)
     }
     schedule(.start(node.index), after: faultDice.spread(millisecond, 2 * second))
   }

@@ -35,6 +35,9 @@ package final class World {
   var network = SimulatedNetwork()
   var invariants = Invariants()
   var workload: Workload
+  /// The nodes' datastores; nil in a world without objects.
+  var objects: DatastoreWorld?
+  var faultsPauseUntil: UInt64 = 0
   var faultDice: SplitMix64
   var networkDice: SplitMix64
   /// Whether there are still faults and new requests.
@@ -59,7 +62,7 @@ package final class World {
     case newRequest
     case attempt(Int)
     case workerContact
-    /// A node's datastore, which is not simulated, has followed the roles.
+    /// In a world without objects: a node's datastore has followed the roles.
     case datastoreFollows(Int, boot: Int)
   }
 
@@ -71,6 +74,7 @@ package final class World {
     faultDice = SplitMix64(seed: options.seed, stream: 3)
     networkDice = SplitMix64(seed: options.seed, stream: 4)
     statistics.seeds = 1
+    prepareObjects()
     form()
     if options.requestInterval > 0 {
       schedule(.newRequest, after: options.requestInterval)
@@ -95,16 +99,29 @@ package final class World {
     let end = now + limit
     while violation == nil {
       if condition(self) { return true }
-      guard let time = queue.nextTime, time <= end else { break }
+      guard min(queue.nextTime ?? .max, objects?.events.nextTime ?? .max) <= end else { break }
       step()
     }
     if violation == nil { now = max(now, end) }
+    objects?.now = now
     return violation == nil && condition(self)
   }
 
   func step() {
+    defer {
+      if violation == nil, let text = objects?.violation { violation = Violation(.objects, text) }
+    }
+    if let objects, objects.events.nextTime ?? .max < queue.nextTime ?? .max,
+      let (time, action) = objects.events.pop()
+    {
+      (now, objects.now) = (time, time)
+      statistics.events += 1
+      action()
+      return addToFingerprint(11, objects.history.newestIndex, objects.history.newestRevision, 0)
+    }
     guard let (time, occurrence) = queue.pop() else { return }
     now = time
+    objects?.now = time
     statistics.events += 1
     do throws(Violation) {
       try handle(occurrence)
@@ -126,12 +143,13 @@ package final class World {
     case .linkClosed(let index, let boot, let peer):
       guard nodes[index].boot == boot else { return }
       post(.linkClosed(nodes[peer].id), to: nodes[index])
+      objects?.input(.linkClosed(nodes[peer].id.rawValue), to: index)
     case .diskDone(let index, let boot): try diskDone(nodes[index], boot: boot)
     case .diskRetry(let index, let boot): diskRetry(nodes[index], boot: boot)
     case .syncedLate(let index, let boot): syncLate(nodes[index], boot: boot)
     case .start(let index): try start(nodes[index])
     case .crash(let index, let boot):
-      guard nodes[index].boot == boot, injectsFaults else { return }
+      guard nodes[index].boot == boot, injectsFaults, !faultsPause else { return }
       statistics.faults[FaultKind.crash.rawValue] += 1
       try crashForAWhile(nodes[index])
     case .stop(let index):
@@ -151,8 +169,12 @@ package final class World {
 
   /// Adds an occurrence to the fingerprint, and to the trace if there is one.
   func note(_ what: UInt64, _ a: UInt64, _ b: UInt64, _ c: UInt64, _ line: () -> String) {
-    for word in [now, what, a, b, c] { fingerprint = (fingerprint ^ word) &* 0x100_0000_01b3 }
+    addToFingerprint(what, a, b, c)
     if trace != nil { writeTrace(line()) }
+  }
+
+  private func addToFingerprint(_ what: UInt64, _ a: UInt64, _ b: UInt64, _ c: UInt64) {
+    for word in [now, what, a, b, c] { fingerprint = (fingerprint ^ word) &* 0x100_0000_01b3 }
   }
 
   func writeTrace(_ line: String) {

@@ -89,6 +89,10 @@ package struct WorldOptions: Sendable {
   package var absenceShare: UInt64 = 0
   /// Whether the invariants include reads. False if a test checks the clients' results itself.
   package var checksReads = true
+  /// Whether each node runs its datastore too, with clients and faults of its files.
+  package var hasObjects = false
+  /// A planted bug around the datastores.
+  package var datastoreBug: DatastoreBug?
   /// A planted bug outside the replicas.
   package var plantedBug: PlantedBug?
   /// A planted bug inside the replicas.

@@ -14,6 +14,8 @@ struct Arguments {
   var shrinks = false
   var shape: String?
   var plant: PlantedBug?
+  var datastoreBug: DatastoreBug?
+  var hasObjects = false
   var without: [Feature] = []
   /// The percentage of runs whose recovery phase starts without a minority of the voters.
   var absence: UInt64?
@@ -40,6 +42,7 @@ struct Arguments {
     case "--trace": trace = true
     case "--digests": digests = true
     case "--shrink": shrinks = true
+    case "--objects": hasObjects = true
     case "--violent": shape = word
     case "--seed":
       first = number(0...(.max - 1))
@@ -54,10 +57,12 @@ struct Arguments {
     case "--requests": requests = Int(number(0...1_000_000))
     case "--without": without += features(value())
     case "--plant":
-      guard let plant = PlantedBug(rawValue: value()) else {
-        usage("--plant needs one of \(PlantedBug.allCases.map(\.rawValue).joined(separator: ", "))")
+      let name = value()
+      (plant, datastoreBug) = (PlantedBug(rawValue: name), DatastoreBug(rawValue: name))
+      if plant == nil, datastoreBug == nil {
+        let names = PlantedBug.allCases.map(\.rawValue) + DatastoreBug.allCases.map(\.rawValue)
+        usage("--plant needs one of \(names.joined(separator: ", "))")
       }
-      self.plant = plant
     default: usage("unknown argument \(word)")
     }
   }
@@ -93,6 +98,7 @@ struct Arguments {
       ? WorldOptions.drawn(seed: seed, duration: duration)
       : WorldOptions.violent(seed: seed, duration: duration)
     options.plantedBug = plant
+    (options.hasObjects, options.datastoreBug) = (hasObjects || datastoreBug != nil, datastoreBug)
     if let absence { options.absenceShare = absence }
     return options
   }

@@ -11,12 +11,14 @@ extension Statistics {
       .map { "\($0.name) \(self.faults[$0.rawValue])" }.joined(separator: ", ")
     let refusals = self.refusals.sorted { $0.key < $1.key }.map { "\($0.key) \($0.value)" }
       .joined(separator: ", ")
+    let datastore = objects.sorted { $0.key < $1.key }.map { "\($0.key) \($0.value)" }
     let pairs = coverage.count
     return """
       \(committed) committed, \(acknowledged) acknowledged, \(reads) reads, \(unknown) unknown, \
       \(elections) elections, \(frames) frames
       faults: \(faults), corrupted frame \(corrupted)
-      refusals: \(refusals)
+      refusals: \(refusals)\
+      \(datastore.isEmpty ? "" : "\ndatastore: " + datastore.joined(separator: ", "))
       recovery: mean \(recovery / UInt64(max(1, seeds)) / millisecond) ms, \
       longest \(longestRecovery / millisecond) ms
       coverage: \(pairs - uncovered.count) of \(pairs) pairs of role and message\

@@ -24,6 +24,7 @@ func usage(_ problem: String?) -> Never {
     Each seed simulates one cluster: faults and requests for some time, then recovery.
       --seconds S, --millis MS  simulated time of faults and requests (default: 30 s)
       --minutes M               starts no further seed after M minutes of real time
+      --objects                 runs each node's datastore too, with clients and faulty files
       --violent                 simulates clusters in which leaders fail all the time
       --without A,B             turns off features and kinds of faults
       --absence P               P percent of the recoveries start without a minority of the voters

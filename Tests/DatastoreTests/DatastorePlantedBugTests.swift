@@ -1,15 +1,17 @@
 import Testing
 
+@testable import Simulator
+
 @Suite struct DatastorePlantedBugTests {
   /// A bug, and the seeds of the first worlds that find it.
-  static let cases: [(bug: PlantedBug, seeds: ClosedRange<UInt64>)] = [
+  static let cases: [(bug: DatastoreBug, seeds: ClosedRange<UInt64>)] = [
     (.renumbersRequests, 1...2), (.doesNotConfirmReads, 1...2), (.forgetsSessions, 1...2),
-    (.acknowledgesBeforeWriting, 40...340), (.forgetsCommitIndex, 16...316),
-    (.forgetsDoubt, 578...3000),
+    (.acknowledgesBeforeWriting, 47...340), (.forgetsCommitIndex, 25...316),
+    (.forgetsDoubt, 960...3000),
   ]
 
   @Test("The simulation finds planted bugs", arguments: cases)
-  func found(bug: PlantedBug, seeds: ClosedRange<UInt64>) {
+  func found(bug: DatastoreBug, seeds: ClosedRange<UInt64>) {
     let first = seeds.first { DatastoreWorld(seed: $0, bug: bug).run() != nil }
     #expect(first != nil)
     if let first, first > seeds.lowerBound { print("\(bug): begin its seeds at \(first)") }

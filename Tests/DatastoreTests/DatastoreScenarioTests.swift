@@ -3,6 +3,8 @@ import Raft
 import Replication
 import Testing
 
+@testable import Simulator
+
 /// Cases that random worlds rarely meet.
 @Suite struct DatastoreScenarioTests {
   /// Returns a world without clients and faults that has a leader.

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import Simulator
+
 /// DATASTORE_SEEDS=5000 tests more seeds. DATASTORE_SEED=7 prints what happens in the world of that
 /// seed.
 @Suite struct DatastoreSeedTests {

@@ -3,6 +3,8 @@ import Raft
 import Replication
 import Testing
 
+@testable import Simulator
+
 /// Nodes that lose the files of their datastore.
 @Suite struct LostFilesTests {
   /// Returns a world without faults, whose three nodes have an object.
@@ -75,6 +77,20 @@ import Testing
       // The history of the world knows what was there.
       #expect(world.violation == nil)
     }
+  }
+
+  @Test("A member that lags behind the leader's trimmed log does not hold up the election")
+  func trimmedLog() throws {
+    let world = try world(1)
+    world.crash(2)
+    for _ in 0..<60 { try #require(answers(world, 0)) }
+    world.flush(0)
+    _ = world.run(for: second)
+    try #require(world.nodes[0].log.firstIndex > world.nodes[2].log.lastIndex + 1)
+    lose(1, world)
+    world.crash(0)
+    for place in 0...2 { world.startIfDown(place) }
+    for place in 0...2 { #expect(answers(world, place)) }
   }
 
   @Test("If all lost their files, none begins without objects")

@@ -2,6 +2,8 @@ import Raft
 import Replication
 import Testing
 
+@testable import Simulator
+
 @Suite struct PausedMemberTests {
   @Test("A burst of answers to old heartbeats causes one probe, and a later answer another")
   func burst() throws {

@@ -39,7 +39,8 @@ final class TestDatastore: Sendable {
     let (loop, clock) = (group.next(), clock)
     try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
     let host = DatastoreHost(
-      send: { _, _ in }, failed: { Issue.record("the datastore ended: \($0)") }, members: { [] },
+      send: { _, _ in }, failed: { reason, _ in Issue.record("the datastore ended: \(reason)") },
+      members: { [] },
       progressed: { _ in }, abstains: { _ in }, examine: { _ in nil },
       randomNumber: { .random(in: 1 ... .max) },
       clock: { clock.now() }, logger: Logger(label: "") { _ in SwiftLogNoOpLogHandler() })

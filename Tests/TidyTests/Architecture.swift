@@ -80,7 +80,9 @@ enum Architecture {
       "Agent", "Crypto", "CryptoExtras", "Datastore", "DatastoreCopy", "EventLog", "History",
       "LocalNode", "Membership", "Transport",
     ]),
+    "Linearizability": [],
     "Simulator": [
+      "Datastore", "Linearizability",
       "EventLog", "Membership", "Projections", "Raft", "Replication", "Schema", "Synchronization",
     ],
     "muster": system.union(foundation).union([

@@ -40,11 +40,13 @@ let package = Package(
         .product(name: "DequeModule", package: "swift-collections"),
       ],
       swiftSettings: settings),
-    .target(name: "Simulator", dependencies: ["Replication"], swiftSettings: settings),
+    .target(
+      name: "Simulator", dependencies: ["Linearizability", "Replication"],
+      swiftSettings: settings),
     .executableTarget(name: "muster-sim", dependencies: ["Simulator"], swiftSettings: settings),
-    .target(name: "Linearizability", path: "Tests/Linearizability", swiftSettings: settings),
+    .target(name: "Linearizability", swiftSettings: settings),
     .testTarget(
-      name: "DatastoreTests", dependencies: ["Linearizability", "Replication"],
+      name: "DatastoreTests", dependencies: ["Simulator"],
       swiftSettings: settings),
     .testTarget(name: "MembershipTests", dependencies: ["Membership"], swiftSettings: settings),
     .testTarget(

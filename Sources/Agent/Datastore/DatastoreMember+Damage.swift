@@ -15,6 +15,9 @@ extension DatastoreMember {
   /// The content of `datastoreDoubt` while this node lacks objects that it had.
   static let lostObjects = Array("lost".utf8)
 
+  /// The word in the name of a folder with objects that differed from those of a majority.
+  static let diverged = "diverged"
+
   /// Examines the files in another process.
   /// - Parameter isWhole: Whether to verify all records, and not only that they can be read.
   /// - Returns: what is damaged or missing; nil if nothing is.
@@ -25,16 +28,17 @@ extension DatastoreMember {
   }
 
   /// Starts the datastore with what an examination found.
-  func start(after examination: EventLoopFuture<String?>) {
+  /// - Parameter cause: What the folder for files that are set aside says about them.
+  func start(after examination: EventLoopFuture<String?>, cause: String = "damaged") {
     examination.whenComplete { [self] result in
-      let known = membership.withLock { ($0.founding, $0.roles) }
+      let known = membership.withLock { ($0.wiring.founding, $0.wiring.roles) }
       guard let founding = known.0, let roles = known.1, !state.value.isStopped else { return }
       do {
         if let damage = try result.get() {
           guard roles.includesOthers(than: context.file.nodeID) else { return refuse(damage) }
-          try setAside(damage)
+          try setAside(damage, cause: cause)
         }
-        start(founding, roles)
+        start(founding)
       } catch {
         failToStart(error)
       }
@@ -49,21 +53,25 @@ extension DatastoreMember {
     }
   }
 
-  /// The running datastore ended. If its files are damaged, it starts again without them.
-  func recover(from failure: String) {
+  /// The running datastore ended. If its files are damaged, or its objects differ from those of a
+  /// majority, it starts again without them.
+  func recover(from failure: String, isOutvoted: Bool) {
     let closed = state.value.node?.close() ?? loop.makeSucceededVoidFuture()
     state.value.node = nil
+    membership.withLock { $0.driver }?
+      .post(.datastore(DatastoreProgress(rolesIndex: 0, caughtUp: nil, condition: .unfit)))
+    if isOutvoted { return start(after: closed.map { failure }, cause: Self.diverged) }
     let examination = closed.flatMap { [context] in Self.examine(context, isWhole: true) }
     examination.whenComplete { [self] result in
       if case .success(_?) = result { start(after: examination) } else { fail(failure) }
     }
   }
 
-  private func setAside(_ damage: String) throws {
+  private func setAside(_ damage: String, cause: String) throws {
     let directory = context.directory
     // First, so that this node has no vote after a crash between the steps.
     try directory.write(Self.lostObjects, to: directory.datastoreDoubt)
-    let kept = try archiveFiles()
+    let kept = try archiveFiles(cause)
     context.logger.warning(
       """
       this node lost objects of Kubernetes, and fetches them from the other nodes: \(damage)\
@@ -71,9 +79,9 @@ extension DatastoreMember {
       """)
   }
 
-  private func archiveFiles() throws(Failure) -> String? {
+  private func archiveFiles(_ cause: String = "damaged") throws(Failure) -> String? {
     try context.directory.archive(
-      context.directory.datastore, as: "datastore-damaged-\(Timestamp.now.compact)")
+      context.directory.datastore, as: "datastore-\(cause)-\(Timestamp.now.compact)")
   }
 
   private func refuse(_ damage: String) {
@@ -87,15 +95,14 @@ extension DatastoreMember {
   /// until an operator has loaded objects.
   func replaceDamagedFiles() async throws {
     try await loop.submit { [self] in
-      let known = membership.withLock { ($0.founding, $0.roles) }
-      guard state.value.isDamaged, let founding = known.0, let roles = known.1,
+      guard state.value.isDamaged, let founding = membership.withLock({ $0.wiring.founding }),
         let node = context.file.nodeID
       else { throw Failure("the files of this node's datastore are not damaged") }
       _ = try archiveFiles()
       try StoredDatastore.create(
         in: context.directory.datastore, for: node.rawValue, founding: founding.index, from: nil)
       state.value.isDamaged = false
-      start(founding, roles)
+      start(founding)
     }.get()
   }
 }

@@ -1,8 +1,5 @@
 // This node's part in the cluster's datastore: starts it once the log has founded it, and connects
-// it with the links and with the membership.
-//
-// It starts when the membership has a leader: by then this node knows whether it may have forgotten
-// what it promised.
+// it with the links and with the membership (`DatastoreWiring`).
 
 import Datastore
 import DatastoreNode
@@ -28,12 +25,7 @@ final class DatastoreMember: Sendable {
     var links: PeerLinks?
     var appliedState: AppliedState?
     var driver: ReplicaDriver?
-    var founding: DatastoreFounding?
-    var roles: DatastoreRoles?
-    var leader: NodeID?
-    /// Whether this node may have forgotten what it promised.
-    var isDoubtful = false
-    var isStarted = false
+    var wiring = DatastoreWiring()
     var isRequested = false
   }
   let membership = Mutex(Membership())
@@ -76,33 +68,22 @@ final class DatastoreMember: Sendable {
   /// Takes the datastore's founding and roles from a new state of the cluster.
   func follow(_ cluster: Cluster) {
     // Before the newest recovery, the log describes a datastore that does not exist any more.
-    guard let founding = cluster.datastore, cluster.lastIndex >= context.file.recovery?.index ?? 0
-    else { return }
-    let now = cluster.configuration
-    let learners = (now.learners + now.learnersNext).sorted()
-    let changed = membership.withLock { membership -> DatastoreRoles? in
-      membership.founding = founding
-      guard membership.roles?.voters != now.voters || membership.roles?.learners != learners else {
-        return nil
-      }
-      membership.roles = DatastoreRoles(
-        index: cluster.lastIndex, voters: now.voters, learners: learners)
-      return membership.roles
-    }
+    guard cluster.lastIndex >= context.file.recovery?.index ?? 0 else { return }
+    let changed = membership.withLock { $0.wiring.follow(cluster) }
     if let changed { loop.execute { self.state.value.node?.step(.roles(changed)) } }
     startIfFounded()
   }
 
   func follow(_ replica: Replica) {
     let (leader, abstains) = (replica.leader, replica.abstains)
-    membership.withLock { ($0.leader, $0.isDoubtful) = (leader, abstains) }
-    loop.execute { self.state.value.node?.preferredLeader = leader?.rawValue }
+    membership.withLock { ($0.wiring.leader, $0.wiring.isDoubtful) = (leader, abstains) }
+    loop.execute { self.state.value.node?.step(.preferLeader(leader?.rawValue)) }
     startIfFounded()
   }
 
   /// The membership finds this node's disk to be an old copy, or has caught up again.
   func trust(_ isTrusted: Bool) {
-    membership.withLock { $0.isDoubtful = !isTrusted }
+    membership.withLock { $0.wiring.isDoubtful = !isTrusted }
     loop.execute { self.state.value.node?.step(.trust(isTrusted)) }
   }
 
@@ -122,30 +103,22 @@ final class DatastoreMember: Sendable {
   // MARK: Starting
 
   private func startIfFounded() {
-    let isDue = membership.withLock { membership in
-      guard !membership.isStarted, membership.leader != nil, membership.links != nil,
-        membership.founding != nil, membership.roles != nil
-      else { return false }
-      membership.isStarted = true
-      return true
-    }
+    let isDue = membership.withLock { $0.links != nil && $0.wiring.takeStart() }
     if isDue { start(after: firstExamination) }
   }
 
   /// Opens the files. Those that are damaged have been set aside.
-  func start(_ founding: DatastoreFounding, _ roles: DatastoreRoles) {
+  func start(_ founding: DatastoreFounding) {
     let directory = context.directory
     do {
-      let isDoubtful = membership.withLock { $0.isDoubtful }
-      if isDoubtful, !directory.exists(directory.datastoreDoubt) {
+      let wiring = membership.withLock { $0.wiring }
+      if wiring.isDoubtful, !directory.exists(directory.datastoreDoubt) {
         try directory.write([], to: directory.datastoreDoubt)
       }
       try directory.makeFolder(directory.datastore)
       var options = DatastoreOptions(
         cluster: context.file.clusterID?.rawValue ?? 0, node: context.file.nodeID?.rawValue ?? 0,
-        directory: directory.datastore,
-        founders: DatastoreRoles(
-          index: founding.index, voters: founding.voters.map(\.rawValue), learners: []))
+        directory: directory.datastore, founders: DatastoreRoles(founding))
       options.isDoubtful = directory.exists(directory.datastoreDoubt)
       options.hasLostObjects = try directory.read(directory.datastoreDoubt) == Self.lostObjects
       options.progressInterval = Double(context.settings.watchProgress)
@@ -153,9 +126,7 @@ final class DatastoreMember: Sendable {
       (state.value.node, state.value.failure) = (node, nil)
       // It has promised nothing yet. From now on, missing files are lost ones.
       try directory.write([], to: directory.datastoreMark)
-      node.preferredLeader = membership.withLock { $0.leader?.rawValue }
-      node.step(.roles(roles))
-      if !isDoubtful { node.step(.trust(true)) }
+      for input in wiring.firstInputs { node.step(input) }
       answerWaiting(.success(nil))
     } catch {
       failToStart(error)
@@ -188,10 +159,14 @@ final class DatastoreMember: Sendable {
         links?.send(
           frames.map { LinkFrame(group: DatastoreFrame.group, payload: $0) }, to: peer)
       },
-      failed: { [self] reason in loop.execute { self.recover(from: reason) } },
+      failed: { [self] reason, isOutvoted in
+        loop.execute { self.recover(from: reason, isOutvoted: isOutvoted) }
+      },
       members: { [self] in members },
       progressed: { [self] progress in
-        membership.withLock { $0.driver }?.post(.datastore(progress))
+        let (driver, roles) = membership.withLock { ($0.driver, $0.wiring.follow(progress)) }
+        driver?.post(.datastore(progress))
+        if let roles { loop.execute { self.state.value.node?.step(.roles(roles)) } }
       },
       abstains: { [self] in remember(doubt: $0) },
       examine: { try LogExamination.datastoreDamage(in: $0, isWhole: true) },
@@ -214,7 +189,7 @@ final class DatastoreMember: Sendable {
 
   private var members: [EtcdMember] {
     guard let directory = membership.withLock({ $0.appliedState })?.directory else { return [] }
-    let roles = membership.withLock { $0.roles }
+    let roles = membership.withLock { $0.wiring.roles }
     return directory.controlPlane.map { entry in
       EtcdMember(
         id: entry.id.rawValue, name: entry.name,
@@ -239,7 +214,7 @@ final class DatastoreMember: Sendable {
 
   private func found() {
     let driver = membership.withLock { membership -> ReplicaDriver? in
-      guard membership.founding == nil, !membership.isRequested else { return nil }
+      guard membership.wiring.founding == nil, !membership.isRequested else { return nil }
       membership.isRequested = true
       return membership.driver
     }
@@ -285,7 +260,7 @@ final class DatastoreMember: Sendable {
 
   // MARK: Questions of operators
 
-  var isFounded: Bool { membership.withLock { $0.founding != nil } }
+  var isFounded: Bool { membership.withLock { $0.wiring.founding != nil } }
 
   /// Where clients connect over the network: a URL for each control-plane node.
   var urls: [String] {

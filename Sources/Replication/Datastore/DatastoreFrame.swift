@@ -5,6 +5,7 @@
 //       RaftMessage raft = 2;
 //       SnapshotPart part = 3;
 //       SnapshotReceipt receipt = 4;
+//       Note note = 5;  // after an empty receipt, which is all that 0.2.0 reads, and ignores
 //     }
 
 import Datastore
@@ -16,6 +17,7 @@ package enum DatastoreFrame: Equatable, Sendable {
   case raft(Message)
   case part(SnapshotPart)
   case receipt(SnapshotReceipt)
+  case note(DatastoreNote)
 
   /// The group of these frames on the links. 0 is the membership.
   package static let group: UInt8 = 1
@@ -75,6 +77,9 @@ package enum DatastoreFrame: Equatable, Sendable {
         $0.add(2, receipt.received)
         $0.add(3, receipt.hasFailed)
       }
+    case .note(let note):
+      writer.addMessage(4, encoded: [])
+      writer.addMessage(5) { note.write(to: &$0) }
     }
     return writer.bytes
   }
@@ -91,6 +96,7 @@ package enum DatastoreFrame: Equatable, Sendable {
       case 2: frame = .raft(try Message(decoding: try field.value.array))
       case 3: frame = .part(try SnapshotPart(message: try field.value.bytes))
       case 4: frame = .receipt(try SnapshotReceipt(message: try field.value.bytes))
+      case 5: frame = .note(try DatastoreNote(message: try field.value.bytes))
       default: break
       }
     }

@@ -21,6 +21,9 @@ package struct DatastorePosition: Equatable, Sendable {
   /// Whether all steps of that role change are done, and the members have recorded it.
   package var isSettled = true
   package var sessions: [PeerID: Session] = [:]
+  /// What the node that stored this knew of the members' promises. Unlike the rest, it differs
+  /// between nodes, and a replica's own position has none.
+  package var promises: [PeerID: LogPlace] = [:]
 
   package init(configuration: Configuration, rolesIndex: UInt64) {
     self.configuration = configuration
@@ -50,6 +53,7 @@ package struct DatastorePosition: Equatable, Sendable {
       }
     }
     writer.add(10, isSettled)
+    writer.add(11, promises: promises)
     return writer.bytes
   }
 
@@ -80,6 +84,7 @@ package struct DatastorePosition: Equatable, Sendable {
         }
         sessions[node] = session
       case 10: isSettled = try field.value.bool
+      case 11: try promises.add(message: try field.value.bytes)
       default: break
       }
     }

@@ -1,5 +1,6 @@
 // How the roles wait for the datastore: both groups must have the same voters, or one of them could
-// lose its majority while the other one has it.
+// lose its majority while the other one has it. For the same reason, a voter is only healthy if it
+// counts in both.
 
 import Membership
 package import Raft
@@ -8,26 +9,47 @@ package import Raft
 package struct DatastoreProgress: Hashable, Sendable {
   /// The datastore's members are those of the events up to this index.
   package var rolesIndex: UInt64
+  /// The index of the newest roles towards which the datastore has made a step.
+  package internal(set) var begunIndex: UInt64 = 0
   /// The members that have the datastore's newest records; nil if this node does not lead it.
   package var caughtUp: [PeerID]?
 
+  package var condition: Condition
   /// Whether the datastore ended on this node. The membership then goes on without it.
   package private(set) var hasEnded = false
 
-  package init(rolesIndex: UInt64, caughtUp: [PeerID]?) {
+  /// Whether a node counts in the datastore.
+  package enum Condition: Sendable {
+    case fit
+    /// It has no leader, abstains, or is far behind.
+    case unfit
+    /// It has ended, or its disk is full.
+    case broken
+  }
+
+  package init(rolesIndex: UInt64, caughtUp: [PeerID]?, condition: Condition = .fit) {
     self.rolesIndex = rolesIndex
     self.caughtUp = caughtUp
+    self.condition = condition
   }
 
   /// The progress of a datastore that ended on this node.
   package static let ended = {
-    var progress = DatastoreProgress(rolesIndex: .max, caughtUp: nil)
+    var progress = DatastoreProgress(rolesIndex: .max, caughtUp: nil, condition: .broken)
     progress.hasEnded = true
     return progress
   }()
 }
 
 extension Replica {
+  /// Returns whether a node counts in the datastore: this one, or a peer of this leader. Without a
+  /// datastore, all do.
+  func countsInDatastore(_ node: NodeID) -> Bool {
+    guard cluster.datastore != nil else { return true }
+    return node == options.node
+      ? datastoreProgress?.condition == .fit : roleReconciler.fitDatastores.contains(node)
+  }
+
   /// Whether the datastore has the voters of the newest assignment, so that the old ones may go.
   var datastoreHasNewVoters: Bool {
     cluster.datastore == nil || (datastoreProgress?.rolesIndex ?? 0) >= rolesIndex

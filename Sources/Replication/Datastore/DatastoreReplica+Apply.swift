@@ -13,6 +13,7 @@ extension DatastoreReplica {
         return halt("entry \(entry.index) of the datastore cannot be applied: \(error)")
       }
       (position.index, position.term) = (entry.index, entry.term)
+      comparison.record(appliedObjects)
     }
     stepRaft(.applied(last.index))
   }
@@ -47,6 +48,10 @@ extension DatastoreReplica {
 
   private mutating func apply(_ change: ConfigurationChange) throws {
     position.configuration = try raft.apply(change)
+    for case .remove(let member) in change.steps {
+      peers.promises[member] = nil
+      forget(member)
+    }
     for member in position.sessions.keys where !position.configuration.contains(member) {
       position.sessions[member] = nil
       if member == node { submissions.close() }

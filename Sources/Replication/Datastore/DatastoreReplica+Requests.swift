@@ -61,7 +61,7 @@ extension DatastoreReplica {
   /// Returns how long a lease lasts, in seconds, as far as this node knows.
   package func remainingSeconds(of id: LeaseID) -> Int64? {
     guard let lease = store.leases[id], let start = leaseStarts[id] else { return nil }
-    return max(0, lease.terms.seconds - Int64((now - min(now, start)) / 1_000_000_000))
+    return max(0, max(0, lease.terms.seconds) - Int64((now - min(now, start)) / 1_000_000_000))
   }
 
   /// Proposes the end of leases whose time is up, if this node leads.
@@ -125,13 +125,28 @@ extension DatastoreReplica {
   package var progress: DatastoreProgress {
     let current = roles.map { follows($0) } ?? false
     let caughtUp = raft.progress.filter { $0.id == node || isCaughtUp($0) }
-    return DatastoreProgress(
-      rolesIndex: current ? roles?.index ?? 0 : 0, caughtUp: isLeader ? caughtUp.map(\.id) : nil)
+    var progress = DatastoreProgress(
+      rolesIndex: current ? roles?.index ?? 0 : 0, caughtUp: isLeader ? caughtUp.map(\.id) : nil,
+      condition: isDiskFull ? .broken : canAcknowledge ? .fit : .unfit)
+    progress.begunIndex = position.rolesIndex
+    return progress
   }
+
+  /// Whether a majority could rely on this node. A quick change of leader is no reason for doubt.
+  private var canAcknowledge: Bool {
+    let hasLeader = raft.leader != nil || hadLeader && now < leaderSince + electionTimeout
+    let lacksVote = roles?.voters.contains(node) == true && !raft.configuration.isVoter(node)
+    return hasLeader && !raft.abstains && !lacksVote && !areObjectsInDoubt
+      && position.index + Self.caughtUpLag >= peers.committed.index
+  }
+
+  /// How many entries a member may lack, and still count as caught up.
+  private static let caughtUpLag: Index = 1_000
 
   /// Whether a member could vote at once. One that abstains would count for no majority.
   private func isCaughtUp(_ member: Progress) -> Bool {
-    member.state == .replicate && !member.abstains && member.match + 1_000 >= raft.lastIndex
+    member.state == .replicate && !member.abstains
+      && member.match + Self.caughtUpLag >= raft.lastIndex
   }
 
   /// Proposes the next step towards the cluster's datastore roles, if this node leads.

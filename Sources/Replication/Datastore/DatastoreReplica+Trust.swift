@@ -2,8 +2,8 @@
 // acknowledgements. It abstains: it follows the leader and receives the data, but no majority
 // counts it.
 //
-// The membership finds old copies, because its peers remember what this node promised there
-// (`AmnesiaCheck`), and both groups lie on the same disk. This node counts again once the
+// Peers find old copies, because they remember what this node promised: in this group
+// (`DatastorePeers`), and in the membership (`AmnesiaCheck`). This node counts again once the
 // membership trusts its disk, it has applied everything up to a read index that others confirmed,
 // and every election in which it may have voted is over. If too many nodes abstain for a majority,
 // a unanimous election makes a leader. It never makes one of a node without objects: where all
@@ -35,7 +35,11 @@ extension DatastoreReplica {
   mutating func trust(_ isTrusted: Bool) {
     trust.isTrusted = isTrusted
     trust.nextCheck = now
-    guard !isTrusted, trust.abstainingSince == nil else { return }
+    if !isTrusted { startAbstaining() }
+  }
+
+  mutating func startAbstaining() {
+    guard trust.abstainingSince == nil else { return }
     trust.abstainingSince = now
     stepRaft(.abstain(true))
   }
@@ -83,7 +87,15 @@ extension DatastoreReplica {
       }
     }
     if !hasLostEverything, abstains || !trust.abstainingPeers.isEmpty {
-      stepRaft(.campaignUnanimously(missing: [], others: members))
+      stepRaft(.campaignUnanimously(missing: removedMembers, others: members))
+    }
+  }
+
+  /// The members that an operator has removed from the cluster. An election does not wait for them.
+  private var removedMembers: [PeerID] {
+    guard let roles, roles.index >= position.rolesIndex else { return [] }
+    return raft.possibleMembers.filter {
+      !roles.voters.contains($0) && !roles.learners.contains($0)
     }
   }
 

@@ -13,6 +13,8 @@ package enum DatastoreInput: Sendable {
   case tick
   /// A message arrived from a peer whose key was verified.
   case message(Message)
+  /// A note arrived from that peer.
+  case note(DatastoreNote, from: PeerID)
   /// A client's request, which changes the store. It is answered exactly once.
   case submit(Caller, RequestKind, ArraySlice<UInt8>)
   /// Asks whether the state here is current.
@@ -31,6 +33,11 @@ package enum DatastoreInput: Sendable {
   case handOver
   /// Hand leadership to that voter.
   case transferLeadership(PeerID)
+  /// The membership's leader. It should lead the datastore as well, because it has to know which
+  /// nodes are caught up before it changes their roles.
+  case preferLeader(PeerID?)
+  /// The disk is full, or has space again.
+  case disk(full: Bool)
   /// Whether the membership trusts this node's disk, or takes it for an old copy.
   case trust(Bool)
   /// This node's files were damaged or lost, and it begins without objects.
@@ -39,7 +46,7 @@ package enum DatastoreInput: Sendable {
 
 /// Who has which datastore role.
 package struct DatastoreRoles: Hashable, Sendable {
-  /// The index of the event that assigned the roles.
+  /// The index of an event after which the cluster had these roles.
   package var index: UInt64
   package var voters: [PeerID]
   /// Standbys and spares.
@@ -54,6 +61,8 @@ package struct DatastoreRoles: Hashable, Sendable {
 
 /// What the host must do for the replica.
 package struct DatastoreEffects: Sendable {
+  /// To be sent before `messages`.
+  package var notes: [(to: PeerID, note: DatastoreNote)] = []
   package var messages: [Message] = []
   /// To be made durable in this order. The state of a job's snapshot goes to
   /// `DatastoreReplica.restore`. A job that does not ask for a sync need not be written: the next
@@ -70,6 +79,13 @@ package struct DatastoreEffects: Sendable {
   package var deadline = UInt64.max
   /// Why this replica must stop; nil if all is well.
   package var halt: String?
+  /// With `halt`: whether the objects here differ from those of a majority. The host sets them
+  /// aside, and starts again without them.
+  package var isOutvoted = false
+  /// Whether this node has just learned that it lacks entries which it had acknowledged.
+  package var hasForgotten = false
+  /// Peers whose objects have just been found to differ from those here.
+  package var newDifferences: [PeerID] = []
 }
 
 package struct DatastoreReplica: Sendable {
@@ -93,8 +109,14 @@ package struct DatastoreReplica: Sendable {
   private var hardState: HardState?
   var knownLeadership = ObservedLeadership()
   /// Since when the current leader is known, or none is.
-  package private(set) var leaderSince: UInt64
+  package internal(set) var leaderSince: UInt64
+  var hadLeader = false
+  var preferredLeader: PeerID?
+  var nextHandOver: UInt64 = 0
+  var isDiskFull = false
   var trust = DatastoreTrust()
+  var peers: DatastorePeers
+  var comparison = ObjectComparison()
   var nextRolesCheck: UInt64 = 0
   var nextExpiry: UInt64 = 0
   let electionTimeout: UInt64
@@ -124,13 +146,19 @@ package struct DatastoreReplica: Sendable {
     reads = DatastoreReads(firstContext: options.seed | 1)
     self.store = store
     self.position = position
+    self.position.promises = [:]
     self.now = now
     leaderSince = now
     raft = Machine(
       options: options, configuration: position.configuration, hardState: hardState,
       applied: position.index, log: log, payload: { _, _, _, _ in [] },
       at: Time(monotonic: now, stamp: 0))
+    peers = DatastorePeers(
+      promises: position.promises,
+      ownPromise: LogPlace(term: max(hardState.term, position.term), index: log.lastIndex),
+      waitEnd: now + 2 * options.electionTimeout)
     for id in store.leases.keys { leaseStarts[id] = now }
+    comparison.record(appliedObjects)
   }
 
   package var isLeader: Bool { raft.role == .leader }
@@ -140,7 +168,7 @@ package struct DatastoreReplica: Sendable {
 
   /// When `tick` is due at the latest, in monotonic nanoseconds.
   package var deadline: UInt64 {
-    var due = raft.deadline
+    var due = min(peers.waitEnd ?? raft.deadline, peers.nextNotes)
     if !submissions.isEmpty || !reads.isEmpty { due = min(due, now + Self.retryDelay) }
     if raft.leader == nil, trust.leaderlessSince != nil { due = min(due, trust.nextElection) }
     if trust.abstainingSince != nil, trust.isTrusted, raft.leader != nil {
@@ -158,10 +186,12 @@ package struct DatastoreReplica: Sendable {
     guard haltReason == nil else { return }
     now = max(now, time)
     switch input {
-    case .tick: stepRaft(.tick)
+    case .tick: if peers.waitEnd == nil { stepRaft(.tick) }
     case .message(let message):
       noteAbstention(of: message)
-      if !mustIgnore(message), !repeatsProbe(message) { stepRaft(.receive(message)) }
+      guard admits(message), !mustIgnore(message), !repeatsProbe(message) else { return }
+      stepRaft(.receive(message))
+    case .note(let note, let peer): receive(note, from: peer)
     case .submit(let caller, let kind, let bytes):
       guard !submissions.isFull else {
         effects.answers.append((caller, .tooMany))
@@ -174,16 +204,22 @@ package struct DatastoreReplica: Sendable {
     case .read(let caller): reads.add(.init(caller: caller, deadline: now + Self.timeLimit))
     case .appended(let ack): stepRaft(.appended(ack))
     case .linkClosed(let peer):
+      peers.connected.remove(peer)
       stepRaft(.unreachable(peer))
       if raft.leader == peer { stepRaft(.forgetLeader) }
     case .roles(let roles):
+      guard roles.index >= self.roles?.index ?? 0 else { return }
       self.roles = roles
       nextRolesCheck = now
     case .snapshotReported(let peer, let failed):
       stepRaft(.snapshotReported(peer, failed: failed))
-    case .campaign: if raft.leader == nil { stepRaft(.campaign) }
+    case .campaign: if raft.leader == nil, peers.waitEnd == nil { stepRaft(.campaign) }
     case .handOver: handOver()
     case .transferLeadership(let target): stepRaft(.transferLeader(to: target))
+    case .preferLeader(let leader): preferredLeader = leader
+    case .disk(let isFull):
+      if isFull != isDiskFull { peers.nextNotes = now }
+      isDiskFull = isFull
     case .trust(let isTrusted): trust(isTrusted)
     case .lostObjects:
       trust.hasLostObjects = true
@@ -202,11 +238,16 @@ package struct DatastoreReplica: Sendable {
       askForReads()
       endLeases()
       followRoles()
+      handOverIfDue()
       drainRaft()
+      endWaitForNotes()
+      comparePending()
       answerReads()
       rounds += 1
     } while haltReason == nil && rounds < 64
       && (raft.hasEffects || raft.leader != nil && submissions.canSend(at: now))
+    followLeadership()
+    sendNotes()
     defer { effects = DatastoreEffects() }
     effects.halt = haltReason
     effects.deadline = deadline
@@ -214,6 +255,7 @@ package struct DatastoreReplica: Sendable {
   }
 
   private mutating func answerReads() {
+    guard !areObjectsInDoubt else { return }
     for caller in reads.take(through: position.index) {
       if caller == Self.ownCaller { hasCaughtUp() } else { effects.reads.append((caller, true)) }
     }
@@ -253,6 +295,7 @@ package struct DatastoreReplica: Sendable {
       if var job = out.append {
         hardState = job.hardState ?? hardState
         if job.mustSync { job.hardState = hardState }
+        notePromises(in: job)
         effects.appends.append(job)
       }
       apply(out.committed)
@@ -265,43 +308,12 @@ package struct DatastoreReplica: Sendable {
       effects.needsFlush = true
       stepRaft(.snapshotReported(message.to, failed: true))
     } else {
+      if case .vote = message.body { peers.due.insert(message.to) }
       effects.messages.append(message)
     }
   }
 
   mutating func halt(_ reason: String) { if haltReason == nil { haltReason = reason } }
-
-  // MARK: Leadership
-
-  private mutating func followLeadership() {
-    let current = ObservedLeadership(term: raft.term, leader: raft.leader, leads: isLeader)
-    guard current != knownLeadership else { return }
-    if current.leader != knownLeadership.leader { leaderSince = now }
-    knownLeadership = current
-    effects.leadershipChanged = true
-    // The new leader may lack requests that the old one received.
-    submissions.mustResend = !submissions.sent.isEmpty
-    (submissions.retryAt, submissions.sessionDue) = (0, 0)
-    reads.restart()
-    endingLeases = []
-    // A lease never ends early: the new leader gives each its full time.
-    if current.leads { for id in leaseStarts.keys { leaseStarts[id] = now } }
-  }
-
-  /// Returns the voter that should lead next.
-  /// - Parameter candidates: The nodes to choose from; nil for all.
-  package func successor(among candidates: [PeerID]? = nil) -> PeerID? {
-    guard isLeader else { return nil }
-    return raft.progress.filter {
-      $0.id != node && candidates?.contains($0.id) ?? true && raft.configuration.isVoter($0.id)
-        && !$0.abstains
-        && $0.state == .replicate && now < ($0.lastContact ?? 0) + electionTimeout
-    }.max { $0.match < $1.match }?.id
-  }
-
-  private mutating func handOver() {
-    if let target = successor() { stepRaft(.transferLeader(to: target)) }
-  }
 
   // MARK: The disk
 
@@ -320,6 +332,8 @@ package struct DatastoreReplica: Sendable {
   package mutating func restore(_ store: Store, at position: DatastorePosition) {
     self.store = store
     self.position = position
+    self.position.promises = [:]
+    comparison.record(appliedObjects)
     leaseStarts = [:]
     for id in store.leases.keys { leaseStarts[id] = now }
     // The snapshot has the effects of requests, but not their results.

@@ -17,7 +17,7 @@ extension DatastoreWorld {
     return violation
   }
 
-  private func flushRegularly(_ place: Int) {
+  func flushRegularly(_ place: Int) {
     after(dice.time(upTo: 3 * second)) { [unowned self] in
       flush(place)
       flushRegularly(place)
@@ -101,8 +101,7 @@ extension DatastoreWorld {
     if nodes[place].isRemoved, roles.includes(PeerID(place + 1)) {
       nodes[place].isRemoved = false
       // Its files were deleted when it left.
-      nodes[place].log = SimulatedLog()
-      nodes[place].records = SimulatedRecords(founders: self.roles[0])
+      removeFiles(place)
       nodes[place].isDoubtful = nodes[place].starts > 0
       if dice.chance(percent: 50) {
         after(dice.time(upTo: 200 * millisecond)) { [unowned self] in

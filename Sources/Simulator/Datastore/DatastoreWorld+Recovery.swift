@@ -42,12 +42,12 @@ extension DatastoreWorld {
   }
 
   var states: String {
-    nodes.indices.map { place in
+    nodes.indices.filter { world?.nodes[$0].isGone != true }.map { place in
       guard let replica = nodes[place].replica else {
         return "\(place + 1) \(nodes[place].isRemoved ? "removed" : "down")"
       }
-      return "\(place + 1) \(replica.raft.role) \(replica.raft.term) \(replica.position.index)"
-        + "/\(replica.raft.lastIndex) \(replica.position.configuration)"
+      return "\(place + 1) (\(replica.node)) \(replica.raft.role) \(replica.raft.term) "
+        + "\(replica.position.index)/\(replica.raft.lastIndex) \(replica.position.configuration)"
         + (replica.raft.abstains ? " abstains" : "")
     }.joined(separator: "\n  ")
   }
@@ -105,7 +105,7 @@ extension DatastoreWorld {
         }
       }
     }
-    for (value, outcome) in clients.flatMap(\.outcomes) {
+    for (value, outcome) in clients.flatMap(\.outcomes).sorted(by: { $0.key < $1.key }) {
       let found = revisions[value] ?? []
       let isRight =
         switch outcome {
@@ -119,7 +119,7 @@ extension DatastoreWorld {
     for client in clients {
       operations.merge(client.operations) { $0 + $1 }
     }
-    for (key, operations) in operations {
+    for (key, operations) in operations.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) {
       let verdict = LinearizabilityChecker(KeyModel(), limit: 100_000).check(operations)
       if verdict == .notLinearizable { fail("the history of \(key.text) is not linearizable") }
       if verdict == .undecided { count("undecided") }

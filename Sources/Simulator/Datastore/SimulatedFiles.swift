@@ -47,7 +47,7 @@ final class SimulatedLog: StableLog {
   }
 
   /// Writes a job. One that only changes the commit index is not worth a write.
-  func write(_ job: AppendJob, _ bug: PlantedBug?) {
+  func write(_ job: AppendJob, _ bug: DatastoreBug?) {
     guard job.mustSync else { return }
     if let snapshot = job.snapshot { restart(after: snapshot) }
     state.withLock { state in

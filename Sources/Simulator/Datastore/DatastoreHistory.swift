@@ -19,6 +19,7 @@ struct DatastoreHistory {
     var position: DatastorePosition
     var revision: Revision
     var compacted: Revision
+    var digest: UInt64
     var leases: [LeaseID: Store.Lease]
   }
 
@@ -53,12 +54,13 @@ extension DatastoreHistory.Change {
 extension DatastoreWorld {
   /// Compares what a replica applied with what the others did.
   func observe(_ place: Int) {
-    guard let replica = nodes[place].replica else { return }
+    guard let replica = nodes[place].replica, !nodes[place].isOdd else { return }
     let index = replica.position.index
     nodes[place].comparedIndex = index
     let state = DatastoreHistory.State(
       position: replica.position, revision: replica.store.revision,
-      compacted: replica.store.compacted, leases: replica.store.leases)
+      compacted: replica.store.compacted, digest: replica.store.digest, leases: replica.store.leases
+    )
     do { try compareChanges(of: replica.store, place) } catch {
       return fail("\(place + 1) cannot read its records: \(error)")
     }
@@ -70,7 +72,9 @@ extension DatastoreWorld {
       history.newestIndex = index
       for client in clients { client.checkLease(in: replica.store) }
     }
-    if replica.isLeader, let roles = roles.last, replica.follows(roles) { removeNodes(roles) }
+    if world == nil, replica.isLeader, let roles = roles.last, replica.follows(roles) {
+      removeNodes(roles)
+    }
   }
 
   private func compareChanges(of store: Store, _ place: Int) throws {
@@ -100,7 +104,7 @@ extension DatastoreWorld {
 
   /// Compares everything that can be read from a replica, as after a start or a snapshot.
   func compareAll(_ place: Int) {
-    guard let store = nodes[place].replica?.store else { return }
+    guard let store = nodes[place].replica?.store, !nodes[place].isOdd else { return }
     (nodes[place].comparedRevision, nodes[place].comparedIndex) = (store.revision, .max)
     do {
       try compareValues(of: store, at: store.revision)

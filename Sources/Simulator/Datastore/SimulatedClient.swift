@@ -6,7 +6,7 @@ import Raft
 import Replication
 
 final class SimulatedClient {
-  typealias KeyOperation = ClientOperation<KeyModel.Action, KeyModel.Answer>
+  typealias KeyOperation = Linearizability.ClientOperation<KeyModel.Action, KeyModel.Answer>
   /// What became of a written value.
   enum Outcome: Equatable {
     case unknown, refused
@@ -35,7 +35,8 @@ final class SimulatedClient {
   }
 
   private func actLater() {
-    world.after(world.dice.time(upTo: 200 * millisecond)) { [unowned self] in act() }
+    let pause = (world.world == nil ? 200 : 800) * millisecond
+    world.after(world.dice.time(upTo: pause)) { [unowned self] in act() }
   }
 
   private func act() {
@@ -56,8 +57,8 @@ final class SimulatedClient {
 
   private func newValue() -> Int {
     written += 1
-    outcomes[written * 10 + number] = .unknown
-    return written * 10 + number
+    outcomes[written * 1000 + number] = .unknown
+    return written * 1000 + number
   }
 
   private func change(_ key: Key) {
@@ -121,6 +122,7 @@ final class SimulatedClient {
     world.confirm(number) { [unowned self] isCurrent in
       defer { actLater() }
       guard isCurrent, let store = world.nodes[number].replica?.store else { return }
+      if world.nodes[number].isOdd { return world.fail("\(number + 1) serves other objects") }
       if store.revision < newest {
         world.fail(
           "\(number + 1) reads at revision \(store.revision), but \(newest) is acknowledged")
@@ -139,7 +141,7 @@ final class SimulatedClient {
 
   private func readOldRevision() {
     defer { actLater() }
-    guard let store = world.nodes[number].replica?.store else { return }
+    guard let store = world.nodes[number].replica?.store, !world.nodes[number].isOdd else { return }
     let oldest = max(1, store.compacted)
     do {
       try world.compareValues(
@@ -156,7 +158,8 @@ final class SimulatedClient {
 
   /// Submits many requests at once. They take effect in this order.
   private func writeMany() {
-    let count = 2 + world.dice.below(world.dice.chance(percent: 10) ? 700 : 30)
+    let count =
+      2 + world.dice.below(world.dice.chance(percent: world.world == nil ? 10 : 2) ? 700 : 30)
     var waiting = count
     var lastRevision: Revision = 0
     let sharesEntries = world.dice.chance(percent: 70)

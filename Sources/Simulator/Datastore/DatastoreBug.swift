@@ -4,7 +4,8 @@ import Datastore
 import Raft
 import Replication
 
-enum PlantedBug: String, CaseIterable {
+/// A bug planted around the datastore's replicas, to test the simulator.
+package enum DatastoreBug: String, CaseIterable, Sendable {
   /// Forwarded requests get the numbers that are due, so none is recognized when it is sent again.
   case renumbersRequests
   /// Reads are answered without asking the leader.
@@ -17,9 +18,26 @@ enum PlantedBug: String, CaseIterable {
   case forgetsCommitIndex
   /// A node that returned with an empty disk no longer abstains after its next start.
   case forgetsDoubt
+  /// Members remember nothing of one another, so an old copy or a short log goes unnoticed.
+  case forgetsPromises
+  /// Members do not compare their objects.
+  case comparesNothing
+  /// A full disk ends the datastore until the agent starts again.
+  case endsOnFullDisk
+  /// The membership does not learn that the datastore's disk is full.
+  case hidesFullDisk
 }
 
 extension DatastoreWorld {
+  /// Returns what a planted bug leaves of a note.
+  func altered(_ note: DatastoreNote) -> DatastoreNote {
+    var note = note
+    if bug == .forgetsPromises { note.promises = [:] }
+    if bug == .forgetsPromises || bug == .comparesNothing { note.applied.place.index = 0 }
+    if bug == .forgetsPromises { note.applied.place.term = 0 }
+    return note
+  }
+
   /// Returns a message whose requests have the numbers that the receiver expects.
   func renumbered(_ message: Message, at place: Int) -> Message {
     guard case .propose(let entries) = message.body,

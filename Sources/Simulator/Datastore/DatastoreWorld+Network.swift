@@ -9,24 +9,16 @@ extension DatastoreWorld {
 
   /// Sends a message over a link, which keeps the order.
   func send(_ message: Message, from place: Int) {
-    let target = Int(message.to) - 1
-    guard nodes.indices.contains(target), target != place else { return }
+    guard let target = self.place(of: message.to), target != place else { return }
     count("messages")
-    guard links[place][target].isUp else { return reportLoss(of: message, to: place) }
+    guard isLinked(place, target) else { return reportLoss(of: message, to: place) }
     if case .snapshot(let snapshot) = message.body {
       if !snapshot.configuration.contains(message.to) {
         fail("\(place + 1) sends \(target + 1) a snapshot without it")
       }
       return sendSnapshot(message, from: place, to: target)
     }
-    let isSlow = faultsGoOn && dice.chance(percent: 2)
-    let delay = 100_000 + dice.time(upTo: isSlow ? 400 * millisecond : 3 * millisecond)
-    let arrival = max(links[place][target].lastArrival + 1, now + delay)
-    links[place][target].lastArrival = arrival
-    let breaks = links[place][target].breaks
-    after(arrival - now) { [unowned self] in
-      if links[place][target].breaks == breaks { deliver(message, to: target) }
-    }
+    transmit(from: place, to: target) { [unowned self] in deliver(message, to: target) }
     guard faultsGoOn, dice.chance(percent: 1) else { return }
     // An older link delivers the message late, once more, while both processes still run.
     let starts = nodes[place].starts
@@ -35,10 +27,38 @@ extension DatastoreWorld {
     }
   }
 
+  func send(_ note: DatastoreNote, from place: Int, to peer: PeerID) {
+    guard let target = self.place(of: peer), isLinked(place, target) else { return }
+    let bytes = DatastoreFrame.note(altered(note)).encoded()
+    transmit(from: place, to: target) { [unowned self] in
+      guard case .note(let note) = try? DatastoreFrame(decoding: bytes) else {
+        return fail("a note of \(place + 1) cannot be read")
+      }
+      self.note("\(place + 1)->\(target + 1) note at \(note.applied.place.index)")
+      input(.note(note, from: nodes[place].id), to: target)
+    }
+  }
+
+  private func isLinked(_ place: Int, _ target: Int) -> Bool {
+    links[place][target].isUp && world?.network.isCut(place, target) != true
+  }
+
+  private func transmit(from place: Int, to target: Int, _ arrive: @escaping () -> Void) {
+    let isSlow = faultsGoOn && dice.chance(percent: 2)
+    let delay = 100_000 + dice.time(upTo: isSlow ? 400 * millisecond : 3 * millisecond)
+    let arrival = max(links[place][target].lastArrival + 1, now + delay)
+    links[place][target].lastArrival = arrival
+    let breaks = links[place][target].breaks
+    after(arrival - now) { [unowned self] in
+      if links[place][target].breaks == breaks { arrive() }
+    }
+  }
+
   private func deliver(_ message: Message, to place: Int) {
     guard nodes[place].replica != nil else { return }
-    let body = String(describing: message.body).prefix(150)
-    note("\(message.from)->\(place + 1) \(message.term) \(body)")
+    note(
+      "\((self.place(of: message.from) ?? -1) + 1)->\(place + 1) \(message.term) "
+        + String(describing: message.body).prefix(150))
     let delivered = bug == .renumbersRequests ? renumbered(message, at: place) : message
     input(.message(delivered), to: place)
   }
@@ -76,7 +96,7 @@ extension DatastoreWorld {
       let breaks = links[place][other].breaks
       let noticed = dice.below(duration + 1)
       after(noticed, on: place) { [unowned self] in
-        input(.linkClosed(PeerID(other + 1)), to: place)
+        input(.linkClosed(nodes[other].id), to: place)
       }
       after(duration + millisecond) { [unowned self] in
         if links[place][other].breaks == breaks { links[place][other].isUp = true }
@@ -89,6 +109,13 @@ extension DatastoreWorld {
   /// Starts to write everything that waits, unless a write is under way.
   func write(_ place: Int) {
     guard !nodes[place].isWriting, let first = nodes[place].jobs.first else { return }
+    if findsDiskFull(place) {
+      nodes[place].isWriting = true
+      return after(second, on: place) { [unowned self] in
+        nodes[place].isWriting = false
+        write(place)
+      }
+    }
     let installed = nodes[place].replica?.position.index
     if let snapshot = first.snapshot, snapshot.index != installed {
       return install(snapshot, place)
@@ -147,7 +174,7 @@ extension DatastoreWorld {
   /// Writes the records of a node to its disk, and trims its log.
   func flush(_ place: Int) {
     guard !nodes[place].isFlushing, !nodes[place].isInstalling,
-      let position = nodes[place].replica?.position,
+      let position = nodes[place].replica?.storedPosition,
       let flush = nodes[place].replica?.takeFlush()
     else { return }
     nodes[place].isFlushing = true
@@ -155,7 +182,7 @@ extension DatastoreWorld {
     after(dice.time(upTo: 100 * millisecond), on: place) { [unowned self] in
       // A snapshot may have replaced the records.
       guard nodes[place].records === records else { return }
-      if faultsGoOn, dice.chance(percent: 10) {
+      if findsDiskFull(place) || faultsGoOn && dice.chance(percent: 10) {
         nodes[place].replica?.retryFlush(flush)
         nodes[place].isFlushing = false
         return

@@ -1,4 +1,7 @@
 // A simulated datastore. A seed determines everything that happens.
+//
+// It runs in a `World`, where each node's membership drives it, or alone. Alone, it gets random
+// roles, also such as the membership would never assign, and runs many more seeds in the same time.
 
 import Datastore
 import Raft
@@ -8,6 +11,7 @@ import Replication
 /// step.
 final class DatastoreWorld {
   struct Node {
+    var id: PeerID
     var log = SimulatedLog()
     var records: SimulatedRecords
     /// Nil while the process is down.
@@ -37,6 +41,14 @@ final class DatastoreWorld {
     var comparedRevision: Revision = 1
     var comparedIndex: Index = 0
     var slowUntil: UInt64 = 0
+    var fullUntil: UInt64 = 0
+    /// Whether the last write found the disk full.
+    var isBlocked = false
+    /// Whether its objects were changed, so that they differ from the history.
+    var isOdd = false
+    var oldCopy: FileCopy?
+    /// What it last told the membership; nil while it is down.
+    var progress: DatastoreProgress?
   }
   struct Link {
     var isUp = true
@@ -52,10 +64,12 @@ final class DatastoreWorld {
   }
 
   let seed: UInt64
-  let bug: PlantedBug?
+  let bug: DatastoreBug?
+  /// The world whose machines have these nodes, at the same places; nil if it runs alone.
+  unowned let world: World?
   var dice: SplitMix64
   var now: UInt64 = 1
-  var events = EventQueue()
+  var events = EventQueue<() -> Void>()
   var nodes: [Node] = []
   /// The links from each node (first index) to each other one.
   var links: [[Link]] = []
@@ -73,9 +87,9 @@ final class DatastoreWorld {
   /// How often things happened, for those who tune the simulation.
   var counts: [String: Int] = [:]
 
-  init(seed: UInt64, bug: PlantedBug? = nil) {
-    self.seed = seed
-    self.bug = bug
+  /// Creates a datastore that runs alone.
+  init(seed: UInt64, bug: DatastoreBug? = nil) {
+    (self.seed, self.bug, world) = (seed, bug, nil)
     dice = SplitMix64(seed: seed)
     let count = 3 + dice.below(3)
     let hasLearner = dice.chance(percent: 50)
@@ -83,13 +97,29 @@ final class DatastoreWorld {
       index: 1, voters: [1, 2, 3], learners: count > 3 && hasLearner ? [4] : [])
     roles = [founders]
     for place in 0..<count {
-      nodes.append(Node(records: SimulatedRecords(founders: founders), roles: founders))
+      addNode(PeerID(place + 1))
       nodes[place].isRemoved = !founders.includes(PeerID(place + 1))
     }
-    links = Array(repeating: Array(repeating: Link(), count: count), count: count)
     for place in nodes.indices where !nodes[place].isRemoved { start(place) }
-    clients = nodes.indices.map { SimulatedClient(number: $0, world: self) }
   }
+
+  /// Creates the datastore of a world. It has no nodes and no founders yet.
+  init(seed: UInt64, bug: DatastoreBug?, in world: World) {
+    (self.seed, self.bug, self.world) = (seed, bug, world)
+    dice = SplitMix64(seed: seed, stream: 6)
+    roles = [DatastoreRoles(index: 0, voters: [], learners: [])]
+  }
+
+  /// Adds a node that is down, and its client.
+  func addNode(_ id: PeerID) {
+    nodes.append(Node(id: id, records: SimulatedRecords(founders: roles[0]), roles: roles[0]))
+    for place in links.indices { links[place].append(Link()) }
+    links.append(Array(repeating: Link(), count: nodes.count))
+    clients.append(SimulatedClient(number: nodes.count - 1, world: self))
+    if world != nil { flushRegularly(nodes.count - 1) }
+  }
+
+  func place(of id: PeerID) -> Int? { nodes.firstIndex { $0.id == id } }
 
   func note(_ text: @autoclosure () -> String) { trace?("\(now / 1_000) \(text())") }
   func count(_ name: String) { counts[name, default: 0] += 1 }
@@ -103,7 +133,7 @@ final class DatastoreWorld {
   // MARK: Events
 
   func after(_ delay: UInt64, _ action: @escaping () -> Void) {
-    events.add(at: now + delay, action)
+    events.push(action, at: now + delay)
   }
 
   /// Runs an action later, unless the node has stopped by then.
@@ -120,7 +150,7 @@ final class DatastoreWorld {
     var eventsInMillisecond = 0
     while violation == nil {
       if condition() { return true }
-      guard let time = events.nextTime, time <= end, let action = events.removeFirst() else {
+      guard let time = events.nextTime, time <= end, let action = events.pop()?.element else {
         break
       }
       eventsInMillisecond = time / millisecond > now / millisecond ? 0 : eventsInMillisecond + 1
@@ -134,8 +164,23 @@ final class DatastoreWorld {
 
   // MARK: Processes
 
+  /// Starts a node of a world. One without files begins with the founders.
+  func start(_ place: Int, foundedBy founders: DatastoreRoles) {
+    let isFirst = roles[0] != founders
+    roles[0] = founders
+    if nodes[place].starts == 0 { removeFiles(place) }
+    start(place)
+    if isFirst { writeFixedKey(place) }
+  }
+
+  func writeFixedKey(_ place: Int) {
+    var request = ProtobufWriter()
+    request.add(1, Self.fixedKey.span)
+    submit(.put, request, to: place) { _ in }
+  }
+
   func start(_ place: Int) {
-    var options = Machine.Options(id: PeerID(place + 1), seed: dice.next())
+    var options = Machine.Options(id: nodes[place].id, seed: dice.next())
     if seed % 2 == 0 { options.maxMessageBytes = 300 }
     let records = nodes[place].records
     do {
@@ -157,18 +202,24 @@ final class DatastoreWorld {
     (nodes[place].jobs, nodes[place].arrivedCopies) = ([], [:])
     (nodes[place].isWriting, nodes[place].isFlushing, nodes[place].willRun) = (false, false, false)
     nodes[place].nextTimer = .max
+    nodes[place].isBlocked = false
     compareAll(place)
-    let roles = nodes[place].roles
-    nodes[place].replica?.step(.roles(roles), at: now)
-    if nodes[place].isDoubtful {
-      if bug == .forgetsDoubt { nodes[place].isDoubtful = false }
-      let doubt = nodes[place].hasLostFiles ? DatastoreInput.lostObjects : .trust(false)
-      nodes[place].replica?.step(doubt, at: now)
+    for input in firstInputs(place) { nodes[place].replica?.step(input, at: now) }
+    run(place)
+  }
+
+  private func firstInputs(_ place: Int) -> [DatastoreInput] {
+    let wiring = world?.nodes[place].running?.wiring
+    if wiring?.isDoubtful == true { nodes[place].isDoubtful = true }
+    let known = wiring?.firstInputs ?? [.roles(nodes[place].roles)]
+    guard nodes[place].isDoubtful else { return known }
+    if bug == .forgetsDoubt { nodes[place].isDoubtful = false }
+    if wiring == nil {
       after(dice.time(upTo: second), on: place) { [unowned self] in
         input(.trust(true), to: place)
       }
     }
-    run(place)
+    return [nodes[place].hasLostFiles ? .lostObjects : .trust(false)] + known
   }
 
   /// Ends a process. Of the jobs that its disk was writing, any number may be complete.
@@ -176,14 +227,16 @@ final class DatastoreWorld {
     guard nodes[place].replica != nil else { return }
     note("\(place + 1) crashes")
     count("crashes")
-    nodes[place].replica = nil
-    if nodes[place].isWriting {
+    (nodes[place].replica, nodes[place].progress) = (nil, nil)
+    if nodes[place].isWriting, !nodes[place].isBlocked {
       for job in nodes[place].jobs.prefix(dice.below(nodes[place].jobs.count + 1)) {
         guard job.snapshot == nil else { break }
         nodes[place].log.write(job, bug)
       }
     }
-    for other in nodes.indices where other != place { breakLink(place, other, for: 0) }
+    for other in nodes.indices where other != place && nodes[other].starts > 0 {
+      breakLink(place, other, for: 0)
+    }
     for caller in calls.keys.sorted() where calls[caller]?.place == place {
       calls.removeValue(forKey: caller)?.answered(nil)
     }
@@ -191,6 +244,7 @@ final class DatastoreWorld {
 
   /// - Parameter waits: Whether other inputs follow at once, which share one run with this one.
   func input(_ input: DatastoreInput, to place: Int, waits: Bool = false) {
+    guard nodes[place].replica != nil else { return }
     nodes[place].replica?.step(input, at: now)
     guard waits || dice.chance(percent: 10) else { return run(place) }
     guard !nodes[place].willRun else { return }
@@ -205,13 +259,18 @@ final class DatastoreWorld {
     guard violation == nil, var replica = nodes[place].replica.take() else { return }
     if replica.deadline <= now { replica.step(.tick, at: now) }
     let effects = replica.takeEffects()
-    if !replica.raft.abstains {
+    if !replica.raft.abstains, world == nil || nodes[place].jobs.isEmpty {
       (nodes[place].isDoubtful, nodes[place].hasLostFiles) = (false, false)
+    } else if effects.hasForgotten || world != nil && replica.raft.abstains {
+      nodes[place].isDoubtful = true
     }
+    report(replica.progress, of: place)
     let hasApplied = replica.position.index != nodes[place].comparedIndex
     nodes[place].replica = replica
+    if effects.isOutvoted { return setAside(place) }
     if let reason = effects.halt { return fail("\(place + 1) halts: \(reason)") }
     if hasApplied { observe(place) }
+    for (peer, note) in effects.notes { send(note, from: place, to: peer) }
     for message in effects.messages { send(message, from: place) }
     nodes[place].jobs += effects.appends
     write(place)
@@ -236,12 +295,23 @@ final class DatastoreWorld {
     }
   }
 
+  func report(_ progress: @autoclosure () -> DatastoreProgress, of place: Int) {
+    guard let world else { return }
+    let progress = progress()
+    guard progress != nodes[place].progress else { return }
+    nodes[place].progress = progress
+    world.post(.datastore(progress), to: world.nodes[place])
+    guard let roles = world.nodes[place].running?.wiring.follow(progress) else { return }
+    after(0, on: place) { [unowned self] in input(.roles(roles), to: place) }
+  }
+
   // MARK: Requests
 
   func submit(
     _ kind: RequestKind, _ request: ProtobufWriter, to place: Int, waits: Bool = false,
     _ answered: @escaping (StoreAnswer?) -> Void
   ) {
+    guard nodes[place].replica != nil else { return answered(nil) }
     count("requests")
     lastCaller += 1
     calls[lastCaller] = Call(place: place, answered: answered) { _ in }

@@ -1,0 +1,143 @@
+// Faults of the datastore's files, in a world with objects.
+//
+// No design survives every loss: if the only other copy of a write is switched off, nobody can know
+// that it existed. So a disk forgets only while another node runs that has all it had, and other
+// faults pause until its node has been up for three seconds. Nodes that are down may stay down.
+
+import Datastore
+import Membership
+import Raft
+import Replication
+
+extension World {
+  private enum Loss: CaseIterable { case oldCopy, shortLog, wrongObject }
+
+  /// Whether other faults and new changes of the membership wait.
+  var faultsPause: Bool { now < faultsPauseUntil }
+
+  func scheduleObjectFault() {
+    guard let objects else { return }
+    objects.after(objects.dice.between(second / 2, 3 * second)) { [unowned self] in
+      guard injectsFaults else { return }
+      scheduleObjectFault()
+      let running = nodes.filter { objects.nodes[$0.index].replica != nil }
+      guard !faultsPause, let victim = objects.dice.pick(running) else { return }
+      switch objects.dice.below(10) {
+      case ..<4:
+        for node in running { objects.nodes[node.index].oldCopy = objects.copyFiles(node.index) }
+      case ..<6:
+        objects.nodes[victim.index].fullUntil = now + objects.dice.between(second, 15 * second)
+      default:
+        // Every other world calms down for a loss. The others are seldom calm enough.
+        if options.seed % 2 == 0 { faultsPauseUntil = now + 2 * second }
+        objects.after(1900 * millisecond) { [unowned self] in
+          guard injectsFaults, faultsPauseUntil <= now + 100 * millisecond else { return }
+          for loss in [objects.dice.pick(Loss.allCases), .oldCopy, .shortLog] {
+            if let loss, begin(loss, at: victim, objects) { return }
+          }
+        }
+      }
+    }
+  }
+
+  /// Whether the datastore is calm, and another node has all that a node has committed.
+  private func isCovered(_ victim: SimulatedNode, _ objects: DatastoreWorld) -> Bool {
+    let members = nodes.filter { truth.isControlPlaneMember($0.id) }
+    let running = members.filter(\.isUp)
+    guard truth.joint == nil, truth.departure == nil, !workload.isDeparting(at: now),
+      !isCatchingUp(), members.count == truth.controlPlane.count,
+      members.allSatisfy({ !$0.isGone && $0.seen.changes.allSatisfy { $0 <= truth.lastIndex } }),
+      running.contains(where: { $0 === victim }),
+      let commit = objects.nodes[victim.index].replica?.raft.commitIndex
+    else { return false }
+    let isCalm = running.allSatisfy { node in
+      let part = objects.nodes[node.index]
+      return isSettled(node, objects) && part.fullUntil <= now && !part.isOdd
+        && !network.isCut(node.index, victim.index) && !network.isCut(victim.index, node.index)
+    }
+    return isCalm
+      && running.contains { $0 !== victim && objects.nodes[$0.index].log.lastIndex >= commit }
+  }
+
+  /// Returns false if the loss is not tolerable now.
+  private func begin(_ loss: Loss, at victim: SimulatedNode, _ objects: DatastoreWorld) -> Bool {
+    let place = victim.index
+    guard isCovered(victim, objects), let replica = objects.nodes[place].replica else {
+      return false
+    }
+    let had = replica.position.index
+    let isPossible =
+      switch loss {
+      case .oldCopy: objects.nodes[place].oldCopy?.lastIndex ?? had < had
+      case .shortLog: true
+      // Only a majority of others can outvote it.
+      case .wrongObject:
+        nodes.allSatisfy { $0.isUp || $0.isGone }
+          && replica.raft.configuration.voters != [replica.node]
+      }
+    guard isPossible else { return false }
+    // Notes go round first, so that the others know what it has acknowledged up to now.
+    faultsPauseUntil = now + 3 * second
+    objects.after(2500 * millisecond) { [unowned self] in
+      guard injectsFaults, isCovered(victim, objects),
+        let stored = try? DatastorePosition(decoding: objects.nodes[place].records.state.position),
+        loss != .shortLog || stored.index < had
+      else { return }
+      writeTrace("fault: \(loss) at \(victim.name)")
+      kill(victim)
+      switch loss {
+      case .oldCopy: objects.nodes[place].oldCopy.map { objects.restoreFiles(place, to: $0) }
+      case .shortLog: objects.cutLogShort(place)
+      case .wrongObject: objects.alterObject(place)
+      }
+      objects.nodes[place].oldCopy = nil
+      // Nobody restores a disk while an election in which it voted still goes on.
+      schedule(.start(place), after: 2500 * millisecond)
+      awaitDiscovery(at: victim, had: had, objects)
+    }
+    return true
+  }
+
+  /// Pauses other faults until a node has run for three seconds. By then it must know of its loss.
+  private func awaitDiscovery(
+    at victim: SimulatedNode, had: Index, _ objects: DatastoreWorld, ranFor: UInt64 = 0
+  ) {
+    let part = objects.nodes[victim.index]
+    guard !victim.isGone else { return }
+    guard ranFor >= 3 * second, let replica = part.replica else {
+      faultsPauseUntil = now + second
+      return objects.after(second / 2) { [unowned self] in
+        let ran = objects.nodes[victim.index].replica == nil ? 0 : ranFor + second / 2
+        awaitDiscovery(at: victim, had: had, objects, ranFor: ran)
+      }
+    }
+    if part.isOdd, replica.leader != nil {
+      objects.fail("\(victim.name) goes on with other objects than the majority")
+    } else if !part.isOdd, !replica.raft.abstains, replica.raft.lastIndex < had {
+      objects.fail("\(victim.name) votes without the entries up to \(had), which it acknowledged")
+    }
+  }
+
+  /// Returns what to do once a node is down whose whole disk is put back to an old copy.
+  func objectsToRestore(of victim: SimulatedNode) -> (() -> Void)? {
+    guard let objects, let copy = objects.nodes[victim.index].oldCopy, isCovered(victim, objects)
+    else { return nil }
+    return { [unowned self] in
+      objects.restoreFiles(victim.index, to: copy)
+      objects.nodes[victim.index].oldCopy = nil
+      awaitDiscovery(at: victim, had: 0, objects)
+    }
+  }
+
+  /// Whether all members count in the datastore and have its newest voters, if there is one.
+  var areObjectsSettled: Bool {
+    guard let objects, truth.datastore != nil else { return true }
+    return nodes.allSatisfy { !truth.isControlPlaneMember($0.id) || isSettled($0, objects) }
+  }
+
+  private func isSettled(_ node: SimulatedNode, _ objects: DatastoreWorld) -> Bool {
+    let part = objects.nodes[node.index]
+    return part.progress?.condition == .fit && part.replica?.position.isSettled == true
+      && part.replica?.position.configuration == truth.configuration
+  }
+}

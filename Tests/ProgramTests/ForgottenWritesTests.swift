@@ -1,0 +1,81 @@
+// Real nodes whose disk is put back to a snapshot after only objects were written.
+
+import Foundation
+import Testing
+
+extension ProgramInTrouble {
+  @Suite("Forgotten writes")
+  struct ForgottenWritesTests {
+    /// Copies the datastore of a node that runs, as a snapshot of its disk does.
+    private func snapshot(_ node: Node) throws {
+      let agent = try #require(node.agent)
+      kill(agent.id, SIGSTOP)
+      defer { kill(agent.id, SIGCONT) }
+      try FileManager.default.copyItem(
+        atPath: node.data + "/log/datastore", toPath: node.data + ".snapshot")
+    }
+
+    private func putBack(_ node: Node) throws {
+      node.kill()
+      try FileManager.default.removeItem(atPath: node.data + "/log/datastore")
+      try FileManager.default.moveItem(
+        atPath: node.data + ".snapshot", toPath: node.data + "/log/datastore")
+    }
+
+    private func put(_ key: String, on node: Node) async throws {
+      try await eventually("\(node.name) takes \(key)") {
+        (try? await node.putObject(key, "1")) != nil
+      }
+    }
+
+    private func keys(of node: Node) async throws -> [String]? {
+      (try? await node.objects())?.objects.map { String(decoding: $0.key, as: UTF8.self) }
+    }
+
+    @Test("A node with an old copy says so, and counts only when it has the writes again")
+    func oldCopy() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(3)
+        for node in nodes { try await put("/first", on: node) }
+        try snapshot(nodes[1])
+        nodes[2].kill()
+        try await put("/later", on: nodes[0])
+        try putBack(nodes[1])
+        try await nodes[1].start()
+        try await eventually("n2 knows what it lacks") {
+          nodes[1].log.contains("lacks objects that it had acknowledged")
+        }
+        try await eventually("status does not count n2") {
+          try await nodes[0].status().observed?.healthy.contains("n2") == false
+        }
+        try await nodes[2].start()
+        try await nodes[0].succeed("status", "--wait-available", "--timeout", "60s")
+        nodes[0].kill()
+        try await eventually("n2 and n3 serve all writes") {
+          try await keys(of: nodes[1]) == ["/first", "/later"]
+        }
+      }
+    }
+
+    @Test("A node that returns with another history sets it aside, and is named")
+    func twoHistories() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(3)
+        for node in nodes { try await put("/first", on: node) }
+        try snapshot(nodes[1])
+        nodes[2].kill()
+        try await put("/only-on-n1", on: nodes[0])
+        nodes[0].kill()
+        try putBack(nodes[1])
+        for node in nodes[1...] { try await node.start() }
+        try await put("/later", on: nodes[1])
+        try await nodes[0].start()
+        try await eventually("n1 has the objects of the others") {
+          try await keys(of: nodes[0]) == ["/first", "/later"]
+        }
+        let kept = try FileManager.default.contentsOfDirectory(atPath: nodes[0].data + "/archive")
+        #expect(kept.contains { $0.hasPrefix("datastore-diverged-") }, "\(kept)")
+      }
+    }
+  }
+}

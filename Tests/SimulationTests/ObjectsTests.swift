@@ -1,0 +1,34 @@
+import Simulator
+import Testing
+
+/// Worlds whose nodes run both the membership and the datastore.
+@Suite struct ObjectsTests {
+  private func run(_ seed: UInt64, _ bug: DatastoreBug? = nil) -> World {
+    var options = WorldOptions.drawn(seed: seed, duration: 30 * second)
+    (options.hasObjects, options.datastoreBug) = (true, bug)
+    return World.run(options)
+  }
+
+  /// A bug, the first seed to try, and the invariant that the bug breaks.
+  static let cases: [(DatastoreBug, Int, Invariant)] = [
+    (.forgetsPromises, 2, .objects), (.comparesNothing, 2, .objects),
+    (.endsOnFullDisk, 1, .liveness), (.hidesFullDisk, 87, .availability),
+  ]
+
+  @Test("The simulator finds each loss of objects that is planted", arguments: cases)
+  func found(bug: DatastoreBug, first: Int, invariant: Invariant) {
+    let search = SeedSearch(from: first, to: first + 300)
+    let seed = search.seeds.first { run($0, bug).violation?.invariant == invariant }
+    #expect(seed != nil)
+    guard let seed else { return }
+    search.report(bug, seed)
+    #expect(run(seed).violation == nil)
+  }
+
+  @Test("A seed always gives the same run")
+  func deterministic() {
+    let first = run(2)
+    #expect(first.statistics.objects["requests", default: 0] > 100)
+    #expect(first.fingerprint == run(2).fingerprint)
+  }
+}
