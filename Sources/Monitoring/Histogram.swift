@@ -10,6 +10,10 @@ package struct Histogram: Hashable, Sendable {
   /// The sum of all durations, in nanoseconds.
   package private(set) var sum: UInt64 = 0
 
+  /// The last two durations that did not overlap, and the end of the second one.
+  private var recent: [UInt64] = [0, 0]
+  private var recentEnd: UInt64 = 0
+
   package init() {}
 
   /// Records a duration between two readings of a clock in nanoseconds.
@@ -20,5 +24,14 @@ package struct Histogram: Hashable, Sendable {
     let doublings = UInt64.bitWidth - units.leadingZeroBitCount
     counts[min(doublings, counts.count - 1)] += 1
     sum += duration
+    // One stall delays everything that waits meanwhile, and counts once.
+    guard start >= recentEnd else { return }
+    (recent[0], recent[1], recentEnd) = (recent[1], duration, end)
+  }
+
+  /// Returns how long each of the last two durations was at least; 0 if the last one ended more
+  /// than a minute before `now`.
+  package func sustained(at now: UInt64) -> UInt64 {
+    now - min(now, recentEnd) > 60_000_000_000 ? 0 : min(recent[0], recent[1])
   }
 }

@@ -14,6 +14,20 @@ import Testing
     }
   }
 
+  @Test("Two long durations in a row are sustained for a minute; one stall is not")
+  func sustained() {
+    let second: UInt64 = 1_000_000_000
+    var histogram = Histogram()
+    histogram.record(from: 0, to: 3 * second)
+    histogram.record(from: second, to: 3 * second)
+    #expect(histogram.sustained(at: 3 * second) == 0)
+    histogram.record(from: 4 * second, to: 6 * second)
+    #expect(histogram.sustained(at: 66 * second) == 2 * second)
+    #expect(histogram.sustained(at: 67 * second) == 0)
+    histogram.record(from: 7 * second, to: 7 * second + 5)
+    #expect(histogram.sustained(at: 8 * second) == 5)
+  }
+
   @Test("A clock that went back counts as no time")
   func backwards() {
     var histogram = Histogram()
