@@ -6,7 +6,8 @@ struct ConfigShow: AsyncParsableCommand {
     commandName: "show", abstract: "Show the agent's options, and where each value comes from.",
     discussion: """
       Asks the running agent, and says what a restart would change. Without an agent, or with \
-      --config, it reads the file and this shell's environment.
+      --config, it reads the file and this shell's environment. Exits 2 if the agent would \
+      not start with these options.
 
       Examples:
 
@@ -22,6 +23,7 @@ struct ConfigShow: AsyncParsableCommand {
     let report = try await report()
     Terminal.out(
       output.format == .pretty ? report.text : try report.rendered(yaml: output.format == .yaml))
+    if let refusal = report.refusal { throw Failure(refusal, exitCode: 2) }
   }
 
   private func report() async throws -> OptionsReport {
@@ -32,8 +34,9 @@ struct ConfigShow: AsyncParsableCommand {
         Terminal.note("note: no agent runs, so its flags and its environment are not known")
       }
     }
-    return OptionsReport(
-      try file.options(agent, flags: AgentOptions()).merged(),
-      recorded: try NodeFile.load(agent.directory))
+    let options = try file.options(agent, flags: AgentOptions()).merged()
+    let recorded = try NodeFile.load(agent.directory)
+    try options.check(recorded: recorded, state: agent.directory.recordedState)
+    return OptionsReport(options, recorded: recorded)
   }
 }

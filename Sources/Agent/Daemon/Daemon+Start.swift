@@ -40,13 +40,13 @@ extension Daemon {
     let logger = try options.locating {
       try LogOutput.logger(level: options.logLevel, format: options.logFormat)
     }
-    for key in options.unknownKeys { logger.warning("\(key)") }
+    for warning in options.warnings { logger.warning("\(warning)") }
     try Formation.recover(directory)
     var recorded = try NodeFile.load(directory)
     var settings = try await options.resolvedOnceAvailable(recorded: recorded, logger: logger)
     (settings.givenOptions, settings.options) = (givenOptions, options)
     if let old = recorded, old.name != settings.name {
-      recorded = try Formation.rename(old, settings)
+      recorded = try options.locating { try Formation.rename(old, settings) }
       logger.notice(
         """
         \(old.name) is \(settings.name) now, in a new cluster of its own; its old log is in archive/

@@ -121,12 +121,7 @@ enum Formation {
   /// - Throws: `Failure` if other nodes know it by its old name.
   static func rename(_ old: NodeFile, _ settings: Settings) throws -> NodeFile {
     let directory = settings.dataDirectory
-    if let why = try renameObstacle(old, directory) {
-      throw Failure(
-        "--name \(settings.name): this node is known as \(old.name) in its cluster, and \(why). "
-          + "Start it as \(old.name), or take it out with muster leave and then start it as "
-          + settings.name, exitCode: 2)
-    }
+    try old.checkRename(to: settings.name, in: directory, state: directory.recordedState)
     try removeIdentity(directory.newIdentity, directory)
     let identity = try NodeIdentity.loadOrCreate(in: directory.newIdentity)
     let objects = try StoredDatastore.open(
@@ -136,29 +131,6 @@ enum Formation {
       datastore: objects.map { FirstDatastore.copy(of: $0) } ?? .later)
     try recover(directory)
     return file
-  }
-
-  /// Returns why a node cannot be renamed; nil if it is alone in its cluster.
-  private static func renameObstacle(_ file: NodeFile, _ directory: DataDirectory) throws -> String?
-  {
-    if file.role == .worker { return "it is a worker there" }
-    if file.departed != nil { return "it was removed there, which muster leave completes" }
-    for intent in PendingIntent.allCases where directory.exists(intent.path(directory)) {
-      return "\(intent.noun) has no outcome yet"
-    }
-    let log = try LogReading.open(directory.log, allowsNewProcess: false)
-    defer { log.close() }
-    let history = History(LogSource(log))
-    let state = try history.state(at: history.head)
-    guard let ownID = file.nodeID, state.node(ownID)?.isActive == true else {
-      return "the cluster's log has not arrived yet"
-    }
-    if state.incarnation > 1 {
-      return "its log continues another cluster's, and a new name would move it to archive/ "
-        + "(muster import --seed takes --name, too)"
-    }
-    let others = state.nodes.filter { $0.isActive && $0.id != ownID }.map(\.name)
-    return others.isEmpty ? nil : "\(joinedList(others, "and")) know it by that name"
   }
 
   /// Returns the record of a cluster's first node.

@@ -267,7 +267,9 @@ struct Routes: Sendable {
       AgentResponse.text(await daemon.missingLeaderReason ?? "")
     }
     route(router, .get, "/v1/node/options") { _, _ in
-      try AgentResponse.json(OptionsReport(running: daemon.settings, recorded: daemon.file))
+      let state = try? await daemon.controlPlane("read the log").driver.withReplica { $0.cluster }
+      return try AgentResponse.json(
+        OptionsReport(running: daemon.settings, recorded: daemon.file, state: state))
     }
     route(router, .post, "/v1/node/join") { request, context in
       let body = try await decode(LocalJoin.self, request, context)

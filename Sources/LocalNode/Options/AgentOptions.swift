@@ -35,12 +35,17 @@ package struct AgentOptions: Equatable, Sendable {
   package var logFormat: String?
   /// Messages about unknown keys in `agent.yaml`, with file and line.
   package var unknownKeys: [String] = []
+  /// A message about a file that looks like `agent.yaml`, and is not read.
+  var ignoredFile: String?
   /// The file and line of each option from the file, by name.
   var locations: [String: String] = [:]
   /// The names of the options from the environment.
   var fromEnvironment: Set<String> = []
 
   package init() {}
+
+  /// What an operator wrote in vain.
+  package var warnings: [String] { unknownKeys + [ignoredFile].compactMap { $0 } }
 
   /// The path of `agent.yaml`.
   var file: String { config ?? DataDirectory(dataDirectory).configFile }
@@ -57,6 +62,10 @@ package struct AgentOptions: Equatable, Sendable {
       out.makeFoldersAbsolute(in: path.deletingLastPathComponent().path)
     } else if config != nil {
       throw Failure("cannot read \(file): no such file", exitCode: 2)
+    }
+    let misnamed = DataDirectory(dataDirectory).path + "/agent.yml"
+    if config == nil, DataDirectory(dataDirectory).exists(misnamed) {
+      out.ignoredFile = "\(misnamed) is not read; its options belong in \(file)"
     }
     return out
   }
@@ -88,8 +97,20 @@ package struct AgentOptions: Equatable, Sendable {
   ///   - takesVirtual: whether the address of a container bridge or a VPN is acceptable.
   /// - Throws: `Failure` with exit code 2 that names the problem; `MissingAddress`.
   package func resolved(recorded: NodeFile?, takesVirtual: Bool = true) throws -> Settings {
-    let name = try nodeName(recorded)
     let machineAddresses = ThisMachine.addresses()
+    let (settings, hasAddress) = try self.settings(
+      recorded: recorded, among: machineAddresses, takesVirtual: takesVirtual)
+    // Checked last: while a node waits for an address, all other options are valid.
+    guard hasAddress else { throw MissingAddress.any(machineAddresses) }
+    try MissingAddress.require(settings.listen, among: machineAddresses)
+    return settings
+  }
+
+  /// Checks all options, but not whether this machine has the address.
+  func settings(
+    recorded: NodeFile?, among machineAddresses: [MachineAddress], takesVirtual: Bool
+  ) throws -> (settings: Settings, hasAddress: Bool) {
+    let name = try nodeName(recorded)
     let choice = try ownAddress(recorded, among: machineAddresses, takesVirtual: takesVirtual)
     let host = choice?.host ?? .ipv4(0x7f00_0001)
     let listen = try self.listen.map { try Self.host($0, "--listen") } ?? host
@@ -133,10 +154,7 @@ package struct AgentOptions: Equatable, Sendable {
           + ports.map(String.init).joined(separator: ", ") + ": give each a port of its own",
         exitCode: 2)
     }
-    // Checked last: while a node waits for an address, all other options are valid.
-    guard choice != nil else { throw MissingAddress.any(machineAddresses) }
-    try MissingAddress.require(listen, among: machineAddresses)
-    return settings
+    return (settings, choice != nil)
   }
 
   private func peerAddresses() throws -> [String: Host] {

@@ -1,6 +1,6 @@
 // The answer of `config show`.
 
-import Membership
+package import Membership
 import Projections
 
 /// An agent's options, each with its origin.
@@ -22,16 +22,23 @@ package struct OptionsReport: Codable, Sendable {
   var schemaVersion = 1
   /// Whether these are the options of a running agent.
   package private(set) var running = false
-  var file: String
+  /// The path of `agent.yaml`.
+  package private(set) var file: String
   var options: [Row]
   var unknownKeys: [String]
+  var ignoredFile: String?
+  /// Why the agent would not start again with the file as it is now; nil if it would.
+  package private(set) var refusal: String?
   /// How the next start will differ, because the file has changed.
   var afterRestart: [String] = []
+
+  /// What an operator wrote in vain.
+  package var warnings: [String] { unknownKeys + [ignoredFile].compactMap { $0 } }
 
   /// Describes options that were merged with their file.
   package init(_ merged: AgentOptions, recorded: NodeFile?) {
     file = merged.file
-    unknownKeys = merged.unknownKeys
+    (unknownKeys, ignoredFile) = (merged.unknownKeys, merged.ignoredFile)
     options = OptionDefinition.all.map { option in
       var row = Row(name: option.name, value: option.text(in: merged), default: option.defaultText)
       let remembered = recorded.flatMap { option.recorded?($0) }
@@ -53,17 +60,21 @@ package struct OptionsReport: Codable, Sendable {
   }
 
   /// Describes a running agent, and compares its options with the file as it is now.
-  package init(running settings: Settings, recorded: NodeFile) {
+  /// - Parameter state: the state after the node's log; nil on a worker.
+  package init(running settings: Settings, recorded: NodeFile, state: Cluster?) {
     self.init(settings.options, recorded: recorded)
     running = true
     do {
-      let next = OptionsReport(try settings.givenOptions.merged(), recorded: recorded)
-      unknownKeys = next.unknownKeys
+      let merged = try settings.givenOptions.merged()
+      let next = OptionsReport(merged, recorded: recorded)
+      (unknownKeys, ignoredFile) = (next.unknownKeys, next.ignoredFile)
+      try merged.check(recorded: recorded) { state }
       for (old, new) in zip(options, next.options)
       where old.value ?? old.default != new.value ?? new.default {
         afterRestart.append("\(new.name) is \(new.value ?? "at its default")")
       }
     } catch {
+      refusal = "\(error)"
       afterRestart = ["the agent fails: \(error)"]
     }
   }
@@ -77,8 +88,8 @@ package struct OptionsReport: Codable, Sendable {
         escapedForDisplay(row.value ?? row.default ?? "-"),
       ]
     }
-    let remarks =
-      ["file: \(file)"] + unknownKeys.map { "unknown key: \($0)" }
+    let remarks: [String] =
+      ["file: \(file)", ignoredFile].compactMap { $0 } + unknownKeys.map { "unknown key: \($0)" }
       + afterRestart.map { "after a restart: \($0)" }
     return TextTable(header: ["OPTION", "ORIGIN", "VALUE"], rows: rows).render() + "\n"
       + remarks.map { escapedForDisplay($0) + "\n" }.joined()
