@@ -119,7 +119,18 @@ private final class HTTPPages: ChannelInboundHandler {
   private func answer(_ request: HTTPRequestHead, _ context: ChannelHandlerContext) {
     let isReading = request.method == .GET || request.method == .HEAD
     let path = request.uri.prefix { $0 != "?" }
-    let page = isReading ? service.page(String(path)) : nil
+    guard isReading, path == "/health" else {
+      return send(isReading ? service.page(String(path)) : nil, for: request, context)
+    }
+    service.health(request.uri.dropFirst(path.count + 1).split(separator: "&")) { [self] in
+      send($0, for: request, context)
+    }
+  }
+
+  private func send(
+    _ page: EtcdService.Page?, for request: HTTPRequestHead, _ context: ChannelHandlerContext
+  ) {
+    let isReading = request.method == .GET || request.method == .HEAD
     let body = ByteBuffer(
       string: page?.body ?? "muster's datastore serves gRPC, and GET /version, /health, /metrics\n")
     var headers = HTTPHeaders([
@@ -149,24 +160,39 @@ extension EtcdService {
     var isHealthy = true
   }
 
+  /// Why this node serves no reads; nil if it does.
+  private var unreadiness: String? {
+    if backend.status.leader == 0 { return "no leader" }
+    return (try? backend.withStore { $0.isLoading }) == false ? nil : "clients are refused"
+  }
+
+  /// Tells whether this node serves current reads, and takes writes.
+  /// - Parameter query: etcd's `exclude=NOSPACE` and `serializable=true` each leave out a check.
+  fileprivate func health(_ query: [Substring], _ answer: @escaping (Page) -> Void) {
+    func page(_ reason: String?) -> Page {
+      Page(
+        type: "application/json",
+        body: #"{"health":"\#(reason == nil)","reason":"\#(reason ?? "")"}"#,
+        isHealthy: reason == nil)
+    }
+    if backend.status.leader == 0 { return answer(page("RAFT NO LEADER")) }
+    if let unreadiness { return answer(page(unreadiness)) }
+    if backend.isFull, !query.contains("exclude=NOSPACE") { return answer(page("ALARM NOSPACE")) }
+    if query.contains("serializable=true") { return answer(page(nil)) }
+    backend.confirm { answer(page($0 ? nil : "this node is behind")) }
+  }
+
   fileprivate func page(_ path: String) -> Page? {
-    let hasLeader = backend.status.leader != 0
     switch path {
     case "/version":
       return Page(
         type: "application/json",
         body: #"{"etcdserver":"\#(Self.version)","etcdcluster":"3.6.0","storage":"3.6.0"}"#)
-    case "/health":
-      return Page(
-        type: "application/json",
-        body: hasLeader
-          ? #"{"health":"true","reason":""}"# : #"{"health":"false","reason":"RAFT NO LEADER"}"#,
-        isHealthy: hasLeader)
     case "/livez": return Page(type: "text/plain; charset=utf-8", body: "ok\n")
     case "/readyz":
       return Page(
-        type: "text/plain; charset=utf-8", body: hasLeader ? "ok\n" : "no leader\n",
-        isHealthy: hasLeader)
+        type: "text/plain; charset=utf-8", body: (unreadiness ?? "ok") + "\n",
+        isHealthy: unreadiness == nil)
     case "/metrics":
       return Page(type: MetricsPage.contentType, body: metrics)
     default: return nil
