@@ -35,6 +35,8 @@ package struct DatastoreReport: Sendable {
   package var size: Int
   package var sizeLimit: Int
   package var leader: PeerID?
+  /// For how many nanoseconds this node has known that leader, or none.
+  package var leadershipAge: UInt64
   /// Nil if this node does not lead.
   package var members: [PeerID: Member]?
   /// The clients' connections to this node, and what they watch there.
@@ -63,6 +65,7 @@ extension DatastoreNode {
       keys: store.isLoading ? nil : store.keyCount, isLoading: store.isLoading,
       awaitsCopy: store.awaitsCopy, localConnections: service?.localConnectionCount ?? 0,
       size: size.used + store.unflushedSize, sizeLimit: options.sizeLimit, leader: replica.leader,
+      leadershipAge: now - min(now, replica.leaderSince),
       members: replica.isLeader ? Dictionary(uniqueKeysWithValues: members) : nil,
       connections: service?.connectionCount ?? 0, watches: service?.watchCount ?? 0,
       latency: latency, syncs: appender?.syncs ?? Histogram())

@@ -122,9 +122,9 @@ struct DoctorCheck: Sendable {
     self.evaluate = evaluate
   }
 
-  /// All checks, in the order in which they are listed.
+  /// All checks, in the order in which they are listed. The datastore matters most.
   static let all =
-    system + directory + log + datastore + identity + alerts + network + clock + disk + availability
+    datastore + system + directory + log + identity + alerts + network + clock + disk + availability
     + maintenance + tokens + proxy + kubernetes + components + hooks + backups
 }
 

@@ -134,15 +134,13 @@ extension DoctorCheck {
     },
     DoctorCheck("DIR-09", "agent.yaml") { facts in
       if let skip = facts.noAccessVerdict { return skip }
-      if let problem = facts.optionsProblem {
-        return .fail(problem, next: "${EDITOR:-vi} \(facts.path("agent.yaml"))")
-      }
+      let edit = "${EDITOR:-vi} " + (facts.optionsFile.map(shellQuoted) ?? facts.path("agent.yaml"))
+      if let problem = facts.optionsProblem { return .fail(problem, next: edit) }
       if !facts.unknownOptions.isEmpty {
-        return .warn(
-          facts.unknownOptions.joined(separator: "; "),
-          next: "${EDITOR:-vi} \(facts.path("agent.yaml"))")
+        return .warn(facts.unknownOptions.joined(separator: "; "), next: edit)
       }
-      return .pass(facts.file("agent.yaml") == nil ? "not used" : "it can be read")
+      let isUsed = facts.optionsFile != nil || facts.file("agent.yaml") != nil
+      return .pass(isUsed ? "the agent accepts it" : "not used")
     },
   ]
 

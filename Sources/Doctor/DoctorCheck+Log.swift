@@ -95,28 +95,24 @@ extension DoctorCheck {
   static let datastore = [
     DoctorCheck("LOG-06", "Kubernetes datastore") { facts in
       if let skip = facts.noAccessVerdict { return skip }
-      if let damage = facts.datastoreDamage {
-        let hasOthers = (facts.state?.controlPlane.count ?? 0) > 1
-        return hasOthers
-          ? .fail(
-            "its files are damaged: \(damage); the agent fetches the objects from the other"
-              + " control-plane nodes", fix: facts.startCommand)
-          : .fail(
-            "its files are damaged: \(damage); no other node has the objects. Start the agent, and"
-              + " see: \(facts.muster("datastore status"))", next: facts.startCommand)
+      if let damage = facts.datastoreDamage { return facts.verdict(onDamage: damage) }
+      let next = facts.muster("status")
+      guard let condition = facts.agentStatus?.datastore else {
+        let alerts = facts.alerts.filter { $0.kind == Alert.datastore }.map(\.text)
+        return alerts.isEmpty
+          ? .skip("the agent does not describe it")
+          : .warn(alerts.joined(separator: "; "), next: next)
       }
-      guard let datastore = facts.datastore else { return .skip("the agent does not describe it") }
-      let next = facts.muster("datastore status")
-      if datastore.state == .failed {
-        return .fail("it ended on this node: \(datastore.failure ?? "see the log")", next: next)
+      let problems = condition.problems.filter { !$0.isOne(of: .slowDisk) }
+      guard !problems.isEmpty else {
+        return .pass(DatastoreCondition(leader: condition.leader).summary)
       }
-      switch datastore.disk {
-      case .lostObjects:
-        return .warn("this node lost objects, and fetches them from the others", next: next)
-      case .full: return .warn("the disk is full, so it takes no writes here", next: next)
-      case .damaged: return .fail("its files are damaged", next: next)
-      case nil: return .pass(datastore.state == .absent ? "none yet" : "it runs")
+      let finding = problems.map(\.text).joined(separator: "; ")
+      let isBrokenHere = problems.contains {
+        $0.node == facts.node.value?.name && $0.isOne(of: .diverged, .failed, .diskFull)
       }
+      return isBrokenHere || !condition.available
+        ? .fail(finding, next: next) : .warn(finding, next: next)
     }
   ]
 
@@ -146,5 +142,34 @@ extension DoctorCheck {
           fix: "mount -o remount,rw \"$(df --output=target \(facts.path()) | tail -1)\"")
         : .pass("yes")
     },
+    DoctorCheck("DISK-04", "speed of the disks") { facts in
+      guard let condition = facts.agentStatus?.datastore else {
+        return .skip("the agent does not tell")
+      }
+      let slow = condition.problems.filter { $0.isOne(of: .slowDisk) }.map(\.text)
+      return slow.isEmpty
+        ? .pass("no syncs that take seconds")
+        : .warn(slow.joined(separator: "; "), next: facts.muster("status"))
+    },
   ]
+}
+
+extension DoctorFacts {
+  /// Judges damaged files of the datastore. Only the log tells whether there are other nodes.
+  fileprivate func verdict(onDamage damage: String) -> DoctorCheck.Verdict {
+    if case .absent = log { return .skip("the whole log is missing, see LOG-01") }
+    let finding = "its files are damaged: \(damage)"
+    guard let state, state.isFormed else {
+      return .fail(
+        "\(finding); if other control-plane nodes have the objects, the agent fetches them",
+        next: startCommand)
+    }
+    return state.controlPlane.count > 1
+      ? .fail(
+        "\(finding); the agent fetches the objects from the other control-plane nodes",
+        fix: startCommand)
+      : .fail(
+        "\(finding); no other node has the objects. Start the agent, and see: "
+          + muster("datastore status"), next: startCommand)
+  }
 }

@@ -47,7 +47,7 @@ struct DoctorFactCollector: Sendable {
     async let status = hasSocket ? self.agentStatus() : (nil, nil)
     async let components = hasSocket ? ComponentFacts.gather(directory) : nil
     async let hasProxy = hasSocket ? self.hasProxy() : nil
-    async let datastore = hasSocket ? self.datastore() : nil
+    async let options = hasSocket ? self.runningOptions() : nil
     async let backup: BackupStatus? = try? LocalClient(directory).call(
       "GET", "/v1/backup", timeout: .milliseconds(2500))
     if facts.isControlPlane {
@@ -70,7 +70,7 @@ struct DoctorFactCollector: Sendable {
     facts.components = await components
     (facts.agentStatus, facts.socketAnswers) = await status
     facts.hasProxy = await hasProxy ?? facts.hasProxy
-    facts.datastore = await datastore
+    checkOptions(&facts, running: await options)
     facts.backup = await backup
     return facts
   }
@@ -115,15 +115,7 @@ struct DoctorFactCollector: Sendable {
   // MARK: Files
 
   private func readFiles(_ facts: inout DoctorFacts) {
-    var options = AgentOptions()
-    options.dataDirectory = directory.path
-    do {
-      let options = try options.merged()
-      facts.hasProxy = !(options.hasNoProxy ?? false)
-      facts.unknownOptions = options.unknownKeys
-    } catch {
-      facts.optionsProblem = "\(error)"
-    }
+    readOptions(&facts)
     facts.node = readResult { try NodeFile.load(directory) }
     facts.knowsOtherNodes = (try? IntroductionLetter.load(directory))?.members.isEmpty == false
     facts.foreignLogDescription = facts.node.value.flatMap {
@@ -209,11 +201,6 @@ struct DoctorFactCollector: Sendable {
     let version: [String: String]? = try? await LocalClient(directory).call(
       "GET", "/version", timeout: .milliseconds(2500))
     return version?["proxy"].map { $0 == "on" }
-  }
-
-  private func datastore() async -> DatastoreAnswer? {
-    try? await LocalClient(directory).call(
-      "GET", "/v1/datastore?own=1", timeout: .milliseconds(2500))
   }
 
   private struct ContactTarget: Sendable {

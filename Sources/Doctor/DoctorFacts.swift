@@ -128,6 +128,8 @@ struct DoctorFacts: Sendable {
     var nodes: [Node]
     /// Nil in answers of earlier versions.
     var alerts: [Alert]?
+    /// Likewise.
+    var datastore: DatastoreCondition?
   }
   /// The process of the agent.
   struct AgentProcess: Sendable {
@@ -169,16 +171,18 @@ struct DoctorFacts: Sendable {
   var agent: AgentProcess?
   /// Whether the admin socket answers; nil if there is none.
   var socketAnswers: Bool?
+  /// The options of agent.yaml and the environment; nil if they cannot be read.
+  var options: AgentOptions?
+  /// The file that is read in place of agent.yaml.
+  var optionsFile: String?
   /// Why agent.yaml cannot be used; nil if it can.
   var optionsProblem: String?
-  /// Messages about the unknown keys of agent.yaml.
+  /// Messages about the unknown keys of agent.yaml, and about a file with a similar name.
   var unknownOptions: [String] = []
   var node: ReadResult<NodeFile> = .absent
   /// The digest of the node's key.
   var identity: ReadResult<Digest> = .absent
   var log: ReadResult<LogFacts> = .absent
-  /// The Kubernetes datastore, as the agent describes it.
-  var datastore: DatastoreAnswer?
   /// What is damaged in the datastore's files; nil if nothing is, or while the agent runs.
   var datastoreDamage: String?
   /// The backups, as the agent describes them.

@@ -11,7 +11,7 @@ package struct Alert: Codable, Hashable, Sendable {
   package static let predecessor = "predecessor"
   /// A node that a recovery turned away still runs a control plane.
   package static let rival: String = "rival"
-  /// The Kubernetes datastore failed, lags or is nearly full.
+  /// The Kubernetes datastore has a problem: see `DatastoreCondition`.
   package static let datastore = "datastore"
   /// A Kubernetes component that muster runs has a problem.
   package static let kubernetes: String = "kubernetes"

@@ -39,6 +39,7 @@ package struct HealthFacts: Sendable {
   package var endpointIndexes: [NodeID: UInt64]
   /// Problems that control-plane nodes detected and the log does not record.
   package var alerts: [Alert]
+  package var datastore = DatastoreCondition()
 
   package init(
     cluster: Cluster, observedHealth: ObservedHealth, isConfirmed: Bool, replicas: [ReplicaFacts],
@@ -74,13 +75,14 @@ package struct Health: Hashable, Sendable {
       self.detail = detail
     }
   }
-  /// Each one depends on those before it.
+  /// The datastore comes first. Each of the others depends on those before it.
   package var assertions: [Assertion]
   package var isGood: Bool { assertions.allSatisfy(\.holds) }
 
   /// The assertions of every cluster; the agent's own answer comes first.
   package static let catalogue: [(id: String, what: String)] = [
-    ("agent", "the agent to answer"), ("leader", "a leader"),
+    ("agent", "the agent to answer"), ("datastore", "the datastore on all control-plane nodes"),
+    ("leader", "a leader"),
     ("voters", "all voters in contact, caught up and able to write"),
     ("applied", "every control-plane node within \(lagLimit) entries of the newest"),
     ("history", "one history on all control-plane nodes"),
@@ -101,6 +103,7 @@ package struct Health: Hashable, Sendable {
   package init(_ facts: HealthFacts) {
     let found: [String: (Bool, String)] = [
       "agent": (true, facts.cluster.name(of: facts.observedHealth.observer)),
+      "datastore": (facts.datastore.obstacle == nil, facts.datastore.summary),
       "leader": facts.leader,
       "voters": facts.voters, "applied": facts.applied, "history": facts.history,
       "identity": facts.identity,

@@ -40,7 +40,7 @@ struct NextStep {
     let lost = nodes.rows.filter {
       availability.uncounted.contains($0.name) && !away.contains($0.name)
     }
-    if let full = lost.first(where: { unhealthyReasons[$0.id] == .disk }) {
+    if let full = lost.first(where: { unhealthyReasons[$0.id] == .disk && !isOutOfContact($0) }) {
       return "make room on the disk of \(full.name) (muster doctor there says where)"
     }
     let gone = lost.filter { isOutOfContact($0) }

@@ -1,17 +1,20 @@
-// The first line of status while the cluster cannot commit anything.
+// The first line of status while the cluster or its datastore cannot commit anything.
 
 package import Membership
 
 extension StatusReport {
   /// Returns a line like `QUORUM LOST: 1 of 3 voters in contact, since 03:12Z (5m)`; nil if the
-  /// cluster can commit or if that is unknown.
+  /// cluster and its datastore can commit or if that is unknown.
   /// - Parameters:
   ///   - linked: the nodes with an open link to the answering node.
   ///   - now: the reference time for the duration.
   package func outage(linked: Set<NodeID>, now: Timestamp) -> String? {
     guard basis != .replayed, let observed = highAvailability.observed,
       highAvailability.unobserved.isEmpty, !highAvailability.quorumHeld
-    else { return nil }
+    else {
+      guard let condition = datastoreCondition, !condition.available else { return nil }
+      return "DATASTORE DOWN: Kubernetes can change nothing"
+    }
     let voters = nodes.rows.filter { $0.datastoreRole == .voter }
     let inContact = voters.count { $0.isHere || linked.contains($0.id) }
     let found = "\(inContact) of \(counted(voters.count, "voter")) in contact"

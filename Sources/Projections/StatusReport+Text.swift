@@ -28,10 +28,13 @@ extension StatusReport {
     var text = headline
     text += "  datastore master nodes: \(list(datastore.masters))\n"
     text += "  datastore standby nodes: \(list(datastore.standbys))\n"
+    let condition = datastoreCondition ?? DatastoreCondition()
+    for failure in condition.failures { text += screen.marked(failure.text, .failed) + "\n" }
     let mark: ScreenMark =
       !highAvailability.quorumHeld ? .failed : highAvailability.canLose > 0 ? .good : .warning
     text += screen.marked(highAvailability.sentence, mark) + "\n"
     if let reason = stalledElection { text += "  \(reason)\n" }
+    for remark in condition.remarks { text += screen.marked(remark.text, .warning) + "\n" }
     for alert in alerts { text += screen.marked(alert.text, .warning) + "\n" }
     for trouble in problems { text += "  \(trouble.sentence)\n" }
     if let timeAhead {
@@ -110,6 +113,11 @@ extension StatusReport {
     text += "leader: \(leader.map { quoted($0) } ?? "null")\n"
     text += "term: \(term)\nindex: \(index)\ntime: \(quoted(time.rfc3339Milliseconds))\n"
     text += "cluster: \(quoted(cluster.description))\nincarnation: \(incarnation)\n"
+    if let condition = datastoreCondition {
+      let problems = condition.problems.map { quoted($0.text) }.joined(separator: ", ")
+      text += "datastoreAvailable: \(yamlBool(condition.available))\n"
+      text += "datastoreProblems: [\(problems)]\n"
+    }
     text += "next: \(next.map { quoted($0) } ?? "null")\n"
     text += list("masters", datastore.masters) + list("standbys", datastore.standbys)
     text += "nodes:\n" + nodes.rows.map(yamlRow).joined()

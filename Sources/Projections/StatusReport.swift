@@ -45,6 +45,8 @@ package struct StatusReport: Hashable, Sendable {
   package var stalledElection: String?
   /// Problems that running nodes detected and the log does not record.
   package private(set) var alerts: [Alert] = []
+  /// The condition of the Kubernetes datastore; nil for a replayed state.
+  package private(set) var datastoreCondition: DatastoreCondition?
   /// What the operator most likely needs to do; nil if nothing, or for a replayed state.
   package var next: String?
   /// The milliseconds that recorded time is ahead of this clock; nil within usual differences.
@@ -53,10 +55,17 @@ package struct StatusReport: Hashable, Sendable {
   /// From this many milliseconds on, an earlier leader's clock must have been ahead.
   package static let timeAheadLimit: Int64 = 10_000
 
-  /// Adds what running nodes detected. The fix for the first alert becomes the next step.
-  package mutating func add(_ alerts: [Alert]) {
+  /// Adds what running nodes detected. The next step becomes the fix for a failure of the
+  /// datastore, or else for the first alert. A missing voter is more urgent than a warning or a
+  /// component, whose alert may even outlive its node.
+  package mutating func add(_ alerts: [Alert], datastore: DatastoreCondition? = nil) {
     self.alerts += alerts
-    next = alerts.first?.fix ?? next
+    datastoreCondition = datastore
+    let areVotersWell = highAvailability.uncounted.isEmpty
+    var fixes = datastore?.failures.compactMap(\.fix) ?? []
+    fixes += alerts.filter { areVotersWell || $0.kind != Alert.kubernetes }.map(\.fix)
+    if areVotersWell { fixes += datastore?.remarks.compactMap(\.fix) ?? [] }
+    next = fixes.first ?? next
   }
 
   /// - Parameters:

@@ -35,7 +35,7 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
   var format = Format.pretty
   @Flag(name: [.long, .customShort("w")], help: "Wait until a leader confirms the state.")
   var waitReady = false
-  @Flag(help: "Wait until every voter is available, so that another node may be restarted.")
+  @Flag(help: "Wait until all voters and the datastore are well, so that a node may be restarted.")
   var waitAvailable = false
   @Option(
     name: [.long, .customShort("t")],
@@ -129,7 +129,7 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
       lastReported = obstacle
       guard seconds == 0 || clock.now < end else {
         throw Failure(
-          "timed out: \(obstacle). Restart no other node before that is so (see: muster status)",
+          "timed out: \(obstacle). Restart no other node until that has ended (see: muster status)",
           exitCode: 7)
       }
       try await clock.sleep(for: .milliseconds(300))

@@ -83,11 +83,16 @@ extension DoctorTests {
     DoctorCase("LOG-05", .fail) { $0.filesystem?.type = "nfs4" },
     DoctorCase("LOG-06", .fail) { $0.datastoreDamage = "log-1 is damaged" },
     DoctorCase("LOG-06", .fail) {
-      $0.datastore = DatastoreAnswer(state: .failed, socket: "/data/datastore.sock")
+      $0.agentStatus?.datastore = .init(problems: [.init(.failed, on: "n1", "it ended")])
     },
     DoctorCase("LOG-06", .warn) {
-      $0.datastore = DatastoreAnswer(state: .running, socket: "/data/datastore.sock")
-      $0.datastore?.disk = .lostObjects
+      $0.agentStatus?.datastore = .init(problems: [.init(.lostObjects, on: "n1", "it fetches")])
+    },
+    DoctorCase("LOG-06", .warn) {
+      $0.agentStatus?.alerts = [Alert(kind: Alert.datastore, text: "from 0.2.0", fix: "wait")]
+    },
+    DoctorCase("DISK-04", .warn) {
+      $0.agentStatus?.datastore = .init(problems: [.init(.slowDisk, on: "n2", "it is slow")])
     },
     DoctorCase("ID-01", .fail) { $0.node = .unusable("damaged") },
     DoctorCase("ID-01", .warn) { $0.node = .absent },

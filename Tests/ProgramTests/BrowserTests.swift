@@ -88,10 +88,17 @@ extension Program {
           }
           try await browser.open(link)
           try await wait(for: "safe", "can lose 1 voter; no node is missing.")
+          #expect(try browser.evaluate("by('backup').textContent") == "newest backup: none")
+          try await nodes[0].putObject("/first", "1")
+          try await nodes[0].succeed("status", "--wait-available", "--timeout", "40s")
           nodes[2].kill()
           try await wait(for: "thin", "cannot lose a voter; n3 is missing.")
           nodes[1].kill()
           try await wait(for: "lost", "n2 and n3 are missing.")
+          try await eventually("the page begins with the datastore, and gives advice") {
+            try browser.evaluate("by('verdict').textContent").hasPrefix("The datastore has no")
+              && browser.evaluate("by('advice').textContent").contains("muster recover")
+          }
         }
       }
     }

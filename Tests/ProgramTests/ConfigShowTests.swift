@@ -38,5 +38,40 @@ extension Program {
         try await expect(["name recorded n1", "datastore-port recorded 19002"])
       }
     }
+
+    @Test("doctor and config show refuse the files that the agent refuses, in its words")
+    func refusals() async throws {
+      try await withSandbox { sandbox in
+        let (node, worker) = (try await sandbox.startNode("n1"), try await sandbox.startNode("w1"))
+        try await node.admit(worker, worker: true)
+        let file = node.data + "/agent.yaml"
+        func verdicts(_ line: String) async throws -> (CommandResult, CommandResult) {
+          try line.write(toFile: file, atomically: true, encoding: .utf8)
+          return (
+            try await node.run("doctor", "--check", "DIR-09"), try await node.run("config", "show")
+          )
+        }
+        // The running agent has the flag --name, which takes precedence.
+        var (doctor, show) = try await verdicts("name: other")
+        #expect(doctor.code == 0 && show.code == 0, "\(doctor) \(show)")
+        (doctor, show) = try await verdicts("metrics: 25001")
+        #expect(doctor.code == 1 && show.code == 2, "\(doctor) \(show)")
+        #expect(try await node.stop() == 0)
+        for line in ["name: other", "log-level: loud", "backup: every 6h", "cluster-port: 19001"] {
+          (doctor, show) = try await verdicts(line)
+          let agent = try await node.run("agent")
+          #expect(agent.code == 2 && show.code == 2 && show.err.hasSuffix(agent.err), "\(show)")
+          #expect(doctor.code == 1 && doctor.out.contains(agent.err.dropFirst(7)), "\(doctor)")
+        }
+        // The agent waits for an address that the machine does not have yet.
+        (doctor, show) = try await verdicts("listen: 192.0.2.1")
+        #expect(doctor.code == 0 && show.code == 0, "\(doctor) \(show)")
+        try FileManager.default.moveItem(atPath: file, toPath: node.data + "/agent.yml")
+        try await node.start()
+        for words in [["doctor", "--check", "DIR-09"], ["config", "show"], ["status"]] {
+          #expect(try await node.run(words).out.contains("agent.yml is not read"), "\(words)")
+        }
+      }
+    }
   }
 }

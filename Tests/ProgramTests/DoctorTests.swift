@@ -51,7 +51,7 @@ extension ProgramInTrouble {
           #expect(healthy.code == 0, "\(healthy)")
           #expect(healthy.lines.first?.hasPrefix("waiting for the agent to answer: OK") == true)
           #expect(healthy.lines.dropLast(2).allSatisfy { $0.contains(": OK") }, "\(healthy)")
-          #expect(healthy.out.hasSuffix("\nhealthy: all 11 hold\n"), "\(healthy)")
+          #expect(healthy.out.hasSuffix("\nhealthy: all 12 hold\n"), "\(healthy)")
         }
         nodes[2].kill()
         for node in nodes.prefix(2) {
@@ -65,7 +65,7 @@ extension ProgramInTrouble {
         let late = try await nodes[1].run("health", "--wait", "--timeout", "1s")
         #expect(late.code == 7, "\(late)")
         #expect(late.err.contains("timed out waiting for all voters in contact"), "\(late)")
-        #expect(late.lines.count == 13, "all are shown: \(late)")
+        #expect(late.lines.count == 14, "all are shown: \(late)")
         #expect(late.out.contains("able to write: FAIL (not n3"), "\(late)")
         #expect(late.lines.suffix(2).first?.hasPrefix("NOT HEALTHY: ") == true, "\(late)")
 
@@ -74,7 +74,7 @@ extension ProgramInTrouble {
         let healthy = try await waiting.result()
         #expect(healthy.code == 0, "\(healthy)")
         // Each assertion is printed once, and the last to become true comes last.
-        #expect(healthy.lines.count == 13 && Set(healthy.lines).count == 13, "\(healthy)")
+        #expect(healthy.lines.count == 14 && Set(healthy.lines).count == 14, "\(healthy)")
         #expect(try await nodes[2].stop() == 0)
         let down = try await nodes[2].run("health")
         #expect(down.code == 1)

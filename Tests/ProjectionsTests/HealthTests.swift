@@ -144,7 +144,7 @@ import Testing
     #expect(health.assertions.count { $0.holds } == 0)
     #expect(
       health.assertions[0].line == "waiting for the agent to answer: FAIL (muster is not running)")
-    #expect(health.text.hasSuffix("\nNOT HEALTHY: 11 of 11 fail\n"))
+    #expect(health.text.hasSuffix("\nNOT HEALTHY: 12 of 12 fail\n"))
     #expect(health.assertions.dropFirst().allSatisfy { $0.detail.hasPrefix("unknown") })
   }
 

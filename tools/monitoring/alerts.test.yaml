@@ -139,6 +139,31 @@ tests:
               summary: The certificate kubernetes-ca of n1 ends in 10d 0h 0m 0s
               description: Renew the Kubernetes CA, then restart the agent
 
+  - name: n3 is cut off and the disk of n2 is full. Later the datastore takes no writes.
+    interval: 1m
+    input_series:
+      - {series: 'muster_datastore_available{instance="n1", job="muster"}', values: 1x5 0x5}
+      - {series: 'muster_datastore_available{instance="n3", job="muster"}', values: 0x11}
+      - {series: 'muster_datastore_problems{instance="n1", job="muster", kind="disk-full"}', values: 1x11}
+      - {series: 'muster_datastore_problems{instance="n1", job="muster", kind="failed"}', values: 0x11}
+      - {series: 'muster_datastore_problems{instance="n3", job="muster", kind="no-leader"}', values: 1x11}
+    alert_rule_test:
+      - {alertname: MusterDatastoreUnavailable, eval_time: 5m, exp_alerts: []}
+      - alertname: MusterDatastoreNodeFails
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: muster, kind: disk-full}
+            exp_annotations:
+              summary: "A node does not do its part in the Kubernetes datastore: disk-full"
+              description: "On any node, this names it: muster status"
+      - alertname: MusterDatastoreUnavailable
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: muster}
+            exp_annotations:
+              summary: The Kubernetes datastore takes no writes
+              description: "On any node, this says why: muster status"
+
   - name: A backup is overdue by the schedule of n1, where it fails. n2 has no schedule.
     interval: 1m
     input_series:

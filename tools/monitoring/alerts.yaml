@@ -3,6 +3,25 @@
 groups:
   - name: muster
     rules:
+      # One node's word is enough that it works: a node that is cut off sees no leader.
+      - alert: MusterDatastoreUnavailable
+        expr: max by (job, cluster) (muster_datastore_available) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The Kubernetes datastore takes no writes"
+          description: "On any node, this says why: muster status"
+
+      - alert: MusterDatastoreNodeFails
+        expr: >-
+          max by (job, cluster, kind)
+          (muster_datastore_problems{kind=~"diverged|failed|disk-full|lost-objects|no-contact|behind"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "A node does not do its part in the Kubernetes datastore: {{ $labels.kind }}"
+          description: "On any node, this names it: muster status"
+
       - alert: MusterNodeDown
         expr: up{job="muster"} == 0
         for: 2m

@@ -241,9 +241,10 @@ extension Daemon {
     }
     let view = try await clusterView(node, consistent: query.flag("consistent"), query)
     var report = view.report(realAPIServers: settings.apiserverEndpoint != nil)
+    async let condition = datastoreCondition(node)
     report.problems += hookProblems + intentProblems + optionProblems
     report.problems += await remoteIntentProblems
-    report.add(alerts + (await datastoreAlerts(node)))
+    report.add(alerts, datastore: await condition)
     // On a terminal, the outage comes before the lines that programs read.
     let isVoter = report.nodes.rows.contains { $0.isHere && $0.datastoreRole == .voter }
     let linked = node.appliedState.linkedPeers(respondingOnly: isVoter)
@@ -256,7 +257,7 @@ extension Daemon {
   }
 
   private var optionProblems: [NodeProblem] {
-    settings.options.unknownKeys.map {
+    settings.options.warnings.map {
       NodeProblem(name: settings.name, recorded: nil, observed: $0)
     }
   }

@@ -21,6 +21,9 @@ extension Daemon {
   private func serviceStatus() async -> String {
     if let unreadiness { return "\(settings.name) is not ready: \(unreadiness)" }
     guard case .controlPlane(let node) = mode else { return "\(settings.name) serves as a worker" }
+    if let failure = await datastoreCondition(node, asksPeers: false).failures.first {
+      return "\(settings.name) serves, but \(failure.text)"
+    }
     let availability = await node.driver.withReplica { replica in
       // Until the leader has reported on the other nodes, the sentence could be false.
       replica.awaitsLeaderReport

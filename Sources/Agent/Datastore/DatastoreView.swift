@@ -5,6 +5,7 @@ import FoundationEssentials
 import Hummingbird
 import LocalNode
 import Membership
+import Monitoring
 import NIOCore
 import NIOHTTP1
 import Projections
@@ -18,8 +19,9 @@ extension Routes {
       let node = try daemon.controlPlane("tell about the datastore")
       let query = Query(request)
       let answer = try await daemon.datastoreAnswer(node, asksLeader: !query.flag("own"))
-      return AgentResponse.text(
-        try Rendering.text(answer, pretty: answer.pretty, format: query.text("format") ?? "json"))
+      let format = query.text("format") ?? "json"
+      let pretty = format == "pretty" ? answer.text(await daemon.datastoreCondition(node)) : ""
+      return AgentResponse.text(try Rendering.text(answer, pretty: pretty, format: format))
     }
     guard isLocal else { return }
     route(router, .post, "/v1/datastore/replace") { _, _ in
@@ -38,7 +40,11 @@ extension Daemon {
     var answer = DatastoreAnswer(state: condition.state, socket: directory.datastoreSocket)
     (answer.urls, answer.failure) = (node.datastore.urls, condition.failure)
     answer.disk = await node.datastore.diskProblem
+    let syncs = [await node.driver.meter.syncs, condition.report?.syncs]
+    let sync = syncs.compactMap { $0?.sustained(at: MonotonicClock.now()) }.max() ?? 0
+    answer.slowSyncMilliseconds = sync < 1_000_000_000 ? nil : Int64(sync / 1_000_000)
     guard let report = condition.report else { return answer }
+    answer.leadershipMilliseconds = Int64(report.leadershipAge / 1_000_000)
     (answer.revision, answer.compactedRevision) = (report.revision, report.compacted)
     (answer.keys, answer.usedBytes, answer.limitBytes) = (
       report.keys, report.size, report.sizeLimit
@@ -75,113 +81,47 @@ extension Daemon {
     return bytes.flatMap { try? JSON.decode(DatastoreAnswer.self, $0) }
   }
 
-  /// What an operator has to know about the datastore; nothing if all is well or there is none.
-  func datastoreAlerts(_ node: ControlPlane) async -> [Alert] {
-    guard node.datastore.isFounded,
-      let answer = try? await datastoreAnswer(node, asksLeader: true)
-    else { return [] }
-    let members = await node.driver.withReplica { $0.cluster.controlPlane }
-    let suspects = Set(members.filter(\.isSuspected).map(\.name))
-    return answer.problems(on: settings.name, suspects: suspects).map { text, fix in
-      Alert(kind: Alert.datastore, text: text, fix: fix)
+  /// Returns the datastore's condition, within about a second.
+  /// - Parameter asksPeers: Whether the other control-plane nodes are asked, once the cluster has a
+  ///   datastore. Those without a link are not, so machines that are off do not delay the answer.
+  func datastoreCondition(_ node: ControlPlane, asksPeers: Bool = true) async -> DatastoreCondition
+  {
+    let peers =
+      asksPeers && node.datastore.isFounded
+      ? node.appliedState.linkedPeers(respondingOnly: false) : []
+    async let own = TimeLimit.run(.seconds(1)) {
+      try? await self.datastoreAnswer(node, asksLeader: false)
+    }
+    var answers = await withTaskGroup(of: (NodeID, DatastoreAnswer?).self) { group in
+      for peer in peers { group.addTask { (peer, await self.datastoreAnswer(of: peer, node)) } }
+      var answers: [NodeID: DatastoreAnswer] = [:]
+      for await (peer, answer) in group { answers[peer] = answer }
+      return answers
+    }
+    let ownAnswer = await own ?? nil
+    let (cluster, health) = await node.driver.withReplica { ($0.cluster, $0.observedHealth) }
+    answers[health.observer] = ownAnswer
+    return DatastoreSurvey(cluster: cluster, health: health, answers: answers).condition
+  }
+
+  /// Returns the datastore's condition after a start or an election, or after three seconds.
+  func settledDatastoreCondition(_ node: ControlPlane) async -> DatastoreCondition {
+    let end = ContinuousClock.now + .seconds(3)
+    while true {
+      let condition = await datastoreCondition(node)
+      guard condition.isPending, ContinuousClock.now < end,
+        (try? await Task.sleep(for: .milliseconds(100))) != nil
+      else { return condition }
     }
   }
 }
 
 extension DatastoreAnswer {
-  /// A member that lacks more entries is reported.
-  private static let lagLimit: UInt64 = 1_000
-
-  /// Returns what is wrong, each with what to do.
-  /// - Parameter suspects: Nodes that the cluster has lost contact with, as `status` says anyway.
-  func problems(on name: String, suspects: Set<String>) -> [(text: String, fix: String)] {
-    var problems: [(String, String)] = []
-    if state == .failed, disk != .damaged {
-      problems.append(
-        (
-          "the datastore ended on \(name): \(failure ?? "the reason is not known")",
-          "remove the cause, then restart the agent of \(name)"
-        ))
-    }
-    if state == .empty {
-      problems.append(
-        (
-          "the datastore refuses clients, because they may know objects that this cluster lacks",
-          "load a backup: muster datastore import FILE; or begin without objects: muster datastore "
-            + "import --empty"
-        ))
-    }
-    if state == .loading {
-      problems.append(
-        (
-          "the datastore refuses clients, because a copy was begun and is not complete",
-          "run the same muster datastore import or copy again"
-        ))
-    }
-    if let used = usedBytes, let limit = limitBytes, used > limit / 5 * 4 {
-      problems.append(
-        (
-          "the datastore is \(used / max(1, limit / 100)) % full, and takes no writes at 100 %",
-          "delete objects that are not needed; muster datastore status shows the size"
-        ))
-    }
-    for member in members where !suspects.contains(member.name) {
-      let isAbsent = member.inContact == false
-      guard let lag = member.lag, lag > Self.lagLimit || isAbsent else { continue }
-      problems.append(
-        (
-          isAbsent
-            ? "\(member.name) takes no part in the datastore, which lost contact with it"
-            : "\(member.name) is \(lag) entries behind in the datastore",
-          "look at the datastore on \(member.name): muster datastore status"
-        ))
-    }
-    problems += diskProblems(on: name)
-    return problems
-  }
-
-  private func diskProblems(on name: String) -> [(String, String)] {
-    switch disk {
-    case nil: []
-    case .full:
-      [
-        (
-          "the disk of \(name) is full, and the datastore takes no writes there",
-          "make room: the datastore then goes on by itself"
-        )
-      ]
-    case .damaged:
-      [
-        (
-          "the datastore does not start on \(name), and no other node has the objects: "
-            + (failure ?? "its files are damaged"), Self.adviceOnDamage
-        )
-      ]
-    case .lostObjects where leader == nil:
-      [
-        (
-          "\(name) lost its objects, and no node that has them leads the datastore",
-          "start the control-plane nodes that are down; if all have lost their objects, see the "
-            + "manual's page Recovery"
-        )
-      ]
-    case .lostObjects:
-      [
-        (
-          "\(name) lost its objects, and has no vote until it has fetched them from the others",
-          "wait: muster datastore status shows how many entries it lacks"
-        )
-      ]
-    }
-  }
-
-  private static let adviceOnDamage =
-    "save what can be read: muster datastore export FILE; then load that file, or a backup: muster "
-    + "datastore import --force FILE"
-
-  var pretty: String {
+  /// Returns the text of `muster datastore status`.
+  fileprivate func text(_ condition: DatastoreCondition) -> String {
     var text = "datastore: \(stateText)\n"
-    if disk == .damaged { text += "  next: \(Self.adviceOnDamage)\n" }
+    for problem in condition.problems { text += "  \(problem.text)\n" }
+    if let fix = condition.problems.compactMap(\.fix).first { text += "  next: \(fix)\n" }
     if let revision {
       text += "  revision: \(revision)"
       text += (compactedRevision ?? 0) > 0 ? ", compacted up to \(compactedRevision ?? 0)\n" : "\n"

@@ -30,6 +30,17 @@ struct PageStream: Sendable {
     var missing: [String]
     /// The names of the other members whose Node is not Ready.
     var notReady: [String]
+    var datastore: DatastoreCondition
+    /// What `muster status` says after `next:`.
+    var next: String?
+    var backup: Backup?
+  }
+
+  /// The newest backup.
+  private struct Backup: Encodable {
+    /// Nil if the cluster has none.
+    var ageSeconds: Int64?
+    var isOverdue: Bool
   }
 
   /// Tells the page how current its data is.
@@ -75,8 +86,14 @@ struct PageStream: Sendable {
   private func write(to writer: inout any ResponseBodyWriter) async throws {
     var recorder = TimelineRecorder()
     var last = after
+    var (datastore, due) = (DatastoreCondition(), ContinuousClock.now)
     while !Task.isCancelled, isCurrent, (try? await checkPermission()) != nil {
-      try await send("event: pulse\ndata: \(try await pulse)\n\n", to: &writer)
+      // Each event causes a pulse, but not a question to all other nodes.
+      if ContinuousClock.now >= due {
+        datastore = await daemon.datastoreCondition(node)
+        due = ContinuousClock.now + .seconds(1)
+      }
+      try await send("event: pulse\ndata: \(try await pulse(datastore))\n\n", to: &writer)
       let history = History(LogSource(node.log, applied: node.appliedState.appliedIndex))
       if history.head > last, history.head >= history.first {
         // After a long interruption, skip to the oldest event that the page can show.
@@ -97,29 +114,32 @@ struct PageStream: Sendable {
     return !node.appliedState.isClosed
   }
 
-  private var pulse: String {
-    get async throws {
-      let present = await presentState()
-      let leader = node.appliedState.leader
-      let directory = node.appliedState.directory
-      let leaderlessTime = node.appliedState.timeWithoutLeader
-      return String(
-        decoding: try JSON.encode(
-          Pulse(
-            cluster: daemon.file.cluster, name: daemon.settings.name,
-            applied: node.appliedState.appliedIndex,
-            leader: leader.map(directory.name),
-            silent: Int64(clamping: leaderlessTime.nanoseconds / 1_000_000), present: present)),
-        as: UTF8.self)
-    }
+  private func pulse(_ datastore: DatastoreCondition) async throws -> String {
+    let present = await presentState(datastore)
+    let leader = node.appliedState.leader
+    let directory = node.appliedState.directory
+    let leaderlessTime = node.appliedState.timeWithoutLeader
+    return String(
+      decoding: try JSON.encode(
+        Pulse(
+          cluster: daemon.file.cluster, name: daemon.settings.name,
+          applied: node.appliedState.appliedIndex,
+          leader: leader.map(directory.name),
+          silent: Int64(clamping: leaderlessTime.nanoseconds / 1_000_000), present: present)),
+      as: UTF8.self)
   }
 
-  private func presentState() async -> PresentState {
+  private func presentState(_ datastore: DatastoreCondition) async -> PresentState {
+    let backup = await daemon.backupStatus(node).map {
+      Backup(
+        ageSeconds: $0.exists ? $0.ageSeconds : nil, isOverdue: $0.ageSeconds > $0.limitSeconds)
+    }
     let (cluster, health) = await node.observed()
-    let availability = HighAvailability(cluster, observedHealth: health)
+    var report = StatusReport(cluster, now: .now, observedHealth: health, basis: .confirmed)
+    report.add(daemon.alerts, datastore: datastore)
+    let (availability, rows) = (report.highAvailability, report.nodes.rows)
     let isVoter = cluster.voters.contains(health.observer)
     let linked = node.appliedState.linkedPeers(respondingOnly: isVoter)
-    let rows = NodeTable(cluster, now: .now, observedHealth: health).rows
     let missing = rows.filter { row in
       // Without a leader's report, a node knows only its own links to the voters.
       guard health.hasLeader else {
@@ -131,7 +151,8 @@ struct PageStream: Sendable {
     return PresentState(
       time: Timestamp.now.milliseconds, canLose: availability.canLose,
       quorumHeld: availability.quorumHeld, missing: missing.map(\.name),
-      notReady: rows.filter { $0.reason != nil }.map(\.name))
+      notReady: rows.filter { $0.reason != nil }.map(\.name), datastore: datastore,
+      next: report.next, backup: backup)
   }
 
   private func records(

@@ -225,9 +225,21 @@ extension Daemon {
       await node.driver.withReplica { $0.rejectedMessages })
   }
 
+  private func add(_ condition: DatastoreCondition, to page: inout MetricsPage) {
+    page.add(
+      "muster_datastore_available", .gauge, "Whether the cluster's datastore takes writes.",
+      condition.available ? 1 : 0)
+    page.add(
+      "muster_datastore_problems", .gauge, "Problems of the datastore, on any control-plane node.",
+      DatastoreCondition.Kind.allCases.map { kind -> (MetricsPage.Labels, Int) in
+        (["kind": kind.rawValue], condition.problems.count { $0.isOne(of: kind) })
+      })
+  }
+
   private func addDatastore(of node: ControlPlane, to page: inout MetricsPage) async {
     let datastore = node.datastore
     guard datastore.isFounded else { return }
+    async let surveyed = datastoreCondition(node)
     let condition: DatastoreMember.Condition? =
       await TimeLimit.run(Self.patience) {
         try? await datastore.condition()
@@ -235,6 +247,7 @@ extension Daemon {
     page.add(
       "muster_datastore_running", .gauge, "Whether the datastore runs on this node.",
       condition?.state == .running ? 1 : 0)
+    add(await surveyed, to: &page)
     guard let report = condition?.report else { return }
     page.add(
       "muster_datastore_has_leader", .gauge, "Whether the datastore has a leader.",

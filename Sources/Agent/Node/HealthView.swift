@@ -18,9 +18,13 @@ extension Routes {
       return try AgentResponse.json(answer)
     }
     let node = try daemon.controlPlane("tell its health")
+    async let condition = daemon.settledDatastoreCondition(node)
     let answers = try await replicas(awaitsOneIndex: false)
+    let datastore = await condition
     let view = await ClusterView.current(on: node, timeout: .milliseconds(1000))
-    return try AgentResponse.json(HealthAnswer(Health(HealthFacts(view, answers))))
+    var facts = HealthFacts(view, answers)
+    facts.datastore = datastore
+    return try AgentResponse.json(HealthAnswer(Health(facts)))
   }
 }
 

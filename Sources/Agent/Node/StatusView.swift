@@ -98,6 +98,8 @@ struct StatusJSON: Encodable {
   var pending: String?
   var troubles: [ProblemJSON]
   var alerts: [Alert]
+  /// Left out for a past state.
+  var datastore: DatastoreCondition?
   var timeAheadMilliseconds: Int64?
   /// Why nodes that are in contact elect no leader; null if that is not the case.
   var standstill: String?
@@ -139,7 +141,8 @@ struct StatusJSON: Encodable {
     troubles = report.problems.map {
       ProblemJSON(node: $0.name, recorded: $0.recorded, observed: $0.observed)
     }
-    alerts = report.alerts
+    datastore = report.datastoreCondition
+    alerts = (report.datastoreCondition?.alerts ?? []) + report.alerts
     timeAheadMilliseconds = report.timeAhead
     standstill = report.stalledElection
     next = report.next

@@ -290,7 +290,7 @@ function paintClock() {
   legend();
 }
 
-// The first sentence: what may be lost, and who is missing.
+// The first sentences: what is wrong with the datastore, what may be lost, and who is missing.
 
 function headline(state, words) {
   by("verdict").dataset.state = state;
@@ -301,12 +301,28 @@ function subject(all, predicate) {
   if (all.length > 5) names.push(`${all.length - 5} more`);
   return all.length ? `${new Intl.ListFormat("en").format(names)} ${all.length === 1 ? "is" : "are"} ${predicate}` : "";
 }
-function verdict(when, { canLose, quorumHeld, missing, notReady = [] }, nobody) {
+// A node's name keeps its case.
+const sentence = text => text.replace(/^the /, "The ").replace(/^a /, "A ") + ". ";
+function verdict(when, { canLose, quorumHeld, missing, notReady = [], datastore }, nobody) {
   const who = [subject(missing, "missing"), subject(notReady, "not Ready")].filter(Boolean).join(", ") || nobody;
   const loss = !quorumHeld ? "there is no quorum, so nothing can be changed"
     : canLose ? `the cluster can lose ${canLose} ${canLose === 1 ? "voter" : "voters"}`
     : "the cluster cannot lose a voter";
-  headline(!quorumHeld ? "lost" : canLose && !missing.length && !notReady.length ? "safe" : "thin", `${when} ${loss}; ${who}.`);
+  const problems = datastore?.problems ?? [];
+  const isWell = canLose && !missing.length && !notReady.length && !problems.length;
+  headline(!quorumHeld || datastore?.available === false ? "lost" : isWell ? "safe" : "thin",
+    problems.map(problem => sentence(problem.text)).join("") + `${when} ${loss}; ${who}.`);
+}
+// Shows a line of the header, or hides it if it has no words.
+function headerLine(id, words, isUrgent) {
+  by(id).hidden = !words;
+  by(id).className = isUrgent ? "note" : "soft";
+  if (by(id).textContent !== words) by(id).textContent = words;
+}
+function advise({ next, backup }) {
+  headerLine("advice", next ? `next: ${next}` : "");
+  const age = backup?.ageSeconds === undefined ? "none" : `${lasting(backup.ageSeconds * 1000)} old`;
+  headerLine("backup", backup ? `newest backup: ${age}${backup.isOverdue ? ", overdue" : ""}` : "", backup?.isOverdue);
 }
 function recordedVerdict() {
   if (!story.events.length) return;
@@ -599,6 +615,7 @@ if (about.live) {
     } else if (pulse) {
       headline("unknown", "The cluster's state is unknown: this page has no contact to it.");
     }
+    advise(state === "lost" ? {} : pulse.present);
     place.hidden = false;
     place.dataset.state = state;
     if (place.textContent !== words) place.textContent = words;

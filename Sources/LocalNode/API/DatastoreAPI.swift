@@ -52,7 +52,13 @@ package struct DatastoreAnswer: Codable, Sendable {
   package var limitBytes: Int?
   /// What is wrong with this node's disk; nil if nothing is.
   package var disk: DiskProblem?
+  /// How long its syncs take, if the last ones took a second or more.
+  package var slowSyncMilliseconds: Int64?
+  /// How this node's objects differ from the others'; nil if they do not.
+  package var divergence: String?
   package var leader: String?
+  /// For how long this node has known that leader, or none; nil from earlier versions.
+  package var leadershipMilliseconds: Int64?
   package var members: [Member] = []
   /// The connections of clients on this machine that know no other node; nil while it does not run.
   package var localConnections: Int?

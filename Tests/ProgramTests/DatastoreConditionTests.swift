@@ -1,0 +1,92 @@
+// What the commands, the metrics and the pages say while the datastore is in trouble.
+
+import Foundation
+import Testing
+
+extension ProgramInTrouble {
+  @Suite(
+    "Reports about the datastore",
+    .enabled(if: FileManager.default.isExecutableFile(atPath: "/usr/bin/curl"), "no curl here"))
+  struct DatastoreConditionTests {
+    private func get(_ path: String, _ socket: String, on node: Node, _ options: String...)
+      async throws -> String
+    {
+      let words = [
+        "--silent", "--unix-socket", "\(node.data)/\(socket)", "http://localhost" + path,
+      ]
+      return try await Tool("curl", words + options, node.folder).result().out
+    }
+
+    /// Expects that every report of a node has the text.
+    private func expect(_ text: String, kind: String, on node: Node) async throws {
+      // On a busy machine, a peer may answer too late for one report.
+      for words in [["status"], ["datastore", "status"], ["health"], ["doctor"]] {
+        try await eventually("\(words) says: \(text)") {
+          let outcome = try await node.run(words)
+          return outcome.out.contains(text) && (words != ["health"] || outcome.code == 1)
+        }
+      }
+      try await eventually("--wait-available says: \(text)") {
+        let outcome = try await node.run("status", "--wait-available", "--timeout", "1s")
+        return outcome.code == 7 && outcome.err.contains(text)
+      }
+      try await eventually("the metrics count \(kind)") {
+        try await get("/metrics", "agent.sock", on: node)
+          .contains("muster_datastore_problems{kind=\"\(kind)\"} 1")
+      }
+      try await eventually("the page says: \(text)") {
+        try await get("/ui/events", "agent.sock", on: node, "--max-time", "2").contains(text)
+      }
+    }
+
+    @Test("Other nodes name a full disk, until it has room again")
+    func fullDisk() async throws {
+      try await withSandbox { sandbox in
+        let (first, full) = (try await sandbox.startNode("n1"), sandbox.addNode("n2"))
+        try FileManager.default.createDirectory(
+          atPath: full.data, withIntermediateDirectories: false)
+        guard mount("tmpfs", full.data, "tmpfs", 0, "size=40m,mode=0700") == 0 else {
+          try Test.cancel("no permission to mount a tmpfs here")
+        }
+        defer {
+          full.kill()
+          umount2(full.data, Int32(MNT_DETACH))
+        }
+        try await full.start()
+        try await first.admit(full)
+        try await first.putObject("/first", "1")
+        try await full.succeed("status", "--wait-available", "--timeout", "40s")
+        #expect(try await get("/health", "datastore.sock", on: full).contains("\"true\""))
+        #expect(FileManager.default.createFile(atPath: full.data + "/filler", contents: nil))
+        let filler = try FileHandle(forWritingTo: URL(filePath: full.data + "/filler"))
+        while (try? filler.write(contentsOf: Data(count: 4096))) != nil {}
+        let value = String(repeating: "v", count: 1 << 20)
+        for number in 0..<10 { try await first.putObject("/large/\(number)", value) }
+        try await expect("the disk of n2 is full", kind: "disk-full", on: first)
+        #expect(try await get("/health", "datastore.sock", on: full).contains("NOSPACE"))
+        try filler.truncate(atOffset: 0)
+        try await first.succeed("status", "--wait-available", "--timeout", "40s")
+      }
+    }
+
+    @Test("A datastore that refuses clients is healthy in no report")
+    func refusing() async throws {
+      try await withSandbox { sandbox in
+        let node = try await sandbox.startNode("n1")
+        try await node.putObject("/first", "1")
+        #expect(try await node.stop() == 0)
+        try FileManager.default.removeItem(atPath: node.data + "/log/datastore")
+        try await node.start()
+        try await eventually("the damaged files are replaced") {
+          try await get("/v1/datastore/replace", "agent.sock", on: node, "--request", "POST")
+            .contains("\"empty\"")
+        }
+        try await expect("the datastore refuses clients", kind: "refuses-clients", on: node)
+        #expect(try await node.run("doctor").out.hasPrefix("fail  MU-LOG-06"))
+        #expect(try await get("/health", "datastore.sock", on: node).contains("\"false\""))
+        try await node.succeed("datastore", "import", "--empty")
+        try await node.succeed("status", "--wait-available", "--timeout", "40s")
+      }
+    }
+  }
+}
