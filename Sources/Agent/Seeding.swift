@@ -70,7 +70,7 @@ package struct Seeding {
     var recorded = try NodeFile.load(directory)
     if let recorded {
       try Self.requireSingleNode(recorded, directory)
-    } else if directory.exists(directory.log) {
+    } else if directory.hasContent(directory.log) {
       throw Self.refusal(directory, "it holds a log and no identity")
     }
     // The node may have another name in the new cluster.

@@ -46,7 +46,7 @@ extension CheckedBackup {
 
   private func requireNoNode(in directory: DataDirectory) throws(Failure) {
     let signs = [directory.nodeFile, directory.log, directory.newIdentity + "/node.json"]
-    guard signs.contains(where: directory.exists) else { return }
+    guard signs.contains(where: directory.hasContent) else { return }
     let cluster = manifest.node.cluster
     let why =
       switch try? NodeFile.load(directory) {

@@ -160,7 +160,7 @@ struct DoctorFactCollector: Sendable {
 
   /// Reads the log. Damage can end the process that reads it, so another process tries it first.
   private func readLog() -> (ReadResult<DoctorFacts.LogFacts>, Cluster?) {
-    guard directory.exists(directory.log) else { return (.absent, nil) }
+    guard directory.hasContent(directory.log) else { return (.absent, nil) }
     do {
       let examination = try LogExamination.run(directory.log, isWhole: false)
       if let damage = examination.damage { return (.unusable(damage), nil) }

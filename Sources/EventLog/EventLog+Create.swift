@@ -2,6 +2,11 @@ import LMDB
 import Raft
 
 extension EventLog {
+  /// The names of all files in a log's directory.
+  package static let fileNames = [
+    "identity", "votes", "journal", "data.mdb", "lock.mdb", "ballast",
+  ]
+
   /// Creates a log in a directory that is missing or empty; its parent must exist. The log is
   /// complete and durable when this returns; otherwise there is none. (Mode 0700, files 0600.)
   /// - Parameters:

@@ -139,9 +139,7 @@ struct LogFiles: Sendable {
 
   /// Removes the files of an interrupted attempt to create a log.
   static func removeIncompleteLog(_ path: String) {
-    for name in ["identity", "votes", "journal", "data.mdb", "lock.mdb", "ballast"] {
-      unlink(path + "/" + name)
-    }
+    for name in EventLog.fileNames { unlink(path + "/" + name) }
     rmdir(path)
   }
 }

@@ -193,7 +193,7 @@ extension LocalAgent {
       do {
         answer = try await client.call("GET", "/v1/datastore?own=1")
       } catch let error as NotRunning {
-        guard directory.exists(directory.datastore) else { throw error }
+        guard directory.hasContent(directory.datastore) else { throw error }
         return .files(because: "no agent runs here")
       }
       if answer.state == .failed {

@@ -99,8 +99,12 @@ extension DatastoreMember {
         let node = context.file.nodeID
       else { throw Failure("the files of this node's datastore are not damaged") }
       _ = try archiveFiles()
+      // Not in place: the datastore's folder may be a mount point.
+      let folder = context.directory.path + "/datastore.new"
+      try context.directory.removeTree(folder)
       try StoredDatastore.create(
-        in: context.directory.datastore, for: node.rawValue, founding: founding.index, from: nil)
+        in: folder, for: node.rawValue, founding: founding.index, from: nil)
+      try context.directory.move(folder, to: context.directory.datastore)
       state.value.isDamaged = false
       start(founding)
     }.get()

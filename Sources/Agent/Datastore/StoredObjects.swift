@@ -15,7 +15,7 @@ extension StoredDatastore {
   static func open(
     _ folder: String, in directory: DataDirectory, orElse advice: String
   ) throws(Failure) -> StoredDatastore? {
-    guard directory.exists(folder) else { return nil }
+    guard directory.hasContent(folder) else { return nil }
     do {
       let stored = try StoredDatastore(directory: folder)
       return stored.index > 0 ? stored : nil

@@ -143,7 +143,7 @@ extension Daemon {
         if case .controlPlane(let node) = mode {
           try ledger.keep(
             node.log, after: handled, through: node.appliedState.appliedIndex, hookContext)
-        } else if directory.exists(directory.log) {
+        } else if directory.hasContent(directory.log) {
           let log = try EventLog.open(directory: directory.log, mode: .readOnly)
           defer { log.close() }
           try ledger.keep(log, after: handled, through: LogSource(log).lastIndex, hookContext)

@@ -24,6 +24,8 @@ package struct DataDirectory: Sendable {
   package var datastoreSocket: String { path + "/datastore.sock" }
   /// A complete log that is not in its final place yet.
   package var newLog: String { path + "/log.new" }
+  /// The damaged log, while a repair replaces it.
+  package var logInRepair: String { path + "/log.repair" }
   package var identity: String { path + "/identity" }
   package var newIdentity: String { path + "/identity.new" }
   package var nodeFile: String { identity + "/node.json" }
@@ -167,10 +169,14 @@ package struct DataDirectory: Sendable {
     try syncFolder(folder)
   }
 
-  /// Moves a file or folder and syncs both parents.
+  /// Moves a file or folder and syncs both parents. A log or a datastore may change its disk.
   package func move(_ from: String, to: String) throws(Failure) {
     try makeFolder(Self.parent(of: to))
-    guard Glibc.rename(from, to) == 0 else { throw .system("move \(from) to", to) }
+    if needsCopy(from: from, to: to) { return try moveByCopying(from, to: to) }
+    guard Glibc.rename(from, to) == 0 else {
+      guard errno == EXDEV else { throw .system("move \(from) to", to) }
+      return try moveByCopying(from, to: to)
+    }
     try syncFolder(Self.parent(of: to))
     try syncFolder(Self.parent(of: from))
   }
@@ -183,9 +189,11 @@ package struct DataDirectory: Sendable {
   }
 
   /// Moves a folder into `archive/`, under an unused name that begins with `name`.
+  /// - Returns: the new path; nil if the folder has no content.
   @discardableResult
   package func archive(_ folder: String, as name: String) throws(Failure) -> String? {
-    guard exists(folder) else { return nil }
+    try finishMove()
+    guard hasContent(folder) else { return nil }
     let target = unusedPath("\(archive)/\(name)")
     try move(folder, to: target)
     return target
@@ -199,7 +207,7 @@ package struct DataDirectory: Sendable {
   }
 
   /// Returns `path`, with a number appended if it exists.
-  private func unusedPath(_ path: String) -> String {
+  package func unusedPath(_ path: String) -> String {
     var target = path
     var copy = 1
     while exists(target) {

@@ -24,7 +24,9 @@ extension LogExamination {
   ) throws(Failure) -> String? {
     // Without the mark, this node has never taken part in the datastore.
     guard directory.exists(directory.datastoreMark) else { return nil }
-    guard directory.exists(directory.datastore) else { return "\(directory.datastore) is missing" }
+    guard directory.hasContent(directory.datastore) else {
+      return "\(directory.datastore) is missing"
+    }
     return try datastoreDamage(in: directory.datastore, isWhole: isWhole)
   }
 
