@@ -1,5 +1,5 @@
 // provider.yaml byte for byte as MicroK8s writes it, so that its proxy, a real traefik and muster's
-// own proxy can load it. An empty list is never written: it makes workers forget their control
+// own proxy can load it. An empty list is never rendered: it makes workers forget their control
 // plane.
 
 package import Membership

@@ -53,6 +53,16 @@ package struct ProviderStore {
     return text != oldText
   }
 
+  /// Takes all servers out of provider.yaml, because they are gone for good.
+  package func removeServers() throws {
+    try refuseLinks()
+    guard let oldText = try directory.read(directory.provider) else { return }
+    guard let text = ProviderWriter.withoutServers(oldText) else {
+      return try directory.remove(directory.provider)
+    }
+    if text != oldText { try directory.write(text, to: directory.provider) }
+  }
+
   /// Writes a traefik.yaml for operators who run traefik on the same folder, unless there is one.
   private func writeEntry() throws {
     let file = directory.path + "/args/traefik/traefik.yaml"

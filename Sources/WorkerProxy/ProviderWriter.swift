@@ -23,6 +23,15 @@ enum ProviderWriter {
     return parsed.map { Set($0) } == Set(servers) ? edited : newFile
   }
 
+  /// Returns the text with an empty list; nil if it cannot be parsed.
+  static func withoutServers(_ old: [UInt8]) -> [UInt8]? {
+    guard let document = try? YAMLDocument(old),
+      let servers = try? ProviderReader.servers(in: document), let items = servers.list
+    else { return nil }
+    return items.isEmpty
+      ? old : (try? replace(servers, in: document.text, with: [])).map { Array($0.utf8) }
+  }
+
   /// Replaces the list in the text. A list in block style is replaced line by line, from its first
   /// item to the next line that is not indented deeper.
   private static func replace(
@@ -32,6 +41,11 @@ enum ProviderWriter {
     let start = list.line - 1
     guard lines.indices.contains(start) else { throw TextError("its list has no line") }
     let indent = lines[start].prefix { $0 == " " }
+    if lines[start].dropFirst(indent.count) == "[]" {
+      let items = try ProviderFile.serverLines(servers)
+      lines.replaceSubrange(start...start, with: items.map { indent.dropFirst(2) + $0 })
+      return lines.joined(separator: "\n")
+    }
     guard lines[start].dropFirst(indent.count).hasPrefix("-") else {
       let items = servers.map { "{address: \"\($0)\"}" }.joined(separator: ", ")
       var scalars = Array(text.unicodeScalars)
@@ -47,8 +61,9 @@ enum ProviderWriter {
       guard depth > indent.count || depth == indent.count && rest.hasPrefix("-") else { break }
       end = index + 1
     }
-    lines.replaceSubrange(
-      start..<end, with: try ProviderFile.serverLines(servers).map { indent + $0 })
+    // Unlike the items, an empty list must be indented deeper than its key.
+    let items = try servers.isEmpty ? ["  []"] : ProviderFile.serverLines(servers)
+    lines.replaceSubrange(start..<end, with: items.map { indent + $0 })
     return lines.joined(separator: "\n")
   }
 }

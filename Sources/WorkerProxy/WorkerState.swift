@@ -19,6 +19,8 @@ package struct WorkerState: Equatable {
   private var joinCount: Int
   /// The keys of servers from before a recovery. They are never asked again.
   private var lostKeys: [String] = []
+  /// Whether no list since a recovery had an API server. An empty list then replaces the old one.
+  package private(set) var hasLostAllServers = false
 
   package init(_ list: EndpointsAnswer) {
     self.list = list
@@ -59,6 +61,7 @@ package struct WorkerState: Equatable {
       newState = WorkerState(answer)
       newState.lostKeys = (lostKeys + seeds.map(\.key)).suffix(Self.maxFormerServers)
     }
+    newState.hasLostAllServers = (isRecovered || hasLostAllServers) && answer.candidates.isEmpty
     newState.list = answer
     newState.list.isRestored = nil
     for server in answer.servers {
@@ -78,6 +81,7 @@ package struct WorkerState: Equatable {
     var seeds: [Server]?
     var joinCount: Int?
     var lostKeys: [String]?
+    var hasLostAllServers: Bool?
   }
 
   private struct Kept: Encodable {
@@ -88,6 +92,7 @@ package struct WorkerState: Equatable {
     var seeds: [Server]
     var joinCount: Int
     var lostKeys: [String]?
+    var hasLostAllServers: Bool?
     var rotation: RotationNotice?
   }
 
@@ -157,6 +162,7 @@ package struct WorkerState: Equatable {
     self.seeds = seeds
     joinCount = count
     lostKeys = extra.lostKeys ?? []
+    hasLostAllServers = extra.hasLostAllServers ?? false
   }
 
   package func encoded() throws(Failure) -> [UInt8] {
@@ -164,7 +170,8 @@ package struct WorkerState: Equatable {
       Kept(
         cluster: list.cluster, incarnation: list.incarnation, index: list.index,
         servers: list.servers, seeds: seeds, joinCount: joinCount,
-        lostKeys: lostKeys.isEmpty ? nil : lostKeys, rotation: list.rotation))
+        lostKeys: lostKeys.isEmpty ? nil : lostKeys,
+        hasLostAllServers: hasLostAllServers ? true : nil, rotation: list.rotation))
   }
 
   package func save(_ directory: DataDirectory) throws(Failure) {

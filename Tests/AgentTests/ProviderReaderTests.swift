@@ -139,6 +139,15 @@ import Testing
     #expect(try text(servers, other) == golden)
   }
 
+  @Test("a file whose servers were all lost keeps its other lines, and gets new servers")
+  func emptied() throws {
+    let old = "# ours\n" + (try #require(golden))
+    let empty = String(
+      decoding: try #require(ProviderWriter.withoutServers(Array(old.utf8))), as: UTF8.self)
+    #expect(!empty.contains("address"))
+    #expect(try text(addresses("127.0.0.1:17003", "127.0.0.1:17002"), empty) == old)
+  }
+
   @Test("an operator's comments, health check, transport and other service are kept")
   func foreign() throws {
     let old = """

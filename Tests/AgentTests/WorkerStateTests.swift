@@ -86,6 +86,18 @@ struct WorkerIncarnationTests {
       })
   }
 
+  @Test("gives up all API servers only if a recovery left none, and until there is one")
+  func withoutServers() throws {
+    let old = WorkerState(list(1, index: 9, 1, 2, 3))
+    #expect(old.updated(with: list(1, index: 10, 3))?.hasLostAllServers == false)
+    let recovered = try #require(old.updated(with: list(2, index: 10, 3)))
+    let later = try WorkerState(parsing: recovered.encoded()).updated(with: list(2, index: 11, 3))
+    #expect(later?.hasLostAllServers == true)
+    var served = list(2, index: 12, 3)
+    served.servers[0].apiserver = "10.0.0.3:16443"
+    #expect(later?.updated(with: served)?.hasLostAllServers == false)
+  }
+
   @Test("follows the newer incarnation whatever its index, and never asks a lost server again")
   func followsOne() throws {
     let old = WorkerState(list(1, index: 9, 1, 2, 3))

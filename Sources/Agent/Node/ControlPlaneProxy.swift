@@ -53,10 +53,14 @@ final class ControlPlaneProxy: Sendable {
   private init(_ proxy: TCPProxy, _ board: AppliedState) {
     self.proxy = proxy
     following = Task {
+      var incarnation: UInt64 = 0
       while !Task.isCancelled {
         let version = board.endpoints.version
-        let servers = board.directory.endpoints.candidates
-        if !servers.isEmpty {
+        let list = board.directory.endpoints
+        let servers = list.candidates
+        // The servers from before a recovery are given up, even if no other one is left.
+        if !servers.isEmpty || list.incarnation != incarnation {
+          incarnation = list.incarnation
           proxy.setBackends(servers.map { HostPort($0.host.description, Int($0.port)) })
         }
         _ = await board.endpoints.wait(above: version, timeout: .seconds(60))

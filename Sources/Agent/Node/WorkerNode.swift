@@ -323,6 +323,7 @@ final class WorkerNode: Sendable {
           --refresh-interval 0 in args/apiserver-proxy it is yours
           """)
       }
+      if hasLostAllServers { try ProviderStore(context.directory).removeServers() }
       written.withLock { $0 = servers }
       isUnsaved.withLock { $0 = false }
     } catch {
@@ -334,8 +335,11 @@ final class WorkerNode: Sendable {
     }
   }
 
+  /// Whether a recovery left no API server, so that the old ones must not be used.
+  private var hasLostAllServers: Bool { !isPinned && state.withLock { $0.hasLostAllServers } }
+
   private func use(_ addresses: [Address]) {
-    guard !addresses.isEmpty else { return }
+    guard !addresses.isEmpty || hasLostAllServers else { return }
     proxy.setBackends(addresses.map { HostPort($0.host.description, Int($0.port)) })
   }
 
