@@ -15,37 +15,38 @@ import Schema
 package struct Repair: Sendable {
   private let directory: DataDirectory
   /// Keeps an agent from starting as long as this value exists.
-  private let lock: AgentLock
+  private let lock: AgentLock?
   private let identity: LogIdentity
-  private let examination: LogExamination
+  let examination: LogExamination
   private let voteFile: VoteFile
   /// The index through which events are known to be committed.
   private let committed: UInt64
   /// The last index that this node is known to have had.
   private let lastKnownIndex: UInt64
   /// The other control-plane nodes, according to the intact events.
-  private let peerNames: [String]
+  let peerNames: [String]
 
   /// Examines the whole log of a stopped node without changing it.
+  /// - Parameter locks: false for a diagnosis, which must not keep an agent from starting.
   /// - Throws: `Failure` if an agent runs there, if there is no log, or if the node's vote is
   ///   lost.
-  package init(of directory: DataDirectory) throws {
+  package init(of directory: DataDirectory, locks: Bool = true) throws {
     try directory.requireReadable()
     guard directory.exists(directory.path) else {
       throw Failure("cannot repair \(directory.path): there is no such data dir")
     }
     try directory.prepare()
     self.directory = directory
-    lock = try AgentLock(directory, to: "repair")
+    lock = locks ? try AgentLock(directory, to: "repair") : nil
     guard let file = try NodeFile.load(directory), let cluster = file.clusterID,
       let node = file.nodeID
     else { throw Failure("cannot repair \(directory.path): no node was ever started there") }
     guard file.role == .controlPlane else {
       throw Failure("there is nothing to repair: \(file.name) is a worker, which keeps no log")
     }
-    guard directory.exists(directory.log) else {
+    guard directory.hasContent(directory.log), !directory.hasUnfinishedMove else {
       throw Failure(
-        directory.exists(directory.newLog)
+        directory.exists(directory.newLog) || directory.hasUnfinishedMove
           ? "there is nothing to repair: start the agent, it puts the new log in its place"
           : "cannot repair: \(directory.log) is missing, and with it the record of this node's "
             + "votes, so it must not start again as the same node: "
@@ -77,9 +78,9 @@ package struct Repair: Sendable {
   }
 
   private static func rejoinAdvice(_ file: NodeFile, _ directory: DataDirectory) -> String {
-    "remove it on another node (muster remove-node \(file.name) --force), move \(directory.path) "
-      + "aside and join again. If it was the only node, start a new cluster, with an export of "
-      + "its history if there is one: muster import FILE --seed\(directory.option)"
+    "muster recover\(directory.option) says how \(file.name) joins again. If it was the only "
+      + "node, restore a backup, or start a new cluster with an export of its history: "
+      + "muster import FILE --seed\(directory.option)"
   }
 
   /// Returns the last known vote state; nil if it is lost. The vote file covers every vote that
@@ -221,11 +222,23 @@ package struct Repair: Sendable {
     } catch let fault as LogError {
       throw Failure(fault.description, exitCode: fault.exitCode)
     }
-    // If the process ends between these two steps, the next start finishes them.
-    let aside = try directory.setAside(directory.log, as: "damaged-\(Timestamp.now.compact)")
-    try directory.move(directory.newLog, to: directory.log)
-    let datastore = aside + directory.datastore.dropFirst(directory.log.count)
-    if directory.exists(datastore) { try directory.move(datastore, to: directory.datastore) }
+    try directory.requireRoomToArchive()
+    try directory.move(directory.log, to: directory.logInRepair)
+    return try Self.finish(in: directory) ?? directory.logInRepair
+  }
+
+  /// Puts the new log in its place, with the old one's objects. Every step can be repeated.
+  /// - Returns: the new path of the old log; nil if no repair is in progress.
+  @discardableResult
+  static func finish(in directory: DataDirectory) throws(Failure) -> String? {
+    guard directory.exists(directory.logInRepair) else { return nil }
+    if directory.exists(directory.newLog) {
+      try directory.move(directory.newLog, to: directory.log)
+    }
+    let objects = directory.logInRepair + "/datastore"
+    if directory.hasContent(objects) { try directory.move(objects, to: directory.datastore) }
+    let aside = directory.unusedPath("\(directory.log).damaged-\(Timestamp.now.compact)")
+    try directory.move(directory.logInRepair, to: aside)
     return aside
   }
 }

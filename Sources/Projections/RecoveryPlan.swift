@@ -112,38 +112,93 @@ package struct RecoveryPlan: Equatable, Sendable {
 
   /// Why no recovery may happen; nil if it may.
   package var obstacle: String? {
-    if let led = answering.first(where: \.holdings.hasLeader) {
-      return led.member.id == own.member.id
-        ? "the cluster has a quorum and works. To take a dead node out: muster remove-node NAME"
-        : "the cluster works: \(led.member.name) is in contact with a leader, and "
-          + "\(own.member.name) is cut off. See: muster doctor"
+    switch finding {
+    case .works:
+      "the cluster has a quorum and works. To take a dead node out: muster remove-node NAME"
+    case .cutOff(let other):
+      "the cluster works: \(other) is in contact with a leader, and \(own.member.name) is cut off. "
+        + "See: muster doctor"
+    case .refused(let reason): reason
+    case .canElect:
+      "a majority of the voters answers, so they can elect a leader. If they have none in half a "
+        + "minute, see: muster doctor"
+    case .newerElsewhere, .newerEventsElsewhere, .noObjects, .quorumLost: nil
     }
-    for member in cluster.nodes {
-      if case .refuses(let why)? = responses[member.id] { return "\(member.name) \(why)" }
-    }
-    guard hasMajority, !survivors.contains(where: \.holdings.isStalled) else { return nil }
-    return "a majority of the voters answers, so they can elect a leader. If they have none in "
-      + "half a minute, see: muster doctor"
   }
 
   /// Why the recovery would lose what still exists, and what to do; nil if it would not.
   package var avoidableLoss: String? {
+    switch comparison {
+    case .newerElsewhere(let other, let what):
+      "\(other) has newer \(what). Run muster recover there, or give them up with --accept-loss"
+    case .newerEventsElsewhere(let other):
+      "\(own.member.name) has the newest objects, but \(other) has newer events. To give those up, "
+        + "add --accept-loss"
+    case .noObjects:
+      "no node that answers has the objects of Kubernetes. Restore a backup instead, or add "
+        + "--accept-loss and load an export afterwards"
+    default: nil
+    }
+  }
+
+  /// The state of the cluster, according to the answers.
+  package enum Finding: Equatable, Sendable {
+    /// The recovering node is in contact with a leader.
+    case works
+    /// It is not, but this other node is.
+    case cutOff(String)
+    /// A node rules a recovery out for this reason.
+    case refused(String)
+    /// A majority answers, and nothing prevents an election.
+    case canElect
+    /// Another node is the better one to recover on.
+    case newerElsewhere(String, what: String)
+    /// The recovering node has the newest objects, and this other node the newest events.
+    case newerEventsElsewhere(String)
+    case noObjects
+    case quorumLost
+  }
+
+  /// What the answers show.
+  package var finding: Finding {
+    if own.holdings.hasLeader { return .works }
+    if let led = answering.first(where: \.holdings.hasLeader) { return .cutOff(led.member.name) }
+    for member in cluster.nodes {
+      if case .refuses(let why)? = responses[member.id] { return .refused("\(member.name) \(why)") }
+    }
+    return hasMajority && !survivors.contains(where: \.holdings.isStalled) ? .canElect : comparison
+  }
+
+  /// Compares what the recovering node has with what the other survivors have.
+  private var comparison: Finding {
     let none = Holdings.LogEnd(term: 0, index: 0)
     func rank(_ node: Survivor) -> (Holdings.LogEnd, Holdings.LogEnd) {
       (node.holdings.objects ?? none, node.holdings.log ?? none)
     }
     if let best = survivors.max(by: { rank($0) < rank($1) }), rank(own) < rank(best) {
       let what = rank(own).0 < rank(best).0 ? "objects of Kubernetes" : "events"
-      return "\(best.member.name) has newer \(what). Run muster recover there, or give them up "
-        + "with --accept-loss"
+      return .newerElsewhere(best.member.name, what: what)
     }
     if let other = survivors.first(where: { rank(own).1 < rank($0).1 }) {
-      return "\(own.member.name) has the newest objects, but \(other.member.name) has newer "
-        + "events. To give those up, add --accept-loss"
+      return .newerEventsElsewhere(other.member.name)
     }
-    guard lacksObjects else { return nil }
-    return "no node that answers has the objects of Kubernetes. Restore a backup instead, or add "
-      + "--accept-loss and load an export afterwards"
+    return lacksObjects ? .noObjects : .quorumLost
+  }
+
+  /// What a guide needs to know of the cluster.
+  package var survey: RecoveryFacts.Survey {
+    var survey = RecoveryFacts.Survey(finding)
+    survey.losses = losses
+    survey.silent = event.lost.map(cluster.name).sorted()
+    survey.turnedAway = cluster.lostNodes.map(\.name)
+    survey.hasAPIServer = survivors.contains { !$0.member.record.isArbiter }
+    return survey
+  }
+
+  /// Returns the sentences for a cluster in which only arbiters are left.
+  package static func noAPIServer(on arbiter: String) -> String {
+    "No API server is left, only arbiters. Join a control-plane node, or run: muster role "
+      + "\(arbiter) control-plane"
   }
 
   private var lacksObjects: Bool { cluster.datastore != nil && own.holdings.objects == nil }
@@ -229,7 +284,8 @@ package struct RecoveryPlan: Equatable, Sendable {
 
   private var consequences: [String] {
     let event = event
-    let workers = cluster.activeCount - cluster.controlPlane.count
+    let silent = cluster.nodes.filter { !$0.isControlPlane && responses[$0.id] == .silent }
+    let workers = cluster.activeCount - cluster.controlPlane.count - silent.count
     var lines = ["\(own.member.name) decides alone, with the same cluster id, CA, keys and names"]
     if !event.followers.isEmpty {
       let verb = event.followers.count == 1 ? "follows and fetches" : "follow and fetch"
@@ -238,6 +294,12 @@ package struct RecoveryPlan: Equatable, Sendable {
     if workers > 0 {
       lines.append(workers == 1 ? "the worker follows" : "the \(workers) workers follow")
     }
+    if !silent.isEmpty {
+      lines.append(
+        "\(names(silent.map(\.id))) did not answer: a worker follows later, unless it has joined "
+          + "another cluster")
+    }
+    if !survey.hasAPIServer { lines.append("no API server is left, only arbiters") }
     if !event.lost.isEmpty {
       let verb = event.lost.count == 1 ? "is" : "are"
       lines.append("\(names(event.lost)) \(verb) turned away until muster rejoin is run there")

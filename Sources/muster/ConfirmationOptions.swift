@@ -27,12 +27,14 @@ struct ConfirmationOptions: ParsableArguments {
   ///   - target: what it changes; nil for this node.
   ///   - force: for `leave` and `remove-node`, whether it is forced.
   ///   - subject: what Ctrl-C preserves; nil for the target.
+  ///   - warning: a danger that the effects do not show. It starts the countdown, too.
   /// - Returns: whether the command should go on; false after a dry run.
   /// - Throws: in a dry run, why the effects are unknown, or the exit code of `muster what-if`.
   func shouldProceed(
     _ verb: String, _ target: String?, force: Bool? = nil, keeping subject: String? = nil,
-    _ agent: LocalAgent
+    warning: String? = nil, _ agent: LocalAgent
   ) async throws -> Bool {
+    if let warning { Terminal.note("warning: \(warning)") }
     if dryRun {
       try await Self.printPreview(verb, target, force: force, agent)
       return false
@@ -40,7 +42,7 @@ struct ConfirmationOptions: ParsableArguments {
     guard let preview = try? await Self.preview(verb, target, force, agent, timeout: .seconds(5))
     else { return true }
     for line in preview.text.split(separator: "\n") { Terminal.note(String(line)) }
-    if preview.costsAvailability, !yes, isatty(STDERR_FILENO) == 1 {
+    if preview.costsAvailability || warning != nil, !yes, isatty(STDERR_FILENO) == 1 {
       try await Self.countDown(keeping: subject ?? preview.subject)
     }
     return true

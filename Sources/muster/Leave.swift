@@ -9,7 +9,8 @@ struct Leave: AsyncParsableCommand {
     discussion: """
       Refused (exit code 3) if the other nodes could not stay available, and without --force while \
       an API server on this machine uses the datastore. A node that was removed by others runs \
-      this to become a fresh cluster. The old cluster's log is archived.
+      this to become a fresh cluster. The old cluster's log and objects stay in archive/. After \
+      --local, so does the Kubernetes CA.
 
       Examples:
 
@@ -46,7 +47,9 @@ struct Leave: AsyncParsableCommand {
     // The others are not asked: to them it looks as if this node failed.
     if !cancel {
       let verb = local ? "fail" : "leave"
-      guard try await confirmation.shouldProceed(verb, nil, force: force, agent) else { return }
+      let warning = local ? await lastNodeWarning() : nil
+      guard try await confirmation.shouldProceed(verb, nil, force: force, warning: warning, agent)
+      else { return }
     }
     try await ProgressStream.follow(
       "/v1/node/leave",
@@ -56,5 +59,15 @@ struct Leave: AsyncParsableCommand {
         + "(see muster status) if the cluster took it in; else this node stays a member",
       interrupted: "the agent goes on leaving for up to \(timeout) s. muster leave --cancel ends "
         + "it; muster status tells what this node is")
+  }
+
+  /// Returns a warning if this is a control-plane node without a leader.
+  private func lastNodeWarning() async -> String? {
+    guard let file = try? NodeFile.load(agent.directory), file.role == .controlPlane,
+      await LocalClient(agent.directory).hasLeader() == false
+    else { return nil }
+    return "\(file.name) has no leader. If it is the last control-plane node, the cluster ends "
+      + "with it, and only archive/ keeps its objects and the key of its CA. To keep the cluster "
+      + "instead: muster recover\(agent.directory.option)"
   }
 }

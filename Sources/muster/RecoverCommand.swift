@@ -1,18 +1,20 @@
 import Agent
 import ArgumentParser
 import LocalNode
+import Projections
 
 struct RecoverCommand: AsyncParsableCommand, ReportsFaultTolerance {
   static let configuration = CommandConfiguration(
     commandName: "recover",
-    abstract: "Go on without a majority that is gone for good: this node decides alone.",
+    abstract: "In a disaster: say what is wrong, what would be lost, and what to type.",
     discussion: """
-      Shows what each node has and what would be lost, and asks. The cluster keeps its id, CA, \
-      keys and names. Workers and the control-plane nodes that answer follow by themselves. The \
-      others are turned away until muster rejoin is run there.
+      Run it on any node, with or without its agent. It changes something only if a majority is \
+      gone for good, or elects no leader after disks were restored, and it asks first. This node \
+      then decides alone. The cluster keeps its id, CA, keys and names. Workers and the \
+      control-plane nodes that answer follow by themselves. The others are turned away until \
+      muster rejoin is run there.
 
-      It also ends a standstill after disks were restored from older copies. It is refused (exit \
-      code 3) while a quorum answers.
+      While a quorum answers, it changes nothing and exits with 3.
 
       Examples:
 
@@ -38,11 +40,16 @@ struct RecoverCommand: AsyncParsableCommand, ReportsFaultTolerance {
   func run() async throws {
     // Unlike `agent.client`, it does not report that there is no leader.
     let client = LocalClient(agent.directory)
-    let plan: RecoveryAnswer = try await client.call(
-      "GET", "/v1/node/recovery", timeout: .seconds(120))
-    // A plan that cannot be carried out would only alarm.
-    let text = plan.obstacle == nil ? plan.text : ""
-    Terminal.out(try Rendering.text(plan, pretty: text, format: output.format.rawValue))
+    let plan: RecoveryAnswer
+    do {
+      plan = try await client.call("GET", "/v1/node/recovery", timeout: .seconds(120))
+    } catch {
+      let guide = RecoveryGuide(try await RecoveryFacts.gather(agent.directory, after: error))
+      try show(RecoveryAnswer(obstacle: "\(error)", guide: guide))
+      // Its advice to start the agent may contradict the guide.
+      throw error is NotRunning ? Failure("no agent answers here, and nothing was changed") : error
+    }
+    try show(plan)
     try plan.requireAllowed(acceptsLoss: acceptLoss)
     guard !dryRun else { return }
     if !yes {
@@ -59,5 +66,16 @@ struct RecoverCommand: AsyncParsableCommand, ReportsFaultTolerance {
         "the agent ended meanwhile. Start it; if muster status then names no leader, run muster "
         + "recover again",
       interrupted: "the agent goes on with the recovery; see: muster status")
+  }
+
+  private func show(_ plan: RecoveryAnswer) throws {
+    let isAllowed = plan.obstacle == nil && (plan.avoidableLoss == nil || acceptLoss)
+    // A plan that cannot be carried out would only alarm.
+    var text = plan.obstacle == nil ? plan.text : ""
+    if let guide = plan.guide {
+      text = guide.foundText + (plan.obstacle == nil ? "\n" + text : guide.lostText)
+      if dryRun || !isAllowed { text += guide.nextText }
+    }
+    Terminal.out(try Rendering.text(plan, pretty: text, format: output.format.rawValue))
   }
 }

@@ -8,7 +8,8 @@ struct Rejoin: AsyncParsableCommand {
     abstract: "Bring this node back into its cluster, which was recovered without it.",
     discussion: """
       It needs no invitation, unless the node was removed or replaced since. The node keeps its \
-      name and gets a new key. Its old log and objects stay in archive/.
+      name and gets a new key. What only this node has is lost to the cluster: the command says \
+      what that is, and keeps the old log and objects in archive/.
 
       Examples:
 

@@ -20,6 +20,13 @@ struct FormationTests {
     try text.write(toFile: path, atomically: true, encoding: .utf8)
   }
 
+  /// Returns the content of `data.mdb` in each folder of the archive whose name has that prefix.
+  private func archivedLogs(_ prefix: String, _ directory: DataDirectory) throws -> [[UInt8]?] {
+    try FileManager.default.contentsOfDirectory(atPath: directory.archive)
+      .filter { $0.hasPrefix(prefix) }
+      .map { try directory.read("\(directory.archive)/\($0)/data.mdb") }
+  }
+
   @Test("A complete new identity replaces the old one, even if some of its files are missing")
   func completeIdentity() throws {
     let directory = try makeDataDirectory()
@@ -68,7 +75,7 @@ struct FormationTests {
       #expect(try NodeFile.load(directory) == file)
       #expect(try directory.read(directory.log + "/data.mdb") == Array("new".utf8))
       #expect(try directory.read(directory.identity + "/node.key") == Array("new".utf8))
-      #expect(try directory.read(archived) == Array("old".utf8))
+      #expect(try archivedLogs("log-000000000000000a", directory) == [Array("old".utf8)])
       #expect(!directory.exists(directory.newLog) && !directory.exists(directory.newIdentity))
     }
   }
@@ -120,8 +127,8 @@ struct FormationTests {
     try write("ca", directory.kubernetes + "/ca.crt")
     if step < 2 { try write("key", directory.kubernetes + "/ca.key") }
     try Formation.recover(directory)
-    #expect(try directory.read(archived) == Array("old".utf8))
-    #expect(!directory.exists(directory.log) && !directory.exists(directory.archive + "/log-a-2"))
+    #expect(try archivedLogs("log-a", directory) == [Array("old".utf8)])
+    #expect(!directory.exists(directory.log))
     #expect(!directory.exists(directory.kubernetes + "/ca.key"))
     #expect(directory.exists(directory.kubernetes + "/ca.crt"))
     #expect(try NodeFile.load(directory)?.roleIndex == 7)

@@ -186,8 +186,9 @@ extension ProgramInTrouble {
         }
         #expect(isNew, "no import was completed")
         let archive = try FileManager.default.contentsOfDirectory(atPath: node.data + "/archive")
-        #expect(archive == ["log-\(own)"])
-        let old = try await node.succeed("events", "--file", node.data + "/archive/log-\(own)")
+        #expect(archive.count == 1)
+        let kept = try #require(node.archived("log-\(own)-before-new-cluster-"))
+        let old = try await node.succeed("events", "--file", kept)
         #expect(old.contains("cluster \(own) with m1"))
       }
     }

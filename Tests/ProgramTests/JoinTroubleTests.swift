@@ -146,7 +146,8 @@ extension ProgramInTrouble {
         let id = try await node.status().cluster
         let joined = try await node.run("join", try await cluster.invitation())
         #expect(joined.code == 0, "\(joined)")
-        let archive = node.data + "/archive/log-\(id)"
+        let archive = try #require(node.archived("log-\(id)-before-join-"))
+        #expect(FileManager.default.fileExists(atPath: archive + "/ca.key"))
         #expect(joined.err.contains("archive the log of this node's own cluster"), "\(joined)")
         #expect(joined.err.contains(archive), "\(joined)")
         #expect(joined.err.contains("local (hostpath) volumes stay on their node"), "\(joined)")

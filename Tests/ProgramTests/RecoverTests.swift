@@ -41,6 +41,20 @@ extension Node {
   }
 }
 
+extension Sandbox {
+  /// Adds a node whose agent has the folder `DATA.disk` mounted in its data directory.
+  fileprivate func addNode(_ name: String, withDiskAt place: String) throws -> Node {
+    let node = addNode(name)
+    for folder in [node.data, node.data + ".disk", "\(node.data)/\(place)"] {
+      try FileManager.default.createDirectory(
+        atPath: folder, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
+    }
+    let mount = "mount --bind \(node.data).disk \(node.data)/\(place) && exec \"$@\""
+    node.launcher = ["/usr/bin/env", "unshare", "--mount", "sh", "-c", mount, "sh"]
+    return node
+  }
+}
+
 extension ProgramInTrouble {
   @Suite("Recovery in place", .serialized)
   struct RecoverTests {
@@ -55,11 +69,13 @@ extension ProgramInTrouble {
         #expect(try await n3.object("kept") == "before")
         let refused = try await n3.run("recover", "--yes")
         #expect(refused.code == 3 && refused.err.contains("nothing was changed"), "\(refused)")
+        #expect(refused.out.hasPrefix("Found: the cluster has a quorum and works"), "\(refused)")
         let (stale, before) = (try await n3.invitation(), try await n3.status())
         let secrets = try ["kubernetes/ca.key", "identity/node.key", "kubeconfig"].map(n3.file)
         for node in [n1, n2] { node.kill() }
 
         try await n3.waitForPlan(0, "any later events and objects that only n1 and n2 had")
+        try await worker.waitForPlan(6, "reaches no leader")
         let declined = try await n3.run("recover", input: "no\n")
         #expect(declined.code == 1 && declined.err.contains("nothing was changed"), "\(declined)")
         try await n3.succeed("recover", "--reason", "fire", input: "yes\n")
@@ -83,7 +99,7 @@ extension ProgramInTrouble {
         #expect(try await n1.run("doctor").out.contains("muster rejoin"))
         try await n1.succeed("rejoin")
         #expect(try await n1.object("kept") == "after")
-        let archive = n1.data + "/archive/log-\(before.cluster)"
+        let archive = try #require(n1.archived("log-\(before.cluster)-before-rejoin-"))
         #expect(try await n1.succeed("events", "--file", archive).contains("datastore.founded"))
         #expect(try await n1.succeed("why", "n1").contains("lost in a recovery"))
         let rotation = try await n3.run("kubernetes", "rotate-ca")
@@ -93,6 +109,62 @@ extension ProgramInTrouble {
         #expect(removed.code == 3 && removed.err.contains("removed or replaced"), "\(removed)")
         try await worker.waitForServers([n1, n3])
         try await n3.succeed("verify", "--cluster")
+      }
+    }
+
+    @Test(
+      "Logs on disks of their own stay there, and what only a lost node has is named and kept",
+      .needsUnshare("--mount", "true"))
+    func ownDisks() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try [("n1", "log"), ("n2", "log/datastore")].map { name, folder in
+          try sandbox.addNode(name, withDiskAt: folder)
+        }
+        let (n1, n2) = (nodes[0], nodes[1])
+        for node in nodes { try await node.start() }
+        try await n1.admit(n2)
+        try await n1.datastore().put("key", "shared")
+        #expect(try await n2.object("key") == "shared")
+        #expect(try await n2.stop() == 0)
+        try await n1.datastore().put("key", "only on n1")
+        n1.kill()
+        try n2.launch()
+        try await n2.waitForPlan(0, "Afterwards")
+        let alone = try await n2.run("leave", "--local", "--dry-run")
+        #expect(alone.err.contains("To keep the cluster instead: muster recover"), "\(alone)")
+        try await n2.succeed("recover", "--yes")
+
+        try n1.launch()
+        try await n1.waitForPlan(1, "the cluster was recovered without n1")
+        let rejoin = try await n1.run("rejoin")
+        let kept = try #require(n1.archived("log-\(try await n2.status().cluster)-before-rejoin-"))
+        #expect(rejoin.err.contains("revision") && rejoin.out.contains(kept), "\(rejoin)")
+        #expect(try await n1.object("key") == "shared")
+        #expect(FileManager.default.fileExists(atPath: n1.data + ".disk/datastore/log-1"))
+        #expect(FileManager.default.fileExists(atPath: n2.data + ".disk/log-1"))
+
+        let (key, cluster) = (try n2.file("kubernetes/ca.key"), try await n2.status().cluster)
+        try await n2.succeed("leave", "--local", "--force")
+        let left = try #require(n2.archived("log-\(cluster)-before-leave-"))
+        #expect(try String(contentsOfFile: left + "/ca.key", encoding: .utf8) == key)
+      }
+    }
+
+    @Test(
+      "Without an agent, recover changes nothing, and its advice brings a node without log back")
+    func withoutAgent() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(2)
+        let node = nodes[1]
+        #expect(try await node.stop() == 0)
+        try await node.waitForPlan(1, "its log is intact")
+        #expect(try await node.run("leave", "--local").code == 1)
+        try FileManager.default.removeItem(atPath: node.data + "/log")
+        let guide = try await node.run("recover", "--yes")
+        #expect(guide.code == 1 && guide.out.contains("\n  muster leave --local"), "\(guide)")
+        try await node.succeed("leave", "--local")
+        try await node.start()
+        #expect(try await node.status().nodes.map(\.name) == ["n2"])
       }
     }
 
@@ -142,7 +214,7 @@ extension ProgramInTrouble {
         let nodes = try await sandbox.startCluster(3)
         let node = nodes[0]
         try await node.datastore().put("key", "value")
-        let archive = "archive/log-\(try await node.status().cluster)-before-recovery"
+        let archive = "archive"
         for other in nodes.dropFirst() { other.kill() }
         // Each time at a later step: with a new log, with a new datastore, and at the switch.
         for path in ["log.new", "log.new/datastore", archive] {

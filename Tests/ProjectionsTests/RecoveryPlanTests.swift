@@ -41,6 +41,9 @@ struct RecoveryPlanTests {
     let (stalled, connected) = (holds { $0.isStalled = true }, worker { $0.hasLeader = true })
     #expect(try plan([2: holds()]).obstacle == nil)
     #expect(try plan([1: led]).obstacle?.contains("has a quorum") == true)
+    let last = RecoveryPlan(
+      on: NodeID(3), applied: cluster, tail: cluster, responses: [NodeID(1): led, NodeID(3): led])
+    #expect(last?.obstacle?.contains("has a quorum") == true)
     #expect(try plan([2: led]).obstacle?.contains("n2 is in contact with a leader") == true)
     #expect(try plan([6: connected]).obstacle?.contains("n6 is in contact") == true)
     #expect(try plan([2: holds(), 3: holds()]).obstacle?.contains("a majority") == true)
@@ -59,6 +62,12 @@ struct RecoveryPlanTests {
     #expect(try plan([2: objects]).avoidableLoss?.hasPrefix("n2 has newer objects") == true)
     #expect(try plan([2: mixed]).avoidableLoss?.hasPrefix("n1 has the newest objects") == true)
     #expect(try plan([1: empty]).avoidableLoss?.contains("Restore a backup") == true)
+  }
+
+  @Test("The plan promises nothing for a worker that did not answer")
+  func silentWorker() throws {
+    let text = try plan([6: .silent]).text
+    #expect(text.contains("n6 did not answer") && !text.contains("the worker follows"))
   }
 
   @Test("The new incarnation is above all that any node has agreed to")

@@ -188,7 +188,8 @@ package final class Daemon: Sendable {
     APIError(
       departure.isByRecovery
         ? "the cluster was recovered without this node, which is turned away: \(departure.summary)."
-          + " To bring it back, run `muster rejoin` here"
+          + " To bring it back, run `muster rejoin` here. Changes that only this node has then"
+          + " stay in archive/; `muster recover` names them"
         : "this node is no member of its cluster any more: \(departure.summary). To make it a "
           + "cluster of its own, run `muster leave` here",
       code: "departed", exitCode: 1)

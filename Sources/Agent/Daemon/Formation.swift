@@ -32,11 +32,14 @@ enum Formation {
 
   /// Finishes what a crash interrupted: moves a complete identity or log to its place.
   static func recover(_ directory: DataDirectory) throws(Failure) {
+    try directory.finishMove()
+    try Repair.finish(in: directory)
     // node.json is the last file of a new identity, written once the node has left its old cluster.
     if directory.exists(directory.newIdentity + "/node.json") {
-      if directory.exists(directory.newLog), directory.exists(directory.log) {
-        let oldCluster = try NodeFile.load(directory)?.cluster ?? "unknown"
-        try directory.archive(directory.log, as: "log-\(oldCluster)")
+      if directory.exists(directory.newLog), directory.hasContent(directory.log) {
+        try directory.archiveLog(
+          of: try NodeFile.load(directory)?.cluster ?? "unknown", before: .newCluster,
+          keepsAuthority: directory.exists(directory.newIdentity + "/kubernetes-ca.key"))
       }
       try removeIdentity(directory.identity, directory)
       try directory.move(directory.newIdentity, to: directory.identity)
@@ -45,14 +48,14 @@ enum Formation {
     try KubernetesFiles(directory).installPending()
     if file.role == .worker {
       // A former control-plane node must not keep the log and the CA's key.
-      try directory.archive(directory.log, as: "log-\(file.cluster)")
+      try directory.archiveLog(of: file.cluster, before: .demotion)
       return try KubernetesFiles(directory).removeKey()
     }
     for path in [directory.workerState, directory.workerStateCopy] where directory.exists(path) {
       try directory.remove(path)
     }
     guard directory.exists(directory.newLog) else { return }
-    if directory.exists(directory.log) {
+    if directory.hasContent(directory.log) {
       // An interrupted step left it incomplete.
       try directory.removeTree(directory.newLog)
     } else {
@@ -122,6 +125,7 @@ enum Formation {
   static func rename(_ old: NodeFile, _ settings: Settings) throws -> NodeFile {
     let directory = settings.dataDirectory
     try old.checkRename(to: settings.name, in: directory, state: directory.recordedState)
+    try directory.requireRoomToArchive()
     try removeIdentity(directory.newIdentity, directory)
     let identity = try NodeIdentity.loadOrCreate(in: directory.newIdentity)
     let objects = try StoredDatastore.open(

@@ -150,7 +150,8 @@ extension Daemon {
   /// Gives a node that is alone a new identity and a new cluster of its own.
   func renewIdentity() async throws {
     let intent = LeaveIntent(
-      command: CommandID.generate().description, cluster: file.cluster, departed: true)
+      command: CommandID.generate().description, cluster: file.cluster, departed: true,
+      change: .newCluster)
     try intent.save(directory)
     try await formNewCluster(intent, notifiesHooks: false)
   }

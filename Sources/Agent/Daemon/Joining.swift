@@ -88,6 +88,7 @@ extension Daemon {
     }
     try await requireNotMember(connection)
     try await requireAlone()
+    try directory.requireRoomToArchive()
     if localJoin.force != true {
       try await requireEmptyDatastore()
       try await requireNoDatastoreClients(to: "join")
@@ -251,12 +252,7 @@ extension Daemon {
     await stopNode()
     let role: NodeFile.LocalRole = intent.worker ? .worker : .controlPlane
     if oldFile.cluster != answer.cluster {
-      if let path = try directory.archive(directory.log, as: "log-\(oldFile.cluster)") {
-        report(
-          ProgressLine(
-            progress: "archive the log of this node's own cluster, its invitations with it: \(path)"
-          ))
-      }
+      try archiveOwnCluster(oldFile.cluster, joining: answer, report: report)
       try KubernetesFiles(directory).remove()
       // This node has promised nothing in the datastore of its new cluster.
       for mark in [directory.datastoreMark, directory.datastoreDoubt] { try directory.remove(mark) }
@@ -271,7 +267,7 @@ extension Daemon {
     newFile.joinedBy = joinedBy
     newFile.departed = nil
     newFile.roleIndex = nil
-    newFile.promisedIncarnation = nil
+    (newFile.promisedIncarnation, newFile.ownRecovery) = (nil, nil)
     newFile.adopt(answer)
     newFile.isArbiter = intent.arbiter
     if let name = intent.name, name != oldFile.name {
@@ -283,7 +279,7 @@ extension Daemon {
     if role == .worker {
       try directory.write(try JSON.encode(answer.endpoints), to: directory.workerState)
       try ProxyArguments.writeDefaults(directory)
-    } else if !directory.exists(directory.log) {
+    } else if !directory.hasContent(directory.log) {
       try prepareEmptyLog(newFile)
     }
     if intent.node == nil {
@@ -303,6 +299,29 @@ extension Daemon {
     try await takeUpRole(
       answer, until: deadline ?? MonotonicClock.now() &+ 60_000_000_000, report: report)
     await announceEndpoints()
+  }
+
+  private func archiveOwnCluster(
+    _ cluster: String, joining answer: JoinAnswer, report: ProgressHandler
+  ) throws {
+    // An operator may have put the new cluster's CA here. A worker must not keep its key.
+    let authority = (try? KubernetesFiles(directory).authorityPEM())?.certificate
+    let isOwn = authority.map { !Self.haveCommonCertificate($0, answer.kubernetesCA) } ?? false
+    if let path = try directory.archiveLog(
+      of: cluster, before: .join, keepsAuthority: isOwn)
+    {
+      report(
+        ProgressLine(
+          progress: "archive the log of this node's own cluster, its invitations "
+            + "\(isOwn ? "and its CA " : "")with it: \(path)"))
+    }
+  }
+
+  private static func haveCommonCertificate(_ one: String, _ other: String?) -> Bool {
+    func certificates(_ text: String) -> Set<Substring> {
+      Set(text.filter { !$0.isWhitespace }.split(separator: "-").filter { $0.count > 64 })
+    }
+    return !certificates(one).isDisjoint(with: certificates(other ?? ""))
   }
 
   func prepareEmptyLog(_ newFile: NodeFile) throws {

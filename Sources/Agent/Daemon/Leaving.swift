@@ -2,7 +2,8 @@
 //
 // The intent is durable before the request is sent. Once the departure is known, from the answer or
 // a verified member, the node gives up the cluster: the log is archived, keys and shared files are
-// deleted, and a new identity forms a new cluster.
+// deleted, and a new identity forms a new cluster. If no other node is known to have the Kubernetes
+// CA, that is archived, too.
 
 import EventLog
 import FoundationEssentials
@@ -30,6 +31,10 @@ struct LeaveIntent: Codable, Sendable {
   var actor: String?
   /// When the node stops asking the cluster; nil from an earlier version.
   var limit: CommandDeadline?
+  /// Whether this node may have the last copy of the Kubernetes CA's key.
+  var keepsAuthority: Bool?
+  /// The change that archives the log; nil for a leave.
+  var change: LogChange?
 
   static func load(_ directory: DataDirectory) throws(Failure) -> LeaveIntent? {
     guard let bytes = try directory.read(directory.leaveIntent) else { return nil }
@@ -68,12 +73,15 @@ extension Daemon {
         command: CommandID.generate().description, cluster: file.cluster, departed: false,
         actor: actor)
     let name = settings.name
+    try directory.requireRoomToArchive()
     switch mode {
     case .starting:
       guard intent.departed else {
         throw Failure("the agent is starting; try again", exitCode: 7)
       }
-    case .departed: intent.departed = true
+    case .departed(let departure):
+      intent.departed = true
+      intent.keepsAuthority = departure.isByRecovery && file.role == .controlPlane
     case .controlPlane, .worker:
       if localLeave.local {
         if await isAlone { throw Refusal.alone(name) }
@@ -83,6 +91,7 @@ extension Daemon {
               + "`muster remove-node \(name)`"))
         await setWithdrawn(true)
         intent.departed = true
+        intent.keepsAuthority = file.role == .controlPlane
       }
     }
     let before = await viewForHooks()
@@ -102,13 +111,23 @@ extension Daemon {
     var intent = intent
     intent.departed = true
     try intent.save(directory)
-    let remains = credentials(of: name, isControlPlane: file.role == .controlPlane)
+    var remains = credentials(of: name, isControlPlane: file.role == .controlPlane)
     let workloads =
       settings.kubernetes == nil
       ? "Workloads on \(name) run until the machine is stopped."
       : "A new Kubernetes starts here. Reboot the machine to clear the network of the old pods."
     report(ProgressLine(progress: "give up the cluster: archive the log, make a new identity"))
-    try await formNewCluster(intent, before: before)
+    if intent.keepsAuthority == true {
+      report(
+        ProgressLine(progress: "archive the Kubernetes CA: this may be the last copy of its key"))
+    }
+    let kept = try await formNewCluster(intent, before: before)
+    if let kept, intent.keepsAuthority == true {
+      remains = [
+        "The old log, the objects and the Kubernetes CA with its key are in \(kept). Delete "
+          + "ca.key there if the old cluster goes on: it still signs certificates."
+      ]
+    }
     report(
       ProgressLine(
         output: "This node has left the cluster and is a cluster of its own again.\n"
@@ -254,9 +273,12 @@ extension Daemon {
   /// - Parameters:
   ///   - before: the old cluster's state for hooks; nil if unknown.
   ///   - notifiesHooks: whether hooks are told of a departure.
+  /// - Returns: the folder in `archive/` with the old log; nil if there was nothing to keep.
+  @discardableResult
   func formNewCluster(
     _ intent: LeaveIntent, before: Document? = nil, notifiesHooks: Bool = true
-  ) async throws {
+  ) async throws -> String? {
+    var kept: String?
     let farewell = departureTrigger(
       .left, index: intent.index, actor: settings.name, before: before)
     if file.cluster == intent.cluster { await saveWaitingHookTriggers() }
@@ -264,8 +286,10 @@ extension Daemon {
     await stopClusterServers()
     if file.cluster == intent.cluster {
       if notifiesHooks { try storeHookTrigger(farewell) }
-      let revision = StoredObjects.revision(in: directory)
-      try directory.archive(directory.log, as: "log-\(intent.cluster)")
+      let revision = StoredObjects.examinedRevision(in: directory) ?? 0
+      kept = try directory.archiveLog(
+        of: intent.cluster, before: intent.change ?? .leave,
+        keepsAuthority: intent.keepsAuthority == true)
       for path in [
         directory.workerState, directory.joinIntent, directory.kubeconfig, directory.provider,
       ] {
@@ -304,6 +328,7 @@ extension Daemon {
     try await startClusterServers()
     try directory.remove(directory.leaveIntent)
     await announceEndpoints()
+    return kept
   }
 
   /// Handles a verified member's notice that this node departed: stops the node and records the

@@ -150,6 +150,11 @@ final class ControlPlane: Sendable {
     guard let clusterID = context.file.clusterID, let nodeID = context.file.nodeID else {
       throw Failure("cannot start: \(context.directory.nodeFile) names no node", exitCode: 65)
     }
+    guard context.directory.hasContent(context.directory.log) else {
+      throw Failure(
+        "cannot start: there is no log in \(context.directory.log). If it has a disk of its own, "
+          + "mount that. Otherwise see: muster recover\(context.directory.option)")
+    }
     try LogExamination.check(context.directory)
     let log: EventLog
     do throws(LogError) {

@@ -36,14 +36,21 @@ extension AppliedState {
     }
     // Until the log here has the recovery, it is unknown who survived it.
     guard directory.recovery == recovery else { return refuse(RecoveryMark?.none) }
-    if let departed = directory.departed(key) { return refuse(NodeFile.DepartureRecord(departed)) }
+    func turnAway(_ departure: NodeFile.DepartureRecord) -> PeerAdmission {
+      var departure = departure
+      if let own = context.file.ownRecovery, own.index == departure.index, departure.isByRecovery {
+        departure.keptRevision = own.revision
+      }
+      return refuse(departure)
+    }
+    if let departed = directory.departed(key) { return turnAway(.init(departed)) }
     let member = directory.member(key)
     if member?.role == .controlPlane { return refuse(recovery) }
     if let since = member?.since, since > recovery.index {
       return refuse(DemotionNotice(workerSince: since))
     }
     // It joined, or was promoted, by an event that is lost.
-    return refuse(NodeFile.DepartureRecord(lostIn: recovery))
+    return turnAway(.init(lostIn: recovery))
   }
 }
 
@@ -69,6 +76,7 @@ extension Daemon {
           .GET, "/v1/membership", at: address, key: entry.key, timeout: .seconds(5)))
       guard answer.cluster == file.cluster, answer.recovery == recovery else { return }
       try prepareRefetch(through: recovery.index, of: node.log.identity)
+      try directory.requireRoomToArchive()
     } catch {
       return logger.warning("the cluster was recovered, but this node cannot follow yet: \(error)")
     }
@@ -101,6 +109,7 @@ extension Daemon {
     try HookLedger.changeRole(after: recovery.index - 1, directory)
     var newFile = file
     newFile.adopt(answer)
+    newFile.ownRecovery = nil
     // The event that gave it its role may be lost, and its index used again.
     newFile.roleIndex = answer.index
     try newFile.save(directory)

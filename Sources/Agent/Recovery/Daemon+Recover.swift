@@ -6,6 +6,7 @@
 // events, `cluster.recovered`, and a copy of its datastore. A crash leaves either the old or the
 // new log in effect.
 
+import Datastore
 import DatastoreNode
 import EventLog
 import History
@@ -39,8 +40,9 @@ extension Daemon {
     if !late.isEmpty {
       lines.append("Still catching up: \(joinedList(late, "and")). See: muster status")
     }
-    let lost = await node.driver.withReplica { replica in event.lost.map(replica.cluster.name) }
-    lines += lost.sorted().map {
+    let cluster = await node.driver.withReplica { $0.cluster }
+    if cluster.apiServers.isEmpty { lines.append(RecoveryPlan.noAPIServer(on: settings.name)) }
+    lines += event.lost.map(cluster.name).sorted().map {
       "If \($0) comes back, run muster rejoin there. If not: muster remove-node \($0)"
     }
     report(ProgressLine(output: lines.joined(separator: "\n")))
@@ -62,6 +64,7 @@ extension Daemon {
     }
     report(ProgressLine(progress: "write the log of incarnation \(event.incarnation)"))
     let hasObjects = plan.rows.contains { $0.name == settings.name && $0.revision != nil }
+    let needed = directory.size(of: directory.log)
     let envelope = Envelope(
       time: max(.now, tail.lastTime), command: .generate(), fingerprint: 0, actor: actor,
       reason: request.reason, event: .clusterRecovered(event))
@@ -71,12 +74,13 @@ extension Daemon {
       Result { try Self.writeLog(in: directory, endingWith: envelope, after: tail, hasObjects) }
     }
     do {
-      if case .success? = written {
+      if case .success(let revision)? = written {
         // The new datastore has no log yet, which would count as damage.
         try directory.remove(directory.datastoreMark)
         try replaceLog()
         // This node's datastore is the only one now, whatever it may have forgotten.
         try directory.remove(directory.datastoreDoubt)
+        try loggingFailure { try recordRecovery(at: event.index + 1, keeping: revision) }
         logger.notice("\(actor) recovered the cluster", metadata: ["index": "\(event.index + 1)"])
       } else {
         try directory.removeNewLog()
@@ -87,9 +91,26 @@ extension Daemon {
       throw error
     }
     guard let written else { throw Failure("the agent is stopping", exitCode: 7) }
-    try written.get()
+    if case .failure(let error) = written { throw explained(error, needing: needed) }
     await announceEndpoints()
     return event
+  }
+
+  /// Stores the last revision that was kept. Lost nodes learn it when they are turned away.
+  private func recordRecovery(at index: UInt64, keeping revision: UInt64?) throws {
+    let directory = directory
+    try state.withLock { state in
+      state.file.ownRecovery = revision.map { .init(index: index, revision: $0) }
+      try state.file.save(directory)
+    }
+  }
+
+  /// Adds the room that a recovery needs to an error, if the disk has less.
+  private func explained(_ error: any Error, needing bytes: Int) -> any Error {
+    guard let lack = lackOfRoom(for: bytes) else { return error }
+    var failure = APIError(describing: error)
+    failure.error += ". Nothing was recovered: \(lack)"
+    return failure
   }
 
   private static var changedMeanwhile: Failure {
@@ -129,10 +150,11 @@ extension Daemon {
   }
 
   /// Creates `log.new` from the log of the stopped node, which must still end with `tail`.
+  /// - Returns: the last revision of the objects that it keeps; nil if there are none.
   private static func writeLog(
     in directory: DataDirectory, endingWith envelope: Envelope, after tail: Cluster,
     _ hasObjects: Bool
-  ) throws {
+  ) throws -> UInt64? {
     try directory.removeNewLog()
     let log = try EventLog.open(directory: directory.log, mode: .readOnly)
     defer { log.close() }
@@ -146,7 +168,8 @@ extension Daemon {
         change: ConfigurationChange(of: envelope.event, in: state), payload: envelope.encoded())
     } progress: { _ in
     }
-    guard tail.datastore != nil else { return }
+    try directory.requireRoomToArchive()
+    guard tail.datastore != nil else { return nil }
     let objects =
       hasObjects
       ? try StoredDatastore.open(directory.datastore, in: directory, orElse: "Nothing was changed")
@@ -154,12 +177,14 @@ extension Daemon {
     try Formation.create(
       objects.map { .copy(of: $0) } ?? .awaitsCopy(after: 0), directory,
       for: NodeID(log.identity.node), founding: index)
+    try directory.requireRoomToArchive()
+    return objects?.store.revision
   }
 
   /// Archives the log with its datastore, and puts `log.new` in its place. After a crash between
   /// the two steps, the next start does the second.
   func replaceLog() throws {
-    try directory.archive(directory.log, as: "log-\(file.cluster)-before-recovery")
+    try directory.archiveLog(of: file.cluster, before: .recovery)
     try directory.move(directory.newLog, to: directory.log)
   }
 

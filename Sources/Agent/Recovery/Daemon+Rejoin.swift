@@ -17,7 +17,8 @@ extension Daemon {
   /// Carries out `muster rejoin`: gets an invitation, gives up the old incarnation, and joins.
   func rejoin(_ request: LocalRejoin, report: @escaping ProgressHandler) async throws {
     let isArbiter = file.isArbiter == true
-    let connection = try await giveUpIncarnation(force: request.force, report: report)
+    let (connection, note) = try await giveUpIncarnation(force: request.force, report: report)
+    defer { if let note { report(ProgressLine(output: note)) } }
     var join = LocalJoin(
       connection: connection, worker: false, dryRun: false, replaces: nil, force: true,
       timeoutSeconds: request.timeoutSeconds)
@@ -32,12 +33,16 @@ extension Daemon {
     }
   }
 
-  /// Returns the connection string with which this node, now alone, can join.
-  private func giveUpIncarnation(force: Bool, report: ProgressHandler) async throws -> String {
+  /// Returns the connection string with which this node, now alone, can join, and a note that says
+  /// where its old objects are.
+  private func giveUpIncarnation(
+    force: Bool, report: ProgressHandler
+  ) async throws -> (connection: String, note: String?) {
     try beginChange("a rejoin")
     defer { endChange() }
     let known = try await lastKnownState()
     let peers = known.nodes.filter { $0.isControlPlane && $0.id != file.nodeID }
+    try directory.requireRoomToArchive()
     var problems: [String] = []
     for peer in peers {
       // A node that runs as a member gives up a working control plane.
@@ -55,12 +60,18 @@ extension Daemon {
           "\(peer.name) has gone on without \(settings.name), which still runs a control plane of "
             + "its own. To give up what changed here since: muster rejoin --force", exitCode: 3)
       }
+      let loss = RecoveryGuide.rejoinLoss(
+        revision: await lastRevision(), kept: file.departed?.keptRevision)
+      report(ProgressLine(progress: "the cluster goes on without \(loss)"))
+      // A side that recovered separately may have replaced the CA.
       let intent = LeaveIntent(
-        command: CommandID.generate().description, cluster: file.cluster, departed: true)
+        command: CommandID.generate().description, cluster: file.cluster, departed: true,
+        keepsAuthority: file.departed == nil && known.rotation != nil, change: .rejoin)
       try intent.save(directory)
       report(ProgressLine(progress: "keep the old log and objects in \(directory.archive)"))
-      try await formNewCluster(intent, notifiesHooks: file.departed == nil)
-      return String(decoding: answer, as: UTF8.self)
+      let kept = try await formNewCluster(intent, notifiesHooks: file.departed == nil)
+      let note = kept.map { "What only this node had is in \($0)" }
+      return (String(decoding: answer, as: UTF8.self), note)
     }
     throw Failure(
       "cannot rejoin, and nothing was changed: no node that \(settings.name) knows has recovered "
@@ -68,6 +79,14 @@ extension Daemon {
         + (file.departed == nil
           ? "" : ". With a string from muster add-node: muster leave, then muster join"),
       exitCode: 3)
+  }
+
+  /// Returns the last revision of this node's objects; nil if it has none that can be read.
+  private func lastRevision() async -> UInt64? {
+    guard case .controlPlane(let node) = mode else {
+      return StoredObjects.examinedRevision(in: directory)
+    }
+    return await node.datastore.storedEnd()?.revision
   }
 
   private func lastKnownState() async throws -> Cluster {

@@ -28,7 +28,7 @@ extension Routes {
 
   private func recoveryCommands(_ router: AgentRouter) {
     route(router, .get, "/v1/node/recovery") { _, _ in
-      try AgentResponse.json(RecoveryAnswer(try await daemon.planRecovery().plan))
+      try AgentResponse.json(try await daemon.recoveryAnswer())
     }
     route(router, .post, "/v1/node/recovery") { request, context in
       let actor = try await requireControlPlane(request, context)

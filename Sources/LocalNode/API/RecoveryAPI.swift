@@ -6,14 +6,21 @@ package import Projections
 /// `GET /v1/node/recovery`: what a recovery on this node would do.
 package struct RecoveryAnswer: Codable, Sendable {
   package var schemaVersion: Int = 1
-  package var nodes: [RecoveryPlan.Row]
-  package var losses: [String]
+  package var nodes: [RecoveryPlan.Row] = []
+  package var losses: [String] = []
   /// Why it is refused in any case.
   package var obstacle: String?
   /// Why it is refused without `--accept-loss`.
   package var avoidableLoss: String?
   /// All of this for people.
-  package var text: String
+  package var text = ""
+  /// What to do, which may be another command; nil from earlier versions.
+  package var guide: RecoveryGuide?
+
+  /// Creates the answer for a node that has no plan.
+  package init(obstacle: String, guide: RecoveryGuide) {
+    (self.obstacle, self.guide) = (obstacle, guide)
+  }
 
   package init(_ plan: RecoveryPlan) {
     (nodes, losses, text) = (plan.rows, plan.losses, plan.text)

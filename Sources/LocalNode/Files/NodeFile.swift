@@ -36,6 +36,20 @@ package struct NodeFile: Codable, Sendable, Equatable {
   package var recovery: RecoveryMark?
   /// The highest incarnation that this node has agreed to.
   package var promisedIncarnation: UInt64?
+  /// The last recovery that this node carried out, if the cluster had objects.
+  package var ownRecovery: OwnRecovery?
+
+  /// What a recovery on this node kept.
+  package struct OwnRecovery: Codable, Sendable, Equatable {
+    /// The index of its `cluster.recovered`.
+    package var index: UInt64
+    /// The last revision of the datastore before it.
+    package var revision: UInt64
+
+    package init(index: UInt64, revision: UInt64) {
+      (self.index, self.revision) = (index, revision)
+    }
+  }
 
   package init(
     cluster: String, node: String, name: String, role: LocalRole, address: String,
@@ -64,6 +78,8 @@ package struct NodeFile: Codable, Sendable, Equatable {
     package var how: String
     /// RFC 3339; nil from earlier versions.
     package var time: String?
+    /// The last revision that the recovery kept; nil unless the recovering node sent the record.
+    package var keptRevision: UInt64?
 
     package init(index: UInt64, actor: String, how: String, time: String? = nil) {
       self.index = index
@@ -151,9 +167,17 @@ extension DataDirectory {
   package var isLogMissing: Bool {
     guard let file = try? NodeFile.load(self), file.role == .controlPlane, file.departed == nil
     else { return false }
-    return ![newLog, newIdentity, joinIntent, leaveIntent].contains { exists($0) }
-      && !exists(log + "/data.mdb")
+    return !hasUnfinishedChange && !exists(log + "/data.mdb")
   }
+
+  /// Whether the next start finishes or undoes a change of the log or the identity.
+  package var hasUnfinishedChange: Bool {
+    hasUnfinishedMove
+      || [newLog, newIdentity + "/node.json", joinIntent, leaveIntent].contains { exists($0) }
+  }
+
+  /// Whether `log/` may have only a part of its files, until the next start.
+  package var hasUnfinishedMove: Bool { exists(logInRepair) || exists(discardMark) }
 }
 
 extension NodeFile.DepartureRecord {
