@@ -109,6 +109,11 @@ package struct RemoteDatastore: Sendable {
   /// The most records of one answer.
   private static let pageSize = 500
 
+  /// Returns how many records to ask for after an answer, so that the next has about 16 MiB.
+  static func limit(after records: Int, of bytes: Int) -> Int {
+    max(1, min(pageSize, 4 * records, records * (16 << 20) / max(1, bytes)))
+  }
+
   /// Passes all records to `body`, in the order of their keys and many at a time.
   /// - Parameter revision: The revision to read; 0 for the newest.
   /// - Returns: The revision that was read.
@@ -149,7 +154,7 @@ package struct RemoteDatastore: Sendable {
       }
       try await body(records)
       guard hasMore, let last = records.last else { return revision }
-      next = last.key + [0]
+      (next, limit) = (last.key + [0], Self.limit(after: records.count, of: answer.count))
     }
   }
 

@@ -92,6 +92,12 @@ private final class ClientCalls: ChannelInboundHandler {
     let timeout: Scheduled<Void>
     let maxBytes: Int
     var received = ByteBuffer()
+
+    /// Whether the answer is too large, which its first five bytes announce.
+    var isTooLarge: Bool {
+      let announced = received.getInteger(at: received.readerIndex + 1, as: UInt32.self) ?? 0
+      return max(Int(announced), received.readableBytes) > maxBytes
+    }
   }
 
   private let authority: String
@@ -105,6 +111,9 @@ private final class ClientCalls: ChannelInboundHandler {
 
   /// How much a server may send ahead in one call.
   private static let window = 4 << 20
+  /// Raises the connection's window from 65,535 bytes to almost the largest one. What the server
+  /// has sent ahead for a cancelled call is dropped unseen, and so is never given back.
+  private static let connectionWindow = Int(Int32.max) - window
 
   init(authority: String, isEncrypted: Bool, loop: any EventLoop) {
     self.authority = authority
@@ -151,6 +160,7 @@ private final class ClientCalls: ChannelInboundHandler {
     guard let context, context.channel.isActive, failure == nil else {
       return loop.makeFailedFuture(failure ?? ChannelError.ioOnClosedChannel)
     }
+    if lastStream < 0 { giveBack(Self.connectionWindow, [.rootStream]) }
     lastStream += 2
     let stream = HTTP2StreamID(lastStream)
     let answer = loop.makePromise(of: [UInt8].self)
@@ -203,9 +213,7 @@ private final class ClientCalls: ChannelInboundHandler {
       guard case .byteBuffer(var bytes) = data.data else { return }
       giveBack(bytes.readableBytes, data.endStream ? [.rootStream] : [.rootStream, frame.streamID])
       calls[frame.streamID]?.received.writeBuffer(&bytes)
-      if let call = calls[frame.streamID], call.received.readableBytes > call.maxBytes {
-        cancel(frame.streamID, .answerTooLarge)
-      }
+      if calls[frame.streamID]?.isTooLarge == true { cancel(frame.streamID, .answerTooLarge) }
     case .rstStream(let code):
       end(frame.streamID, .failure(GRPCStatus(14, "the server ended the call: \(code)")))
     default: break

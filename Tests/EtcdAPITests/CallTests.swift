@@ -21,6 +21,24 @@ extension DatastoreAPI {
       }
     }
 
+    @Test("A client goes on after answers that were too large for it")
+    func tooLargeAnswer() async throws {
+      try await withDatastore { datastore, writer in
+        try await writer.put("a", [UInt8](repeating: 1, count: 300_000))
+        let client = try await EtcdClient.connect(to: .socket(path: datastore.socket))
+        var request = ProtobufWriter()
+        request.add(1, "a")
+        let (method, bytes) = ("/etcdserverpb.KV/Range", request.bytes)
+        for _ in 0..<5 {
+          await #expect(throws: GRPCStatus.answerTooLarge) {
+            try await client.call(method, bytes, maxBytes: 1000)
+          }
+        }
+        #expect(try await client.call(method, bytes).count > 300_000)
+        await client.close()
+      }
+    }
+
     @Test("Reads at a compacted and at a future revision fail with etcd's texts, others go on")
     func unreadableRevisions() async throws {
       try await withDatastore { _, client in
