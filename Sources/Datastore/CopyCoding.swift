@@ -28,7 +28,7 @@ extension Record {
       default: break
       }
     }
-    guard !key.isEmpty, (1...modified).contains(created), modified <= Int64.max else {
+    guard !key.isEmpty, created > 0, created <= modified, modified <= Int64.max else {
       throw MalformedMessage("a record has no key or no revision")
     }
     self.init(
