@@ -38,10 +38,23 @@ package struct StoredDatastore {
     (store, index) = (replica.store, replica.position.index)
   }
 
-  /// How much higher the revision of a new cluster's datastore is. Clients may know revisions that
-  /// only lost nodes had. They must read everything again, and never take a new revision for an old
-  /// one.
-  private static let revisionGap: Revision = 1_000_000_000
+  /// Returns the revision at which a datastore goes on after a loss.
+  ///
+  /// Clients may know revisions that only lost nodes had, or that an earlier restore of the same
+  /// backup gave out. They must read everything again, and never take a new revision for an old
+  /// one. So the revision is the time in microseconds, which rises faster than any datastore's
+  /// revision. A clock that is not set, or is behind, leaves a gap of a billion instead.
+  /// - Parameters:
+  ///   - known: The last revision that the files have.
+  ///   - milliseconds: The time since 1970.
+  package static func firstRevision(after known: Revision, at milliseconds: Int64) -> Revision {
+    // The years 2025 to 2255. Later revisions would be too large for many readers of JSON.
+    guard (1_735_689_600_000..<9_000_000_000_000).contains(milliseconds),
+      Revision(milliseconds) * 1000 > known + 1_000_000
+    else { return known + 1_000_000_000 }
+    return Revision(milliseconds) * 1000
+  }
+
   /// The bytes of a copy that stay in memory until they are written.
   private static let flushSize = 8 << 20
 
@@ -52,10 +65,12 @@ package struct StoredDatastore {
   ///   - old: The content to begin with. If nil, the datastore refuses clients until an operator
   ///     has loaded a copy.
   ///   - known: The last revision that clients may know, if `old` is nil.
+  ///   - milliseconds: The time since 1970.
   ///   - copy: Passes the parts of a copy to begin with, if `old` is nil.
   package static func create(
     in directory: String, for node: PeerID, founding: UInt64, from old: StoredDatastore?,
-    after known: Revision = 0, loading copy: (((LoadRequest) throws -> Void) throws -> Void)? = nil
+    after known: Revision = 0, at milliseconds: Int64 = 0,
+    loading copy: (((LoadRequest) throws -> Void) throws -> Void)? = nil
   ) throws {
     try RecordFolders.create(directory)
     let folder = try RecordFolders(in: directory).current
@@ -64,7 +79,7 @@ package struct StoredDatastore {
     defer { records.close() }
     var empty = Store.Summary()
     empty.copy = Store.awaitedCopy
-    empty.revision = known + revisionGap
+    empty.revision = firstRevision(after: known, at: milliseconds)
     empty.compacted = empty.revision
     var position = DatastorePosition(
       configuration: Configuration(voters: [node]), rolesIndex: founding)
@@ -80,7 +95,7 @@ package struct StoredDatastore {
     }
     var flush = store.takeFlush()
     if !store.isLoading {
-      flush.summary.revision += revisionGap
+      flush.summary.revision = firstRevision(after: store.revision, at: milliseconds)
       flush.summary.compacted = flush.summary.revision
     }
     try records.write(flush, position: position.encoded())

@@ -109,7 +109,7 @@ enum Formation {
     do {
       try StoredDatastore.create(
         in: directory.newLog + "/datastore", for: node.rawValue, founding: index, from: old,
-        after: known, loading: objects)
+        after: known, at: Timestamp.now.milliseconds, loading: objects)
     } catch {
       throw Failure("cannot create the datastore in \(directory.newLog): \(error)")
     }

@@ -93,7 +93,8 @@ extension DatastoreMember {
       else { throw Failure("the files of this node's datastore are not damaged") }
       _ = try archiveFiles()
       try StoredDatastore.create(
-        in: context.directory.datastore, for: node.rawValue, founding: founding.index, from: nil)
+        in: context.directory.datastore, for: node.rawValue, founding: founding.index, from: nil,
+        at: Timestamp.now.milliseconds)
       state.value.isDamaged = false
       start(founding, roles)
     }.get()
