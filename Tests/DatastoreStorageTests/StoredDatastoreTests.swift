@@ -1,6 +1,7 @@
 import Datastore
 import DatastoreNode
 import DatastoreStorage
+import Foundation
 import Raft
 import Replication
 import Testing
@@ -83,6 +84,84 @@ struct StoredDatastoreTests {
     // Clients that know a revision of a lost node must read everything again.
     #expect(copy.store.compacted == copy.store.revision && copy.store.revision > 1_000_000)
     #expect(copy.index == 1, "a node that joins gets the records and not only the log")
+  }
+
+  @Test("never goes on at a revision that an earlier restore or recovery gave out")
+  func revisions() {
+    var (now, seen): (Int64, Revision) = (1_800_000_000_000, 40)
+    // The same backup twice, a recovery of the result, and the backup again.
+    for isRecovery in [false, false, true, false] {
+      let first = StoredDatastore.firstRevision(after: isRecovery ? seen - 500 : 40, at: now)
+      #expect(first > seen && first < 1 << 53)
+      (now, seen) = (now + 5000, first + 100_000)
+    }
+    for wrong in [0, -1, now - 86_400_000, .max] {
+      #expect(StoredDatastore.firstRevision(after: seen, at: wrong) == seen + 1_000_000_000)
+    }
+  }
+
+  /// Writes two keys to the records, and three more only to the log.
+  private func fill(_ directory: String) throws -> [String: Revision] {
+    var voter = try Voter(in: directory)
+    for key in ["old-1", "old-2"] { try voter.put(key) }
+    try voter.flush()
+    for key in ["new-1", "new-2", "new-3"] { try voter.put(key) }
+    defer { voter.records.close() }
+    return try contents(voter.replica.store)
+  }
+
+  /// Returns the revision of each readable object, after it has checked the value.
+  private func salvage(
+    _ directory: String
+  ) throws -> (objects: [String: Revision], lost: [String]) {
+    let salvaged = try SalvagedDatastore(directory: directory)
+    var objects: [String: Revision] = [:]
+    let damaged = try salvaged.store.forEachReadable { record in
+      #expect(Array(record.value) == Array("value of ".utf8) + record.key)
+      objects[String(decoding: record.key, as: UTF8.self)] = record.id.revision
+    }
+    return (objects, salvaged.losses + damaged.map { String(decoding: $0, as: UTF8.self) })
+  }
+
+  @Test("loses nothing by one damaged byte of its log, and by more only what follows")
+  func damagedLog() throws {
+    let folder = try TemporaryFolder()
+    let (all, url) = (try fill(folder.path), URL(filePath: folder.path + "/log-1"))
+    let log = try Data(contentsOf: url).prefix(16 * 4096)
+    let end = try #require(log.firstRange(of: Data("value of new-2".utf8))).upperBound
+    let batch = end / 4096 * 4096..<end
+    for place in batch {
+      var bytes = log
+      bytes[place] ^= UInt8(1 + place % 255)
+      try bytes.write(to: url)
+      let found = try salvage(folder.path)
+      try #require(found.objects == all && found.lost.isEmpty, "\(place): \(found)")
+    }
+    var bytes = log
+    // The records have the entries of the first batch.
+    for range in [0..<4096, batch] { bytes.resetBytes(in: range) }
+    try bytes.write(to: url)
+    let found = try salvage(folder.path)
+    #expect(found.objects == all.filter { $0.value <= 4 })
+    #expect(found.lost == ["the changes after revision 4 are lost"])
+  }
+
+  @Test("loses at most one object by a damaged byte of its records, and names it")
+  func damagedRecords() throws {
+    let folder = try TemporaryFolder()
+    let (all, url) = (try fill(folder.path), URL(filePath: folder.path + "/records-1/data.mdb"))
+    let records = try Data(contentsOf: url)
+    var counts: Set<Int> = []
+    // The name is in the table of the keys, in the record, and in its value.
+    for range in records.prefix(128 << 10).ranges(of: Data("old-1".utf8)) {
+      var bytes = records
+      bytes[range.lowerBound] ^= 64
+      try bytes.write(to: url)
+      let found = try salvage(folder.path)
+      #expect(found.objects == all.filter { !found.lost.contains($0.key) })
+      counts.insert(found.lost.count)
+    }
+    #expect(counts == [0, 1])
   }
 
   @Test("refuses clients if a new cluster begins without objects")

@@ -63,11 +63,34 @@ package enum StoredObjects {
     return answer.map { $0.state == .empty } ?? (try? read(directory))?.awaitsCopy ?? false
   }
 
+  /// Reads the files of a datastore that does not run, also if they are damaged.
+  /// - Returns: the objects, and what is wrong with the files, in words.
+  /// - Throws: `Failure` if it has no datastore, or nothing of it can be read.
+  package static func salvage(
+    _ directory: DataDirectory
+  ) throws(Failure) -> (store: Store, damage: [String]) {
+    try directory.requireReadable()
+    guard let damage = try LogExamination.datastoreDamage(of: directory, isWhole: true) else {
+      return (try read(directory), [])
+    }
+    LogReading.reportDamage(of: directory.datastore, advice: advice)
+    do {
+      let salvaged = try SalvagedDatastore(directory: directory.datastore)
+      return (salvaged.store, [damage] + salvaged.losses)
+    } catch {
+      throw Failure(
+        "cannot read the datastore in \(directory.datastore): \(error). \(advice)", exitCode: 65)
+    }
+  }
+
+  private static let advice =
+    "If there is no other control-plane node to run the command on, go back to a backup: muster "
+    + "restore FILE"
+
   /// Reads what a node has, with or without a running agent.
   /// - Throws: `Failure` if it has no datastore, or one that cannot be read.
   package static func read(_ directory: DataDirectory) throws(Failure) -> Store {
     try directory.requireReadable()
-    let advice = "Run the command on another control-plane node"
     LogReading.reportDamage(of: directory.datastore, advice: advice)
     guard
       let stored = try StoredDatastore.open(directory.datastore, in: directory, orElse: advice)
