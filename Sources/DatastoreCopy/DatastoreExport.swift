@@ -10,6 +10,8 @@ package struct DatastoreExport: Sendable {
   package private(set) var content = ContentSummary()
   /// Keys whose values are damaged, so that they are missing here.
   package private(set) var damagedKeys: [Key] = []
+  /// What is wrong with the files that were read; empty if they are intact.
+  package private(set) var damage: [String] = []
   /// The address of an API server that uses the datastore. Each renews a key with a lease of 15 s,
   /// and removes it when it stops.
   private(set) var apiServer: String?
@@ -46,12 +48,13 @@ package struct DatastoreExport: Sendable {
 
   /// Writes the intact records of a store that no node serves.
   package static func write(
-    _ store: Store, to write: ([UInt8]) throws -> Void
+    _ store: Store, damage: [String] = [], to write: ([UInt8]) throws -> Void
   ) throws -> DatastoreExport {
     if store.isLoading {
       throw Failure("this node has only a part of a copy, which no client can use", exitCode: 7)
     }
     var export = DatastoreExport()
+    export.damage = damage
     for (id, lease) in store.leases { export.leases[id] = lease.terms.seconds }
     try export.begin(at: store.revision, write)
     var bytes: [UInt8] = []

@@ -21,6 +21,8 @@ enum ExportFormat {
   static let digestSize = 32
   /// The largest piece. A record has less than 2 MiB in muster, but may have more in etcd.
   static let maxPiece = 64 << 20
+  /// The revisions at which a datastore can go on.
+  static let revisions: ClosedRange<Revision> = 1...1 << 62
 
   enum Kind: UInt8 {
     case start = 1

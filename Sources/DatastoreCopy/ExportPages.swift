@@ -44,12 +44,15 @@ package struct ExportPages {
       }
       rest = rest[content.endIndex...]
       switch kind {
-      case .start: revision = ExportFormat.number(content)
+      case .start: revision = max(revision, ExportFormat.number(content))
       case .lease:
         let lease = ExportFormat.lease(content)
         leases[lease.id] = lease.seconds
       case .record: add(try Record(message: content), at: size + content.startIndex, size: length)
       case .end: total = ExportFormat.number(content)
+      }
+      guard ExportFormat.revisions.contains(revision) else {
+        throw Failure("the objects have a revision that is not valid", exitCode: 65)
       }
     }
   }

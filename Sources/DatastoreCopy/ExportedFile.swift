@@ -54,21 +54,24 @@ package final class ExportedFile {
   package init(checking file: ReadableFile) throws(Failure) {
     self.file = file
     var reader = PieceReader(file)
-    guard try reader.take(ExportFormat.firstLine.count) == ExportFormat.firstLine[...] else {
-      throw Failure(
-        "\(file.path) is not what muster datastore export writes, or a newer version wrote it",
-        exitCode: 65)
+    let beginning = try reader.take(ExportFormat.firstLine.count)
+    guard beginning == ExportFormat.firstLine[...] else {
+      throw Self.noExport(file.path, beginning: beginning)
     }
+    var known: Set<LeaseID> = [0]
     var lastKey: Key = []
     var count: UInt64?
     while count == nil {
       let (kind, content, offset) = try reader.piece()
       switch kind {
       case .start: revision = ExportFormat.number(content)
-      case .lease: leases.append(ExportFormat.lease(content))
+      case .lease:
+        let lease = ExportFormat.lease(content)
+        leases.append(lease)
+        known.insert(lease.id)
       case .record:
         guard let record = try? Record(message: content), record.id.revision <= revision,
-          lastKey.span.compare(to: record.key.span) < 0
+          lastKey.span.compare(to: record.key.span) < 0, known.contains(record.fields.lease)
         else { throw reader.damage("a record is not valid or not in its place") }
         lastKey = record.key
         entries.append(Entry(revision: record.id.revision, offset: offset, size: content.count))
@@ -81,8 +84,23 @@ package final class ExportedFile {
     guard try reader.take(ExportFormat.digestSize) == digest[...], try reader.isAtEnd,
       count == UInt64(entries.count)
     else { throw reader.damage("its SHA-256 or the number of its records is wrong") }
+    guard ExportFormat.revisions.contains(revision), entries.allSatisfy({ $0.revision <= revision })
+    else { throw reader.damage("its revision is not valid") }
     content.finish()
     entries.sort { ($0.revision, $0.offset) < ($1.revision, $1.offset) }
+  }
+
+  private static func noExport(_ path: String, beginning: ArraySlice<UInt8>) -> Failure {
+    let text =
+      if beginning.starts(with: "muster backup".utf8) {
+        "is a backup of a whole cluster, and nothing was changed. To go back to it, stop muster on "
+          + "all control-plane nodes, and run on one of them: muster restore FILE"
+      } else if beginning.starts(with: "muster-history".utf8) {
+        "is an exported history, which has no objects. Use: muster import FILE --seed"
+      } else {
+        "is not what muster datastore export writes, or a newer version wrote it"
+      }
+    return Failure("\(path) \(text)", exitCode: 65)
   }
 
   /// Opens a file that has the intact pages of an export, to `load` it.
