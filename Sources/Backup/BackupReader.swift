@@ -19,11 +19,20 @@ struct BackupReader {
   private var parts: [String: PartIndex] = [:]
   /// The number of bytes that belong to no intact block.
   private(set) var damagedBytes: Int
+  /// The search in a larger file takes noticeable time.
+  private static let quickSearchSize = 32 << 20
 
   /// Checks the whole file.
   /// - Parameter secret: called once the file is known to be a backup.
   /// - Throws: `Failure` with exit code 4 if the secret is wrong, and 65 if the file is no backup.
-  init(_ path: String, secret: () throws -> BackupSecret) throws {
+  init(
+    _ path: String, report: (String) -> Void = { _ in }, secret: () throws -> BackupSecret
+  ) throws {
+    guard path != "-" else {
+      throw Failure(
+        "a backup is read more than once, so it cannot come from standard input. Save it to a "
+          + "file, and name that", exitCode: 2)
+    }
     guard let status = FileStatus(path, followingLinks: true) else {
       throw Failure.system("read", path)
     }
@@ -31,11 +40,14 @@ struct BackupReader {
       throw Failure("\(path) is not a file. Name one file that muster backup wrote", exitCode: 2)
     }
     let (file, size) = (try ReadableFile(path), Int(status.size))
-    guard let first = try Self.header(in: file, 0..<size)?.header else {
-      throw Self.noBackup(path, beginning: try file.read(at: 0, count: min(size, 32)))
+    let beginning = try file.read(at: 0, count: min(size, 32))
+    if !beginning.starts(with: BlockHeader.marker), size > Self.quickSearchSize {
+      report("\(path) does not begin like a backup; searching its \(size >> 20) MiB for one")
     }
-    let (key, check) = try secret().derive(salt: first.salt)
-    guard check == first.check else {
+    guard let first = try Self.header(in: file, 0..<size)?.header else {
+      throw Self.noBackup(path, beginning: beginning)
+    }
+    guard let key = try secret().key(of: first) else {
       throw Failure(
         "the passphrase or key is not that of \(path), and nothing was changed. Give the one "
           + "that it was taken with: --key-file FILE, or --passphrase", exitCode: 4)

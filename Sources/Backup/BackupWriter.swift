@@ -11,9 +11,10 @@ final class BackupWriter {
   /// The number of bytes written so far.
   private(set) var size: UInt64 = 0
 
-  init(_ secret: BackupSecret, to output: @escaping ([UInt8]) throws -> Void) throws {
+  /// - Parameter secret: the `text` of a `BackupSecret`.
+  init(_ secret: [UInt8], to output: @escaping ([UInt8]) throws -> Void) throws {
     salt = Random.bytes(BlockHeader.saltSize)
-    (key, check) = try secret.derive(salt: salt)
+    (key, check) = try BackupSecret.derive(secret, salt: salt)
     self.output = output
   }
 

@@ -7,25 +7,27 @@ import Testing
 @Suite struct BackupFileTests {
   private static let blocks = ["first secret", "second secret", "third"].map { Array($0.utf8) }
 
-  private func key(_ digit: Character = "a") throws -> BackupSecret {
-    try BackupSecret(Array(String(repeating: digit, count: 64).utf8), origin: "the key")
+  private static let digits = String(repeating: "a", count: 64)
+
+  private func key(_ text: String = digits) throws -> BackupSecret {
+    try BackupSecret(Array(text.utf8), origin: "the key")
   }
 
   /// Returns the encrypted blocks of a part, and its end.
   private func written(copies: Int = 1) async throws -> [[UInt8]] {
     var output: [[UInt8]] = []
-    let writer = try BackupWriter(try key()) { output.append($0) }
+    let writer = try BackupWriter(try key().text) { output.append($0) }
     for _ in 0..<copies { try await writer.write("part") { try Self.blocks.forEach($0) } }
     return output
   }
 
   private func read(
-    _ file: some Sequence<UInt8>, key digit: Character = "a"
+    _ file: some Sequence<UInt8>, key text: String = digits
   ) throws -> (blocks: [[UInt8]], isComplete: Bool) {
     let url = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)
     try Data(file).write(to: url)
     defer { try? FileManager.default.removeItem(at: url) }
-    let reader = try BackupReader(url.path) { try key(digit) }
+    let reader = try BackupReader(url.path) { try key(text) }
     var blocks: [[UInt8]] = []
     try reader.read("part") { blocks.append($0) }
     return (blocks, reader.isComplete("part"))
@@ -64,7 +66,7 @@ import Testing
   func secrecy() async throws {
     let file = Array(try await written().joined())
     for word in ["secret", "part"] { #expect(file.firstRange(of: Array(word.utf8)) == nil) }
-    let wrong = #expect(throws: Failure.self) { try read(file, key: "b") }
+    let wrong = #expect(throws: Failure.self) { try read(file, key: "another secret") }
     let cut = #expect(throws: Failure.self) { try read(file.prefix(20)) }
     #expect(wrong?.exitCode == 4 && cut?.exitCode == 65)
   }
@@ -76,6 +78,36 @@ import Testing
       try BackupSecret(Array("only for this test\r\n".utf8), origin: "the passphrase")
     }
     #expect(backup.losses.isEmpty && backup.manifest.hasObjects)
+  }
+
+  @Test("A secret is the same after an editor or another keyboard")
+  func copiesOfSecret() throws {
+    for secret in [Self.digits, "gr\u{fc}ne \u{c4}pfel, s\u{fc}\u{df}"] {
+      let texts = [
+        secret + " \n", "\t" + secret, "\u{feff}\(secret)\r\n",
+        secret.replacing("\u{fc}", with: "u\u{308}"),
+      ]
+      let wide = Array("\u{feff}\(secret)\r\n".utf16)
+      let copies =
+        texts.map { Array($0.utf8) }
+        + [wide, wide.map(\.byteSwapped)].map { $0.flatMap { [UInt8($0 & 255), UInt8($0 >> 8)] } }
+      for copy in copies {
+        #expect(try BackupSecret(copy, origin: "").text == Array(secret.utf8), "\(copy)")
+      }
+    }
+    let random: [UInt8] = [32, 0xc3] + Array(0x80..<0x90) + [32]
+    #expect(try BackupSecret(random, origin: "").text == random)
+  }
+
+  @Test("A backup whose key had a blank opens with that key, and with the right one")
+  func keyOfEarlierRelease() async throws {
+    var file: [UInt8] = []
+    let writer = try BackupWriter(Array((Self.digits + " ").utf8)) { file += $0 }
+    try await writer.write("part") { try $0([1]) }
+    #expect(try read(file).isComplete)
+    for flawed in [Self.digits + "\t", " gru\u{308}ne Birnen"] {
+      #expect(try key(flawed + "\n").spellings.contains(Array(flawed.utf8)))
+    }
   }
 
   @Test("A restore writes only where backups read")
