@@ -57,18 +57,7 @@ extension Daemon {
     }
     // This node may have joined the new cluster meanwhile.
     var alerts = successor.flatMap { $0.proof.source == cluster ? [$0.alert] : nil } ?? []
-    if !running.isEmpty, let source = predecessor.withLock({ $0?.proof.source }) {
-      let verb = running.count == 1 ? "still runs as a member" : "still run as members"
-      alerts.append(
-        Alert(
-          kind: Alert.predecessor,
-          text: "\(joinedList(running, "and")) \(verb) of cluster \(source), whose history this one"
-            + " (\(file.cluster)) continues",
-          fix:
-            "muster leave --local on \(joinedList(running, "and")), then muster join there with a"
-            + " string from muster add-node here; to keep cluster \(source) instead, stop this"
-            + " agent"))
-    }
+    if let alert = predecessor.withLock({ $0 })?.alert(running: running) { alerts.append(alert) }
     return alerts
   }
 
@@ -177,6 +166,28 @@ extension Daemon {
         command: CommandID.generate().description, uses: 1, ttlSeconds: 600, role: "worker",
         token: nil), actor: settings.name, timeout: .seconds(10))
     return "\(settings.clusterAddress)/\(invitation.workerToken ?? "")/\(invitation.check)"
+  }
+}
+
+extension Succession {
+  /// Returns the alert about machines that still run in the old cluster; nil if there are none.
+  func alert(running: [String]) -> Alert? {
+    guard !running.isEmpty else { return nil }
+    // Workers follow only a proof that a node of their control plane has signed.
+    let isSigned = proof.isSigned(byOneOf: Set(machines.compactMap { Digest($0.key) }))
+    let workers = machines.filter { isSigned && !$0.isControlPlane }.map(\.name)
+    let others = running.filter { !workers.contains($0) }
+    let fix =
+      others.isEmpty
+      ? "wait: workers join by themselves two minutes after they lost their old control plane"
+      : "muster leave --local on \(joinedList(others, "and")), then muster join there with a "
+        + "string from muster add-node here; to keep cluster \(proof.source) instead, stop this "
+        + "agent"
+    let verb = running.count == 1 ? "still runs as a member" : "still run as members"
+    return Alert(
+      kind: Alert.predecessor,
+      text: "\(joinedList(running, "and")) \(verb) of cluster \(proof.source), whose history this "
+        + "one (\(proof.cluster)) continues", fix: fix)
   }
 }
 
