@@ -336,7 +336,10 @@ let package = Package(
       swiftSettings: settings),
     .testTarget(
       name: "BackupTests",
-      dependencies: ["Agent", "Backup", "Datastore", "DatastoreCopy", "LocalNode", "Membership"],
+      dependencies: [
+        "Agent", "Backup", "Datastore", "DatastoreCopy", "LocalNode", "Membership", "Projections",
+        "Raft", "Transport", .product(name: "Crypto", package: "swift-crypto"),
+      ],
       swiftSettings: settings),
     .testTarget(name: "TransportTests", dependencies: ["Transport"], swiftSettings: settings),
     .testTarget(

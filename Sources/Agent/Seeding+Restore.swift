@@ -2,6 +2,7 @@
 
 package import Datastore
 package import LocalNode
+package import Membership
 package import Transport
 
 /// What a new cluster takes from a backup.
@@ -11,6 +12,7 @@ package struct RestoredContent {
 
   let history: String?
   let signer: NodeIdentity?
+  let release: KubernetesRelease?
   let datastore: Formation.FirstDatastore
   private let moves: [(from: String, to: String)]
 
@@ -18,14 +20,16 @@ package struct RestoredContent {
   /// - Parameters:
   ///   - history: the path of the exported history; nil if it is lost.
   ///   - signer: the old node's key, which proves the succession to workers.
+  ///   - release: that of Kubernetes, in case the history is lost.
   ///   - objects: nil if the datastore has to wait for them.
   ///   - moves: the other files, and their places in the data directory.
   package init(
-    history: String?, signer: NodeIdentity?, hasDatastore: Bool, objects: Objects?,
-    moves: [(from: String, to: String)]
+    history: String?, signer: NodeIdentity?, release: KubernetesRelease?, hasDatastore: Bool,
+    objects: Objects?, moves: [(from: String, to: String)]
   ) {
     self.history = history
     self.signer = signer
+    self.release = release
     datastore = objects.map { .loaded($0) } ?? (hasDatastore ? .awaitsCopy(after: 0) : .later)
     self.moves = moves
   }
@@ -50,14 +54,20 @@ extension Seeding {
         let reader = try await HistoryReader.open(directory, file: history)
         _ = try seeding.writeNewFiles(reader.history, of: reader, nil, reason: reason) { _ in }
       } else {
+        let identity = try NodeIdentity.loadOrCreate(in: directory.newIdentity)
+        try seeding.inherit(content.release)
         _ = try Formation.form(
-          settings, identity: try NodeIdentity.loadOrCreate(in: directory.newIdentity),
-          into: directory.newIdentity, datastore: content.datastore,
+          settings, identity: identity, into: directory.newIdentity, datastore: content.datastore,
           beforeSwitch: { try content.install(in: directory) })
       }
     } catch {
+      // LMDB reports a write that did not fit as an error of the disk.
+      let isFull = DiskSpace(at: directory.path).map { $0.free < 1 << 20 } ?? false
       try? seeding.removeNewFiles()
-      throw error
+      guard isFull else { throw error }
+      throw Failure(
+        "the disk of \(directory.path) is full. Make room for about three times the backup's size, "
+          + "and restore again")
     }
     try Formation.recover(directory)
     guard let node = try NodeFile.load(directory) else {

@@ -206,6 +206,7 @@ package struct Seeding {
         (beginning.source, beginning.time) = (state.id.description, state.lastTime.rfc3339)
         members = state.nodes.filter { $0.isActive && !$0.record.isKeyless }
         hadDatastore = state.datastore != nil
+        try inherit(state.oldestAPIServerRelease)
         let event = Event.clusterImported(
           ClusterImported(
             cluster: cluster, first: Formation.firstNode(node, key: key, settings),
@@ -239,6 +240,14 @@ package struct Seeding {
     try NodeFile(cluster: cluster, firstNode: node, settings).save(
       directory, into: directory.newIdentity)
     return (beginning, succession.machines)
+  }
+
+  /// Records the old cluster's release of Kubernetes, from which the new one may go on as in an
+  /// upgrade.
+  func inherit(_ release: KubernetesRelease?) throws(Failure) {
+    guard let release else { return }
+    try directory.write(
+      Array("\(release)\n".utf8), to: DataDirectory.inheritedReleasePath(in: directory.newIdentity))
   }
 
   /// Returns the datastore with which the new cluster begins: that beside the old log, if it has

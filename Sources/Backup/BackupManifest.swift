@@ -26,6 +26,10 @@ struct BackupManifest: Codable {
   /// False also for a datastore that waits for its objects.
   var hasObjects: Bool
   var files: [SavedFile]
+  /// Why changes from before `time` may be missing; nil if none is.
+  var doubt: String?
+  /// The oldest release among the API servers that muster ran; nil if it ran none.
+  var kubernetes: String?
 }
 
 /// A file of the data directory in a backup.

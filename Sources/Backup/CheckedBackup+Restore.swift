@@ -1,6 +1,6 @@
 // Restores a backup into a data directory without a node. The new cluster succeeds the old one, as
 // `Seeding` describes. The node exists once its last file is written; until then the command can
-// be repeated.
+// be repeated, and no agent starts.
 
 import Agent
 import Datastore
@@ -28,25 +28,60 @@ extension CheckedBackup {
     let lock = try AgentLock(directory, to: "restore into")
     // An agent may have run until now.
     try requireNoNode(in: directory)
-    let unpacked = DataDirectory(directory.path + "/restore.tmp")
+    let unpacked = DataDirectory(directory.unfinishedRestore + "/unpacked")
+    var isUnfinished = directory.exists(directory.unfinishedRestore)
     try directory.removeTree(unpacked.path)
-    defer { try? directory.removeTree(unpacked.path) }
+    defer { try? directory.removeTree(isUnfinished ? unpacked.path : directory.unfinishedRestore) }
     let history = SavedFile(name: BackupPart.history, isExecutable: false)
     try unpack(files + (hasHistory ? [history] : []), into: unpacked)
     let settings = try given.restoring(manifest.node, unpacked: unpacked, report: report)
     let moves = try places(from: unpacked, in: directory, report: report)
+    // Nothing refuses the restore from here on. If it fails, the operator has to repeat it.
+    isUnfinished = true
     let restored = RestoredContent(
       history: hasHistory ? "\(unpacked.path)/\(history.name)" : nil,
-      signer: try? NodeIdentity.load(from: unpacked.identity), hasDatastore: manifest.hasDatastore,
+      signer: try? NodeIdentity.load(from: unpacked.identity),
+      release: manifest.kubernetes.flatMap { KubernetesRelease($0) },
+      hasDatastore: manifest.hasDatastore,
       objects: try unpackObjects(into: unpacked).map { file in { try file.load($0) } },
       moves: moves)
-    return try await Seeding.restore(
+    let node = try await Seeding.restore(
       restored, settings, holding: lock, reason: "restored from the backup of \(manifest.time)")
+    isUnfinished = false
+    reportOldAddresses(in: directory, besides: node.address, report)
+    if let release = directory.inheritedRelease {
+      report(
+        "note: the objects are those of Kubernetes \(release). As in an upgrade, muster starts "
+          + "only 1.\(release.minor) or 1.\(release.minor + 1) with them")
+    }
+    return node
+  }
+
+  /// Names the flags and hooks that have the address of a lost control-plane node.
+  private func reportOldAddresses(
+    in directory: DataDirectory, besides own: String, _ report: (String) -> Void
+  ) {
+    let hosts = manifest.controlPlane.compactMap { Address($0.address)?.host.description }
+    let lost = Set(hosts + [manifest.node.address]).subtracting([own]).sorted()
+    for name in files.map(\.name) where name.hasPrefix("args/") || name.hasPrefix("hooks.d/") {
+      let path = "\(directory.path)/\(name)"
+      guard path != directory.provider, let bytes = try? directory.read(path) else { continue }
+      let named = lost.filter { String(decoding: bytes, as: UTF8.self).names(address: $0) }
+      guard !named.isEmpty else { continue }
+      report(
+        "warning: \(path) still names \(joinedList(named, "and")). Correct it before the agent "
+          + "starts")
+    }
   }
 
   private func requireNoNode(in directory: DataDirectory) throws(Failure) {
     let signs = [directory.nodeFile, directory.log, directory.newIdentity + "/node.json"]
     guard signs.contains(where: directory.exists) else { return }
+    if directory.exists(directory.unfinishedRestore), directory.exists(signs[2]) {
+      throw Failure(
+        "an earlier restore into \(directory.path) lacks only its last step, and nothing was "
+          + "changed. Start the agent, which finishes it", exitCode: 3)
+    }
     let cluster = manifest.node.cluster
     let why =
       switch try? NodeFile.load(directory) {

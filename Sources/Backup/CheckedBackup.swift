@@ -3,6 +3,7 @@
 import DatastoreCopy
 import LocalNode
 import Membership
+import Transport
 
 /// A backup that was read from its first byte to its last.
 package struct CheckedBackup {
@@ -15,8 +16,10 @@ package struct CheckedBackup {
 
   /// Reads a backup, and changes nothing.
   /// - Parameter secret: called once the file is known to be a backup.
-  package init(_ path: String, secret: () throws -> BackupSecret) throws {
-    let reader = try BackupReader(path, secret: secret)
+  package init(
+    _ path: String, report: (String) -> Void = { _ in }, secret: () throws -> BackupSecret
+  ) throws {
+    let reader = try BackupReader(path, report: report, secret: secret)
     var text: [UInt8] = []
     try reader.read(BackupPart.manifest) { text += $0 }
     guard let manifest = try? JSON.decode(BackupManifest.self, text),
@@ -33,6 +36,26 @@ package struct CheckedBackup {
     (self.path, self.reader, self.manifest, self.objects) = (path, reader, manifest, objects)
   }
 
+  /// Reads a new backup back, as a restore would.
+  /// - Throws: `Failure` with exit code 65 unless the file has exactly what was written.
+  static func requireWhole(_ path: String, secret: BackupSecret, size: UInt64, objects: Int) throws
+  {
+    var finding = "it differs from what was written"
+    do {
+      let backup = try CheckedBackup(path) { secret }
+      if backup.reader.damagedBytes == 0, backup.losses.isEmpty, backup.objects.count == objects,
+        FileStatus(path)?.size == Int64(size)
+      {
+        return
+      }
+    } catch {
+      finding = "\(error)"
+    }
+    throw Failure(
+      "no backup was taken: the new file cannot be read back (\(finding)). Check the disk of "
+        + "\(DataDirectory.parent(of: path)), or name another folder", exitCode: 65)
+  }
+
   /// Returns the same name for a key and its certificate: neither is of use without the other.
   private static func pair(_ file: SavedFile) -> String {
     file.name.hasSuffix(".crt") ? file.name.dropLast(4) + ".key" : file.name
@@ -46,9 +69,14 @@ package struct CheckedBackup {
       [counted(hasHistory ? Int(clamping: manifest.index) : 0, "event")]
       + [counted(objects.count, "object"), counted(files.count, "file")]
     let isHarmless = reader.damagedBytes > 0 && losses.isEmpty
-    return "\(path) is a backup of cluster \(manifest.node.cluster), taken on "
-      + "\(manifest.node.name) at \(manifest.time). It has \(joinedList(content, "and"))."
-      + (isHarmless ? " \(reader.damagedBytes) bytes of it are damaged, but nothing is lost." : "")
+    let sentences: [String?] = [
+      "\(path) is a backup of cluster \(manifest.node.cluster), taken on \(manifest.node.name) at "
+        + "\(manifest.time). It has \(joinedList(content, "and")).",
+      isHarmless ? "\(reader.damagedBytes) bytes of it are damaged, but nothing is lost." : nil,
+      manifest.kubernetes.map { "Its cluster ran Kubernetes \($0)." },
+      manifest.doubt.map { "It may lack changes from before that time (\($0))." },
+    ]
+    return escapedForDisplay(sentences.compactMap { $0 }.joined(separator: " "))
   }
 
   /// What is damaged in all of its copies.

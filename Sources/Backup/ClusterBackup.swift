@@ -23,11 +23,15 @@ package struct ClusterBackup {
   /// The node whose files are read.
   package var node: NodeFile { manifest.node }
 
+  /// Why the backup may lack changes that clients have made; nil if it has all of them.
+  package var doubt: String? { manifest.doubt }
+
   /// Finds out what belongs in the backup, with or without a running agent.
-  /// - Parameter objects: called if the cluster has a datastore; returns nil if that is empty.
+  /// - Parameter objects: called if the cluster has a datastore, with whether no other node has it.
+  ///   Returns the export unless the datastore is empty, and why that may not be current.
   package init(
     of directory: DataDirectory, report: (String) -> Void,
-    objects: () async throws -> ObjectExport?
+    objects: (_ isAlone: Bool) async throws -> (export: ObjectExport?, doubt: String?)
   ) async throws {
     try directory.requireReadable()
     guard let node = try NodeFile.load(directory) else { throw NotRunning(directory: directory) }
@@ -36,6 +40,7 @@ package struct ClusterBackup {
         "\(node.name) is a worker, and has nothing to back up. Run the command on a control-plane "
           + "node", exitCode: 6)
     }
+    let isConfirmed = await Self.confirmEvents(directory)
     let reader = try await HistoryReader.open(directory)
     let state = try reader.history.state(at: reader.history.head)
     guard state.id == node.clusterID else {
@@ -45,15 +50,31 @@ package struct ClusterBackup {
     let status: BackupStatus? = try? await LocalClient(directory).call("GET", "/v1/backup")
     self.reader = reader
     files = try SavedFile.all(in: directory, options: status?.optionsFile, report: report)
-    self.objects = state.datastore == nil ? nil : try await objects()
+    let isAlone = state.controlPlane.allSatisfy { $0.id == node.nodeID }
+    var doubt: String?
+    if !isConfirmed, !isAlone {
+      doubt =
+        status == nil
+        ? "no agent answers here, and other nodes may have gone on"
+        : "no leader confirms that this node has the latest events"
+    }
+    let source = state.datastore == nil ? nil : try await objects(isAlone)
+    self.objects = source?.export
     manifest = BackupManifest(
       node: node, time: Timestamp.now.rfc3339, index: state.lastIndex,
       controlPlane: state.controlPlane.map(Succession.FormerMember.init),
       hasDatastore: state.datastore != nil, hasObjects: self.objects != nil,
-      files: files.map(\.file))
+      files: files.map(\.file), doubt: doubt ?? source?.doubt,
+      kubernetes: state.oldestAPIServerRelease?.description)
   }
 
-  /// Writes the backup. A file gets its name only when it is complete and durable.
+  /// Waits until this node has all committed events. Returns false if no leader confirms that.
+  private static func confirmEvents(_ directory: DataDirectory) async -> Bool {
+    let path = "/v1/status?format=short&consistent=1&timeout=10"
+    return (try? await LocalClient(directory).raw("GET", path)) != nil
+  }
+
+  /// Writes the backup. A file gets its name only when it is complete, durable and read back.
   /// - Parameter path: the file to create; `-` for standard output.
   /// - Returns: what the log records of it, and its objects.
   package func write(
@@ -61,18 +82,23 @@ package struct ClusterBackup {
   ) async throws -> (notice: BackupNotice, objects: DatastoreExport?) {
     let partial = path == "-" ? path : "\(path).\(hex(Random.bytes(4)))\(BackupFolder.partial)"
     let file = try NewFile(partial)
-    let writer = try BackupWriter(secret) { try file.write($0) }
+    let writer = try BackupWriter(secret.text) { try file.write($0) }
     var export: DatastoreExport?
     try await writeAllButObjects(writer)
     if let objects { try await writer.write(BackupPart.objects) { export = try await objects($0) } }
     // A backup that lacks objects must not take the place of complete ones.
-    if let damaged = export?.damagedKeys, !damaged.isEmpty {
+    if let export, !export.damage.isEmpty || !export.damagedKeys.isEmpty {
       throw Failure(
-        "no backup was taken: this node cannot read \(counted(damaged.count, "object")). Take it "
-          + "on another control-plane node, or save the rest: muster datastore export FILE",
+        "no backup was taken: the datastore's files on this node are damaged. Take it on another "
+          + "control-plane node, or save what is intact: muster datastore export FILE",
         exitCode: 65)
     }
     try await writeAllButObjects(writer)
+    if path != "-" {
+      try file.evict()
+      try CheckedBackup.requireWhole(
+        partial, secret: secret, size: writer.size, objects: export?.content.records ?? 0)
+    }
     try file.finish(as: path)
     let hash = try reader.history.source.chainHash(at: manifest.index)
     let notice = BackupNotice(

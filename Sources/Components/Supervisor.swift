@@ -187,7 +187,8 @@ package actor Supervisor {
       let found = try await checked(folder)
       use(found)
       // The log has a new minor version only once it works, since there is no way back from it.
-      isOnTrial = node.role == .controlPlane && found.release.minor > release?.minor ?? .max
+      let before = release ?? node.directory.inheritedRelease
+      isOnTrial = node.role == .controlPlane && found.release.minor > before?.minor ?? .max
       if !isOnTrial { await accept(found.release) }
     } catch {
       let text = escapedForDisplay("\(error)")

@@ -6,17 +6,20 @@ import Projections
 extension DoctorCheck {
   static let backups = [
     DoctorCheck("BAK-01", "backups") { facts in
+      if facts.file("restore.tmp") != nil, facts.file("identity/node.json") == nil,
+        facts.file("identity.new/node.json") == nil
+      {
+        return .fail(
+          "a restore has not finished, and the agent does not start before it has",
+          next: facts.muster("restore FILE"))
+      }
       guard let backup = facts.backup else {
         return .skip(facts.isWorker ? "a worker takes no backups" : "the agent does not tell")
       }
-      let age = Age(milliseconds: backup.ageSeconds &* 1000)
-      let finding =
-        backup.exists ? "the newest is \(age) old" : "none since the cluster began \(age) ago"
-      let command = facts.muster("backup cluster.backup")
-      if let failure = backup.failure {
-        return .warn("\(finding), and the scheduled one fails: \(failure)", next: command)
-      }
-      return backup.ageSeconds > backup.limitSeconds ? .warn(finding, fix: command) : .pass(finding)
+      let (report, command) = (backup.report, facts.muster("backup cluster.backup"))
+      guard report.needsAttention else { return .pass(report.summary) }
+      return backup.failure == nil && backup.doubt == nil
+        ? .warn(report.summary, fix: command) : .warn(report.summary, next: command)
     }
   ]
 }

@@ -21,6 +21,12 @@ package struct KubernetesRelease: Hashable, Sendable, CustomStringConvertible {
   }
 
   package var description: String { "1.\(minor).\(patch)" }
+
+  /// Returns why an API server may not go from this release to another; nil if it may.
+  package func obstacle(to next: KubernetesRelease) -> String? {
+    if next.minor > minor + 1 { return "must not skip 1.\(minor + 1)" }
+    return next.minor < minor ? "an older minor version may not read its objects" : nil
+  }
 }
 
 extension NodeRecord {
@@ -54,6 +60,11 @@ extension Cluster {
   /// Whether muster runs the Kubernetes control plane on any node.
   package var runsKubernetes: Bool { controlPlane.contains { $0.record.kubernetes != nil } }
 
+  /// The release that the stored objects fit for certain; nil if muster runs no API server.
+  package var oldestAPIServerRelease: KubernetesRelease? {
+    controlPlane.compactMap(\.record.kubernetes).min { $0.minor < $1.minor }
+  }
+
   /// Returns why Kubernetes's version skew policy forbids a release on a node; nil if it allows it.
   /// - Parameters:
   ///   - id: the node, which need not be a member yet.
@@ -80,12 +91,9 @@ extension Cluster {
     guard role == .controlPlane, let own = node(id)?.record, own.hasKubernetes,
       let before = own.kubernetes
     else { return nil }
-    if release.minor > before.minor + 1 {
-      return "\(own.name) runs \(before), and must not skip 1.\(before.minor + 1)"
-    }
     // While another API server has the old release, the stored objects are readable for it.
     let isKnown = controlPlane.contains { $0.record.kubernetes?.minor == release.minor }
-    guard release.minor < before.minor, !isKnown else { return nil }
-    return "\(own.name) runs \(before), and an older minor version may not read its objects"
+    if release.minor < before.minor, isKnown { return nil }
+    return before.obstacle(to: release).map { "\(own.name) runs \(before), and \($0)" }
   }
 }

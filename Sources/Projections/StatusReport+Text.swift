@@ -42,6 +42,7 @@ extension StatusReport {
     }
     text += "kubernetes: \(kubernetesText)\n"
     for reason in nodes.reasons { text += "  \(reason)\n" }
+    text += backup?.line(on: screen) ?? ""
     if let pending { text += "under way: \(pending)\n" }
     let table =
       screen.isTerminal

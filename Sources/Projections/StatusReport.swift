@@ -49,6 +49,8 @@ package struct StatusReport: Hashable, Sendable {
   package var next: String?
   /// The milliseconds that recorded time is ahead of this clock; nil within usual differences.
   package var timeAhead: Int64?
+  /// Nil for a replayed state.
+  package var backup: BackupReport?
 
   /// From this many milliseconds on, an earlier leader's clock must have been ahead.
   package static let timeAheadLimit: Int64 = 10_000

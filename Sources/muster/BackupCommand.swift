@@ -16,8 +16,10 @@ struct BackupCommand: AsyncParsableCommand {
     discussion: """
       The file has the members and their history, the objects of Kubernetes, its CA and keys, and \
       this node's configuration. muster restore brings the cluster back from it. Run it on any \
-      control-plane node, while the cluster goes on. Without a leader or an agent, it saves what \
-      this node has.
+      control-plane node, while the cluster goes on. The file is read back before it counts.
+
+      If no leader confirms that this node has every change, the command saves what the node has, \
+      and exits with 8.
 
       Keep the passphrase or key on another machine: without it, nobody can read the backup.
 
@@ -48,21 +50,30 @@ struct BackupCommand: AsyncParsableCommand {
   }
 
   func run() async throws {
-    let isFolder = try checkTarget()
-    let backup = try await ClusterBackup(of: agent.directory, report: Terminal.note) {
-      guard !(await StoredObjects.areAwaited(in: agent.directory)) else { return nil }
-      return { try await agent.export(try await agent.objectSource(), to: $0) }
-    }
+    let (isFolder, disk) = try checkTarget()
+    let backup = try await ClusterBackup(
+      of: agent.directory, report: { Terminal.note(escapedForDisplay($0)) }, objects: findObjects)
     let secret = try secret.read(agent.directory, isNew: true)
     let folder = BackupFolder(
-      target, cluster: backup.node.cluster, node: backup.node.name, at: .now)
+      target, cluster: backup.node.cluster, node: backup.node.name, at: .now,
+      isComplete: backup.doubt == nil)
     let (notice, objects) = try await backup.write(
       to: isFolder ? folder.newPath : target, secret: secret)
+    disk?.remember()
     Terminal.note(
-      "backed up cluster \(notice.cluster) to \(notice.destination): "
+      "backed up cluster \(notice.cluster) to \(escapedForDisplay(notice.destination)): "
         + "\(counted(Int(notice.index), "event")), "
         + "\(counted(objects?.content.records ?? 0, "object")), keys and configuration")
     if let keep { try folder.prune(keeping: keep) }
+    if let doubt = backup.doubt {
+      _ = try? await agent.client.raw(
+        "POST", "/v1/backup/incomplete", body: IncompleteBackup(reason: doubt),
+        timeout: .seconds(20))
+      throw Failure(
+        "the backup may lack the latest changes: \(doubt)\nIt can be restored, but does not count "
+          + "as the newest one. For a node on which to take another, see: muster status",
+        exitCode: 8)
+    }
     do {
       _ = try await agent.client.raw("POST", "/v1/backup", body: notice, timeout: .seconds(20))
     } catch {
@@ -71,14 +82,30 @@ struct BackupCommand: AsyncParsableCommand {
     }
   }
 
-  /// Returns whether the target is a folder. None is created: its disk may not be mounted.
-  private func checkTarget() throws(Failure) -> Bool {
+  /// Returns the export of the objects, and why it may not be current.
+  private func findObjects(
+    isAlone: Bool
+  ) async throws -> (export: ClusterBackup.ObjectExport?, doubt: String?) {
+    guard !(await StoredObjects.areAwaited(in: agent.directory)) else {
+      return (nil, "the datastore waits for its objects")
+    }
+    let source = try await agent.objectSource()
+    let export: ClusterBackup.ObjectExport = { try await agent.export(source, to: $0) }
+    guard case .files(let reason) = source, !isAlone else { return (export, nil) }
+    return (export, reason.rawValue)
+  }
+
+  /// Returns whether the target is a folder, and its disk. No folder is created: its disk may not
+  /// be mounted.
+  private func checkTarget() throws(Failure) -> (isFolder: Bool, disk: BackupDisk?) {
     let isFolder = target != "-" && LocalAgent.exists(target + "/.")
     let folder = isFolder || keep != nil ? target : DataDirectory.parent(of: target)
     guard LocalAgent.exists(folder + "/.") else {
-      throw Failure("there is no folder \(folder) for the backup. Create it, or mount its disk")
+      throw Failure(
+        "there is no folder \(escapedForDisplay(folder)) for the backup. Create it, or mount its "
+          + "disk")
     }
     if !isFolder { try NewFile.requireUnused(target) }
-    return isFolder
+    return (isFolder, target == "-" ? nil : try BackupDisk(of: folder, for: agent.directory))
   }
 }

@@ -13,14 +13,14 @@ import Membership
 struct ExportDatastore: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "export",
-    abstract: "Write all objects of the datastore into one file, as a backup.",
+    abstract: "Write all objects of the datastore into one file.",
     discussion: """
       The file has every key at one revision, while the datastore goes on. It contains the secrets \
       of Kubernetes, so only its owner may read it. muster datastore import restores it.
 
       Without a leader, or without an agent, the command reads the files of this node. It says so, \
-      because other nodes may have later changes. If the files are damaged, it names the keys that \
-      it leaves out (exit code 65).
+      because other nodes may have later changes. If the files are damaged, it saves what is \
+      intact, and says what is lost (exit code 65).
 
       Examples:
 
@@ -40,17 +40,22 @@ struct ExportDatastore: AsyncParsableCommand {
     try file.finish()
     Terminal.note(
       "exported \(counted(export.content.records, "key")) at revision \(export.revision)"
-        + (target == "-" ? "" : " to \(target)"))
+        + (target == "-" ? "" : " to \(escapedForDisplay(target))"))
     if case .files = source {
       Terminal.note(
         "note: this is the newest revision on this node. Later changes may be missing")
     }
-    guard !export.damagedKeys.isEmpty else { return }
-    let names = export.damagedKeys.prefix(20).map { String(decoding: $0, as: UTF8.self) }
-    Terminal.note(
-      "\(counted(export.damagedKeys.count, "key")) could not be read, and are missing in the file: "
-        + names.joined(separator: " ") + (export.damagedKeys.count > names.count ? " ..." : ""))
-    throw ExitCode(65)
+    for line in export.damage { Terminal.note("warning: \(escapedForDisplay(line))") }
+    if !export.damagedKeys.isEmpty {
+      let names = export.damagedKeys.prefix(20).map {
+        escapedForDisplay(String(decoding: $0, as: UTF8.self))
+      }
+      Terminal.note(
+        "\(counted(export.damagedKeys.count, "key")) could not be read, and are missing in the "
+          + "file: \(names.joined(separator: " "))"
+          + (export.damagedKeys.count > names.count ? " ..." : ""))
+    }
+    if !export.damage.isEmpty || !export.damagedKeys.isEmpty { throw ExitCode(65) }
   }
 }
 
@@ -65,7 +70,7 @@ struct ImportDatastore: AsyncParsableCommand {
       run it again.
 
       After a node left its cluster, or a new cluster began without the objects of the old one, \
-      the datastore refuses clients until it gets a backup or --empty.
+      the datastore refuses clients until it gets an export or --empty.
 
       If the files of the only control-plane node are damaged, --force sets them aside.
 
@@ -170,7 +175,16 @@ extension LocalAgent {
   enum ObjectSource {
     case datastore(RemoteDatastore)
     /// This node's files, because no leader can say what is newest.
-    case files(because: String)
+    case files(FileReason)
+  }
+
+  /// Why an export reads this node's files.
+  enum FileReason: String {
+    case noAgent = "no agent runs here"
+    case failed = "the datastore does not run on this node"
+    case noLeader = "the datastore has no leader"
+    case fullDisk = "this node's disk is full, so its datastore does not keep up with the others"
+    case behind = "this node's datastore does not keep up with its leader"
   }
 
   /// Passes an export of all objects to `write`.
@@ -180,13 +194,20 @@ extension LocalAgent {
     switch source {
     case .datastore(let datastore): return try await DatastoreExport.write(datastore, to: write)
     case .files(let reason):
-      Terminal.note("\(reason): reading the files in \(path)")
-      return try DatastoreExport.write(try StoredObjects.read(directory), to: write)
+      Terminal.note("\(reason.rawValue): reading the files in \(escapedForDisplay(path))")
+      // Files that are being written would look damaged.
+      guard reason == .noAgent || reason == .failed else {
+        return try DatastoreExport.write(try StoredObjects.read(directory), to: write)
+      }
+      let (store, damage) = try StoredObjects.salvage(directory)
+      return try DatastoreExport.write(store, damage: damage, to: write)
     }
   }
 
-  /// Connects to the datastore, or chooses the files if it gets no leader within some seconds.
+  /// Connects to the datastore, or chooses the files if no leader confirms its state within some
+  /// seconds.
   func objectSource() async throws -> ObjectSource {
+    var reason = FileReason.noLeader
     for attempt in 0..<5 {
       if attempt > 0 { try await Task.sleep(for: .milliseconds(500)) }
       let answer: DatastoreAnswer
@@ -194,12 +215,11 @@ extension LocalAgent {
         answer = try await client.call("GET", "/v1/datastore?own=1")
       } catch let error as NotRunning {
         guard directory.exists(directory.datastore) else { throw error }
-        return .files(because: "no agent runs here")
+        return .files(.noAgent)
       }
-      if answer.state == .failed {
-        return .files(because: "the datastore does not run on this node")
-      }
+      if answer.state == .failed { return .files(.failed) }
       let mayGetLeader = [.starting, .running, .loading].contains(answer.state)
+      reason = answer.disk == .full ? .fullDisk : answer.leader == nil ? .noLeader : .behind
       if mayGetLeader, answer.leader == nil { continue }
       let datastore = try await datastore()
       do {
@@ -207,9 +227,10 @@ extension LocalAgent {
         return .datastore(datastore)
       } catch let failure as Failure where failure.exitCode == 7 && answer.state == .running {
         await datastore.close()
+        if reason == .fullDisk { break }
       }
     }
-    return .files(because: "the datastore has no leader")
+    return .files(reason)
   }
 
   /// Connects to this node's datastore.

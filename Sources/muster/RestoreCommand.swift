@@ -1,6 +1,7 @@
 import ArgumentParser
 import Backup
 import LocalNode
+import Membership
 
 struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
   static let configuration = CommandConfiguration(
@@ -35,7 +36,10 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
 
   func run() async throws {
     let options = try optionsFile.options(agent, flags: node.given)
-    let backup = try CheckedBackup(file) { try secret.read(agent.directory, isNew: false) }
+    func report(_ line: String) { Terminal.note(escapedForDisplay(line)) }
+    let backup = try CheckedBackup(file, report: report) {
+      try secret.read(agent.directory, isNew: false)
+    }
     let losses = backup.losses
     Terminal.out(backup.summary + "\n" + losses.map { "Lost: \($0)\n" }.joined())
     guard losses.isEmpty || acceptLoss else {
@@ -44,7 +48,7 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
           + "restore the rest", exitCode: 65)
     }
     if dryRun { return }
-    let first = try await backup.restore(options, force: force, report: Terminal.note)
+    let first = try await backup.restore(options, force: force, report: report)
     let option = agent.directory.option
     Terminal.out(
       """

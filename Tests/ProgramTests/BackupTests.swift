@@ -71,7 +71,7 @@ extension Program {
           #expect(refused.code == 3 && refused.err.contains(reason), "\(refused)")
         }
         old.kill()
-        let wrong = key.replacing("5", with: "6")
+        let wrong = "another passphrase"
         #expect(try await new.run("restore", file, "--key-file", "-", input: wrong).code == 4)
         #expect(try await restore(file, on: new, "--dry-run").out.contains("30 objects"))
         #expect(!FileManager.default.fileExists(atPath: new.data))
@@ -131,6 +131,83 @@ extension Program {
         #expect(
           FileManager.default.contentsEqual(
             atPath: old.data + authority, andPath: new.data + authority))
+      }
+    }
+
+    @Test("A restore can be repeated, goes on with a rotation, and never repeats a revision")
+    func repeated() async throws {
+      try await withSandbox { sandbox in
+        let old = try await sandbox.startNode("n1")
+        try await fill(old)
+        try write("--node-ip=\(old.address)\n", to: old.data + "/args/kubelet")
+        try await old.succeed("kubernetes", "rotate-ca")
+        let file = sandbox.folder.path + "/cluster.backup"
+        try await old.succeed("backup", file, "--key-file", "-", input: key)
+        old.kill()
+
+        let (first, second) = (sandbox.addNode("n2"), sandbox.addNode("n3"))
+        // The restore fails at its last step, after it has put the CA in its place.
+        try write("", to: first.data + "/args")
+        #expect(try await restore(file, on: first, "--address", first.address).code == 1)
+        try first.launch()
+        let refused = try await #require(first.agent).result(within: .seconds(30))
+        #expect(refused.code == 3 && refused.err.contains("muster restore"), "\(refused)")
+        try FileManager.default.removeItem(atPath: first.data + "/args")
+        var seen: UInt64 = 0
+        for node in [first, second] {
+          let restored = try await restore(file, on: node, "--address", node.address)
+          #expect(restored.err.contains("args/kubelet still names \(old.address)"), "\(restored)")
+          try await node.start()
+          let revision = try await contents(node).revision
+          #expect(revision > seen)
+          seen = revision
+        }
+        try await eventually("the doctor tells of the rotation") {
+          try await second.run("doctor", "--check", "K8S-01").out.contains("rotate-ca --finish")
+        }
+        try await second.succeed("backup", file + "2", "--key-file", "-", input: key)
+        try await second.succeed("kubernetes", "rotate-ca", "--finish")
+        #expect(try await second.succeed("status").contains("its Kubernetes CA is retired"))
+      }
+    }
+
+    @Test("A backup that no leader confirms says so, and does not count")
+    func incomplete() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(2)
+        try await fill(nodes[0])
+        _ = try await contents(nodes[1])
+        let folder = sandbox.folder.path + "/a\u{1b}[31m"
+        try write(key, to: nodes[1].data + "/backup.key")
+        try write("", to: folder + "/mine")
+        try await nodes[1].succeed("backup", folder)
+        #expect(try await nodes[1].succeed("status").contains("backup: the newest is"))
+        nodes[0].kill()
+        let result = try await nodes[1].run("backup", folder, "--keep", "1")
+        #expect(result.code == 8 && !result.err.contains("\u{1b}"), "\(result)")
+        #expect(try await nodes[1].succeed("status").contains("may lack changes"))
+        #expect(try await nodes[1].run("doctor", "--check", "BAK-01").out.hasPrefix("warn"))
+        let names = try FileManager.default.contentsOfDirectory(atPath: folder).sorted()
+        try #require(names.count == 3)
+        let read = try await restore("\(folder)/\(names[2])", on: nodes[1], "--dry-run")
+        #expect(read.out.contains("30 objects") && read.out.contains("may lack"), "\(read)")
+      }
+    }
+
+    @Test("No backup goes to the disk below one that is not mounted")
+    func unmounted() async throws {
+      try await withSandbox { sandbox in
+        let (node, folder) = (try await sandbox.startNode("n1"), sandbox.folder.path + "/disk")
+        try write(key, to: node.data + "/backup.key")
+        try write("", to: folder + "/mine")
+        guard mount("tmpfs", folder, "tmpfs", 0, "size=8m") == 0 else {
+          try Test.cancel("no permission to mount a tmpfs here")
+        }
+        let first = try? await node.run("backup", folder)
+        umount2(folder, Int32(MNT_DETACH))
+        let second = try await node.run("backup", folder)
+        #expect(first?.code == 0 && second.code == 1 && second.err.contains("not mounted"))
+        #expect(try FileManager.default.contentsOfDirectory(atPath: folder) == ["mine"])
       }
     }
 

@@ -115,7 +115,10 @@ extension Daemon: ComponentHost {
 
   package func skewViolation(of release: KubernetesRelease) async throws -> String? {
     guard case .worker(let worker) = mode else {
-      let violation = try await skewViolation(of: release, on: file.nodeID, as: .controlPlane)
+      var violation = try await skewViolation(of: release, on: file.nodeID, as: .controlPlane)
+      if let old = directory.inheritedRelease, let obstacle = old.obstacle(to: release) {
+        violation = "the restored cluster ran \(old), and \(obstacle)"
+      }
       guard violation != nil, await isAlone else { return violation }
       // A new node has nothing to lose, and may need any release to join a cluster.
       return (try? await requireEmptyDatastore()) == nil ? violation : nil
@@ -186,6 +189,9 @@ extension Daemon: ComponentHost {
   }
 
   package func announce(_ release: KubernetesRelease) async {
+    if directory.inheritedRelease != nil {
+      try? directory.remove(DataDirectory.inheritedReleasePath(in: directory.identity))
+    }
     updateSettings { $0.kubernetesRelease = release }
     await announceEndpoints()
   }

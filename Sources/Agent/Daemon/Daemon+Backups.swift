@@ -23,6 +23,14 @@ struct BackupLedger: Codable, Sendable {
   var folder: String?
   /// Why the last scheduled attempt failed.
   var failure: String?
+  /// When the newest backup that may lack changes was finished, and why it may.
+  var incomplete: Int64?
+  var doubt: String?
+  /// When a rotation last retired a Kubernetes CA on this node.
+  var caRetired: Int64?
+
+  /// Without a schedule, a backup is overdue after a week.
+  private static let defaultLimit: Int64 = 7 * 86_400
 
   /// Returns whether a backup is due. It is also after a clock was set back.
   func isDue(_ schedule: BackupSchedule, at now: Timestamp) -> Bool {
@@ -30,11 +38,29 @@ struct BackupLedger: Codable, Sendable {
     else { return true }
     return now < last || now >= last.adding(seconds: schedule.seconds)
   }
+
+  /// Returns the state of the backups.
+  /// - Parameters:
+  ///   - recorded: the time of the last `backup.taken` in the log.
+  ///   - formed: when the cluster began.
+  func status(
+    recorded: Timestamp?, formed: Timestamp, _ schedule: BackupSchedule?, at now: Timestamp
+  ) -> BackupStatus {
+    // Earlier backups are those of a cluster whose history this one continues.
+    let known = [recorded.flatMap { $0 > formed ? $0.milliseconds : nil }, newest]
+    let last = known.compactMap { $0 }.max()
+    let since = last ?? formed.milliseconds
+    var status = BackupStatus(
+      exists: last != nil, ageSeconds: max(0, now.milliseconds / 1000 - since / 1000),
+      limitSeconds: schedule.map { max(600, 2 * $0.seconds) } ?? Self.defaultLimit,
+      failure: schedule == nil ? nil : failure)
+    if let incomplete, incomplete > last ?? .min { status.doubt = doubt }
+    if let caRetired, caRetired > last ?? .max { status.hasRetiredCA = true }
+    return status
+  }
 }
 
 extension Daemon {
-  /// Without a schedule, a backup is overdue after a week.
-  private static let defaultBackupLimit: Int64 = 7 * 86_400
   /// Nanoseconds after which a scheduled backup is ended.
   private static let backupTimeout: UInt64 = 3_600_000_000_000
 
@@ -68,15 +94,24 @@ extension Daemon {
   func backupStatus(_ node: ControlPlane) async -> BackupStatus? {
     let (cluster, ledger) = (await node.driver.withReplica { $0.cluster }, backupLedger)
     guard cluster.isFormed else { return nil }
-    // Earlier backups are those of a cluster whose history this one continues.
-    let recorded = cluster.lastBackup.flatMap { $0 > cluster.formed ? $0.milliseconds : nil }
-    let newest = [recorded, ledger.newest].compactMap { $0 }.max()
-    let since = newest ?? cluster.formed.milliseconds
-    return BackupStatus(
-      exists: newest != nil, ageSeconds: max(0, Timestamp.now.milliseconds / 1000 - since / 1000),
-      limitSeconds: settings.backup.map { max(600, 2 * $0.seconds) } ?? Self.defaultBackupLimit,
-      failure: settings.backup == nil ? nil : ledger.failure,
-      optionsFile: settings.options.config.map(DataDirectory.absolute))
+    var status = ledger.status(
+      recorded: cluster.lastBackup, formed: cluster.formed, settings.backup, at: .now)
+    status.optionsFile = settings.options.config.map(DataDirectory.absolute)
+    return status
+  }
+
+  /// Notes a backup that may lack changes.
+  func recordIncompleteBackup(_ backup: IncompleteBackup) async {
+    await updateBackupLedger(of: file.cluster) {
+      ($0.incomplete, $0.doubt) = (Timestamp.now.milliseconds, escapedForDisplay(backup.reason))
+    }
+  }
+
+  /// Notes that earlier backups have a CA that no node trusts, and makes the next one due.
+  func outdateBackups() async {
+    await updateBackupLedger(of: file.cluster) {
+      ($0.caRetired, $0.scheduled) = (Timestamp.now.milliseconds, nil)
+    }
   }
 
   /// Notes a backup on this node, and then in the log.
@@ -84,7 +119,9 @@ extension Daemon {
     let node = try controlPlane("record a backup")
     guard notice.cluster == file.cluster, let ownID = file.nodeID, let hash = Digest(notice.hash)
     else { throw Failure("it is no backup of this node's cluster", exitCode: 65) }
-    await updateBackupLedger(of: notice.cluster) { $0.newest = Timestamp.now.milliseconds }
+    await updateBackupLedger(of: notice.cluster) {
+      ($0.newest, $0.incomplete, $0.caRetired) = (Timestamp.now.milliseconds, nil, nil)
+    }
     let taken = BackupTaken(
       node: ownID, index: notice.index, hash: hash,
       destination: escapedForDisplay(notice.destination), size: notice.size)

@@ -251,6 +251,7 @@ extension Daemon {
     if let callerID = query.text("here").flatMap({ NodeID($0) }) {
       report.nodes.markCaller(callerID)
     }
+    report.backup = await backupStatus(node)?.report
     let text = try Rendering.status(report, format: format, on: query.screen)
     return AgentResponse.text((outage.map { $0 + "\n" } ?? "") + text)
   }

@@ -42,6 +42,7 @@ extension Daemon {
     }
     for key in options.unknownKeys { logger.warning("\(key)") }
     try Formation.recover(directory)
+    try directory.requireFinishedRestore()
     var recorded = try NodeFile.load(directory)
     var settings = try await options.resolvedOnceAvailable(recorded: recorded, logger: logger)
     (settings.givenOptions, settings.options) = (givenOptions, options)

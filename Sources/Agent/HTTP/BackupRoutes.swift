@@ -15,5 +15,10 @@ extension Routes {
       let notice = try await decode(BackupNotice.self, request, context)
       return try AgentResponse.json(try await daemon.recordBackup(notice, actor: actor))
     }
+    route(router, .post, "/v1/backup/incomplete") { request, context in
+      _ = try await requireControlPlane(request, context)
+      await daemon.recordIncompleteBackup(try await decode(IncompleteBackup.self, request, context))
+      return AgentResponse.text("")
+    }
   }
 }

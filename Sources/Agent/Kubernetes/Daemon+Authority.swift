@@ -26,6 +26,19 @@ extension KubernetesAuthority {
         ? self : new
     }
   }
+
+  /// Returns the steps that these authorities have behind them, and that a log lacks. The log of a
+  /// restored cluster begins without a rotation, whatever its files have.
+  func unrecordedSteps(after recorded: AuthorityRotation?) -> [AuthorityRotation] {
+    guard let (old, new) = succession, let certificate = Digest(new.fingerprint),
+      let previous = Digest(old.fingerprint)
+    else { return [] }
+    let first = AuthorityRotation(
+      stage: .trusted, certificate: certificate, previous: previous,
+      expires: Timestamp(milliseconds: new.end * 1000))
+    let later = fingerprint == new.fingerprint ? [first.at(.signing)] : []
+    return recorded == nil ? [first] + later : recorded == first ? later : []
+  }
 }
 
 extension Daemon {
@@ -50,6 +63,17 @@ extension Daemon {
     return nil
   }
 
+  /// Has the log record a rotation that only this node's files know of.
+  func resumeRotation(_ node: ControlPlane) async throws {
+    let authority = try KubernetesFiles(directory).authority()
+    let recorded = await node.driver.withReplica { $0.cluster.rotation }
+    for step in authority.unrecordedSteps(after: recorded) {
+      _ = try await append(
+        .rotateAuthority(step), id: .generate(), actor: settings.name,
+        reason: "begun in the cluster that this one succeeds", timeout: .seconds(10))
+    }
+  }
+
   /// Brings this node to the stage in the log, and waits until its Kubernetes serves again.
   /// - Parameter generated: the authorities, if this node has just made the new one.
   func adoptRotation(generated: KubernetesAuthority? = nil) async throws {
@@ -69,6 +93,7 @@ extension Daemon {
       defer { endChange() }
       guard case .controlPlane(let current) = mode, current === node, !isStopping else { return }
       try files.replace(by: wanted)
+      if rotation.stage == .finished { await outdateBackups() }
       logger.notice("the Kubernetes CA changes", metadata: ["stage": "\(rotation.stage.name)"])
       do {
         await stopKubernetes(keepsProxy: true)
@@ -88,9 +113,11 @@ extension Daemon {
         guard !node.appliedState.isClosed else { return }
         try? await Task.sleep(for: .seconds(1))
       }
+      var isResumed = (try? await resumeRotation(node)) != nil
       var adopted: AuthorityRotation?
       var (seen, due) = (node.appliedState.directory.rotation, MonotonicClock.now())
       while !node.appliedState.isClosed {
+        if !isResumed { isResumed = (try? await resumeRotation(node)) != nil }
         let (members, now) = (node.appliedState.directory, MonotonicClock.now())
         if members.rotation != seen {
           // The command may have been interrupted. Even then, nodes take turns.

@@ -16,6 +16,7 @@ extension Daemon {
     guard await node.driver.confirm(timeout: .seconds(10)) else {
       throw Failure("cannot rotate the CA: there is no leader. See: muster status", exitCode: 7)
     }
+    try await resumeRotation(node)
     let cluster = await node.driver.withReplica { $0.cluster }
     try await requireRotatable(cluster, request)
     func record(_ step: AuthorityRotation) async throws {
@@ -29,7 +30,7 @@ extension Daemon {
         try await record(rotation.at(.finished))
       }
       try await roll(cluster, "trusts only the new CA", report)
-      return report(ProgressLine(output: "The previous CA is retired."))
+      return report(ProgressLine(output: "The previous CA is retired. Take a new backup."))
     }
     var rotation = cluster.rotation.flatMap { $0.stage == .finished ? nil : $0 }
     if let begun = rotation, begun.stage == .trusted,

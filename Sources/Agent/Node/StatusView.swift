@@ -107,6 +107,7 @@ struct StatusJSON: Encodable {
   /// observation gives are null then.
   var replayed: Bool
   var answeredBy: String?
+  var backup: BackupReport?
   var nodes: [NodeJSON]
 
   init(_ report: StatusReport) {
@@ -148,6 +149,7 @@ struct StatusJSON: Encodable {
     replayed = report.basis == .replayed
     running = NullableBool(value: replayed ? nil : true)
     answeredBy = report.answeredBy
+    backup = report.backup
     nodes = report.nodes.rows.map(NodeJSON.init)
   }
 }

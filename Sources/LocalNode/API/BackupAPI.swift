@@ -1,5 +1,7 @@
 // What the command line and its agent tell each other about backups.
 
+package import Projections
+
 /// `POST /v1/backup`: a backup was written on this node.
 package struct BackupNotice: Codable, Sendable {
   package var cluster: String
@@ -19,6 +21,14 @@ package struct BackupNotice: Codable, Sendable {
   }
 }
 
+/// `POST /v1/backup/incomplete`: a backup was written on this node, but may lack changes. It gets
+/// no event, because release 0.2.0 takes every `backup.taken` for a complete backup.
+package struct IncompleteBackup: Codable, Sendable {
+  package var reason: String
+
+  package init(reason: String) { self.reason = reason }
+}
+
 /// The answer to `GET /v1/backup`.
 package struct BackupStatus: Codable, Sendable {
   /// Whether this node knows of a backup of its cluster.
@@ -31,6 +41,10 @@ package struct BackupStatus: Codable, Sendable {
   package var failure: String?
   /// The file that the agent reads instead of `agent.yaml`.
   package var optionsFile: String?
+  /// Why a later backup on this node may lack changes; nil if there is no such backup.
+  package var doubt: String?
+  /// True if a rotation retired the Kubernetes CA of the newest backup.
+  package var hasRetiredCA: Bool?
 
   package init(
     exists: Bool, ageSeconds: Int64, limitSeconds: Int64, failure: String? = nil,
@@ -41,5 +55,18 @@ package struct BackupStatus: Codable, Sendable {
     self.limitSeconds = limitSeconds
     self.failure = failure
     self.optionsFile = optionsFile
+  }
+
+  /// What `status` and `doctor` say.
+  package var report: BackupReport {
+    let age = Age(milliseconds: ageSeconds &* 1000)
+    var problem = ageSeconds > limitSeconds ? "the next is overdue" : nil
+    if hasRetiredCA == true { problem = "its Kubernetes CA is retired: take a new one" }
+    if let doubt { problem = "the last one here may lack changes: \(doubt)" }
+    if let failure { problem = "the scheduled one fails: \(failure)" }
+    let newest = exists ? "the newest is \(age) old" : "none since the cluster began \(age) ago"
+    return BackupReport(
+      ageSeconds: exists ? ageSeconds : nil, needsAttention: problem != nil,
+      summary: problem.map { "\(newest), and \($0)" } ?? newest)
   }
 }

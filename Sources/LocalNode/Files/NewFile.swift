@@ -37,6 +37,12 @@ package final class NewFile {
     }
   }
 
+  /// Makes the bytes durable, and drops them from the cache, so that a reader gets the disk's.
+  package func evict() throws(Failure) {
+    guard fsync(descriptor) == 0 else { throw Self.failure(path) }
+    _ = posix_fadvise(descriptor, 0, 0, POSIX_FADV_DONTNEED)
+  }
+
   /// Makes the file durable. An unfinished file is removed.
   /// - Parameter name: its final path, if that is another one.
   package func finish(as name: String? = nil) throws(Failure) {

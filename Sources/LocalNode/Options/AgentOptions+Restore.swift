@@ -2,6 +2,21 @@
 
 import Membership
 
+extension String {
+  /// Returns whether a line other than a comment has this address, and not only a longer one.
+  package func names(address: String) -> Bool {
+    func continues(_ neighbour: Character?) -> Bool {
+      neighbour.map { $0.isLetter || $0.isNumber || $0 == "." } ?? false
+    }
+    return split(whereSeparator: \.isNewline).contains { line in
+      line.first { !$0.isWhitespace } != "#"
+        && line.ranges(of: address).contains {
+          !continues(line[..<$0.lowerBound].last) && !continues(line[$0.upperBound...].first)
+        }
+    }
+  }
+}
+
 extension AgentOptions {
   /// Returns the settings of a restored node: these options, then those of `agent.yaml`, then the
   /// name, address and ports of the old node.
@@ -39,8 +54,7 @@ extension AgentOptions {
     report(
       "note: \(old.name) had the address \(old.address). In old kubeconfigs, change the server to "
         + "https://\(settings.apiserverAddress)")
-    let mentions = text.ranges(of: old.address)
-    if mentions.contains(where: { text[$0.upperBound...].first?.isNumber != true }) {
+    if text.names(address: old.address) {
       report("warning: \(file) still names \(old.address). Correct it before the agent starts")
     }
     return settings

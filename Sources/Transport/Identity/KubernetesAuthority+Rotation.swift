@@ -26,6 +26,15 @@ extension KubernetesAuthority {
     }
   }
 
+  /// The two authorities of a rotation that is under way; nil if there is only one.
+  package var succession: (previous: KubernetesAuthority, new: KubernetesAuthority)? {
+    let parts = parts
+    guard parts.count == 2, let first = trusted.firstIndex(of: parts[0].certificate),
+      let second = trusted.firstIndex(of: parts[1].certificate), first != second
+    else { return nil }
+    return first < second ? (parts[0], parts[1]) : (parts[1], parts[0])
+  }
+
   /// Generates an authority to replace another one. Its name differs, so that no verifier takes one
   /// for the other.
   package static func generateSuccessor() throws -> KubernetesAuthority {
