@@ -103,7 +103,8 @@ extension DatastoreMember {
       let folder = context.directory.path + "/datastore.new"
       try context.directory.removeTree(folder)
       try StoredDatastore.create(
-        in: folder, for: node.rawValue, founding: founding.index, from: nil)
+        in: folder, for: node.rawValue, founding: founding.index, from: nil,
+        at: Timestamp.now.milliseconds)
       try context.directory.move(folder, to: context.directory.datastore)
       state.value.isDamaged = false
       start(founding)
