@@ -20,6 +20,8 @@ package struct DatastoreReport: Sendable {
     package var lag: UInt64
     /// Whether it has answered lately.
     package var isInContact: Bool
+    /// Whether it has the same objects as the leader; nil if they were not compared yet.
+    package var hasSameObjects: Bool?
   }
 
   package var revision: UInt64
@@ -39,6 +41,8 @@ package struct DatastoreReport: Sendable {
   package var leadershipAge: UInt64
   /// Nil if this node does not lead.
   package var members: [PeerID: Member]?
+  /// The members whose objects differ from those here, if no majority has decided for these.
+  package var differing: [PeerID]
   /// The clients' connections to this node, and what they watch there.
   package var connections: Int
   package var watches: Int
@@ -57,7 +61,9 @@ extension DatastoreNode {
         progress.id,
         DatastoreReport.Member(
           lag: raft.lastIndex - min(progress.match, raft.lastIndex),
-          isInContact: progress.id == options.node || age < Self.contactTimeout)
+          isInContact: progress.id == options.node || age < Self.contactTimeout,
+          hasSameObjects: progress.id == options.node
+            ? true : replica.hasSameObjects(as: progress.id))
       )
     }
     return DatastoreReport(
@@ -67,6 +73,7 @@ extension DatastoreNode {
       size: size.used + store.unflushedSize, sizeLimit: options.sizeLimit, leader: replica.leader,
       leadershipAge: now - min(now, replica.leaderSince),
       members: replica.isLeader ? Dictionary(uniqueKeysWithValues: members) : nil,
+      differing: replica.areObjectsInDoubt ? replica.differingPeers : [],
       connections: service?.connectionCount ?? 0, watches: service?.watchCount ?? 0,
       latency: latency, syncs: appender?.syncs ?? Histogram())
   }

@@ -24,7 +24,7 @@ package struct DatastoreCondition: Codable, Hashable, Sendable {
     case diskFull = "disk-full"
     case lostObjects = "lost-objects"
     case noContact = "no-contact"
-    case behind, pending
+    case behind, pending, outvoted
     case notBegun = "not-begun"
     case nearlyFull = "nearly-full"
     case slowDisk = "slow-disk"
@@ -34,7 +34,7 @@ package struct DatastoreCondition: Codable, Hashable, Sendable {
       case .refusesClients, .full, .noLeader: .outage
       case .diverged, .failed, .diskFull, .lostObjects, .noContact, .behind: .fault
       case .pending: .pending
-      case .notBegun, .nearlyFull, .slowDisk: .warning
+      case .outvoted, .notBegun, .nearlyFull, .slowDisk: .warning
       }
     }
   }

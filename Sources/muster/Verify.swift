@@ -11,7 +11,8 @@ struct Verify: AsyncParsableCommand {
     discussion: """
       With --cluster the agent also asks every control-plane node to recompute all hashes of its \
       own log, and compares their hashes at the lowest index that all have. It names the nodes \
-      whose log is damaged or differs. Exit code 65 if something is wrong.
+      whose log is damaged or differs, and those whose objects of Kubernetes differ from the \
+      leader's. Exit code 65 if something is wrong.
 
       Examples:
 
@@ -53,9 +54,26 @@ struct Verify: AsyncParsableCommand {
       examination.add(answer.comparison.historyCheck)
       if let check = answer.comparison.viewsCheck { examination.add(check) }
       if let check = answer.comparison.chainsCheck { examination.add(check) }
+      let datastore: DatastoreAnswer? = try? await origin.agent.client.call("GET", "/v1/datastore")
+      if let datastore, datastore.state != .absent { examination.add(compareObjects(datastore)) }
     }
     output.print(examination.text, examination.document)
     if !examination.isGood { throw ExitCode(65) }
+  }
+
+  /// Reports the comparison that the datastore's members make every second.
+  private func compareObjects(_ answer: DatastoreAnswer) -> HistoryVerification.CheckResult {
+    func names(_ isSame: Bool?) -> [String] {
+      answer.members.filter { $0.sameObjects == isSame }.map(\.name)
+    }
+    let different = answer.differsFrom ?? names(false)
+    let groups = [
+      ("different on", different), ("the same on", names(true)), ("not compared on", names(nil)),
+    ]
+    return HistoryVerification.CheckResult(
+      name: "objects", isGood: different.isEmpty ? (names(nil).isEmpty ? true : nil) : false,
+      words: groups.filter { !$1.isEmpty }.map { "\($0) \($1.joined(separator: " "))" }
+        .joined(separator: "; "))
   }
 
   /// Compares the agent's views with the events.

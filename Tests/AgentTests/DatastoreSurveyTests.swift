@@ -74,7 +74,8 @@ struct DatastoreSurveyTests {
     case .refusesClients: all { $0.state = .loading }
     case .full: all { $0.usedBytes = 101 }
     case .noLeader: all { $0.leader = nil }
-    case .diverged: survey.answers[Self.n3]?.divergence = "at revision 7"
+    case .diverged: survey.answers[Self.n3]?.differsFrom = ["n1"]
+    case .outvoted: survey.answers[Self.n3]?.outvotedObjects = "archive/datastore-diverged-1"
     case .failed: survey.answers[Self.n3] = DatastoreAnswer(state: .failed, socket: "")
     case .diskFull: survey.answers[Self.n3]?.disk = .full
     case .lostObjects: survey.answers[Self.n3]?.disk = .lostObjects

@@ -73,8 +73,13 @@ extension ProgramInTrouble {
         try await eventually("n1 has the objects of the others") {
           try await keys(of: nodes[0]) == ["/first", "/later"]
         }
-        let kept = try FileManager.default.contentsOfDirectory(atPath: nodes[0].data + "/archive")
-        #expect(kept.contains { $0.hasPrefix("datastore-diverged-") }, "\(kept)")
+        try await eventually("n2 names n1, and where its objects are") {
+          let status = try await nodes[1].run("datastore", "status").out
+          return status.contains("n1 had other objects") && status.contains("datastore-diverged-")
+        }
+        try await eventually("verify finds the same objects") {
+          try await nodes[1].run("verify", "--cluster").out.contains("the same on n1 n2 n3")
+        }
       }
     }
   }

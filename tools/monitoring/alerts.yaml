@@ -15,7 +15,7 @@ groups:
       - alert: MusterDatastoreNodeFails
         expr: >-
           max by (job, cluster, kind)
-          (muster_datastore_problems{kind=~"diverged|failed|disk-full|lost-objects|no-contact|behind"}) > 0
+          (muster_datastore_problems{kind=~"diverged|outvoted|failed|disk-full|lost-objects|no-contact|behind"}) > 0
         for: 2m
         labels: {severity: critical}
         annotations:

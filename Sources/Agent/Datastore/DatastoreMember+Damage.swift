@@ -3,6 +3,7 @@
 // Otherwise it changes nothing, and its datastore does not start.
 
 import DatastoreNode
+import FoundationEssentials
 import LocalNode
 import Logging
 import Membership
@@ -113,6 +114,15 @@ extension DatastoreMember {
 }
 
 extension DatastoreMember {
+  /// The newest folder with objects that a majority outvoted; nil if the operator removed all.
+  var outvotedObjects: String? {
+    let archive = context.directory.archive
+    let names = (try? FileManager.default.contentsOfDirectory(atPath: archive)) ?? []
+    return names.filter { $0.hasPrefix("datastore-\(Self.diverged)-") }.max().map {
+      "\(archive)/\($0)"
+    }
+  }
+
   /// What is wrong with the datastore's disk; nil if nothing is.
   var diskProblem: DatastoreAnswer.DiskProblem? {
     get async {

@@ -27,7 +27,7 @@ struct DatastoreSurvey: Sendable {
     let working = voters.count { isPresent($0) && !faulty.contains($0.name) }
     let shared = [refusal, size, election(isExplained: working < voters.count)].compactMap { $0 }
     return DatastoreCondition(
-      leader: leader, problems: shared + nodes + slowDisks,
+      leader: leader, problems: shared + nodes + outvoted + slowDisks,
       hasMajority: faulty.isEmpty || working > voters.count / 2)
   }
 
@@ -113,11 +113,12 @@ struct DatastoreSurvey: Sendable {
       return member.id == health.observer
         ? Problem(.pending, on: name, "the datastore on \(name) did not answer in time") : nil
     }
-    if let divergence = answer.divergence {
+    if let others = answer.differsFrom.map({ escapedForDisplay($0.joined(separator: " and ")) }) {
       return Problem(
         .diverged, on: name,
-        "the objects on \(name) differ from the others', so it does not serve them: "
-          + escapedForDisplay(divergence), fix: "muster recover on \(name) says what to do")
+        "the objects on \(name) differ from those on \(others), and no majority has decided",
+        fix:
+          "start the control-plane nodes that are down; if none is, see the manual's page Recovery")
     }
     let reason = escapedForDisplay(answer.failure ?? "the reason is not known")
     switch (answer.disk, answer.state) {
@@ -174,6 +175,18 @@ struct DatastoreSurvey: Sendable {
     return Problem(
       .behind, on: name, "\(name) is more than \(Self.lagLimit) entries behind in the datastore",
       fix: fix)
+  }
+
+  private var outvoted: [Problem] {
+    cluster.controlPlane.compactMap { member in
+      answers[member.id]?.outvotedObjects.map {
+        Problem(
+          .outvoted, on: member.name,
+          "\(member.name) had other objects than the majority, so writes may have been lost",
+          fix: "see the manual's page Recovery, then delete \(escapedForDisplay($0)) on "
+            + member.name)
+      }
+    }
   }
 
   private var slowDisks: [Problem] {

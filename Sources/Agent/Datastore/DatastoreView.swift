@@ -40,6 +40,7 @@ extension Daemon {
     var answer = DatastoreAnswer(state: condition.state, socket: directory.datastoreSocket)
     (answer.urls, answer.failure) = (node.datastore.urls, condition.failure)
     answer.disk = await node.datastore.diskProblem
+    answer.outvotedObjects = node.datastore.outvotedObjects
     let syncs = [await node.driver.meter.syncs, condition.report?.syncs]
     let sync = syncs.compactMap { $0?.sustained(at: MonotonicClock.now()) }.max() ?? 0
     answer.slowSyncMilliseconds = sync < 1_000_000_000 ? nil : Int64(sync / 1_000_000)
@@ -50,6 +51,9 @@ extension Daemon {
       report.keys, report.size, report.sizeLimit
     )
     let cluster = await node.driver.withReplica { $0.cluster }
+    if !report.differing.isEmpty {
+      answer.differsFrom = report.differing.map { cluster.name(of: NodeID($0)) }
+    }
     answer.localConnections = report.localConnections
     let leader = report.leader.map { NodeID($0) }
     answer.leader = leader.map { cluster.name(of: $0) }
@@ -57,7 +61,7 @@ extension Daemon {
       let seen = report.members?[member.id.rawValue]
       return DatastoreAnswer.Member(
         name: member.name, role: member.datastoreRole?.name, lag: seen?.lag,
-        inContact: seen?.isInContact)
+        inContact: seen?.isInContact, sameObjects: seen?.hasSameObjects)
     }
     // Only the leader knows how far the members lag.
     if report.members == nil, asksLeader, let leader,

@@ -23,12 +23,17 @@ package struct DatastoreAnswer: Codable, Sendable {
     package var lag: UInt64?
     /// Whether the leader is in contact with it; nil if that is not known either.
     package var inContact: Bool?
+    /// Whether it has the same objects as the leader; nil if they were not compared.
+    package var sameObjects: Bool?
 
-    package init(name: String, role: String?, lag: UInt64?, inContact: Bool?) {
+    package init(
+      name: String, role: String?, lag: UInt64?, inContact: Bool?, sameObjects: Bool? = nil
+    ) {
       self.name = name
       self.role = role
       self.lag = lag
       self.inContact = inContact
+      self.sameObjects = sameObjects
     }
   }
 
@@ -54,8 +59,10 @@ package struct DatastoreAnswer: Codable, Sendable {
   package var disk: DiskProblem?
   /// How long its syncs take, if the last ones took a second or more.
   package var slowSyncMilliseconds: Int64?
-  /// How this node's objects differ from the others'; nil if they do not.
-  package var divergence: String?
+  /// The nodes whose objects differ from this node's, while no majority has decided between them.
+  package var differsFrom: [String]?
+  /// The folder with objects that this node set aside, because a majority had others.
+  package var outvotedObjects: String?
   package var leader: String?
   /// For how long this node has known that leader, or none; nil from earlier versions.
   package var leadershipMilliseconds: Int64?

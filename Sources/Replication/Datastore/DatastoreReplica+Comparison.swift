@@ -55,7 +55,7 @@ extension DatastoreReplica {
   package var differingPeers: [PeerID] { comparison.differing.keys.sorted() }
 
   /// Whether the objects here may be the wrong ones: they differ, and no leader has the same.
-  var areObjectsInDoubt: Bool { !comparison.differing.isEmpty && raft.leader == nil }
+  package var areObjectsInDoubt: Bool { !comparison.differing.isEmpty && raft.leader == nil }
 
   mutating func compare(_ note: DatastoreNote, of peer: PeerID) {
     if note.outvotedStart == start {

@@ -129,7 +129,7 @@ extension DatastoreReplica {
   /// This node's log lacks what it had once.
   private mutating func admitLoss(of place: LogPlace) {
     peers.ownPromise = max(peers.ownPromise, place)
-    if trust.abstainingSince == nil { effects.hasForgotten = true }
+    if trust.abstainingSince == nil { (effects.hasForgotten, trust.hasForgotten) = (true, true) }
     startAbstaining()
     stepRaft(.adoptTerm(place.term))
   }

@@ -17,6 +17,8 @@ struct DatastoreTrust: Sendable {
   var isTrusted = true
   /// Whether this node's files were damaged or lost, and it has not fetched everything again.
   var hasLostObjects = false
+  /// Whether peers told it that its files are an old copy, and it has not caught up since.
+  var hasForgotten = false
   /// Since when this node abstains; nil if it does not.
   var abstainingSince: UInt64?
   var nextCheck: UInt64 = 0
@@ -118,7 +120,7 @@ extension DatastoreReplica {
   }
 
   private mutating func endAbstention() {
-    (trust.abstainingSince, trust.hasLostObjects) = (nil, false)
+    (trust.abstainingSince, trust.hasLostObjects, trust.hasForgotten) = (nil, false, false)
     stepRaft(.abstain(false))
   }
 }

@@ -163,8 +163,8 @@ package struct DatastoreReplica: Sendable {
 
   package var isLeader: Bool { raft.role == .leader }
   package var leader: PeerID? { raft.leader }
-  /// Whether this node's files were damaged or lost, and it has not fetched everything again.
-  package var hasLostObjects: Bool { trust.hasLostObjects }
+  /// Whether this node's files were damaged, lost or old, and it has not fetched everything again.
+  package var hasLostObjects: Bool { trust.hasLostObjects || trust.hasForgotten }
 
   /// When `tick` is due at the latest, in monotonic nanoseconds.
   package var deadline: UInt64 {
