@@ -5,7 +5,7 @@
 // and resulting state is tried once. The checker works with any model.
 
 /// A client's operation and its answer.
-package struct ClientOperation<Action: Sendable, Answer: Sendable>: Sendable {
+package struct TimedOperation<Action: Sendable, Answer: Sendable>: Sendable {
   package var action: Action
   /// Nil if the client got none: the operation may have taken effect at any later time, or never.
   package var answer: Answer?
@@ -44,7 +44,7 @@ package struct LinearizabilityChecker<Model: SequentialModel> {
     /// The limit was reached before the search ended.
     case undecided
   }
-  package typealias Operation = ClientOperation<Model.Action, Model.Answer>
+  package typealias Operation = TimedOperation<Model.Action, Model.Answer>
 
   private struct Position: Hashable {
     var done: [UInt64]

@@ -214,8 +214,8 @@ extension Replica {
   }
 
   /// Leaves the joint configuration, or completes a departure. A leader that loses its vote this
-  /// way first tries to hand over to a caught-up voter: for three election timeouts, and for as long
-  /// as it does not see the new voters in the datastore.
+  /// way first tries to hand over to a caught-up voter: for three election timeouts, and for as
+  /// long as it does not see the new voters in the datastore.
   private mutating func finishChange(_ state: Cluster, _ observation: Observation) {
     // Wait until the applied state has caught up with the tail.
     guard (cluster.joint != nil) == (state.joint != nil) else { return }

@@ -218,6 +218,8 @@ import Testing
       let cut = try open()
       #expect(cut.lastIndex == last)
       #expect(cut.hardState == HardState(term: 1, vote: 1, commit: last))
+      let names = try FileManager.default.contentsOfDirectory(atPath: folder.path)
+      for name in names where name.hasPrefix("extent-") { unlink("\(folder.path)/\(name)") }
       try FileManager.default.removeItem(atPath: file)
     }
   }

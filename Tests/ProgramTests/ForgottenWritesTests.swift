@@ -67,7 +67,7 @@ extension ProgramInTrouble {
         try await put("/only-on-n1", on: nodes[0])
         nodes[0].kill()
         try putBack(nodes[1])
-        for node in nodes[1...] { try await node.start() }
+        for node in nodes[1...] { try node.launch() }
         try await put("/later", on: nodes[1])
         try await nodes[0].start()
         try await eventually("n1 has the objects of the others") {

@@ -214,14 +214,15 @@ extension ProgramInTrouble {
         let nodes = try await sandbox.startCluster(3)
         let node = nodes[0]
         try await node.datastore().put("key", "value")
-        let archive = "archive"
         for other in nodes.dropFirst() { other.kill() }
         // Each time at a later step: with a new log, with a new datastore, and at the switch.
-        for path in ["log.new", "log.new/datastore", archive] {
+        for path in ["log.new", "log.new/datastore", "archive"] {
           try await node.waitForPlan(0, "Afterwards")
           let command = try node.startCommand("recover", "--yes")
           // Not `eventually`: a step is over before that looks again.
-          while !FileManager.default.fileExists(atPath: "\(node.data)/\(path)"),
+          while path == "archive"
+            ? node.archived("log-") == nil
+            : !FileManager.default.fileExists(atPath: "\(node.data)/\(path)"),
             command.process.isRunning
           {
             try await Task.sleep(for: .microseconds(200))
@@ -230,7 +231,7 @@ extension ProgramInTrouble {
           _ = try await command.result()
           try node.launch()
           // On a busy machine, the recovery may have been complete.
-          if FileManager.default.fileExists(atPath: "\(node.data)/\(archive)") { break }
+          if node.archived("log-") != nil { break }
         }
         #expect(try await node.object("key") == "value")
         #expect(try await node.events().count { $0.type == "cluster.recovered" } == 1)

@@ -6,7 +6,7 @@ import Raft
 import Replication
 
 final class SimulatedClient {
-  typealias KeyOperation = Linearizability.ClientOperation<KeyModel.Action, KeyModel.Answer>
+  typealias KeyOperation = TimedOperation<KeyModel.Action, KeyModel.Answer>
   /// What became of a written value.
   enum Outcome: Equatable {
     case unknown, refused
