@@ -144,10 +144,14 @@ import Testing
     try write(world, 0)
   }
 
-  @Test("A node that returns with a history which the others lack is outvoted", arguments: seeds)
-  func twoHistories(seed: UInt64) throws {
+  /// - Parameter rank: 0 if the node that misses the writes led before. Both histories then go on
+  ///   in the same term.
+  @Test(
+    "A node that returns with a history which the others lack is outvoted", arguments: seeds,
+    [0, 2])
+  func twoHistories(seed: UInt64, rank: Int) throws {
     let (world, places) = try world(seed)
-    let (leader, restored, behind) = (places[0], places[1], places[2])
+    let (leader, restored, behind) = (places[2 - rank], places[1], places[rank])
     let (copy, history) = (world.copyFiles(restored), world.history)
     world.crash(behind)
     try write(world, leader, times: 8)

@@ -37,22 +37,31 @@ extension ProgramInTrouble {
       try await withSandbox { sandbox in
         let nodes = try await sandbox.startCluster(3)
         for node in nodes { try await put("/first", on: node) }
-        try snapshot(nodes[1])
         nodes[2].kill()
+        for node in nodes[...1] { try snapshot(node) }
         try await put("/later", on: nodes[0])
-        try putBack(nodes[1])
-        try await nodes[1].start()
-        try await eventually("n2 knows what it lacks") {
-          nodes[1].log.contains("lacks objects that it had acknowledged")
+        // The leader knows at once what its follower acknowledged. The reverse takes a second.
+        var isFirstLeader = false
+        try await eventually("n1 or n2 leads the datastore") {
+          let status = try await nodes[0].run("datastore", "status").out
+          isFirstLeader = status.contains("n1 (leader)")
+          return isFirstLeader || status.contains("n2 (leader)")
         }
-        try await eventually("status does not count n2") {
-          try await nodes[0].status().observed?.healthy.contains("n2") == false
+        let (leader, restored) = isFirstLeader ? (nodes[0], nodes[1]) : (nodes[1], nodes[0])
+        try await put("/later", on: leader)
+        try putBack(restored)
+        try await restored.start()
+        try await eventually("\(restored.name) knows what it lacks") {
+          restored.log.contains("lacks objects that it had acknowledged")
+        }
+        try await eventually("status does not count \(restored.name)") {
+          try await leader.status().observed?.healthy.contains(restored.name) == false
         }
         try await nodes[2].start()
-        try await nodes[0].succeed("status", "--wait-available", "--timeout", "60s")
-        nodes[0].kill()
-        try await eventually("n2 and n3 serve all writes") {
-          try await keys(of: nodes[1]) == ["/first", "/later"]
+        try await leader.succeed("status", "--wait-available", "--timeout", "60s")
+        leader.kill()
+        try await eventually("the other two serve all writes") {
+          try await keys(of: restored) == ["/first", "/later"]
         }
       }
     }
@@ -64,7 +73,8 @@ extension ProgramInTrouble {
         for node in nodes { try await put("/first", on: node) }
         try snapshot(nodes[1])
         nodes[2].kill()
-        try await put("/only-on-n1", on: nodes[0])
+        // A node's disk learns with the next write that the one before is committed.
+        for _ in 0..<3 { try await put("/only-on-n1", on: nodes[0]) }
         nodes[0].kill()
         try putBack(nodes[1])
         for node in nodes[1...] { try node.launch() }

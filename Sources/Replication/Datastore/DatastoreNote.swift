@@ -8,7 +8,9 @@
 //       bool disk_full = 3;
 //       repeated Promise promises = 4;
 //       uint64 index = 5;  uint64 term = 6;  uint64 revision = 7;  uint64 digest = 8;
-//       uint64 outvoted_start = 9;
+//       uint64 differing_start = 9;
+//       uint64 differs_at = 10;
+//       bool outvoted = 11;
 //     }
 
 package import Datastore
@@ -43,8 +45,12 @@ package struct DatastoreNote: Equatable, Sendable {
   /// that term, as far as the sender knows.
   package var promises: [PeerID: LogPlace] = [:]
   package var applied = AppliedObjects()
-  /// The receiver's start, if its objects differ from those of a majority; otherwise 0.
-  package var outvotedStart: UInt64 = 0
+  /// The receiver's start, if its objects differ from the sender's; otherwise 0. A node that is
+  /// behind cannot see that by itself.
+  package var differingStart: UInt64 = 0
+  package var differsAt: Index = 0
+  /// Whether a majority agrees with the sender there.
+  package var isOutvoted = false
 
   func write(to writer: inout ProtobufWriter) {
     writer.add(1, start)
@@ -55,7 +61,9 @@ package struct DatastoreNote: Equatable, Sendable {
     writer.add(6, applied.place.term)
     writer.add(7, applied.revision)
     writer.add(8, applied.digest)
-    writer.add(9, outvotedStart)
+    writer.add(9, differingStart)
+    writer.add(10, differsAt)
+    writer.add(11, isOutvoted)
   }
 }
 
@@ -73,7 +81,9 @@ extension DatastoreNote {
       case 6: applied.place.term = try field.value.number
       case 7: applied.revision = try field.value.number
       case 8: applied.digest = try field.value.number
-      case 9: outvotedStart = try field.value.number
+      case 9: differingStart = try field.value.number
+      case 10: differsAt = try field.value.number
+      case 11: isOutvoted = try field.value.bool
       default: break
       }
     }

@@ -58,13 +58,17 @@ extension DatastoreReplica {
   package var areObjectsInDoubt: Bool { !comparison.differing.isEmpty && raft.leader == nil }
 
   mutating func compare(_ note: DatastoreNote, of peer: PeerID) {
-    if note.outvotedStart == start {
+    let differs = note.differingStart == start
+    if differs, note.isOutvoted {
       effects.isOutvoted = true
       return halt(
         "at revision \(store.revision), its objects differ from those of a majority of the voters")
     }
     if comparison.starts.updateValue(note.start, forKey: peer) != note.start { forget(peer) }
     compare(note.applied, of: peer)
+    if differs, comparison.agreeing[peer] ?? 0 < note.differsAt {
+      noteDifference(of: peer, at: note.differsAt)
+    }
   }
 
   /// Drops the results for a peer, which may have replaced its objects.
@@ -105,17 +109,20 @@ extension DatastoreReplica {
     comparison.differing[peer] = index
     // Only those that agree from now on can outvote it: others may have lost their disk since.
     comparison.agreeing = [:]
+    // What it has applied may be in no other log.
+    peers.committed = appliedObjects.place
     peers.due.insert(peer)
     effects.newDifferences.append(peer)
     if raft.leader == peer { stepRaft(.forgetLeader) }
   }
 
-  /// Returns the start of a peer that differs from this leader and a majority; otherwise 0.
-  func outvotedStart(of peer: PeerID) -> UInt64 {
-    guard isLeader, let index = comparison.differing[peer] else { return 0 }
+  /// Tells a peer if it differs, and whether this node leads a majority that agrees with it.
+  func addVerdict(on peer: PeerID, to note: inout DatastoreNote) {
+    guard let index = comparison.differing[peer] else { return }
     let agreed = Quorum.committed(raft.configuration) {
       $0 == node ? position.index : comparison.agreeing[$0]
     }
-    return agreed >= index ? comparison.starts[peer] ?? 0 : 0
+    (note.differingStart, note.differsAt) = (comparison.starts[peer] ?? 0, index)
+    note.isOutvoted = isLeader && agreed >= index
   }
 }

@@ -64,9 +64,10 @@ extension DatastoreReplica {
     guard !peers.due.isEmpty else { return }
     if let own = raft.progress(of: node) { promise(LogPlace(term: raft.term, index: own.match)) }
     for peer in peers.due.sorted() {
-      let note = DatastoreNote(
+      var note = DatastoreNote(
         start: start, wantsAnswer: !peers.heard.contains(peer), isDiskFull: isDiskFull,
-        promises: peers.promises, applied: appliedObjects, outvotedStart: outvotedStart(of: peer))
+        promises: peers.promises, applied: appliedObjects)
+      addVerdict(on: peer, to: &note)
       effects.notes.append((peer, note))
     }
     peers.due = []
