@@ -29,9 +29,21 @@ let package = Package(
         "Membership", "Raft", .product(name: "SwiftProtobuf", package: "swift-protobuf"),
       ],
       exclude: ["Protos"], swiftSettings: settings),
+    .target(name: "Datastore", swiftSettings: settings),
+    .target(name: "Projections", dependencies: ["Membership"], swiftSettings: settings),
+    .target(
+      name: "Replication",
+      dependencies: [
+        "Raft", "Membership", "Projections", "Schema", "Datastore",
+        .product(name: "DequeModule", package: "swift-collections"),
+      ],
+      swiftSettings: settings),
+    .systemLibrary(name: "CYAML"),
+    .target(name: "YAML", dependencies: ["CYAML"], swiftSettings: settings),
     .target(name: "Words", dependencies: ["Membership"], swiftSettings: settings),
     .executableTarget(
-      name: "fuzz", dependencies: ["Membership", "Raft", "Schema", "Words"],
+      name: "fuzz",
+      dependencies: ["Datastore", "Membership", "Raft", "Replication", "Schema", "Words", "YAML"],
       path: "Sources/Fuzz", swiftSettings: settings),
   ]
 )

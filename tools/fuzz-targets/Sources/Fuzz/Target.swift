@@ -3,15 +3,21 @@
 // No input may end the process, and a value that was read must be the same after encoding and decoding it
 // again. libFuzzer reports both as a crash, and keeps the input.
 
+import Datastore
 import Glibc
 import Membership
 import Raft
+import Replication
 import Schema
 import Words
+import YAML
 
 enum Target: String, CaseIterable {
   case frame, hello, introduction, request, envelope, message, recollections
   case join = "join-string"
+  case store = "etcd-requests"
+  case datastoreFrame = "datastore-frame"
+  case yaml
   /// Must crash, to show that a crash is found.
   case planted
 
@@ -36,7 +42,30 @@ enum Target: String, CaseIterable {
     case .recollections:
       again(bytes, { try PeerRecord.decode($0) }, { PeerRecord.encode($0) })
     case .join: _ = try? JoinString(parsing: String(decoding: bytes, as: UTF8.self))
+    case .store: apply(bytes[...])
+    case .datastoreFrame:
+      again(bytes, { try DatastoreFrame(decoding: $0) }, { $0.encoded() })
+    case .yaml: _ = try? YAMLDocument(bytes)
     case .planted: plant(bytes)
+    }
+  }
+
+  /// Applies requests to a store, as a node does with its log. Each is a byte for its kind, a byte
+  /// for its length, and its message.
+  private func apply(_ bytes: ArraySlice<UInt8>) {
+    var rest = bytes
+    do {
+      var store = try Store()
+      while let kind = rest.popFirst(), let length = rest.popFirst() {
+        let message = rest.prefix(Int(length))
+        rest = rest.dropFirst(message.count)
+        guard let kind = RequestKind(rawValue: kind % 8 + 1),
+          let request = try? StoreRequest(kind, message)
+        else { continue }
+        _ = try store.apply(request)
+      }
+    } catch {
+      preconditionFailure("a request ends the datastore: \(error)")
     }
   }
 
