@@ -285,7 +285,7 @@ enum Samples {
       (
         "observed_hindered",
         .observed(
-          UnhealthyReason.allCases.map {
+          [UnhealthyReason.disk, .forgotten, .link].map {
             PeerObservation(node: n3, silence: 12, unhealthyReason: $0)
           },
           clock: Timestamp(milliseconds: 1_760_000_000_000))
