@@ -16,7 +16,7 @@ package enum DatastoreBug: String, CaseIterable, Sendable {
   case acknowledgesBeforeWriting
   /// Entries are written without the commit index.
   case forgetsCommitIndex
-  /// A node that returned with an empty disk no longer abstains after its next start.
+  /// A node that returned with an empty disk forgets at its next start that it abstains.
   case forgetsDoubt
   /// Members remember nothing of one another, so an old copy or a short log goes unnoticed.
   case forgetsPromises
