@@ -291,6 +291,12 @@ enum Samples {
           clock: Timestamp(milliseconds: 1_760_000_000_000))
       ),
       (
+        "observed_datastore",
+        .observed(
+          [PeerObservation(node: n3, silence: 12, unhealthyReason: .datastore)],
+          clock: Timestamp(milliseconds: 1_760_000_000_000))
+      ),
+      (
         "recollection",
         .peerRecord(
           PeerRecord(

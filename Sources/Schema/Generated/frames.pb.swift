@@ -402,6 +402,9 @@ nonisolated struct WireObserved: Sendable {
 
       /// It has not answered since its link closed.
       case link // = 3
+
+      /// It does not count in the datastore.
+      case datastore // = 4
       case UNRECOGNIZED(Int)
 
       init() {
@@ -414,6 +417,7 @@ nonisolated struct WireObserved: Sendable {
         case 1: self = .disk
         case 2: self = .forgotten
         case 3: self = .link
+        case 4: self = .datastore
         default: self = .UNRECOGNIZED(rawValue)
         }
       }
@@ -424,6 +428,7 @@ nonisolated struct WireObserved: Sendable {
         case .disk: return 1
         case .forgotten: return 2
         case .link: return 3
+        case .datastore: return 4
         case .UNRECOGNIZED(let i): return i
         }
       }
@@ -434,6 +439,7 @@ nonisolated struct WireObserved: Sendable {
         .disk,
         .forgotten,
         .link,
+        .datastore,
       ]
 
     }
@@ -1618,7 +1624,7 @@ nonisolated extension WireObserved.Sighting: SwiftProtobuf.Message, SwiftProtobu
 }
 
 nonisolated extension WireObserved.Sighting.Hindrance: SwiftProtobuf._ProtoNameProviding {
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0HINDRANCE_UNSPECIFIED\0\u{1}HINDRANCE_DISK\0\u{1}HINDRANCE_FORGOTTEN\0\u{1}HINDRANCE_LINK\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0HINDRANCE_UNSPECIFIED\0\u{1}HINDRANCE_DISK\0\u{1}HINDRANCE_FORGOTTEN\0\u{1}HINDRANCE_LINK\0\u{1}HINDRANCE_DATASTORE\0")
 }
 
 nonisolated extension WireRecollection: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
