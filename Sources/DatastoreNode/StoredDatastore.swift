@@ -13,8 +13,7 @@ package struct StoredDatastore {
   package private(set) var index: Index
   private let records: RecordStore
 
-  /// Reads the records, and applies the whole log to them. A majority may not have its last
-  /// entries, but clients may have got an answer to them.
+  /// Reads the records, and applies the whole log to them.
   /// - Parameter directory: The datastore's folder. Nothing in it is changed.
   package init(directory: String) throws {
     // The log comes first: a running node removes entries only after the records have them.
@@ -24,35 +23,10 @@ package struct StoredDatastore {
       throw DatastoreFault("\(directory) has no records")
     }
     let position = try DatastorePosition(decoding: restored.position)
-    store = try Store(disk: records, summary: restored.summary)
-    index = position.index
-    guard log.term(at: position.index) == position.term, log.lastIndex > position.index else {
-      return
-    }
-    var hardState = log.hardState
-    hardState.commit = log.lastIndex
-    var replica = DatastoreReplica(
-      raft: Machine.Options(id: 1, seed: 1), store: store, position: position, hardState: hardState,
-      log: log, at: 0)
-    if let reason = replica.takeEffects().halt { throw DatastoreFault(reason) }
-    (store, index) = (replica.store, replica.position.index)
-  }
-
-  /// Returns the revision at which a datastore goes on after a loss.
-  ///
-  /// Clients may know revisions that only lost nodes had, or that an earlier restore of the same
-  /// backup gave out. They must read everything again, and never take a new revision for an old
-  /// one. So the revision is the time in microseconds, which rises faster than any datastore's
-  /// revision. A clock that is not set, or is behind, leaves a gap of a billion instead.
-  /// - Parameters:
-  ///   - known: The last revision that the files have.
-  ///   - milliseconds: The time since 1970.
-  package static func firstRevision(after known: Revision, at milliseconds: Int64) -> Revision {
-    // The years 2025 to 2255. Later revisions would be too large for many readers of JSON.
-    guard (1_735_689_600_000..<9_000_000_000_000).contains(milliseconds),
-      Revision(milliseconds) * 1000 > known + 1_000_000
-    else { return known + 1_000_000_000 }
-    return Revision(milliseconds) * 1000
+    let halt: String?
+    (store, index, halt) = DatastoreSuccession.replay(
+      log, log.hardState, onto: try Store(disk: records, summary: restored.summary), at: position)
+    if let halt { throw DatastoreFault(halt) }
   }
 
   /// The bytes of a copy that stay in memory until they are written.
@@ -79,12 +53,9 @@ package struct StoredDatastore {
     defer { records.close() }
     var empty = Store.Summary()
     empty.copy = Store.awaitedCopy
-    empty.revision = firstRevision(after: known, at: milliseconds)
+    empty.revision = DatastoreSuccession.firstRevision(after: known, at: milliseconds)
     empty.compacted = empty.revision
-    var position = DatastorePosition(
-      configuration: Configuration(voters: [node]), rolesIndex: founding)
-    // The log begins after an entry that no node has, so every node that joins gets the records.
-    (position.index, position.term) = (1, 1)
+    let position = DatastoreSuccession.position(of: node, founding: founding)
     var store = try old?.store ?? (copy == nil ? Store(summary: empty) : Store(disk: records))
     try copy? { part in
       if case .refused(let why) = try store.apply(.load(part)) { throw why }
@@ -93,11 +64,7 @@ package struct StoredDatastore {
       try records.write(flush, position: position.encoded())
       store.flushed(flush)
     }
-    var flush = store.takeFlush()
-    if !store.isLoading {
-      flush.summary.revision = firstRevision(after: store.revision, at: milliseconds)
-      flush.summary.compacted = flush.summary.revision
-    }
+    let flush = DatastoreSuccession.lastFlush(of: &store, at: milliseconds)
     try records.write(flush, position: position.encoded())
     for path in [folder, directory, directory + "/.."] { try RequestLog.sync(path) }
   }

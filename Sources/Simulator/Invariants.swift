@@ -305,7 +305,7 @@ struct Invariants {
         true
       case (.roleAssigned(let assigned), let command):
         (assigned.departing == nil) == (command == nil)
-      case (_, let command?): fits(command, kind)
+      case (_, let command?): kind.fits(command)
       default: false
       }
     if !isAsked { throw Violation(.exactlyOnce, "nobody asked for \(event)") }
@@ -331,30 +331,8 @@ struct Invariants {
     guard isOwn || own.first.map({ last < $0 }) ?? true else {
       throw wrong("its events are \(own)")
     }
-    guard fits(request.command, history[Int(last) - 1].envelope.event) else {
+    guard history[Int(last) - 1].envelope.event.fits(request.command) else {
       throw wrong("there is \(history[Int(last) - 1])")
-    }
-  }
-
-  private func fits(_ command: Command, _ event: Event) -> Bool {
-    switch (command, event) {
-    case (.issueToken(let wanted), .tokenIssued(let issued)): wanted == issued
-    case (.revokeToken(let id), .tokenRevoked(let revoked)): revoked.id == id
-    case (.join(let join), .nodeJoined), (.join(let join), .nodeReplaced):
-      event.joined?.node == join.node && (event.type == .nodeReplaced) == (join.replaces != nil)
-    case (.join(let join), .rolesSettled): join.replaces != nil
-    case (.join(let join), .clusterFormed(let formed)): formed.first == join.node
-    case (.leave(let id), .nodeLeft(let left)): left.node == id
-    case (.removeNode, .nodeRemoved): true
-    case (.changeRole(let change), _): event.setsRole(change)
-    case (.changePolicy, .policyChanged), (.changePolicy, .clusterFormed): true
-    case (.issueCertificate(let wanted), .certificateIssued(let issued)): wanted == issued
-    case (.enterMaintenance, .maintenanceEntered), (.exitMaintenance, .maintenanceExited): true
-    case (.foundDatastore, .datastoreFounded), (.recordBackup, .backupTaken),
-      (.rotateAuthority, .kubernetesCARotated):
-      true
-    case (.refreshEndpoints(let wanted), _): event.setsEndpoints(wanted)
-    default: false
     }
   }
 

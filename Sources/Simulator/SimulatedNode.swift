@@ -18,6 +18,10 @@ package final class SimulatedNode {
   var running: Running?
   /// The number of starts. Occurrences for an earlier start are ignored.
   package internal(set) var boot = 0
+  /// The last start before a recovery or a restore. Its frames reach nobody.
+  var fencedBoot = 0
+  /// The disk as of the moment at which its datastore's files were copied.
+  var snapshot: DiskCopy?
   /// What identifies the current start to peers.
   var greeting = PeerGreeting(boot: 0, nonce: 0)
   /// The boot number on the disk: raised at each start, and restored with the disk.
@@ -112,6 +116,13 @@ package final class SimulatedNode {
   /// Returns whether an entry is on its disk, or was there before the disk was restored or damaged.
   func holds(_ index: Index, of term: Term) -> Bool {
     disk.syncedTerm(at: index) == term || diskBeforeLoss?.term(at: index) == term
+  }
+
+  /// Empties the disk of a node that is down.
+  func eraseDisk() {
+    disk.install(SimulatedDisk.Image())
+    (diskBoot, peerRecords, earlierDisks) = (0, [], [])
+    (diskBeforeLoss, lostUpTo) = (nil, nil)
   }
 
   init(index: Int, record: NodeRecord, clock: NodeClock, dice: SplitMix64) {

@@ -269,33 +269,3 @@ extension Command {
     }
   }
 }
-
-extension Event {
-  /// Returns whether this event gave the node these endpoints, or was the first to state them, in
-  /// which case there was nothing to refresh.
-  func setsEndpoints(_ wanted: EndpointRefreshed) -> Bool {
-    switch self {
-    case .endpointRefreshed(let refreshed):
-      wanted.node == refreshed.node && wanted.endpoints == refreshed.endpoints
-    case .nodePromoted(let promoted):
-      wanted.node == promoted.node && wanted.endpoints == promoted.endpoints
-    case .nodeDemoted(let demoted):
-      wanted.node == demoted.node && wanted.endpoints == demoted.endpoints
-    case .clusterFormed(let formed): wanted.node == formed.first.id
-    default: wanted.node == joined?.node.id
-    }
-  }
-
-  /// Returns whether this event gave the node the requested role.
-  func setsRole(_ change: Command.ChangeRole) -> Bool {
-    switch self {
-    case .nodePromoted(let promoted):
-      change.role == .controlPlane && change.target == promoted.node.description
-    case .nodeDemoted(let demoted):
-      change.role == .worker && change.target == demoted.node.description
-    case .clusterFormed(let formed):
-      change.role == formed.first.role && change.target == formed.first.id.description
-    default: change.role == joined?.node.role && change.target == joined?.node.id.description
-    }
-  }
-}

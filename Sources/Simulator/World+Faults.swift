@@ -56,7 +56,7 @@ extension World {
 
   /// Isolates this node, alone or with the leader and all nodes without a vote, splits the nodes at
   /// random, or makes this node the only bridge between two halves.
-  private func partition(round victim: SimulatedNode) {
+  func partition(round victim: SimulatedNode) {
     var inside = [Bool](repeating: false, count: nodes.count)
     inside[victim.index] = true
     let kind = faultDice.below(100)

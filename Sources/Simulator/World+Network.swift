@@ -39,7 +39,7 @@ extension World {
 
   func arrive(_ packet: FrameInFlight, at node: SimulatedNode) throws(Violation) {
     guard let from = indexes[packet.from] else { return }
-    if network.isCut(from, node.index) { return }
+    if network.isCut(from, node.index) || packet.boot <= nodes[from].fencedBoot { return }
     if !options.reorders, packet.epoch != network.epoch(from, node.index) { return }
     guard node.isUp else {
       // Nobody listens there, so the sender's connection is refused.

@@ -12,15 +12,19 @@ extension World {
     let node = addNode(record)
     let cluster = ClusterID(workload.dice.next())
     node.disk.form(cluster, record, at: NodeClock.wall(at: now))
-    do throws(Violation) {
-      let entries = node.disk.synced.entries
-      try invariants.wrote(node, entries)
-      for entry in entries {
-        guard let event = try? RecordedEvent(decoding: entry) else { continue }
-        _ = try invariants.applied(event, by: node, statistics: &statistics)
-      }
-    } catch { violation = error }
+    do throws(Violation) { try beginHistory(with: node) } catch { violation = error }
     schedule(.start(node.index), after: 0)
+  }
+
+  /// Makes the log of a node that is down the whole history so far.
+  func beginHistory(with node: SimulatedNode) throws(Violation) {
+    invariants = Invariants()
+    let entries = node.disk.synced.entries
+    try invariants.wrote(node, entries)
+    for entry in entries {
+      guard let event = try? RecordedEvent(decoding: entry) else { continue }
+      _ = try invariants.applied(event, by: node, statistics: &statistics)
+    }
   }
 
   /// Creates a machine that is not started yet.
@@ -302,13 +306,8 @@ extension World {
     let node = indexes[id].map { nodes[$0] } ?? addNode(record)
     if node.isGone {
       node.isGone = false
-      node.disk.install(SimulatedDisk.Image())
-      node.diskBoot = 0
-      node.peerRecords = []
-      node.earlierDisks = []
-      node.diskBeforeLoss = nil
-      node.lostUpTo = nil
-      objects?.removeFiles(node.index)
+      node.eraseDisk()
+      objects?.eraseDisk(node.index)
     }
     schedule(.start(node.index), after: faultDice.spread(millisecond, 2 * second))
   }

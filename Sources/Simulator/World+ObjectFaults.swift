@@ -10,7 +10,7 @@ import Raft
 import Replication
 
 extension World {
-  private enum Loss: CaseIterable { case oldCopy, shortLog, wrongObject }
+  private enum Loss: CaseIterable { case snapshot, oldCopy, shortLog, wrongObject }
 
   /// Whether other faults and new changes of the membership wait.
   var faultsPause: Bool { now < faultsPauseUntil }
@@ -24,7 +24,10 @@ extension World {
       guard !faultsPause, let victim = objects.dice.pick(running) else { return }
       switch objects.dice.below(10) {
       case ..<4:
-        for node in running { objects.nodes[node.index].oldCopy = objects.copyFiles(node.index) }
+        for node in running {
+          objects.nodes[node.index].oldCopy = objects.copyFiles(node.index)
+          node.snapshot = copyDisk(of: node)
+        }
       case ..<6:
         objects.nodes[victim.index].fullUntil = now + objects.dice.between(second, 15 * second)
       default:
@@ -32,7 +35,7 @@ extension World {
         if options.seed % 2 == 0 { faultsPauseUntil = now + 2 * second }
         objects.after(1900 * millisecond) { [unowned self] in
           guard injectsFaults, faultsPauseUntil <= now + 100 * millisecond else { return }
-          for loss in [objects.dice.pick(Loss.allCases), .oldCopy, .shortLog] {
+          for loss in [objects.dice.pick(Loss.allCases), .snapshot, .shortLog] {
             if let loss, begin(loss, at: victim, objects) { return }
           }
         }
@@ -68,8 +71,8 @@ extension World {
     let had = replica.position.index
     let isPossible =
       switch loss {
-      case .oldCopy: objects.nodes[place].oldCopy?.lastIndex ?? had < had
-      case .shortLog: true
+      case .snapshot, .oldCopy: objects.nodes[place].oldCopy?.lastIndex ?? had < had
+      case .shortLog: replica.store.unflushedCount > 0
       // Only a majority of others can outvote it.
       case .wrongObject:
         nodes.allSatisfy { $0.isUp || $0.isGone }
@@ -78,14 +81,21 @@ extension World {
     guard isPossible else { return false }
     // Notes go round first, so that the others know what it has acknowledged up to now.
     faultsPauseUntil = now + 3 * second
+    objects.nodes[place].unflushedUntil = faultsPauseUntil
     objects.after(2500 * millisecond) { [unowned self] in
       guard injectsFaults, isCovered(victim, objects),
         let stored = try? DatastorePosition(decoding: objects.nodes[place].records.state.position),
         loss != .shortLog || stored.index < had
       else { return }
+      let loss = loss == .snapshot && !mayPutBackSnapshot(of: victim) ? .oldCopy : loss
       writeTrace("fault: \(loss) at \(victim.name)")
       kill(victim)
       switch loss {
+      case .snapshot:
+        objects.count("snapshots put back")
+        victim.snapshot.map { putBack($0, at: victim) }
+        victim.earlierDisks = []
+        fallthrough
       case .oldCopy: objects.nodes[place].oldCopy.map { objects.restoreFiles(place, to: $0) }
       case .shortLog: objects.cutLogShort(place)
       case .wrongObject: objects.alterObject(place)
@@ -96,6 +106,20 @@ extension World {
       awaitDiscovery(at: victim, had: had, objects)
     }
     return true
+  }
+
+  /// Whether the membership can do without what a node's log got since its snapshot. If the node
+  /// was the only voter then, it would lead before any peer could warn it.
+  private func mayPutBackSnapshot(of victim: SimulatedNode) -> Bool {
+    guard let image = victim.snapshot?.image, objects?.nodes[victim.index].oldCopy != nil else {
+      return false
+    }
+    let disk = SimulatedDisk()
+    disk.install(image)
+    return truth.voters.count >= 3 && (try? disk.fold().voters.count) ?? 0 > 1
+      && truth.controlPlane.allSatisfy { member in
+        node(member.id).map { $0.isUp && $0.disk.syncedLast >= truth.lastIndex } ?? false
+      }
   }
 
   /// Pauses other faults until a node has run for three seconds. By then it must know of its loss.

@@ -18,6 +18,7 @@ extension World {
     if let trace { objects.trace = { trace("datastore \($0)") } }
     objects.after(objects.dice.time(upTo: 5 * second)) { [unowned self] in ask(.foundDatastore) }
     scheduleObjectFault()
+    if options.seed % 3 == 0 { scheduleDisaster() }
     watchAvailability()
   }
 
@@ -29,8 +30,7 @@ extension World {
       inputs.append(.roles(roles))
     }
     if effects.leadershipChanged {
-      running.wiring.leader = running.replica.leader
-      running.wiring.isDoubtful = running.replica.abstains
+      running.wiring.followLeadership(of: running.replica)
       inputs.append(.preferLeader(running.replica.leader?.rawValue))
     }
     if effects.abstentionMessage != nil || effects.hasRefetched {

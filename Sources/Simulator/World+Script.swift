@@ -62,7 +62,7 @@ extension World {
 
 /// A snapshot of a machine's disk.
 package struct DiskCopy {
-  fileprivate var image: SimulatedDisk.Image
+  var image: SimulatedDisk.Image
   fileprivate var boot: Int
   fileprivate var memory: [PeerRecord]
 }
@@ -76,12 +76,16 @@ extension World {
   /// Ends a node's process and restarts it from a snapshot.
   package func restoreDisk(of node: SimulatedNode, to copy: DiskCopy) {
     kill(node)
+    putBack(copy, at: node)
+    restart(node)
+  }
+
+  func putBack(_ copy: DiskCopy, at node: SimulatedNode) {
     // This data counted when it was acknowledged.
     node.diskBeforeLoss = node.disk.synced
     node.disk.install(copy.image)
     node.diskBoot = copy.boot
     node.peerRecords = copy.memory
-    restart(node)
   }
 
   /// Accepts that what only the missing nodes have is lost, as an operator would.

@@ -37,6 +37,7 @@ package final class World {
   var workload: Workload
   /// The nodes' datastores; nil in a world without objects.
   var objects: DatastoreWorld?
+  var backup: BackupContent?
   var faultsPauseUntil: UInt64 = 0
   var faultDice: SplitMix64
   var networkDice: SplitMix64

@@ -91,12 +91,12 @@ struct StoredDatastoreTests {
     var (now, seen): (Int64, Revision) = (1_800_000_000_000, 40)
     // The same backup twice, a recovery of the result, and the backup again.
     for isRecovery in [false, false, true, false] {
-      let first = StoredDatastore.firstRevision(after: isRecovery ? seen - 500 : 40, at: now)
+      let first = DatastoreSuccession.firstRevision(after: isRecovery ? seen - 500 : 40, at: now)
       #expect(first > seen && first < 1 << 53)
       (now, seen) = (now + 5000, first + 100_000)
     }
     for wrong in [0, -1, now - 86_400_000, .max] {
-      #expect(StoredDatastore.firstRevision(after: seen, at: wrong) == seen + 1_000_000_000)
+      #expect(DatastoreSuccession.firstRevision(after: seen, at: wrong) == seen + 1_000_000_000)
     }
   }
 

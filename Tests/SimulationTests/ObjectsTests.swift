@@ -13,6 +13,8 @@ import Testing
   static let cases: [(DatastoreBug, Int, Invariant)] = [
     (.forgetsPromises, 2, .objects), (.comparesNothing, 2, .objects),
     (.endsOnFullDisk, 1, .liveness), (.hidesFullDisk, 87, .availability),
+    (.trustsShortLog, 2, .objects), (.recoversOnAnyNode, 3, .objects),
+    (.reusesRevisions, 3, .objects),
   ]
 
   @Test("The simulator finds each loss of objects that is planted", arguments: cases)
@@ -23,6 +25,12 @@ import Testing
     guard let seed else { return }
     search.report(bug, seed)
     #expect(run(seed).violation == nil)
+  }
+
+  @Test("A sole voter that hears a leader while it waits for its peers counts in the datastore")
+  func waitIsNoDoubt() {
+    let world = run(147)
+    #expect(world.statistics.objects["recoveries"] == 1 && world.violation == nil)
   }
 
   @Test("A seed always gives the same run")

@@ -75,8 +75,8 @@ final class DatastoreMember: Sendable {
   }
 
   func follow(_ replica: Replica) {
-    let (leader, abstains) = (replica.leader, replica.abstains)
-    membership.withLock { ($0.wiring.leader, $0.wiring.isDoubtful) = (leader, abstains) }
+    let leader = replica.leader
+    membership.withLock { $0.wiring.followLeadership(of: replica) }
     loop.execute { self.state.value.node?.step(.preferLeader(leader?.rawValue)) }
     startIfFounded()
   }

@@ -9,7 +9,7 @@ package struct DatastoreWiring: Sendable {
   package private(set) var founding: DatastoreFounding?
   package private(set) var roles: DatastoreRoles?
   /// The membership's leader.
-  package var leader: NodeID?
+  package private(set) var leader: NodeID?
   /// Whether the membership takes this node's disk for an old copy.
   package var isDoubtful = false
   private var isStarted = false
@@ -30,6 +30,12 @@ package struct DatastoreWiring: Sendable {
     guard roles?.voters != now.voters || roles?.learners != learners else { return confirmRoles() }
     roles = DatastoreRoles(index: cluster.lastIndex, voters: now.voters, learners: learners)
     return roles
+  }
+
+  /// Takes the leader from the membership, and whether it has amnesia. A sole voter also abstains
+  /// while it waits for its peers after a start. That is no doubt: nothing would end it.
+  package mutating func followLeadership(of replica: Replica) {
+    (leader, isDoubtful) = (replica.leader, replica.amnesiaCheck.abstentionReason != nil)
   }
 
   /// Takes a report of the datastore.

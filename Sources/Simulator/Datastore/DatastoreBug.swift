@@ -20,21 +20,27 @@ package enum DatastoreBug: String, CaseIterable, Sendable {
   case forgetsDoubt
   /// Members remember nothing of one another, so an old copy or a short log goes unnoticed.
   case forgetsPromises
+  /// The same, but only for a node whose log was cut short.
+  case trustsShortLog
   /// Members do not compare their objects.
   case comparesNothing
   /// A full disk ends the datastore until the agent starts again.
   case endsOnFullDisk
   /// The membership does not learn that the datastore's disk is full.
   case hidesFullDisk
+  /// A recovery does not ask the other survivors which objects they have.
+  case recoversOnAnyNode
+  /// After a recovery or a restore, the datastore goes on at the revision that it has.
+  case reusesRevisions
 }
 
 extension DatastoreWorld {
   /// Returns what a planted bug leaves of a note.
-  func altered(_ note: DatastoreNote) -> DatastoreNote {
+  func altered(_ note: DatastoreNote, for place: Int) -> DatastoreNote {
     var note = note
-    if bug == .forgetsPromises { note.promises = [:] }
-    if bug == .forgetsPromises || bug == .comparesNothing { note.applied.place.index = 0 }
-    if bug == .forgetsPromises { note.applied.place.term = 0 }
+    let forgets = bug == .forgetsPromises || bug == .trustsShortLog && nodes[place].hasShortLog
+    if forgets { (note.promises, note.applied.place.term) = ([:], 0) }
+    if forgets || bug == .comparesNothing { note.applied.place.index = 0 }
     return note
   }
 

@@ -23,23 +23,39 @@ struct DatastoreHistory {
     var leases: [LeaseID: Store.Lease]
   }
 
-  /// The changes of each revision, from revision 2 on.
+  /// The revision at which the datastore began, and its objects then.
+  private(set) var first: Revision = 1
+  private var firstValues: [Key: (revision: Revision, change: Change)] = [:]
+  /// The changes of each later revision.
   var changes: [[Change]] = []
   var states: [Index: State] = [:]
   var newestIndex: Index = 0
   /// The newest revision that a client has seen.
   var acknowledged: Revision = 1
-  var newestRevision: Revision { Revision(changes.count) + 1 }
+  var newestRevision: Revision { Revision(changes.count) + first }
 
   /// Returns all keys that exist at a revision.
   func values(at revision: Revision) -> [Key: (revision: Revision, change: Change)] {
-    var values: [Key: (Revision, Change)] = [:]
-    for (place, changes) in changes.prefix(Int(revision) - 1).enumerated() {
+    guard revision >= first else { return [:] }
+    var values = firstValues
+    for (place, changes) in changes.prefix(Int(revision - first)).enumerated() {
       for change in changes {
-        values[change.key] = change.isDeletion ? nil : (Revision(place) + 2, change)
+        values[change.key] = change.isDeletion ? nil : (first + Revision(place) + 1, change)
       }
     }
     return values
+  }
+}
+
+extension DatastoreHistory {
+  /// Begins the history after a recovery or a restore. Clients remember the revisions they saw.
+  init(_ values: [Record], at revision: Revision, after earlier: DatastoreHistory) {
+    (first, acknowledged) = (revision, earlier.acknowledged)
+    for record in values {
+      firstValues[record.key] = (
+        record.id.revision, Change(record.fields, record.key.span, record.value.span)
+      )
+    }
   }
 }
 
@@ -57,6 +73,8 @@ extension DatastoreWorld {
     guard let replica = nodes[place].replica, !nodes[place].isOdd else { return }
     let index = replica.position.index
     nodes[place].comparedIndex = index
+    // Until its first snapshot, a node may know the founders of an earlier incarnation.
+    if replica.store.revision < history.first { return }
     let state = DatastoreHistory.State(
       position: replica.position, revision: replica.store.revision,
       compacted: replica.store.compacted, digest: replica.store.digest, leases: replica.store.leases
@@ -93,11 +111,12 @@ extension DatastoreWorld {
       return fail("\(place + 1) has \(found.count) changes from \(first) to \(store.revision)")
     }
     for (place, changes) in found.enumerated() {
-      let index = Int(first) + place - 2
+      let index = Int(first - history.first) + place - 1
       if index == history.changes.count {
         history.changes.append(changes)
       } else if history.changes[index] != changes {
-        fail("revision \(index + 2) is \(changes) instead of \(history.changes[index])")
+        fail(
+          "revision \(first + Revision(place)) is \(changes) instead of \(history.changes[index])")
       }
     }
   }
@@ -134,8 +153,10 @@ extension DatastoreWorld {
 
   /// Checks that a watch could replay all changes since the last compaction.
   private func compareRetainedChanges(of store: Store) throws {
-    let first = max(2, store.compacted + 1)
-    var expected = Array(history.changes[..<Int(store.revision - 1)].dropFirst(Int(first) - 2))
+    guard store.revision >= history.first else { return }
+    let first = max(history.first, store.compacted) + 1
+    var expected = Array(
+      history.changes[Int(first - history.first - 1)..<Int(store.revision - history.first)])
     var values = history.values(at: first - 1)
     try store.forEachRecord(from: RecordID(first)) { fields, key, value in
       let change = DatastoreHistory.Change(fields, key, value)

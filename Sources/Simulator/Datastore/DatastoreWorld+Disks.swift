@@ -38,6 +38,7 @@ extension DatastoreWorld {
     guard let index = try? DatastorePosition(decoding: nodes[place].records.state.position).index
     else { return }
     count("short logs")
+    nodes[place].hasShortLog = true
     nodes[place].log.state.withLock { log in
       guard index >= log.base.index else { return }
       log.entries = Array(log.entries.prefix(Int(index - log.base.index)))
@@ -51,6 +52,12 @@ extension DatastoreWorld {
     nodes[place].records = SimulatedRecords(founders: roles[0])
     (nodes[place].isOdd, nodes[place].oldCopy) = (false, nil)
     (nodes[place].isDoubtful, nodes[place].hasLostFiles) = (false, false)
+  }
+
+  /// Removes the files of a node that is down, and its knowledge of the founders.
+  func eraseDisk(_ place: Int) {
+    removeFiles(place)
+    nodes[place].hasFiles = false
   }
 
   /// Changes the value of `fixedKey` on a node that is down, as a wrong program would.

@@ -19,7 +19,7 @@ extension DatastoreWorld {
 
   func flushRegularly(_ place: Int) {
     after(dice.time(upTo: 3 * second)) { [unowned self] in
-      flush(place)
+      if now >= nodes[place].unflushedUntil { flush(place) }
       flushRegularly(place)
     }
   }

@@ -29,7 +29,7 @@ extension DatastoreWorld {
 
   func send(_ note: DatastoreNote, from place: Int, to peer: PeerID) {
     guard let target = self.place(of: peer), isLinked(place, target) else { return }
-    let bytes = DatastoreFrame.note(altered(note)).encoded()
+    let bytes = DatastoreFrame.note(altered(note, for: target)).encoded()
     transmit(from: place, to: target) { [unowned self] in
       guard case .note(let note) = try? DatastoreFrame(decoding: bytes) else {
         return fail("a note of \(place + 1) cannot be read")

@@ -101,7 +101,7 @@ extension DatastoreWorld {
     for (place, changes) in history.changes.enumerated() {
       for change in changes {
         if let value = Int(change.value.text) {
-          revisions[value, default: []].append(Revision(place) + 2)
+          revisions[value, default: []].append(history.first + Revision(place) + 1)
         }
       }
     }

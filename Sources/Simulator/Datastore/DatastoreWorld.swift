@@ -14,6 +14,9 @@ final class DatastoreWorld {
     var id: PeerID
     var log = SimulatedLog()
     var records: SimulatedRecords
+    /// False until the first start, which takes the founders from the log of events.
+    var hasFiles = false
+    var hasShortLog = false
     /// Nil while the process is down.
     var replica: DatastoreReplica?
     /// The number of starts. Events of an earlier start are void.
@@ -42,6 +45,8 @@ final class DatastoreWorld {
     var comparedIndex: Index = 0
     var slowUntil: UInt64 = 0
     var fullUntil: UInt64 = 0
+    /// Until when its newest entries are in its log only.
+    var unflushedUntil: UInt64 = 0
     /// Whether the last write found the disk full.
     var isBlocked = false
     /// Whether its objects were changed, so that they differ from the history.
@@ -80,6 +85,7 @@ final class DatastoreWorld {
   var calls: [Caller: Call] = [:]
   var lastCaller: Caller = 0
   var clients: [SimulatedClient] = []
+  private var watcher: SimulatedWatcher?
   var history = DatastoreHistory()
   /// The first violation of a law, in words.
   var violation: String?
@@ -101,6 +107,7 @@ final class DatastoreWorld {
       nodes[place].isRemoved = !founders.includes(PeerID(place + 1))
     }
     for place in nodes.indices where !nodes[place].isRemoved { start(place) }
+    watcher = SimulatedWatcher(self)
   }
 
   /// Creates the datastore of a world. It has no nodes and no founders yet.
@@ -108,6 +115,7 @@ final class DatastoreWorld {
     (self.seed, self.bug, self.world) = (seed, bug, world)
     dice = SplitMix64(seed: seed, stream: 6)
     roles = [DatastoreRoles(index: 0, voters: [], learners: [])]
+    watcher = SimulatedWatcher(self)
   }
 
   /// Adds a node that is down, and its client.
@@ -166,9 +174,10 @@ final class DatastoreWorld {
 
   /// Starts a node of a world. One without files begins with the founders.
   func start(_ place: Int, foundedBy founders: DatastoreRoles) {
-    let isFirst = roles[0] != founders
+    let isFirst = roles[0].index == 0
     roles[0] = founders
-    if nodes[place].starts == 0 { removeFiles(place) }
+    if !nodes[place].hasFiles { removeFiles(place) }
+    nodes[place].hasFiles = true
     start(place)
     if isFirst { writeFixedKey(place) }
   }

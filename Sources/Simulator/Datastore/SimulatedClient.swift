@@ -53,6 +53,17 @@ final class SimulatedClient {
     }
   }
 
+  /// Forgets its operations, whose effects a recovery or a restore may have taken back.
+  func forgetOperations() { (operations, outcomes, leaseEnd) = ([:], [:], 0) }
+
+  /// Records that the datastore begins with these objects.
+  func assume(_ values: [Record]) {
+    for record in values {
+      guard let value = Int(Array(record.value).text) else { continue }
+      operations[record.key] = [KeyOperation(.create(value), .done, from: 0, to: 0)]
+    }
+  }
+
   // MARK: Keys
 
   private func newValue() -> Int {
