@@ -24,6 +24,24 @@ package protocol DurableRecords: Sendable {
     from first: RecordID,
     _ body: (RecordFields, _ key: Span<UInt8>, _ value: Span<UInt8>) throws -> Bool
   ) throws
+
+  /// Returns a record's fields and sizes without reading its value, so damage goes unnoticed.
+  func outline(at id: RecordID) throws -> RecordOutline?
+
+  /// Returns the records as they are now, for one thread at a time.
+  func snapshot() throws -> any DurableRecords
+}
+
+extension DurableRecords {
+  /// Reads the whole record.
+  package func outline(at id: RecordID) throws -> RecordOutline? {
+    var outline: RecordOutline?
+    _ = try withRecord(at: id) { outline = RecordOutline($0, $1.count, $2.count) }
+    return outline
+  }
+
+  /// Records that nobody changes are their own snapshot.
+  package func snapshot() throws -> any DurableRecords { self }
 }
 
 /// The disk of a store that has none yet.

@@ -150,24 +150,25 @@ package struct ProtobufWriter: Sendable {
     (70 - (number | 1).leadingZeroBitCount) / 7
   }
 
+  /// The number of bytes that a field below 16 takes for so many bytes of content.
+  static func size(ofField count: Int) -> Int { 1 + size(of: UInt64(count)) + count }
+
+  /// The number of bytes of etcd's `KeyValue`.
+  static func size(of record: RecordOutline) -> Int {
+    func number(_ number: UInt64) -> Int { number == 0 ? 0 : 1 + size(of: number) }
+    func bytes(_ count: Int) -> Int { count == 0 ? 0 : size(ofField: count) }
+    let fields = record.fields
+    return bytes(record.keySize) + number(fields.created) + number(fields.id.revision)
+      + number(fields.version) + bytes(record.valueSize) + number(UInt64(bitPattern: fields.lease))
+  }
+
   /// Adds a record as etcd's `KeyValue`.
   package mutating func addRecord(
     _ field: UInt64, _ fields: RecordFields, _ key: Span<UInt8>, _ value: Span<UInt8>
   ) {
-    var size = 0
-    func count(_ number: UInt64) { if number != 0 { size += 1 + Self.size(of: number) } }
-    func count(_ part: Span<UInt8>) {
-      if !part.isEmpty { size += 1 + Self.size(of: UInt64(part.count)) + part.count }
-    }
-    count(key)
-    count(fields.created)
-    count(fields.id.revision)
-    count(fields.version)
-    count(value)
-    count(UInt64(bitPattern: fields.lease))
+    let size = Self.size(of: RecordOutline(fields, key.count, value.count))
     let needed = bytes.count + size + 16
-    // A list may have many MiB, and each growth copies it.
-    if needed > bytes.capacity { bytes.reserveCapacity(4 * needed) }
+    if needed > bytes.capacity { bytes.reserveCapacity(max(needed, 2 * bytes.count)) }
     add(varint: field << 3 | 2)
     add(varint: UInt64(size))
     add(1, key)

@@ -85,6 +85,17 @@ package struct Record: Hashable, Sendable {
   var size: Int { key.count + value.count + 160 }
 }
 
+/// What is needed to know a record's size in an answer.
+package struct RecordOutline: Sendable {
+  package var fields: RecordFields
+  package var keySize: Int
+  package var valueSize: Int
+
+  package init(_ fields: RecordFields, _ keySize: Int, _ valueSize: Int) {
+    (self.fields, self.keySize, self.valueSize) = (fields, keySize, valueSize)
+  }
+}
+
 /// The newest record of a key, without its content.
 package struct RecordPointer: Hashable, Sendable {
   package var id: RecordID

@@ -175,6 +175,9 @@ package enum StoreRefusal: Hashable, Sendable {
   case hasKeys
   /// The part does not follow the ones before it, or another copy was begun since.
   case wrongPart
+  /// The records that a transaction or deletion returns exceed `Store.maxResultBytes`. Unlike after
+  /// other refusals, its changes are made: other nodes do not collect the records.
+  case resultTooLarge
 }
 
 /// The answer to a submitted request.

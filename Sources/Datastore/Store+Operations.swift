@@ -2,12 +2,16 @@
 // request changes nothing, and conditions are about the state before the request, as in etcd.
 
 extension Store {
+  /// The most bytes of records in the result of a transaction or a deletion, which is in memory as a
+  /// whole.
+  package static let maxResultBytes = 64 << 20
+
   mutating func apply(_ operation: Operation, returnsRecords: Bool) throws -> StoreResult {
     var writer = Writer(revision: revision + 1)
     if let refusal = try check(operation, &writer) { return .refused(refusal) }
     let result = try perform(operation, returnsRecords, &writer)
     finish(writer)
-    return .operation(result)
+    return writer.room < 0 ? .refused(.resultTooLarge) : .operation(result)
   }
 
   /// Chooses the branch of each transaction that will be carried out.
@@ -41,12 +45,15 @@ extension Store {
       let before = revision
       if writer.hasWritten { revision = writer.revision }
       defer { revision = before }
-      let summary = try range(request) { fields, key, value in
-        records.append(
-          Record(
-            fields: fields, key: key.array, value: request.omitsValues ? [] : value.array[...]))
+      let selection = try select(request)
+      for id in selection.ids where writer.room >= 0 {
+        try withExistingRecord(at: id) { fields, key, value in
+          let value = request.omitsValues ? [] : value.array[...]
+          records.append(Record(fields: fields, key: key.array, value: value))
+        }
+        writer.room -= records.last?.size ?? 0
       }
-      return .range(records, summary)
+      return .range(records, selection.summary)
     case .put(let request):
       let previous = try put(request, &writer)
       return .put(previous: request.returnsPrevious && returnsRecords ? previous : nil)
@@ -94,8 +101,11 @@ extension Store {
     }
     var previous: [Record] = []
     for (key, pointer) in found {
-      if request.returnsPrevious, returnsRecords, let record = try record(at: pointer.id) {
+      if request.returnsPrevious, returnsRecords, writer.room >= 0,
+        let record = try record(at: pointer.id)
+      {
         previous.append(record)
+        writer.room -= record.size
       }
       try delete(key, before: pointer, &writer)
     }

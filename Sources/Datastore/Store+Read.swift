@@ -33,6 +33,11 @@ extension Store {
     return found
   }
 
+  func outline(at id: RecordID) throws -> RecordOutline? {
+    guard recent.holds(id) else { return try disk.outline(at: id) }
+    return recent.record(at: id).map { RecordOutline($0.fields, $0.key.count, $0.value.count) }
+  }
+
   /// Returns the record that a key had at a revision; nil if it had none or was deleted.
   func id(_ pointer: RecordPointer, at revision: Revision) throws -> RecordID? {
     if pointer.id.revision <= revision { return pointer.isDeletion ? nil : pointer.id }
@@ -106,61 +111,6 @@ extension Store {
     return revision > 0 && revision < compacted ? .compacted : nil
   }
 
-  /// Passes the records that the request asks for to `visit`.
-  /// - Throws: `StoreRefusal`, or an error of the disk.
-  package func range(
-    _ request: RangeRequest,
-    _ visit: (RecordFields, _ key: Span<UInt8>, _ value: Span<UInt8>) throws -> Void
-  ) throws -> RangeSummary {
-    if let refusal = refusal(toReadAt: request.revision) { throw refusal }
-    guard request.order == nil, request.modified == 0...Revision.max,
-      request.created == 0...Revision.max
-    else { return try sortedRange(request, visit) }
-    let revision = request.revision == 0 ? self.revision : request.revision
-    var summary = RangeSummary()
-    try forEachKey(in: request.keys) { _, pointer in
-      guard let id = try id(pointer, at: revision) else { return true }
-      summary.count += 1
-      if request.onlyCounts { return true }
-      if request.limit > 0, summary.count > request.limit {
-        summary.hasMore = true
-        return true
-      }
-      if try !withRecord(at: id, visit) { throw DamagedStore(missing: id) }
-      return true
-    }
-    return summary
-  }
-
-  /// Selects and sorts. The limit applies to what is left.
-  private func sortedRange(
-    _ request: RangeRequest,
-    _ visit: (RecordFields, _ key: Span<UInt8>, _ value: Span<UInt8>) throws -> Void
-  ) throws -> RangeSummary {
-    var plain = RangeRequest(keys: request.keys)
-    plain.revision = request.revision
-    plain.onlyCounts = request.onlyCounts
-    var records: [Record] = []
-    var summary = try range(plain) { fields, key, value in
-      guard request.modified.contains(fields.id.revision),
-        request.created.contains(fields.created)
-      else { return }
-      records.append(Record(fields: fields, key: key.array, value: value.array[...]))
-    }
-    if let order = request.order {
-      records.sort { left, right in
-        let (first, second) = order.isDescending ? (right, left) : (left, right)
-        return first.precedes(second, by: order.field)
-      }
-    }
-    if request.limit > 0, records.count > request.limit {
-      summary.hasMore = true
-      records.removeLast(records.count - request.limit)
-    }
-    for record in records { try visit(record.fields, record.key.span, record.value.span) }
-    return summary
-  }
-
   /// Passes records from `first` on to `body`, in order, until it returns false.
   package func forEachRecord(
     from first: RecordID,
@@ -203,18 +153,6 @@ package struct DamagedStore: Error, CustomStringConvertible {
 }
 
 extension StoreRefusal: Error {}
-
-extension Record {
-  fileprivate func precedes(_ other: Record, by field: RangeRequest.Field) -> Bool {
-    switch field {
-    case .key: key.precedes(other.key)
-    case .version: fields.version < other.fields.version
-    case .created: fields.created < other.fields.created
-    case .modified: fields.id.revision < other.fields.id.revision
-    case .value: value.span.compare(to: other.value.span) < 0
-    }
-  }
-}
 
 extension Store {
   /// Returns the keys of a lease, in order.

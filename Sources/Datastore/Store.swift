@@ -133,6 +133,8 @@ package struct Store: Sendable {
     var part: UInt32 = 0
     /// Whether each transaction of the request succeeds, in the order in which they are done.
     var outcomes: [Bool] = []
+    /// The bytes that the records of the result may still take.
+    var room = Store.maxResultBytes
     var hasWritten: Bool { part > 0 }
   }
 

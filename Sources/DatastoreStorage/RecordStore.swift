@@ -23,6 +23,8 @@ package final class RecordStore: DurableRecords, Sendable {
   let records: Table
   let leases: Table
   let state: Table
+  /// The transaction that a snapshot reads in.
+  private let held: HeldRead?
 
   /// The names in `state`.
   static let summaryKey = Array("summary".utf8)
@@ -41,6 +43,13 @@ package final class RecordStore: DurableRecords, Sendable {
     records = try environment.table("records", create: !isReadOnly)
     leases = try environment.table("leases", create: !isReadOnly)
     state = try environment.table("state", create: !isReadOnly)
+    held = nil
+  }
+
+  private init(snapshotOf other: RecordStore) throws {
+    (directory, environment) = (other.directory, other.environment)
+    (keys, records, leases, state) = (other.keys, other.records, other.leases, other.state)
+    held = try HeldRead(environment)
   }
 
   package func close() { environment.close() }
@@ -85,16 +94,32 @@ package final class RecordStore: DurableRecords, Sendable {
 
   // MARK: DurableRecords
 
+  package func snapshot() throws -> any DurableRecords { try RecordStore(snapshotOf: self) }
+
+  private func read<R>(_ body: (borrowing ReadTransaction) throws -> R) throws -> R {
+    if let held { return try held.read(body) }
+    return try environment.read(body)
+  }
+
+  package func outline(at id: RecordID) throws -> RecordOutline? {
+    try read { transaction in
+      try transaction.withValue(id.row, in: records) { row in
+        let content = try RecordRow(row, id, verifies: false)
+        return RecordOutline(content.fields, content.key.count, row.count - content.key.upperBound)
+      }
+    }
+  }
+
   package func newest(of key: Key) throws -> RecordPointer? {
     // LMDB has no empty keys.
-    key.isEmpty ? nil : try environment.read { try keys.find(key, $0) }
+    key.isEmpty ? nil : try read { try keys.find(key, $0) }
   }
 
   package func withRecord(
     at id: RecordID, _ body: (RecordFields, _ key: Span<UInt8>, _ value: Span<UInt8>) throws -> Void
   ) throws -> Bool {
     var exists = false
-    try environment.read { transaction in
+    try read { transaction in
       _ = try transaction.withValue(id.row, in: records) { row in
         exists = true
         let content = try RecordRow(row, id)
@@ -108,14 +133,14 @@ package final class RecordStore: DurableRecords, Sendable {
   package func forEachKey(
     in range: KeyRange, _ body: (Span<UInt8>, RecordPointer) throws -> Bool
   ) throws {
-    try environment.read { try keys.forEach(in: range, $0, body) }
+    try read { try keys.forEach(in: range, $0, body) }
   }
 
   package func forEachRecord(
     from first: RecordID,
     _ body: (RecordFields, _ key: Span<UInt8>, _ value: Span<UInt8>) throws -> Bool
   ) throws {
-    try environment.read { transaction in
+    try read { transaction in
       try transaction.withCursor(on: records) { cursor in
         var isFound = try cursor.move(to: .atOrAfter(first.row))
         while isFound {
@@ -148,9 +173,9 @@ struct RecordRow {
   private static let headerSize = 52
 
   /// - Throws: `DatastoreFault` if the row is not what was written for this id.
-  init(_ row: Span<UInt8>, _ id: RecordID) throws {
+  init(_ row: Span<UInt8>, _ id: RecordID, verifies: Bool = true) throws {
     func number(_ place: Int) -> UInt64 { row.bigEndian64(at: 4 + 8 * place) ?? 0 }
-    guard row.count >= Self.headerSize, row.isSealed(after: id.checksum),
+    guard row.count >= Self.headerSize, !verifies || row.isSealed(after: id.checksum),
       number(5) <= UInt64(row.count - Self.headerSize)
     else {
       throw DatastoreFault("the record of revision \(id.revision) is damaged")

@@ -21,7 +21,8 @@ extension EtcdService {
     case "MemberList": addMembers(to: &writer)
     // The file has no gaps to close: free pages are used again.
     case "Defragment": break
-    case "HashKV": return try answerHash(call, message)
+    case "HashKV":
+      return reads.answerHash(call, at: Revision(max(0, try StoreRequest.numbers(message).0)))
     case "MoveLeader":
       let target = UInt64(bitPattern: try StoreRequest.numbers(message).0)
       guard backend.status.leader == backend.header.member else {
@@ -63,32 +64,5 @@ extension EtcdService {
         writer.add(5, member.isLearner)
       }
     }
-  }
-
-  /// Answers with a hash of all keys at a revision: equal on all members that have equal data.
-  private func answerHash(_ call: GRPCCall, _ message: ArraySlice<UInt8>) throws {
-    var request = RangeRequest(keys: KeyRange([0], end: [0]))
-    request.revision = Revision(max(0, try StoreRequest.numbers(message).0))
-    // FNV-1a, as it needs no table.
-    var hash: UInt64 = 0xcbf2_9ce4_8422_2325
-    func add(_ number: UInt64) { hash = (hash ^ number) &* 0x100_0000_01b3 }
-    func add(_ bytes: Span<UInt8>) {
-      add(UInt64(bytes.count))
-      for place in bytes.indices { add(UInt64(bytes[place])) }
-    }
-    let (compacted, revision) = try backend.withStore { store in
-      _ = try store.range(request) { fields, key, value in
-        for number in [fields.created, fields.id.revision, fields.version] { add(number) }
-        add(key)
-        add(value)
-      }
-      return (store.compacted, request.revision == 0 ? store.revision : request.revision)
-    }
-    var writer = ProtobufWriter()
-    writer.add(backend.header)
-    writer.add(2, UInt64(UInt32(truncatingIfNeeded: hash ^ hash >> 32)))
-    writer.add(3, compacted)
-    writer.add(4, revision)
-    call.reply(writer.bytes)
   }
 }

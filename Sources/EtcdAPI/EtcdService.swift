@@ -12,6 +12,7 @@ package final class EtcdService {
 
   let backend: any EtcdBackend
   let watches: WatchHub
+  private(set) lazy var reads = Reads(self)
   private var connections: [ObjectIdentifier: GRPCConnection] = [:]
 
   /// - Parameter progressInterval: Seconds after which a silent watch gets the current revision.
@@ -48,7 +49,10 @@ package final class EtcdService {
 
   /// Ends watches that need a leader if there is none, and sends what is due. The host calls this
   /// about once a second.
-  package func tick(at seconds: Double) { watches.tick(at: seconds) }
+  package func tick(at seconds: Double) {
+    watches.tick(at: seconds)
+    reads.tick(at: seconds)
+  }
 
   // MARK: Calls
 
@@ -100,9 +104,9 @@ package final class EtcdService {
     case "Range":
       let request = try RangeRequest(message: message)
       if request.keys.start.isEmpty { throw GRPCStatus.emptyKey }
-      if request.isLocal { return answer(call, request) }
+      if request.isLocal { return reads.answer(call, request) }
       backend.confirm { [self] isCurrent in
-        if isCurrent { answer(call, request) } else { call.finish(.timedOut) }
+        if isCurrent { reads.answer(call, request) } else { call.finish(.timedOut) }
       }
     case "Put":
       try RequestCheck.check(try PutRequest(message: message))
@@ -117,41 +121,10 @@ package final class EtcdService {
       guard transaction.isReadOnly else { return try submit(call, .transaction, message) }
       backend.confirm { [self] isCurrent in
         guard isCurrent else { return call.finish(.timedOut) }
-        answer(call, transaction)
+        reads.answer(call, transaction)
       }
     case "Compact": try submit(call, .compact, message)
     default: throw Self.unimplemented(call.method)
-    }
-  }
-
-  private func answer(_ call: GRPCCall, _ request: RangeRequest) {
-    guard call.isOpen else { return }
-    do {
-      var writer = ProtobufWriter()
-      writer.add(backend.header)
-      let empty: [UInt8] = []
-      let summary = try backend.withStore { store in
-        try store.range(request) { fields, key, value in
-          writer.addRecord(2, fields, key, request.omitsValues ? empty.span : value)
-        }
-      }
-      writer.add(summary)
-      call.reply(writer.bytes)
-    } catch {
-      fail(call, error)
-    }
-  }
-
-  /// Answers a transaction that changes nothing from a copy of the state.
-  private func answer(_ call: GRPCCall, _ transaction: Transaction) {
-    do {
-      let result = try backend.withStore { store in
-        var copied = copy store
-        return try copied.apply(.operation(.transaction(transaction)))
-      }
-      answer(call, .result(result, at: backend.header.revision))
-    } catch {
-      fail(call, error)
     }
   }
 

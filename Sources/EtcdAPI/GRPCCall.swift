@@ -43,6 +43,8 @@ final class GRPCCall {
   }
 
   var isOpen: Bool { connection != nil }
+  /// Nil once the call has ended.
+  var loop: (any EventLoop)? { connection?.loop }
 
   // MARK: Receiving
 
@@ -75,11 +77,14 @@ final class GRPCCall {
   // MARK: Sending
 
   /// Sends a message of a streaming call.
-  func send(_ message: [UInt8]) {
+  func send(_ message: [UInt8]) { send(part: Self.frame(message)) }
+
+  /// Sends the next bytes of the messages.
+  func send(part: ByteBuffer) {
     guard let connection else { return }
     sendHeaders(connection)
-    unsent += message.count
-    connection.write(Self.frame(message), of: self, tracksProgress: true)
+    unsent += part.readableBytes
+    connection.write(part, of: self, tracksProgress: true)
   }
 
   /// Takes note that a message of a streaming call will be answered later.
@@ -123,11 +128,12 @@ final class GRPCCall {
     connection.writeHeaders(of: self)
   }
 
-  private static func frame(_ message: [UInt8]) -> ByteBuffer {
+  /// - Parameter size: The size of the whole message, if these are only its first bytes.
+  static func frame(_ message: [UInt8], of size: Int? = nil) -> ByteBuffer {
     var buffer = ByteBuffer()
     buffer.reserveCapacity(5 + message.count)
     buffer.writeInteger(0 as UInt8)
-    buffer.writeInteger(UInt32(message.count))
+    buffer.writeInteger(UInt32(size ?? message.count))
     buffer.writeBytes(message)
     return buffer
   }

@@ -92,6 +92,8 @@ final class GRPCConnection: ChannelInboundHandler {
     context.fireUserInboundEventTriggered(event)
   }
 
+  var loop: (any EventLoop)? { context?.eventLoop }
+
   /// Closes the connection once all answers are sent.
   func close() { context?.close(promise: nil) }
 
@@ -172,7 +174,7 @@ final class GRPCConnection: ChannelInboundHandler {
   func write(_ bytes: ByteBuffer, of call: GRPCCall, tracksProgress: Bool) {
     var promise: EventLoopPromise<Void>?
     if tracksProgress, let context {
-      let count = bytes.readableBytes - 5
+      let count = bytes.readableBytes
       let written = context.eventLoop.makePromise(of: Void.self)
       written.futureResult.assumeIsolated().whenComplete { [weak call] _ in call?.sent(count) }
       promise = written

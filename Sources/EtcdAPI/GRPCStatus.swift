@@ -40,6 +40,18 @@ package struct GRPCStatus: Error, Hashable, Sendable {
   package static let timedOut = GRPCStatus(14, "etcdserver: request timed out")
   package static let stopped = GRPCStatus(14, "etcdserver: server stopped")
 
+  /// gRPC's clients take no larger message.
+  static func answerExceedsLimit(_ size: Int) -> GRPCStatus {
+    GRPCStatus(
+      8,
+      "muster: the answer has \(size >> 20) MiB, and the limit is 2048. Ask for pages with a limit, "
+        + "or for keys only")
+  }
+  static let resultTooLarge = GRPCStatus(
+    8,
+    "muster: the request was carried out, but the objects in its answer exceed "
+      + "\(Store.maxResultBytes >> 20) MiB. Read them with a range of their own")
+
   init(_ refusal: StoreRefusal) {
     self =
       switch refusal {
@@ -51,6 +63,7 @@ package struct GRPCStatus: Error, Hashable, Sendable {
       case .loading: .loading
       case .hasKeys: .hasKeys
       case .wrongPart: .wrongPart
+      case .resultTooLarge: .resultTooLarge
       }
   }
 

@@ -203,7 +203,7 @@ extension Environment {
     if last { release() }
   }
 
-  private func beginRead() throws(LMDBError) -> Reader {
+  func beginRead() throws(LMDBError) -> Reader {
     if let idle = state.withLock({ $0.idleReaders.popLast() }) {
       if mdb_txn_renew(idle.pointer) == MDB_SUCCESS { return idle }
       mdb_txn_abort(idle.pointer)
@@ -235,7 +235,7 @@ extension Environment {
 
   /// Ends a read transaction, or keeps it for reuse: renewing one is cheaper, and it keeps its
   /// reader slot.
-  private func endRead(_ reader: Reader) {
+  func endRead(_ reader: Reader) {
     mdb_txn_reset(reader.pointer)
     let isKept = state.withLock { state in
       guard state.idleReaders.count < 4, !state.isClosed else { return false }

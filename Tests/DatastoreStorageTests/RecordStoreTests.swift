@@ -45,6 +45,23 @@ import Testing
     ]
   }()
 
+  @Test("A snapshot keeps its objects through later flushes and compactions")
+  mutating func snapshot() throws {
+    try put([1], [1])
+    try flush()
+    try put([2], [1])
+    let snapshot = try store.snapshot()
+    for key: Key in [[1], [2], [3]] { try put(key, [2]) }
+    _ = try store.apply(.compact(store.revision))
+    try flush()
+    while try records.clean() {}
+    var found: [[UInt8]] = []
+    _ = try snapshot.range(RangeRequest(keys: KeyRange([0], end: [0]))) {
+      found.append($1.array + $2.array)
+    }
+    #expect(found == [[1, 1], [2, 1]])
+  }
+
   @Test("Keys of any length are found, in order")
   mutating func longKeys() throws {
     for key in Self.longKeys.reversed() { try put(key, [UInt8(key.count & 255)]) }

@@ -21,7 +21,7 @@ enum Architecture {
     "DatastoreStorage": system.union(["Datastore", "DequeModule", "LMDB", "Raft"]),
     "EtcdAPI": [
       "Datastore", "Monitoring", "NIOCore", "NIOHPACK", "NIOHTTP1", "NIOHTTP2", "NIOPosix",
-      "NIOSSL",
+      "NIOSSL", "Synchronization",
     ],
     "DatastoreCopy": system.union([
       "Crypto", "Datastore", "EtcdAPI", "LocalNode", "Membership", "NIOCore", "NIOSSL", "Transport",
