@@ -14,10 +14,9 @@ package struct SalvagedDatastore {
   /// Reads the intact records, and applies as much of the log as possible.
   /// - Parameter directory: The datastore's folder. Nothing in it is changed.
   package init(directory: String) throws {
-    let records = SalvagedRecords(
-      try RecordStore(directory: try RecordFolders.newest(in: directory), isReadOnly: true))
+    let records = try SalvagedRecords(in: try RecordFolders.newest(in: directory))
     store = try Store(disk: records, summary: records.summary)
-    if records.isPartial { losses.append("pages of the records are lost, with unknown objects") }
+    if records.isPartial { losses.append("objects that have no name here may be lost") }
     var isCut = true
     if var position = records.position.flatMap({ try? DatastorePosition(decoding: $0) }) {
       let log = try SalvagedLog(directory: directory, after: position.index, term: position.term)

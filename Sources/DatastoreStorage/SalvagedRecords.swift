@@ -1,104 +1,144 @@
-// Reads the records that are left in a damaged `RecordStore`, for an export.
+// Reads the records that are left in the damaged file of a `RecordStore`, for an export.
 //
 // Each record has its key, so the records replace damaged rows of the keys. The keys in turn name
-// the damaged records.
+// the records that damaged pages hide, which are then searched in the whole file.
 
 package import Datastore
 import LMDB
 
 /// The intact records of a store. A damaged record has its key here, and cannot be read.
 package struct SalvagedRecords: DurableRecords {
-  private let store: RecordStore
+  private let pages: RecordPages
   private var pointers: [Key: RecordPointer] = [:]
   private var sortedKeys: [Key] = []
-  /// Intact records that LMDB's search misses, because the id of a neighbour is damaged.
-  private var misplaced: [RecordID: Record] = [:]
+  /// Where the row of each intact record is.
+  private var places: [RecordID: Range<Int>] = [:]
   package private(set) var summary = Store.Summary()
   /// The encoded position in the log; nil if it is damaged.
   package private(set) var position: [UInt8]?
-  /// Whether pages of the records cannot be read, so that unknown objects may be missing.
+  /// Whether both records and keys are damaged, so that unknown objects may be missing.
   package private(set) var isPartial = false
 
   /// The time that a lease gets if its row is damaged.
   private static let lostLeaseSeconds: Int64 = 60
 
-  /// Reads all rows.
-  package init(_ store: RecordStore) {
-    self.store = store
-    func state(_ key: [UInt8]) -> [UInt8]? {
-      try? store.environment.read { try $0.getSealed(key, in: store.state) }
+  /// Reads all rows of the file in a folder.
+  /// - Throws: `DatastoreFault` if no table can be found.
+  package init(in folder: String) throws {
+    let pages = try RecordPages(in: folder)
+    self.pages = pages
+    // The transaction before the last one is as good, since the log has what it lacks.
+    func rank(_ catalog: Int) -> (Int, Revision) {
+      let tables = ["records", "keys"].count { pages.table($0, in: catalog) != nil }
+      let state = pages.sealedRows(of: pages.table("state", in: catalog))
+      guard state[RecordStore.positionKey] != nil, let row = state[RecordStore.summaryKey] else {
+        return (tables, 0)
+      }
+      return (tables == 0 ? 0 : 3, row.span.bigEndian64(at: 0) ?? 0)
     }
-    position = state(RecordStore.positionKey)
-    if let row = state(RecordStore.summaryKey) {
+    let (newer, older) = pages.catalogs
+    let catalog = rank(older) > rank(newer) ? older : newer
+    guard rank(catalog).0 > 0 else { throw DatastoreFault("\(folder)/data.mdb has no tables") }
+    readState(in: catalog)
+    let (damaged, hasAllRecords) = readRecords(pages.table("records", in: catalog))
+    let hasAllKeys = readKeys(pages.table("keys", in: catalog), damaged, hasAllRecords)
+    isPartial = !hasAllRecords && !hasAllKeys
+    searchHiddenRecords()
+    sortedKeys = pointers.keys.sorted { $0.lexicographicallyPrecedes($1) }
+  }
+
+  private mutating func readState(in catalog: Int) {
+    let state = pages.sealedRows(of: pages.table("state", in: catalog))
+    position = state[RecordStore.positionKey]
+    if let row = state[RecordStore.summaryKey] {
       summary.revision = row.span.bigEndian64(at: 0) ?? 1
       summary.compacted = row.span.bigEndian64(at: 8) ?? 0
       summary.copy = row.span.bigEndian64(at: 16) ?? 0
     }
-    _ = Self.forEachRow(of: store.leases, in: store) { key, row in
-      guard row.span.isSealed(after: Checksum.of(key.span)), let id = key.span.bigEndian64(at: 0),
-        let seconds = row.span.bigEndian64(at: 4), let renewals = row.span.bigEndian64(at: 12)
-      else { return }
+    for (key, row) in pages.sealedRows(of: pages.table("leases", in: catalog)) {
+      guard let id = key.span.bigEndian64(at: 0), let seconds = row.span.bigEndian64(at: 0),
+        let renewals = row.span.bigEndian64(at: 8)
+      else { continue }
       summary.leases[LeaseID(bitPattern: id)] = LeaseTerms(
         seconds: Int64(bitPattern: seconds), renewals: renewals)
     }
-    let damaged = readRecords()
-    _ = Self.forEachRow(of: store.keys.table, in: store) { key, row in
-      // Rows that long keys share are left to the records.
-      guard key.count <= 510, let pointer = RecordPointer(row: row.span, at: 4),
-        row.span.isSealed(after: Checksum.of(key.span)) || damaged.contains(pointer.id)
-      else { return }
-      pointers[key] = pointer
-    }
-    sortedKeys = pointers.keys.sorted { $0.lexicographicallyPrecedes($1) }
   }
 
   /// Finds the newest intact record of each key, and returns the ids of the damaged records.
-  private mutating func readRecords() -> Set<RecordID> {
+  private mutating func readRecords(
+    _ table: RecordPages.Table?
+  ) -> (damaged: Set<RecordID>, isWhole: Bool) {
     var damaged: Set<RecordID> = []
-    let store = store
-    let isWhole = Self.forEachRow(of: store.records, in: store) { name, row in
-      guard let id = RecordID(row: name.span) else { return }
-      guard let content = try? RecordRow(row.span, id) else {
+    let pages = pages
+    pages.forEachRow(of: table) { row in
+      guard let id = RecordID(row: row.key.span) else { return }
+      if let record = record(id, at: row.place) {
+        add(record, at: row.place)
+      } else {
         damaged.insert(id)
-        return
-      }
-      let (key, lease) = (Array(row[content.key]), content.fields.lease)
-      pointers[key] = RecordPointer(content.fields)
-      summary.revision = max(summary.revision, id.revision)
-      if lease != 0, summary.leases[lease] == nil {
-        summary.leases[lease] = LeaseTerms(seconds: Self.lostLeaseSeconds)
       }
     }
-    isPartial = !isWhole
-    var missed = Set(
-      pointers.values.map(\.id).filter { (try? store.withRecord(at: $0) { _, _, _ in }) != true })
-    guard !missed.isEmpty else { return damaged }
-    _ = Self.forEachRow(of: store.records, in: store) { name, row in
-      guard let id = RecordID(row: name.span), missed.contains(id),
-        let content = try? RecordRow(row.span, id)
-      else { return }
-      missed.remove(id)
-      misplaced[id] = Record(
-        fields: content.fields, key: Array(row[content.key]),
-        value: row[content.key.upperBound...])
-    }
-    return damaged
+    return (damaged, damaged.isEmpty && places.count == table?.rowCount)
   }
 
-  /// Passes the rows of a table as they are. Returns false if LMDB cannot read all of them.
-  private static func forEachRow(
-    of table: Table, in store: RecordStore, _ body: (_ key: [UInt8], _ row: [UInt8]) -> Void
+  private mutating func add(_ record: Record, at place: Range<Int>) {
+    places[record.id] = place
+    point(record.key, to: RecordPointer(record.fields))
+    summary.revision = max(summary.revision, record.id.revision)
+    let lease = record.fields.lease
+    if lease != 0, summary.leases[lease] == nil {
+      summary.leases[lease] = LeaseTerms(seconds: Self.lostLeaseSeconds)
+    }
+  }
+
+  private mutating func point(_ key: Key, to pointer: RecordPointer) {
+    if pointers[key].map({ $0.id < pointer.id }) ?? true { pointers[key] = pointer }
+  }
+
+  /// Adds the keys whose newest record was not found. Returns whether all rows are intact.
+  private mutating func readKeys(
+    _ table: RecordPages.Table?, _ damaged: Set<RecordID>, _ hasAllRecords: Bool
   ) -> Bool {
-    let done: Void? = try? store.environment.read { transaction in
-      try transaction.withCursor(on: table) { cursor in
-        var isFound = try cursor.move(to: .first)
-        while isFound {
-          body(cursor.key, cursor.value)
-          isFound = try cursor.move(to: .next)
-        }
+    var (known, hasLongKeys): (Set<Key>, Bool) = ([], false)
+    let pages = pages
+    pages.forEachRow(of: table) { entry in
+      let (key, row) = (entry.key, pages.bytes(at: entry.place))
+      let isIntact = row.span.isSealed(after: Checksum.of(key.span))
+      if isIntact { known.insert(key) }
+      // Rows that long keys share are left to the records.
+      guard key.count <= 510 else { return hasLongKeys = true }
+      guard !hasAllRecords, let pointer = RecordPointer(row: row.span, at: 4),
+        isIntact || damaged.contains(pointer.id)
+      else { return }
+      point(key, to: pointer)
+    }
+    guard known.count == table?.rowCount else { return false }
+    // A damaged page number can lead to a free page, which may have keys that were deleted.
+    if !hasAllRecords {
+      pointers = pointers.filter { $0.key.count > 510 || known.contains($0.key) }
+    }
+    return !hasLongKeys
+  }
+
+  private mutating func searchHiddenRecords() {
+    var hidden: [RecordID: Key] = [:]
+    for (key, pointer) in pointers where places[pointer.id] == nil { hidden[pointer.id] = key }
+    for number in 0..<pages.pageCount where !hidden.isEmpty {
+      for row in pages.possibleRows(in: number, keySize: RecordID(0).row.count) {
+        guard let id = RecordID(row: row.key.span), let key = hidden[id],
+          let record = record(id, at: row.place), record.key == key
+        else { continue }
+        add(record, at: row.place)
+        hidden[id] = nil
       }
     }
-    return done != nil
+  }
+
+  private func record(_ id: RecordID, at place: Range<Int>) -> Record? {
+    let row = pages.bytes(at: place)
+    guard let content = try? RecordRow(row.span, id) else { return nil }
+    return Record(
+      fields: content.fields, key: Array(row[content.key]), value: row[content.key.upperBound...])
   }
 
   // MARK: DurableRecords
@@ -108,11 +148,7 @@ package struct SalvagedRecords: DurableRecords {
   package func withRecord(
     at id: RecordID, _ body: (RecordFields, _ key: Span<UInt8>, _ value: Span<UInt8>) throws -> Void
   ) throws -> Bool {
-    var found = misplaced[id]
-    _ = try? store.withRecord(at: id) { fields, key, value in
-      found = Record(fields: fields, key: key.array, value: value.array[...])
-    }
-    guard let record = found else { return false }
+    guard let record = places[id].flatMap({ record(id, at: $0) }) else { return false }
     try body(record.fields, record.key.span, record.value.span)
     return true
   }
@@ -129,6 +165,23 @@ package struct SalvagedRecords: DurableRecords {
     from first: RecordID,
     _ body: (RecordFields, _ key: Span<UInt8>, _ value: Span<UInt8>) throws -> Bool
   ) throws {
-    try store.forEachRecord(from: first, body)
+    var goesOn = true
+    for id in places.keys.sorted() where id >= first && goesOn {
+      _ = try withRecord(at: id) { goesOn = try body($0, $1, $2) }
+    }
+  }
+}
+
+extension RecordPages {
+  /// Returns the intact rows of a small table, without their checksums.
+  fileprivate func sealedRows(of table: Table?) -> [[UInt8]: [UInt8]] {
+    var rows: [[UInt8]: [UInt8]] = [:]
+    forEachRow(of: table) { row in
+      let value = bytes(at: row.place)
+      if value.span.isSealed(after: Checksum.of(row.key.span)) {
+        rows[row.key] = Array(value[4...])
+      }
+    }
+    return rows
   }
 }

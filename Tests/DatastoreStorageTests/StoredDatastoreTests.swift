@@ -164,6 +164,40 @@ struct StoredDatastoreTests {
     #expect(counts == [0, 1])
   }
 
+  @Test("loses at most one object by a damaged byte of a page's structure, and names it")
+  func damagedPages() throws {
+    let folder = try TemporaryFolder()
+    var voter = try Voter(in: folder.path)
+    // Both tables get a branch page, and free pages have older rows.
+    for number in 0..<24 {
+      try voter.put("\(number % 20)" + String(repeating: "k", count: 250))
+      if number >= 22 { try voter.flush() }
+    }
+    let all = try contents(voter.replica.store)
+    voter.records.close()
+    try #require(truncate(folder.path + "/log-1", 36 * 4096) == 0)
+    let file = try FileHandle(forUpdating: URL(filePath: folder.path + "/records-1/data.mdb"))
+    let bytes = try #require(try file.readToEnd())
+    func set(_ place: Int, to byte: UInt8) throws {
+      try file.seek(toOffset: UInt64(place))
+      try file.write(contentsOf: [byte])
+    }
+    for start in stride(from: 0, to: bytes.count, by: 4096) {
+      // The kind, the count and the first offset; the first node; a transaction's root and number.
+      let node = min(Int(bytes[start + 16]) | Int(bytes[start + 17]) << 8, 4088)
+      let offsets =
+        start < 8192 ? [16, 41, 128, 144] : [10, 12, 17] + [0, 2, 4, 6].map { node + $0 }
+      for place in offsets.map({ start + $0 }) {
+        try set(place, to: bytes[place] ^ 3)
+        let found = try salvage(folder.path)
+        try #require(
+          found.lost.count <= 1 && found.objects == all.filter { !found.lost.contains($0.key) },
+          "\(place): \(found.lost)")
+        try set(place, to: bytes[place])
+      }
+    }
+  }
+
   @Test("refuses clients if a new cluster begins without objects")
   func awaitsCopy() throws {
     let folder = try TemporaryFolder()

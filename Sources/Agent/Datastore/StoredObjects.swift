@@ -70,10 +70,12 @@ package enum StoredObjects {
     _ directory: DataDirectory
   ) throws(Failure) -> (store: Store, damage: [String]) {
     try directory.requireReadable()
-    guard let damage = try LogExamination.datastoreDamage(of: directory, isWhole: true) else {
-      return (try read(directory), [])
-    }
-    LogReading.reportDamage(of: directory.datastore, advice: advice)
+    // A copy from an archive has no node beside it.
+    let found =
+      directory.hasContent(directory.datastore) && !directory.exists(directory.nodeFile)
+      ? try LogExamination.datastoreDamage(in: directory.datastore, isWhole: true)
+      : try LogExamination.datastoreDamage(of: directory, isWhole: true)
+    guard let damage = found else { return (try read(directory), []) }
     do {
       let salvaged = try SalvagedDatastore(directory: directory.datastore)
       return (salvaged.store, [damage] + salvaged.losses)
