@@ -77,6 +77,12 @@ extension Seeding {
           + "will refuse this cluster. To keep the old one, first copy kubernetes/ca.crt and "
           + "kubernetes/ca.key of an old control-plane node to \(target)")
     }
+    if directory.exists(directory.nodeFile) {
+      report(
+        "note: this node's own cluster ends. Its log and objects"
+          + (authority == nil ? "" : ", and its Kubernetes CA with the key,")
+          + " move to \(directory.archive)")
+    }
     if dead?.identity == nil {
       report(
         "note: workers of the old cluster cannot verify this one, because no key of its control "

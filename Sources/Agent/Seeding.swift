@@ -256,7 +256,10 @@ package struct Seeding {
     besides log: EventLog?, _ report: (String) -> Void
   ) throws(Failure) -> Formation.FirstDatastore {
     if let folder = log.map({ $0.directory + "/datastore" }) {
-      let advice = "To begin without its objects, move that folder aside"
+      let option = deadNode?.directory.option ?? ""
+      let advice =
+        "Save what is intact with muster datastore export FILE\(option), and move that folder "
+        + "aside. Then repeat the command, and load the file"
       LogReading.reportDamage(of: folder, advice: advice)
       if let old = try StoredDatastore.open(folder, in: directory, orElse: advice) {
         report("take over the objects of Kubernetes, up to revision \(old.store.revision)")

@@ -175,6 +175,8 @@ extension ProgramInTrouble {
           while seeding.process.isRunning, !(seeding.err + seeding.out).contains(step) {}
           seeding.end()
           seeding.process.waitUntilExit()
+          let said = seeding.err + seeding.out
+          #expect(said.contains("own cluster ends") || !said.contains("write the log"))
           try await node.start()
           let status = try await node.status()
           #expect(status.nodes.map(\.name) == ["m1"])

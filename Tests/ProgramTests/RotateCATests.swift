@@ -45,7 +45,16 @@ extension Program {
         // The same command again begins no further rotation.
         try await nodes[2].succeed("kubernetes", "rotate-ca")
         #expect(try await worker.stop() == 0)
-        try await nodes[0].succeed("kubernetes", "rotate-ca", "--finish")
+        let finished = try await nodes[0].run("kubernetes", "rotate-ca", "--finish")
+        #expect(finished.code == 0 && finished.err.contains("its key to archive/"), "\(finished)")
+        for node in nodes {
+          let kept = try #require(node.archived("ca-retired-"))
+          let texts = try ["ca.crt", "ca.key"].map {
+            try String(contentsOfFile: "\(kept)/\($0)", encoding: .utf8)
+          }
+          #expect(
+            texts.map { $0.split(separator: "\n") } == first.map { $0.split(separator: "\n") })
+        }
         #expect(try await nodes[0].events().count { $0.type == "kubernetes-ca.rotated" } == 3)
         #expect(try await codes(new, on: nodes) == [200, 200, 200])
         #expect(try await codes(["--insecure"] + old[2...], on: nodes) == [401, 401, 401])

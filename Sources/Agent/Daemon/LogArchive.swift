@@ -1,7 +1,7 @@
 // Old logs in `archive/`. A folder's name says which cluster the log is of, why it was replaced and
 // when: `log-CLUSTER-before-rejoin-20261024T031200Z`.
 
-import LocalNode
+package import LocalNode
 import Membership
 
 /// A change that replaces a node's log.
@@ -11,6 +11,11 @@ enum LogChange: String, Codable, Sendable {
 }
 
 extension DataDirectory {
+  /// Returns an unused path in `archive/` that has a name and the time.
+  package func newArchivePath(_ name: String) -> String {
+    unusedPath("\(archive)/\(name)-\(Timestamp.now.compact)")
+  }
+
   /// Moves the log with its datastore into `archive/`.
   /// - Parameter keepsAuthority: whether the Kubernetes CA is copied there with its key.
   /// - Returns: the folder; nil if there was nothing to keep.

@@ -92,6 +92,7 @@ extension Daemon {
       try beginChange("a change of the Kubernetes CA")
       defer { endChange() }
       guard case .controlPlane(let current) = mode, current === node, !isStopping else { return }
+      if rotation.stage == .finished { try archiveRetired(of: own, keeping: wanted) }
       try files.replace(by: wanted)
       if rotation.stage == .finished { await outdateBackups() }
       logger.notice("the Kubernetes CA changes", metadata: ["stage": "\(rotation.stage.name)"])
@@ -104,6 +105,16 @@ extension Daemon {
       }
     }
     try await supervisor?.reloadFiles()
+  }
+
+  /// Copies the authorities that this node gives up to `archive/`. The new key stays out of it.
+  private func archiveRetired(of own: KubernetesAuthority, keeping new: KubernetesAuthority) throws
+  {
+    for retired in own.parts where retired.fingerprint != new.fingerprint {
+      let folder = directory.newArchivePath("ca-retired")
+      try directory.write(Array(retired.privateKeyPEM.utf8), to: folder + "/ca.key")
+      try directory.write(Array(retired.certificatePEM.utf8), to: folder + "/ca.crt")
+    }
   }
 
   /// Follows rotations that no command brings here, for as long as this node runs.

@@ -26,6 +26,9 @@ extension Daemon {
     }
     if request.finish, let rotation = cluster.rotation {
       if rotation.stage == .signing {
+        report(
+          ProgressLine(
+            progress: "each control-plane node moves the previous CA and its key to archive/"))
         try await roll(cluster, nil, report)
         try await record(rotation.at(.finished))
       }
