@@ -87,7 +87,7 @@ struct ImportDatastore: AsyncParsableCommand {
   var file: String?
   @Flag(help: "Begin without any key instead of with a file.")
   var empty = false
-  @Flag(help: "Replace the keys that the datastore has.")
+  @Flag(help: "Replace the keys that the datastore has; they stay in archive/.")
   var force = false
 
   func validate() throws {
@@ -261,8 +261,30 @@ extension LocalAgent {
       throw Failure(
         "the file has \(size >> 20) MiB of objects, and the datastore takes \(limit >> 20) MiB")
     }
-    return try await .connect(
+    if size != nil, answer.disk == .lostObjects, answer.leader == nil {
+      throw Failure(
+        "this node lost its objects, and no node that has them leads the datastore. Nothing was "
+          + "changed; see: muster recover\(directory.option)", exitCode: 7)
+    }
+    let datastore = try await RemoteDatastore.connect(
       to: ServerAddress("unix://\(answer.socket)"), named: "this node's datastore")
+    if replacesKeys, answer.state == .running, answer.keys ?? 0 > 0 { try await archive(datastore) }
+    return datastore
+  }
+
+  /// Exports the objects that are about to be replaced on all nodes.
+  private func archive(_ datastore: RemoteDatastore) async throws {
+    let path = directory.newArchivePath("objects-before-import")
+    Terminal.note("the objects that are replaced stay in \(escapedForDisplay(path))")
+    do {
+      try directory.makeFolder(directory.archive)
+      let file = try NewFile(path)
+      _ = try await DatastoreExport.write(datastore) { try file.write($0) }
+      try file.finish()
+    } catch {
+      throw Failure(
+        "cannot keep the objects that would be replaced, so nothing was changed: \(error)")
+    }
   }
 }
 
