@@ -61,20 +61,31 @@ extension DatastoreNode {
     }
   }
 
-  /// Finds out whether the disk has space.
+  /// Finds out whether the disk has space. A misplaced file counts as a full disk and does not end
+  /// the datastore: the open files may be the last copy of the objects.
   func watchDisk() {
-    let isFull = isFlushBlocked || appender?.isBlocked == true
+    if blockedJobs == nil {
+      misplacedFile = log.misplacedFile()
+      do { try records.requireCurrent(log) } catch { return stop(because: "\(error)") }
+    }
+    let isFull = isFlushBlocked || appender?.isBlocked == true || misplacedFile != nil
     guard isFull != isDiskFull else { return }
     isDiskFull = isFull
     step(.disk(full: isFull))
-    if isFull {
+    if let misplacedFile {
+      host.logger.error(
+        """
+        \(misplacedFile) was moved, deleted or replaced: the datastore takes no writes on this \
+        node. Before you stop the agent, see: muster recover
+        """)
+    } else if isFull {
       host.logger.error(
         """
         the disk is full: the datastore takes no writes on this node until there is space in \
         \(options.directory). It then goes on by itself
         """)
     } else {
-      host.logger.notice("the disk has space again, and the datastore takes writes on this node")
+      host.logger.notice("the disk works again, and the datastore takes writes on this node")
     }
   }
 }
@@ -82,7 +93,17 @@ extension DatastoreNode {
 extension RecordStore {
   /// Writes everything up to a position of the log.
   func write(_ flush: Store.Flush, at position: DatastorePosition, _ log: RequestLog) throws {
+    try requireCurrent(log)
     let mark = log.mark(at: position.index, position.term)
     try write(flush, position: position.encoded(), mark: mark)
+  }
+
+  /// Throws if an older copy was written over the open file. The next write would hide that for
+  /// good, since it stores the position and the digest from memory.
+  fileprivate func requireCurrent(_ log: RequestLog) throws {
+    let written = log.snapshot()?.index ?? 0
+    let stored = try storedPosition().map { try DatastorePosition(decoding: $0).index }
+    guard stored ?? 0 < written else { return }
+    throw DatastoreFault("an older copy was written over \(directory)/data.mdb")
   }
 }

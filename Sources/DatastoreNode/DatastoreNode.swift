@@ -42,8 +42,10 @@ package final class DatastoreNode {
   var isFlushing = false
   /// Whether the last flush found no space on the disk.
   var isFlushBlocked = false
-  /// Whether the disk has no space, as of the last second.
+  /// Whether the disk has no space or a file is misplaced, as of the last second.
   package internal(set) var isDiskFull = false
+  /// A file that was moved, deleted or replaced while this node runs.
+  package internal(set) var misplacedFile: String?
   /// Whether the next start shall abstain.
   private var isDoubtStored: Bool
   /// Snapshots on their way to peers, and to this node.
@@ -282,6 +284,7 @@ package final class DatastoreNode {
     let now = host.clock()
     service?.tick(at: Double(now) / 1e9)
     watchDisk()
+    guard !isStopped else { return }
     endStalledTransfers(now)
     report()
     flushIfDue(now)

@@ -70,6 +70,11 @@ extension RecordStore {
     }
   }
 
+  /// Returns the encoded position in the log that was stored last; nil for a new store.
+  package func storedPosition() throws -> [UInt8]? {
+    try environment.read { try $0.getSealed(Self.positionKey, in: state) }
+  }
+
   /// Removes the mark of another node's log.
   package func removeMark() throws {
     try environment.write { _ = try $0.delete(Self.markKey, from: state) }

@@ -169,6 +169,23 @@ package final class RequestLog: StableLog, Sendable {
 
   private func path(_ number: UInt64) -> String { "\(directory)/log-\(number)" }
 
+  /// Returns a file of the datastore that was moved, deleted or replaced since it was opened; nil
+  /// if there is none. What is written to such a file is lost at the next start.
+  package func misplacedFile() -> String? {
+    let misplaced = state.withLock { state in
+      state.files.first { file in
+        var (opened, named) = (stat(), stat())
+        guard stat(path(file.number), &named) == 0 else { return errno == ENOENT }
+        return fstat(file.descriptor, &opened) == 0
+          && (opened.st_dev, opened.st_ino) != (named.st_dev, named.st_ino)
+      }
+    }
+    if let misplaced { return path(misplaced.number) }
+    guard let folder = try? RecordFolders.newest(in: directory) else { return nil }
+    let records = folder + "/data.mdb"
+    return access(records, F_OK) != 0 && errno == ENOENT ? records : nil
+  }
+
   /// Records that the disk has the state at `snapshot`, so that older entries may go.
   /// - Parameter needed: The last entry of a member that catches up. Those after it stay.
   package func store(_ snapshot: Snapshot, keepingAfter needed: Index? = nil) {

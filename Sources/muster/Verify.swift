@@ -66,6 +66,15 @@ struct Verify: AsyncParsableCommand {
     func names(_ isSame: Bool?) -> [String] {
       answer.members.filter { $0.sameObjects == isSame }.map(\.name)
     }
+    if let problem = answer.failure ?? answer.misplacedFile.map({ "\($0) is not the open file" }) {
+      return HistoryVerification.CheckResult(
+        name: "objects", isGood: false,
+        words: "\(escapedForDisplay(problem)); see: muster recover\(origin.agent.directory.option)")
+    }
+    guard !answer.members.isEmpty else {
+      return HistoryVerification.CheckResult(
+        name: "objects", isGood: nil, words: "not compared: the datastore starts")
+    }
     let different = answer.differsFrom ?? names(false)
     let groups = [
       ("different on", different), ("the same on", names(true)), ("not compared on", names(nil)),

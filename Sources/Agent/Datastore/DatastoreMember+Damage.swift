@@ -123,6 +123,11 @@ extension DatastoreMember {
     }
   }
 
+  /// A file that was moved, deleted or replaced while the datastore runs.
+  var misplacedFile: String? {
+    get async { try? await loop.submit { self.state.value.node?.misplacedFile }.get() }
+  }
+
   /// What is wrong with the datastore's disk; nil if nothing is.
   var diskProblem: DatastoreAnswer.DiskProblem? {
     get async {
@@ -130,7 +135,8 @@ extension DatastoreMember {
         guard let node = self.state.value.node else {
           return self.state.value.isDamaged ? .damaged : nil
         }
-        return node.hasLostObjects ? .lostObjects : node.isDiskFull ? .full : nil
+        let isFull = node.isDiskFull && node.misplacedFile == nil
+        return node.hasLostObjects ? .lostObjects : isFull ? .full : nil
       }.get()
       return problem ?? nil
     }

@@ -120,6 +120,12 @@ struct DatastoreSurvey: Sendable {
         fix:
           "start the control-plane nodes that are down; if none is, see the manual's page Recovery")
     }
+    if let file = answer.misplacedFile.map({ escapedForDisplay($0) }) {
+      return Problem(
+        .failed, on: name,
+        "\(file) on \(name) was moved, deleted or replaced, so that node takes no writes",
+        fix: "before you stop the agent of \(name), run there: muster recover")
+    }
     let reason = escapedForDisplay(answer.failure ?? "the reason is not known")
     switch (answer.disk, answer.state) {
     case (.damaged?, _):

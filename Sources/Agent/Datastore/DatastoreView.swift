@@ -40,6 +40,7 @@ extension Daemon {
     var answer = DatastoreAnswer(state: condition.state, socket: directory.datastoreSocket)
     (answer.urls, answer.failure) = (node.datastore.urls, condition.failure)
     answer.disk = await node.datastore.diskProblem
+    answer.misplacedFile = await node.datastore.misplacedFile
     answer.outvotedObjects = node.datastore.outvotedObjects
     let syncs = [await node.driver.meter.syncs, condition.report?.syncs]
     let sync = syncs.compactMap { $0?.sustained(at: MonotonicClock.now()) }.max() ?? 0

@@ -57,6 +57,8 @@ package struct DatastoreAnswer: Codable, Sendable {
   package var limitBytes: Int?
   /// What is wrong with this node's disk; nil if nothing is.
   package var disk: DiskProblem?
+  /// A file that was moved, deleted or replaced under the running node, which takes no writes.
+  package var misplacedFile: String?
   /// How long its syncs take, if the last ones took a second or more.
   package var slowSyncMilliseconds: Int64?
   /// The nodes whose objects differ from this node's, while no majority has decided between them.
