@@ -95,8 +95,8 @@ extension CheckedBackup {
       }
     throw Failure(
       "\(why), and nothing was changed. To give that node up, stop its agent, move its files "
-        + "aside and restore again:\n  mv -T \(shellQuoted(directory.path)) "
-        + shellQuoted(directory.path + ".old"), exitCode: 3)
+        + "aside and restore again:\n  \(directory.commandToMoveAside(directory.path).command)",
+      exitCode: 3)
   }
 
   private func requireLostCluster() async throws(Failure) {

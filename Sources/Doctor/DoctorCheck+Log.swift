@@ -12,12 +12,11 @@ extension DoctorCheck {
       case .value(let log): return .pass("\(log.last) events, complete and in order")
       case .absent where facts.isControlPlane:
         return .fail(
-          "\(facts.directory)/log is missing, so this node has lost its history; restore it, or"
-            + " remove the node from its cluster and start with an empty data dir",
-          next: "ls -la \(facts.path())")
+          "\(facts.directory)/log is missing: its disk is not mounted, or this node has lost its"
+            + " history", next: facts.muster("recover"))
       case .absent: return .skip("a worker keeps no log")
       case .unusable where facts.foreignLogDescription != nil:
-        return .fail("it belongs to another node, see LOG-02", next: "ls -la \(facts.path("log"))")
+        return .fail("it belongs to another node, see LOG-02", next: facts.muster("recover"))
       case .unusable(let reason) where facts.isIndispensable:
         return .fail(
           "damaged: \(reason); the cluster would stop without this node: restore its fault"
@@ -27,7 +26,7 @@ extension DoctorCheck {
         // Without other nodes to fetch events from, a repair may lose some: the operator decides.
         return facts.knowsOtherNodes
           ? .fail("damaged: \(reason)", fix: facts.musterAfterStop("repair --yes"))
-          : .fail("damaged: \(reason)", next: facts.musterAfterStop("repair"))
+          : .fail("damaged: \(reason)", next: facts.musterAfterStop("recover"))
       case .unreadable(let reason): return .skip(reason)
       }
     },
@@ -75,9 +74,8 @@ extension DoctorCheck {
         + " of \(log.mapSize >> 30) GiB"
       return percent < 80 ? .pass(finding) : .warn(finding, next: "df -h \(facts.path())")
     },
-    DoctorCheck("LOG-05", "file system") { facts in
-      guard let system = facts.filesystem else { return .skip("there is no data dir") }
-      let next = "df -T \(facts.path())"
+    onEachDisk("LOG-05", "file system") { system, path in
+      let next = "df -T \(path)"
       switch system.type {
       case "nfs", "nfs4", "cifs", "smb3", "9p", "ceph",
         _ where system.type.hasPrefix("fuse."):
@@ -117,29 +115,26 @@ extension DoctorCheck {
   ]
 
   static let disk = [
-    DoctorCheck("DISK-01", "free space") { facts in
-      guard let system = facts.filesystem else { return .skip("there is no data dir") }
+    onEachDisk("DISK-01", "free space") { system, path in
       let finding = "\(system.free >> 20) MiB free of \(system.total >> 20) MiB"
-      let next = "df -h \(facts.path()); du -xh \(facts.path()) | sort -h | tail"
+      let next = "df -h \(path); du -xh \(path) | sort -h | tail"
       if system.free < 64 << 20 {
         return .fail("\(finding): when the disk is full, events are refused", next: next)
       }
       return system.free < 1 << 30 ? .warn(finding, next: next) : .pass(finding)
     },
-    DoctorCheck("DISK-02", "inodes") { facts in
-      guard let system = facts.filesystem else { return .skip("there is no data dir") }
+    onEachDisk("DISK-02", "inodes") { system, path in
       guard system.totalInodes > 0 else { return .pass("\(system.type) has no limit") }
       let finding = "\(system.freeInodes) free of \(system.totalInodes)"
-      let next = "df -i \(facts.path())"
+      let next = "df -i \(path)"
       if system.freeInodes < 100 { return .fail(finding, next: next) }
       return system.freeInodes < 10_000 ? .warn(finding, next: next) : .pass(finding)
     },
-    DoctorCheck("DISK-03", "writable file system") { facts in
-      guard let system = facts.filesystem else { return .skip("there is no data dir") }
-      return system.isReadOnly
+    onEachDisk("DISK-03", "writable file system") { system, path in
+      system.isReadOnly
         ? .fail(
           "it is read-only; the kernel does this when a disk fails, see dmesg | tail",
-          fix: "mount -o remount,rw \"$(df --output=target \(facts.path()) | tail -1)\"")
+          fix: "mount -o remount,rw \"$(df --output=target \(path) | tail -1)\"")
         : .pass("yes")
     },
     DoctorCheck("DISK-04", "speed of the disks") { facts in
@@ -152,6 +147,26 @@ extension DoctorCheck {
         : .warn(slow.joined(separator: "; "), next: facts.muster("status"))
     },
   ]
+
+  /// Creates a check of every disk that the node writes to. The worst verdict counts.
+  /// - Parameter judge: gets a file system, and its folder quoted for a shell.
+  private static func onEachDisk(
+    _ id: String, _ title: String,
+    _ judge: @escaping @Sendable (DoctorFacts.Filesystem, String) -> Verdict
+  ) -> DoctorCheck {
+    DoctorCheck(id, title) { facts in
+      guard let system = facts.filesystem else { return .skip("there is no data dir") }
+      let verdicts =
+        [judge(system, facts.path())]
+        + facts.ownDisks.map { folder, system in
+          var verdict = judge(system, shellQuoted(folder + "/"))
+          verdict.finding = "the disk of \(folder): \(verdict.finding)"
+          return verdict
+        }
+      return verdicts.first { $0.level == .fail } ?? verdicts.first { $0.level == .warn }
+        ?? verdicts[0]
+    }
+  }
 }
 
 extension DoctorFacts {
@@ -170,6 +185,6 @@ extension DoctorFacts {
         fix: startCommand)
       : .fail(
         "\(finding); no other node has the objects. Start the agent, and see: "
-          + muster("datastore status"), next: startCommand)
+          + muster("recover"), next: startCommand)
   }
 }

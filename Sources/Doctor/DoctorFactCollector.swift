@@ -83,6 +83,9 @@ struct DoctorFactCollector: Sendable {
   private func gatherLocalFacts() -> DoctorFacts {
     var facts = DoctorFacts(directory: directory.path, user: geteuid(), now: .now)
     facts.filesystem = DoctorFiles.filesystem(directory.path)
+    facts.ownDisks = directory.disks.dropFirst().compactMap { folder in
+      DoctorFiles.filesystem(folder).map { (folder, $0) }
+    }
     facts.hasServiceManager = directory.exists("/run/systemd/system")
     let unit = ["/etc", "/usr/local/lib", "/usr/lib", "/lib"].lazy
       .compactMap { ProcFiles.text("\($0)/systemd/system/muster.service") }.first

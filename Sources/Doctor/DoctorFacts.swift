@@ -167,6 +167,8 @@ struct DoctorFacts: Sendable {
   /// The size of archive/ in bytes.
   var archiveBytes = 0
   var filesystem: Filesystem?
+  /// The disks that the log and the datastore have of their own, by their folders.
+  var ownDisks: [(folder: String, system: Filesystem)] = []
   /// The running agent; nil if none runs.
   var agent: AgentProcess?
   /// Whether the admin socket answers; nil if there is none.

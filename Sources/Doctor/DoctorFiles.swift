@@ -51,8 +51,10 @@ enum DoctorFiles {
       Int(clamping: blocks.multipliedReportingOverflow(by: info.f_frsize).partialValue)
     }
     let mounts = ProcFiles.text("/proc/self/mounts") ?? ""
+    let resolved = realpath(path, nil)
+    defer { free(resolved) }
     return DoctorFacts.Filesystem(
-      type: type(of: path, mounts: mounts) ?? "unknown",
+      type: type(of: resolved.map { String(cString: $0) } ?? path, mounts: mounts) ?? "unknown",
       isReadOnly: info.f_flag & UInt(ST_RDONLY) != 0, free: bytes(info.f_bavail),
       total: bytes(info.f_blocks), freeInodes: Int(clamping: info.f_favail),
       totalInodes: Int(clamping: info.f_files))

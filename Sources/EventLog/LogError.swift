@@ -64,6 +64,8 @@ package struct LogError: Error, Equatable, Sendable, CustomStringConvertible {
     case .damaged: Self.adviceOnDamage
     case .foreign:
       "Put this node's own log there, from the archive beside it or from a backup."
+    case .permission where code == EROFS:
+      "Linux mounts a disk that fails for reading only: see dmesg, and mount it for writing."
     case .permission: "Run as the user who owns it, or correct its owner and mode."
     case .inUse: "Stop what uses it, or choose another directory."
     case .other: "Correct this and try again."

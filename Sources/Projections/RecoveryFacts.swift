@@ -41,6 +41,12 @@ package struct RecoveryFacts: Equatable, Sendable {
   package enum ObjectState: Equatable, Sendable {
     case intact
     case damaged
+    /// Its folder is missing or empty.
+    case missing
+    /// This file was moved, deleted or replaced while the datastore runs.
+    case misplaced(String)
+    /// The objects differ from those of these nodes, and no majority has decided.
+    case diverged(from: [String])
     /// It refuses clients until an operator has loaded objects.
     case awaited
     case diskFull
@@ -74,6 +80,11 @@ package struct RecoveryFacts: Equatable, Sendable {
   package var option = ""
   /// The command that starts the agent.
   package var startCommand = "systemctl start muster"
+  /// The command that moves the data directory aside, and where it is then.
+  package var moveNode: String
+  package var movedPath: String
+  /// The command that moves the datastore's folder aside.
+  package var moveObjects: String
   package var agent = AgentState.stopped
   package var standing = Standing.controlPlane
   package var log = LogState.intact
@@ -88,6 +99,14 @@ package struct RecoveryFacts: Equatable, Sendable {
   package var reachesLeader = false
   /// The alert about a lost node that still runs a control plane.
   package var rival: String?
+  /// The folder with objects of this node that a majority outvoted, quoted for a shell.
+  package var outvotedObjects: String?
+  /// The worst problem that `status` reports of the datastore on any node.
+  package var problem: DatastoreCondition.Problem?
 
-  package init(name: String, path: String) { (self.name, self.path) = (name, path) }
+  package init(name: String, path: String) {
+    (self.name, self.path, movedPath) = (name, path, path + ".old")
+    moveNode = "mv -T \(path) \(movedPath)"
+    moveObjects = "mv -T \(path)/log/datastore \(path)/datastore.old"
+  }
 }

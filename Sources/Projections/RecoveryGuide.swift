@@ -60,6 +60,7 @@ extension RecoveryFacts {
 
   private var again: String { "If the cluster does not work then, run muster recover again." }
   private var afterStart: String { "If it does not start, muster doctor says why. " + again }
+  private var thenRestore: String { "Then: \(muster("restore FILE"))" }
   private var sinceBackup: [String] { ["what changed after the backup"] }
 
   fileprivate var guide: RecoveryGuide {
@@ -99,12 +100,11 @@ extension RecoveryFacts {
   // MARK: Without an agent
 
   private func withoutIdentity(_ reason: String) -> RecoveryGuide {
-    let old = path + ".old"
     let seed =
-      log == .intact ? "muster import \(old) --seed\(option)" : muster("restore FILE")
+      log == .intact ? "muster import \(movedPath) --seed\(option)" : muster("restore FILE")
     return RecoveryGuide(
       "this node has lost its identity: \(reason)", lost: ["what only this node has"],
-      type: "mv -T \(path) \(old)",
+      type: moveNode,
       "Then start the agent, and run muster join with --replace \(name). If no other control-plane "
         + "node is left, run this before the start instead: \(seed)")
   }
@@ -126,11 +126,26 @@ extension RecoveryFacts {
     case .damaged(let damage, _): return withoutLog("the whole log is damaged: \(damage)")
     case .unusable(let reason): return withoutLog(reason)
     case .intact, .changing:
-      let found = objects == .damaged ? "its datastore is damaged" : "its log is intact"
+      if peers.isEmpty, objects == .missing { return withoutObjects }
+      let found = objects == .intact ? "its log is intact" : "its datastore is damaged"
+      let isLastCopy = peers.isEmpty && objects == .damaged
       return RecoveryGuide(
-        "the agent of \(name) does not run, and \(found)", type: startCommand, afterStart)
+        "the agent of \(name) does not run, and \(found)",
+        lost: isLastCopy ? ["the damaged objects, since no other node has them"] : [],
+        type: startCommand, isLastCopy ? "Then run muster recover again." : afterStart)
     }
   }
+
+  private var withoutObjects: RecoveryGuide {
+    RecoveryGuide(
+      "the datastore's folder is missing or empty, and no other node has the objects",
+      lost: sinceBackup, type: moveNode, on: agent == .running ? afterStop : nil,
+      "If the datastore has a disk of its own, mount that and restart the agent instead. With an "
+        + "export, run muster datastore import --force FILE on the running node instead. "
+        + thenRestore)
+  }
+
+  private var afterStop: String { "\(name), once its agent is stopped" }
 
   private func withoutLog(_ reason: String) -> RecoveryGuide {
     let found = "\(name) cannot start as the same node: \(reason)"
@@ -145,8 +160,9 @@ extension RecoveryFacts {
     }
     guard !peers.isEmpty else {
       return RecoveryGuide(
-        found, lost: sinceBackup, type: muster("restore FILE"),
-        mount + "If another control-plane node is left, run muster leave --local instead, " + join)
+        found, lost: sinceBackup, type: moveNode,
+        mount + "If another control-plane node is left, run muster leave --local instead, "
+          + "\(join) \(thenRestore)")
     }
     return RecoveryGuide(
       found, lost: ["what only this node had, and \(joinedList(peers, "and")) did not get"],
@@ -203,9 +219,9 @@ extension RecoveryFacts {
     case .noObjects:
       return RecoveryGuide(
         "\(found); no node that answers has the objects of Kubernetes", lost: sinceBackup,
-        type: muster("restore FILE"),
-        "Stop the agents first. With only an export: muster recover --accept-loss, then muster "
-          + "datastore import FILE.")
+        type: moveNode, on: "\(name), once all agents are stopped",
+        "With only an export, run muster recover --accept-loss and muster datastore import FILE "
+          + "instead. \(thenRestore)")
     case .quorumLost:
       return RecoveryGuide(found, lost: survey.losses, type: muster("recover"), start)
     }
@@ -218,7 +234,7 @@ extension RecoveryFacts {
         type: "muster rejoin --force", on: "each control-plane node of that side",
         "Keep the side that the workers follow (muster nodes).")
     }
-    if let guide = aboutObjects { return guide }
+    if let guide = aboutObjects(silent: survey.silent) { return guide }
     if !survey.hasAPIServer {
       return RecoveryGuide(
         "no API server is left, only arbiters", type: muster("role \(name) control-plane"),
@@ -230,17 +246,58 @@ extension RecoveryFacts {
         lost: ["what only \(node) has"], type: "muster rejoin", on: node,
         "If it is gone for good: muster remove-node \(node)")
     }
-    guard let node = survey.silent.first else {
-      return RecoveryGuide("the cluster has a quorum and works", type: nil)
-    }
+    guard let node = survey.silent.first else { return withAllNodes }
     return RecoveryGuide(
       "the cluster works, but there is no answer from \(joinedList(survey.silent, "and"))",
       type: "muster recover", on: node, "If it is gone for good: muster remove-node \(node)")
   }
 
-  private var aboutObjects: RecoveryGuide? {
+  private var withAllNodes: RecoveryGuide {
+    let outvotedLoss = ["any writes that only those objects have"]
+    if let outvotedObjects {
+      return RecoveryGuide(
+        "\(name) had other objects than the majority, and has moved them to \(outvotedObjects)",
+        lost: outvotedLoss,
+        type: "mkdir -p outvoted/log && cp -aT \(outvotedObjects) outvoted/log/datastore && muster "
+          + "datastore export saved-objects --data-dir outvoted",
+        "That saves them in a file. Delete both folders once you miss nothing.")
+    }
+    guard let problem else { return RecoveryGuide("the cluster has a quorum and works", type: nil) }
+    guard let node = problem.node, node != name else {
+      return RecoveryGuide(problem.text, type: muster("datastore status"))
+    }
+    return RecoveryGuide(
+      problem.text, lost: problem.isOne(of: .outvoted, .diverged) ? outvotedLoss : [],
+      type: "muster recover", on: node)
+  }
+
+  private func diverged(from others: [String], silent: [String]) -> RecoveryGuide {
+    let others = joinedList(others, "and")
+    let found = "the objects on \(name) differ from those on \(others), and no majority has decided"
+    if let node = silent.first {
+      return RecoveryGuide(
+        found, lost: ["the writes that only the outvoted node has"], type: "muster recover",
+        on: node,
+        "Once it runs, a majority decides. If it is gone for good: muster remove-node \(node)")
+    }
+    return RecoveryGuide(
+      found, lost: ["the writes that only \(name) has"], type: moveObjects, on: afterStop,
+      "Then start the agent. To keep the objects of \(name) instead, run muster recover on "
+        + "\(others).")
+  }
+
+  private func aboutObjects(silent: [String]) -> RecoveryGuide? {
     switch objects {
     case .intact: nil
+    case .missing: withoutObjects
+    case .diverged(let others): diverged(from: others, silent: silent)
+    case .misplaced(let file):
+      RecoveryGuide(
+        "\(file) was moved, deleted or replaced, and only the running agent has its content",
+        type: muster("datastore export saved-objects"),
+        "If you moved it, move it back instead. Otherwise restart the agent after the export. If "
+          + "no other control-plane node has the objects, then run: "
+          + muster("datastore import --force saved-objects"))
     case .damaged:
       RecoveryGuide(
         "the datastore is damaged, and no other node has the objects",
@@ -263,6 +320,7 @@ extension RecoveryFacts {
     case .lostWithoutLeader:
       RecoveryGuide(
         "\(name) lost its objects, and no node that has them leads the datastore",
+        lost: ["what changed after the backup, if all nodes have lost their objects"],
         type: muster("datastore status"),
         "Start the control-plane nodes that are down. If all have lost their objects, stop them, "
           + "and restore a backup.")

@@ -133,8 +133,22 @@ struct DoctorAdviceTests {
     #expect(finding("LOG-01", node)?.fix == "muster repair --yes --data-dir /data")
     // Without other nodes the repair may lose events, so the operator has to decide.
     node.knowsOtherNodes = false
-    #expect(finding("LOG-01", node)?.fix == "muster repair --data-dir /data")
+    #expect(finding("LOG-01", node)?.fix == "muster recover --data-dir /data")
     #expect(finding("LOG-01", node)?.isFix == false)
+    node.log = .absent
+    #expect(finding("LOG-01", node)?.fix == "muster recover --data-dir /data")
+  }
+
+  @Test("A disk of the log is judged like that of the data directory, and named")
+  func ownDisk() {
+    var node = DoctorTests.healthyFacts()
+    let bad = DoctorFacts.Filesystem(
+      type: "nfs", isReadOnly: true, free: 0, total: 1 << 30, freeInodes: 0, totalInodes: 1000)
+    node.ownDisks = [("/data/log", bad)]
+    for id in ["LOG-05", "DISK-01", "DISK-02", "DISK-03"] {
+      let found = finding(id, node)
+      #expect(found?.level == .fail && found?.fix?.contains("/data/log/") == true, "\(id)")
+    }
   }
 
   @Test("A worker without a proxy does not need to listen on the API server port")

@@ -102,6 +102,25 @@ struct OwnDiskTests {
       directory.exists(machine.root + "/fast/photos/1") && !directory.exists(kept + "/photos"))
   }
 
+  @Test(
+    "The command that moves a node aside works twice, and keeps its disks",
+    arguments: [[]] + layouts)
+  func moveAside(links: [String]) throws {
+    let machine = try Machine(links: links)
+    defer { machine.remove() }
+    let directory = machine.directory
+    for text in ["first", "second"] {
+      try machine.fill(directory.log, with: text)
+      let (command, target) = directory.commandToMoveAside(directory.path)
+      let shell = try Process.run(URL(filePath: "/bin/sh"), arguments: ["-c", command])
+      shell.waitUntilExit()
+      #expect(shell.terminationStatus == 0, "\(command)")
+      #expect(try machine.texts(target + "/log").allSatisfy { $0 == text })
+      #expect(!directory.exists(directory.nodeFile) && !directory.hasContent(directory.log))
+      #expect(directory.disks.dropFirst() == links.map { "\(directory.path)/\($0)" }[...])
+    }
+  }
+
   @Test("A repair that ends at any step keeps the objects", arguments: [[]] + layouts, 1...3)
   func repair(links: [String], steps: Int) throws {
     let machine = try Machine(links: links)

@@ -129,6 +129,57 @@ extension ProgramInTrouble {
         try await node.succeed("datastore", "import", "--force", file)
         let expected = before.filter { $0.key != Array("/registry/17".utf8) }
         #expect(try await objects(node) == expected && expected.count == 49)
+
+        // The damaged files in the archive are read in the same way.
+        let scratch = sandbox.addNode("scratch")
+        try FileManager.default.createDirectory(
+          atPath: scratch.data + "/log", withIntermediateDirectories: true)
+        try FileManager.default.copyItem(
+          atPath: try #require(node.archived("datastore-damaged-")),
+          toPath: scratch.data + "/log/datastore")
+        let copy = URL(filePath: scratch.data + "/log/datastore/records-1/data.mdb")
+        data = try Data(contentsOf: copy)
+        for range in data.ranges(of: Data("/registry/23".utf8)) { data[range.lowerBound] ^= 1 }
+        try data.write(to: copy)
+        let rest = try await scratch.run("datastore", "export", file + "-2")
+        #expect(rest.code == 65 && rest.err.contains("exported 48 keys"), "\(rest)")
+      }
+    }
+
+    @Test("Files that vanish under the only node stop its writes, and no object is lost")
+    func vanished() async throws {
+      try await withSandbox { sandbox in
+        let node = try await sandbox.startNode("n1")
+        try await write(3, to: node)
+        let before = try await objects(node)
+        let (folder, aside) = (node.data + "/log/datastore", node.data + "/aside")
+        try FileManager.default.moveItem(atPath: folder, toPath: aside)
+        try await eventually("health fails") {
+          try await node.run("health").out.contains("was moved, deleted or replaced")
+        }
+        #expect((try? await Client(node).put("/registry/lost", "1")) == nil)
+        #expect(try await node.run("verify", "--cluster").code == 65)
+        #expect(try await node.run("recover").out.contains("muster datastore export"))
+        try FileManager.default.moveItem(atPath: aside, toPath: folder)
+        try await eventually("it works again") { try await node.run("health").code == 0 }
+
+        try FileManager.default.removeItem(atPath: folder)
+        let file = sandbox.folder.appending(path: "saved").path
+        try await node.succeed("datastore", "export", file)
+        node.kill()
+        try await node.start()
+        try await eventually("recover says what is missing") {
+          try await node.run("recover").out.contains("folder is missing")
+        }
+        #expect(try await node.run("verify", "--cluster").code == 65)
+        try await node.succeed("datastore", "import", "--force", file)
+        #expect(try await objects(node) == before)
+
+        // What an import replaces can be loaded again.
+        try await node.succeed("datastore", "import", "--force", "--empty")
+        let kept = try #require(node.archived("objects-before-import-"))
+        try await node.succeed("datastore", "import", kept)
+        #expect(try await objects(node) == before)
       }
     }
 

@@ -66,6 +66,31 @@ extension ProgramInTrouble {
       }
     }
 
+    @Test("An old copy that is written over open records ends the datastore, and loses nothing")
+    func overwritten() async throws {
+      try await withSandbox { sandbox in
+        let node = try await sandbox.startNode("n1")
+        let url = URL(filePath: node.data + "/log/datastore/records-1/data.mdb")
+        var copies: [Data] = []
+        for key in ["/a", "/b"] {
+          try await put(key, on: node)
+          #expect(try await node.stop() == 0)
+          copies.append(try Data(contentsOf: url))
+          try await node.start()
+        }
+        try await put("/c", on: node)
+        try FileHandle(forWritingTo: url).write(contentsOf: copies[0])
+        try await eventually("health fails") {
+          try await node.run("health").out.contains("an older copy was written over")
+        }
+        #expect(try await node.stop() == 0)
+        try await node.start()
+        try await eventually("the log has what the copy lacks") {
+          try await keys(of: node) == ["/a", "/b", "/c"]
+        }
+      }
+    }
+
     @Test("A node that returns with another history sets it aside, and is named")
     func twoHistories() async throws {
       try await withSandbox { sandbox in
@@ -89,6 +114,11 @@ extension ProgramInTrouble {
         }
         try await eventually("verify finds the same objects") {
           try await nodes[1].run("verify", "--cluster").out.contains("the same on n1 n2 n3")
+        }
+        #expect(try await nodes[1].run("recover").out.contains("Next, on n1:"))
+        let kept = try #require(nodes[0].archived("datastore-diverged-"))
+        try await eventually("recover says how to save them") {
+          try await nodes[0].run("recover").out.contains("cp -aT \(kept)")
         }
       }
     }

@@ -33,14 +33,18 @@ struct RecoveryGuideTests {
   }
 
   private static let start = "systemctl start muster"
+  /// A restore refuses a data directory with a node.
+  private static let move = "mv -T /var/lib/muster /var/lib/muster.old"
 
   static let stopped: [Row] = [
     Row("its log is intact", start) { _ in },
-    Row("its datastore is damaged", start) { $0.objects = .damaged },
+    Row("its datastore is damaged", start) { ($0.objects, $0.peers) = (.damaged, ["n2"]) },
+    Row("datastore is damaged", lost: "damaged objects", start) { $0.objects = .damaged },
+    Row("folder is missing", lost: "after the backup", move) { $0.objects = .missing },
     Row("does not answer", "muster doctor") { $0.agent = .silent },
     Row("was interrupted", start) { $0.log = .changing },
     Row("no node in", lost: "after the backup", "muster restore FILE") { $0.standing = .none },
-    Row("lost its identity", lost: "only this node", "mv -T /var/lib/muster /var/lib/muster.old") {
+    Row("lost its identity", lost: "only this node", move) {
       $0.standing = .unreadable("x")
     },
     Row("cannot be examined", "muster doctor") { $0.log = .unknown("x") },
@@ -50,10 +54,10 @@ struct RecoveryGuideTests {
     Row("no other node has it", lost: "after 3", "muster repair --yes --keep-prefix") {
       $0.log = .damaged("x", intactThrough: 3)
     },
-    Row("whole log is damaged", lost: "after the backup", "muster restore FILE") {
+    Row("whole log is damaged", lost: "after the backup", move) {
       $0.log = .damaged("x", intactThrough: 0)
     },
-    Row("same node: y", lost: "after the backup", "muster restore FILE") {
+    Row("same node: y", lost: "after the backup", move) {
       $0.log = .unusable("y")
     },
     Row("intact up to revision 5", lost: "events", "muster datastore export saved-objects") {
@@ -98,14 +102,32 @@ struct RecoveryGuideTests {
     },
     Row(.works, "is full", "df -h /var/lib/muster/log/datastore/") { $0.objects = .diskFull },
     Row(.works, "fetches", "muster datastore status") { $0.objects = .fetching },
-    Row(.works, "no node that has", "muster datastore status") { $0.objects = .lostWithoutLeader },
+    Row(.works, "no node that has", lost: "if all nodes", "muster datastore status") {
+      $0.objects = .lostWithoutLeader
+    },
     Row(.works, "does not serve", "muster datastore status") { $0.objects = .failed("x") },
+    Row(.works, "is missing", lost: "after the backup", move) { $0.objects = .missing },
+    Row(.works, "x was moved", "muster datastore export saved-objects") {
+      $0.objects = .misplaced("x")
+    },
+    Row(
+      .works, "differ from those on n2", lost: "only n1",
+      "mv -T /var/lib/muster/log/datastore /var/lib/muster/datastore.old"
+    ) { $0.objects = .diverged(from: ["n2"]) },
+    Row(.works, "no majority", lost: "outvoted", "muster recover") {
+      $0.objects = .diverged(from: ["n2"])
+      $0.survey?.silent = ["n3"]
+    },
+    Row(.works, "n2 was outvoted", lost: "any writes", "muster recover") {
+      $0.problem = .init(.outvoted, on: "n2", "n2 was outvoted")
+    },
+    Row(.works, "no room", "muster datastore status") { $0.problem = .init(.full, "no room") },
     Row(.cutOff("n2"), "n1 is cut off", "muster doctor"),
     Row(.refused("n2 is old"), "n2 is old", "muster recover"),
     Row(.canElect, "a majority", "muster doctor"),
     Row(.newerElsewhere("n2", what: "events"), "n2 has newer events", "muster recover"),
     Row(.newerEventsElsewhere("n2"), "n2 the newest", lost: "plan", "muster recover --accept-loss"),
-    Row(.noObjects, "no node that answers", lost: "after the backup", "muster restore FILE"),
+    Row(.noObjects, "no node that answers", lost: "after the backup", move),
     Row(.quorumLost, "no leader, and there is no answer from n2", lost: "plan", "muster recover") {
       $0.survey?.silent = ["n2"]
     },

@@ -54,15 +54,16 @@ extension Daemon {
   private func addFiles(to page: inout MetricsPage) async {
     let directory = directory
     let found = await TimeLimit.runBlocking(Self.patience) {
-      (DiskSpace(at: directory.path), directory.certificateEnds)
+      let spaces = directory.disks.compactMap(DiskSpace.init(at:))
+      return (spaces.min { $0.free < $1.free }, directory.certificateEnds)
     }
     guard let (space, ends) = found else { return }
     if let space {
       page.add(
-        "muster_disk_size_bytes", .gauge, "The size of the data directory's file system.",
+        "muster_disk_size_bytes", .gauge, "The size of the node's fullest file system.",
         space.size)
       page.add(
-        "muster_disk_free_bytes", .gauge, "The free space for the data directory.", space.free)
+        "muster_disk_free_bytes", .gauge, "The free space on that file system.", space.free)
     }
     page.add(
       "muster_certificate_expiry_timestamp_seconds", .gauge,

@@ -12,6 +12,8 @@ extension RecoveryFacts {
   init(named name: String, in directory: DataDirectory) {
     self.init(name: name, path: shellQuoted(directory.path))
     option = directory.option
+    (moveNode, movedPath) = directory.commandToMoveAside(directory.path)
+    moveObjects = directory.commandToMoveAside(directory.datastore).command
     let isService =
       option.isEmpty && directory.exists("/run/systemd/system")
       && ["/etc", "/usr/local/lib", "/usr/lib", "/lib"].contains {
@@ -78,7 +80,7 @@ extension RecoveryFacts {
     let introduced = (try? IntroductionLetter.load(directory).members) ?? []
     peers = introduced.map(\.name).filter { $0 != file.name }
     if (try? LogExamination.datastoreDamage(of: directory, isWhole: true)) != nil {
-      objects = .damaged
+      objects = directory.hasContent(directory.datastore) ? .damaged : .missing
     }
     revision = StoredObjects.examinedRevision(in: directory)
     guard directory.hasContent(directory.log) else {
@@ -133,9 +135,17 @@ extension Daemon {
     facts.rival = rivals.withLock { $0.first?.text }
     if plan.finding == .works {
       let node = try controlPlane("recover the cluster")
-      facts.objects = try await datastoreAnswer(node, asksLeader: false).objectState
+      facts.problem = await settledDatastoreCondition(node).problems.first {
+        $0.level == .outage || $0.level == .fault || $0.isOne(of: .outvoted)
+      }
+      let own = try await datastoreAnswer(node, asksLeader: false)
+      facts.objects = own.objectState(hasFiles: directory.hasContent(directory.datastore))
+      facts.outvotedObjects = own.outvotedObjects.map { shellQuoted($0) }
     }
     var answer = RecoveryAnswer(plan)
+    if facts.objects != .intact || facts.problem != nil {
+      answer.obstacle = "the members have a quorum, and a recovery does not repair the datastore"
+    }
     answer.guide = RecoveryGuide(facts)
     if let lack = lackOfRoom(for: directory.size(of: directory.log)) {
       answer.text += "Warning: \(lack).\n"
@@ -152,8 +162,10 @@ extension Daemon {
 }
 
 extension DatastoreAnswer {
-  fileprivate var objectState: RecoveryFacts.ObjectState {
-    if disk == .damaged { return .damaged }
+  fileprivate func objectState(hasFiles: Bool) -> RecoveryFacts.ObjectState {
+    if let misplacedFile { return .misplaced(misplacedFile) }
+    if let differsFrom { return .diverged(from: differsFrom) }
+    if disk == .damaged { return hasFiles ? .damaged : .missing }
     if disk == .full { return .diskFull }
     if disk == .lostObjects { return leader == nil ? .lostWithoutLeader : .fetching }
     if state == .empty || state == .loading { return .awaited }

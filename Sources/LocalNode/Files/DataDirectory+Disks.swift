@@ -45,6 +45,31 @@ extension DataDirectory {
         + "are free, so nothing was changed. Make room, and repeat the command")
   }
 
+  /// The data directory, and the folders in it that are on disks of their own.
+  package var disks: [String] { [path] + [log, datastore].filter(Self.isLinkOrMount) }
+
+  /// Returns a shell command that moves the data directory or the datastore's folder aside, and the
+  /// place, which is new. Mount points and links stay, so that new files use the same disks.
+  package func commandToMoveAside(_ folder: String) -> (command: String, target: String) {
+    let target = unusedPath(folder == path ? path + ".old" : path + "/datastore.old")
+    let all = Array([path, log, datastore].drop { $0 != folder })
+    guard let last = all.lastIndex(where: Self.isLinkOrMount) else {
+      return ("mv -T \(shellQuoted(folder)) \(shellQuoted(target))", shellQuoted(target))
+    }
+    let steps = all[...last].compactMap { level -> String? in
+      guard let names = try? FileManager.default.contentsOfDirectory(atPath: level),
+        let own = try? contents(of: level)
+      else { return nil }
+      let staying = names.sorted().filter {
+        !own.contains($0) || all[...last].contains("\(level)/\($0)")
+      }
+      let place = shellQuoted(target + level.dropFirst(folder.count))
+      return "mkdir -m 700 \(place) && find \(shellQuoted(level + "/")) -mindepth 1 -maxdepth 1"
+        + staying.map { " ! -name \(shellQuoted($0))" }.joined() + " -exec mv -t \(place) {} +"
+    }
+    return (steps.joined(separator: " && "), shellQuoted(target))
+  }
+
   /// Ends a move between disks that a crash or an error interrupted.
   package func finishMove() throws(Failure) {
     guard let bytes = try read(discardMark) else { return }
