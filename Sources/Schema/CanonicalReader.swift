@@ -28,9 +28,9 @@ extension Envelope {
 }
 
 /// Reads fields in the order of their numbers, each at most once and in its shortest form.
-struct CanonicalReader {
-  let bytes: [UInt8]
-  var position = 0
+private struct CanonicalReader {
+  private let bytes: [UInt8]
+  private var position = 0
   private var end: Int
   /// Whether a field was not as `encoded` writes it.
   private var isNoncanonical = false

@@ -7,10 +7,7 @@ import SwiftProtobuf
 
 extension Envelope {
   /// Returns the bytes for the log: the same for equal values, on every machine.
-  package func encoded() -> [UInt8] { canonicalBytes ?? generalBytes }
-
-  /// The same bytes, from the generated code.
-  package var generalBytes: [UInt8] {
+  package func encoded() -> [UInt8] {
     var wire = WireEnvelope()
     wire.time = time.milliseconds
     wire.commandHigh = command.high

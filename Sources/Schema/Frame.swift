@@ -59,10 +59,7 @@ package enum RequestOutcome: Hashable, Sendable {
 
 extension Frame {
   /// Returns the same bytes for equal values.
-  package func encoded() -> [UInt8] { canonicalBytes ?? generalBytes }
-
-  /// The same bytes, from the generated code.
-  package var generalBytes: [UInt8] {
+  package func encoded() -> [UInt8] {
     var wire = WireFrame()
     switch self {
     case .raft(let message): wire.body = .raft(WireRaftMessage(message))
@@ -92,11 +89,6 @@ extension Frame {
 
   /// Reads one frame and validates the request in it. Throws `MalformedData`.
   package init(decoding bytes: [UInt8]) throws(MalformedData) {
-    if let plain = Frame(canonical: bytes) { self = plain } else { try self.init(general: bytes) }
-  }
-
-  /// Reads any frame with the generated code.
-  package init(general bytes: [UInt8]) throws(MalformedData) {
     let wire = try WireFrame(parsing: bytes)
     guard wire.group == 0 else {
       throw .invalid("Frame.group", why: "names the unknown group \(wire.group)")

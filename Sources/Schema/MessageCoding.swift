@@ -147,7 +147,7 @@ extension Raft.Message.Append {
   }
 
   /// Throws unless each entry follows the one before.
-  func checkSequence() throws(MalformedData) {
+  private func checkSequence() throws(MalformedData) {
     var (index, term) = (previousIndex, previousTerm)
     for entry in entries {
       guard entry.index == index + 1, entry.term >= term else {

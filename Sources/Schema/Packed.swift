@@ -106,7 +106,7 @@ struct PackedWriter {
   }
 
   /// Writes the length of what `body` writes, and then that.
-  mutating func putWithLength(_ body: (inout PackedWriter) -> Void) {
+  private mutating func putWithLength(_ body: (inout PackedWriter) -> Void) {
     let start = count
     // Most lengths fit into one byte.
     put(0 as UInt64)

@@ -11,11 +11,6 @@ extension Request {
 
   /// Reads and validates a request. Throws `MalformedData`.
   package init(decoding bytes: [UInt8]) throws(MalformedData) {
-    if let plain = Request(canonical: bytes) { self = plain } else { try self.init(general: bytes) }
-  }
-
-  /// Reads and validates any request with the generated code.
-  package init(general bytes: [UInt8]) throws(MalformedData) {
     try self.init(try WireRequest(parsing: bytes))
   }
 
@@ -24,7 +19,7 @@ extension Request {
   /// sorted, or an id is 0. Membership's rules are not checked here.
   package func validate() throws(MalformedData) { _ = try Request(WireRequest(self)) }
 
-  func checkLimits() throws(MalformedData) {
+  fileprivate func checkLimits() throws(MalformedData) {
     try checkText(actor, upTo: Limit.actor, "Request.actor")
     try checkText(reason, upTo: Limit.reason, "Request.reason")
     switch command {
@@ -64,13 +59,13 @@ extension Command {
   /// The FNV-1a 64 hash of the command's bytes. It tells a repeated command from a different one
   /// under the same command id. It is no protection against forgery.
   package var fingerprint: UInt64 {
-    (canonicalBytes ?? generalBytes).reduce(0xcbf2_9ce4_8422_2325) {
+    fingerprintedBytes.reduce(0xcbf2_9ce4_8422_2325) {
       ($0 ^ UInt64($1)) &* 0x0000_0100_0000_01b3
     }
   }
 
-  /// The bytes that the fingerprint covers, from the generated code.
-  package var generalBytes: [UInt8] {
+  /// The bytes that the fingerprint covers.
+  private var fingerprintedBytes: [UInt8] {
     var command = self
     // A retry, or another node, may give the joiner other files. The command is still the same.
     switch self {

@@ -1,5 +1,4 @@
-// POST /v1/commands. A connection that begins with a command bypasses the router; one that begins
-// with another request does not. Clients must see no difference.
+// POST /v1/commands, which takes a request in Protobuf.
 
 import Foundation
 import Testing
@@ -7,7 +6,7 @@ import Testing
 extension Program {
   @Suite("Commands in Protobuf")
   struct CommandRouteTests {
-    /// A Python client that tries each case on both kinds of connection, and prints wrong answers.
+    /// A Python client that tries each case, and prints wrong answers.
     private static let client = #"""
       import http.client, os, socket, ssl, struct, sys, time
       address, own, worker = sys.argv[1:]
@@ -35,23 +34,20 @@ extension Program {
           return tls.wrap_socket(socket.create_connection((address, 25000)))
       def answer(stream):
           line = stream.readline()
-          if not line: return 'closed', []
+          if not line: return 'closed'
           headers = http.client.parse_headers(stream)
           body = stream.read(int(headers['content-length']))
           kind = line.split()[1].decode()
           if headers['content-type'] == 'application/x-protobuf':
               kind = {0x12: 'committed', 0x1a: 'refused'}.get(body[2 + body[1] // 128])
-          return kind, sorted(headers.keys())
+          return kind
       def check(expected, data, connect=local, ends=False):
-          seen = []
-          for first in [[], [live]]:
-              with connect() as server, server.makefile('rb') as stream:
-                  server.settimeout(60)
-                  server.sendall(b''.join(first) + data)
-                  if ends: server.shutdown(socket.SHUT_WR)
-                  seen.append([answer(stream) for _ in first + expected.split()][len(first):])
-          if seen[0] != seen[1] or [kind for kind, _ in seen[0]] != expected.split():
-              print(expected, seen)
+          with connect() as server, server.makefile('rb') as stream:
+              server.settimeout(60)
+              server.sendall(data)
+              if ends: server.shutdown(socket.SHUT_WR)
+              seen = [answer(stream) for _ in expected.split()]
+          if seen != expected.split(): print(expected, seen)
       unknown = post(request(field(2, b'\x08\x01')))
       check('committed refused committed 200 committed',
           post(token()) + unknown + chunked(token()) + live + post(token()))
@@ -69,8 +65,8 @@ extension Program {
       check('403', post(token()), lambda: remote(None))
       """#
 
-    @Test("Order, limits, permissions and actors are the same with and without the router")
-    func sameAnswers() async throws {
+    @Test("Commands are answered in order, within limits and permissions, and name their actor")
+    func answers() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
         let worker = try await sandbox.startNode("w1")

@@ -1,4 +1,4 @@
-// Compares the fast decoders and encoders with the generated code, on random values and damage.
+// Compares the fast decoder of events with the generated code, on random values and damage.
 
 import Membership
 import Raft
@@ -62,41 +62,6 @@ import Testing
         expires: number(0...1) == 0 ? nil : Timestamp(milliseconds: Int64(bitPattern: word())))
     }
 
-    /// Returns a request; about half of them are not valid.
-    mutating func request() -> Request {
-      Request(
-        id: CommandID(high: word(), low: word()), command: .issueToken(invitation()),
-        actor: number(0...3) == 0 ? text() : "n1",
-        reason: String(repeating: ".", count: Int(number(0...1200))),
-        origin: number(0...1) == 0 ? nil : node())
-    }
-
-    /// Returns a frequent kind of frame, valid or not.
-    mutating func frame() -> Frame {
-      let body: Message.Body
-      switch number(0...3) {
-      case 0: return .forward(id: word(), request: request())
-      case 1: return .answer(id: word(), outcome: .committed(first: word(), last: word()))
-      case 2:
-        body = .appendResponse(
-          .init(index: word(), rejected: number(0...1) == 0, hint: word(), hintTerm: word()))
-      default:
-        let (index, term) = (word(), word())
-        let entries = (0..<number(0...3)).map { offset in
-          Entry(
-            index: index &+ offset &+ min(1, number(0...9)), term: term &+ number(0...1),
-            kind: number(0...9) == 0 ? .newTerm : .normal,
-            payload: Array(repeating: 7, count: [0, 1, 127, 128, 300][Int(number(0...4))]))
-        }
-        body = .append(
-          .init(previousIndex: index, previousTerm: term, commit: word(), entries: entries))
-      }
-      var message = Message(from: word(), to: word(), term: word(), body)
-      message.abstains = number(0...5) == 0
-      message.standing = UInt32(truncatingIfNeeded: word())
-      return .raft(message)
-    }
-
     mutating func event() -> Event {
       switch number(0...8) {
       case 0: .leaderElected(LeaderElected(node: node()))
@@ -147,51 +112,13 @@ import Testing
     }
   }
 
-  /// Expects the same value or the same error from both decoders; returns whether it is a value.
-  @discardableResult
-  private func expectSame<Value: Equatable>(
-    _ bytes: [UInt8], _ fast: ([UInt8]) throws -> Value, _ general: ([UInt8]) throws -> Value
-  ) -> Bool {
-    func read(_ decode: ([UInt8]) throws -> Value) -> (value: Value?, error: String) {
+  /// Expects the same value or the same error from both decoders.
+  private func expectSame(_ bytes: [UInt8]) {
+    func read(_ decode: ([UInt8]) throws -> Envelope) -> (value: Envelope?, error: String) {
       do { return (try decode(bytes), "") } catch { return (nil, "\(error)") }
     }
-    let expected = read(general)
-    let isSame = read(fast) == expected
+    let isSame = read(Envelope.init(decoding:)) == read(Envelope.init(general:))
     #expect(isSame, "\(hex(bytes))")
-    return expected.value != nil
-  }
-
-  @Test("Both encoders write the same frames, and both decoders read the same, damaged or not")
-  func frames() {
-    var draw = RandomValues(random: SplitMix64(seed: 13))
-    var valid = 0
-    for _ in 0..<3000 {
-      let frame = draw.frame()
-      let bytes = frame.encoded()
-      #expect(bytes == frame.generalBytes)
-      guard expectSame(bytes, Frame.init(decoding:), Frame.init(general:)) else { continue }
-      valid += 1
-      for _ in 0..<8 {
-        expectSame(draw.damaged(bytes), Frame.init(decoding:), Frame.init(general:))
-      }
-    }
-    #expect((500..<2500).contains(valid))
-  }
-
-  @Test("Both decoders read the same requests, and a fingerprint covers the generated code's bytes")
-  func requests() {
-    var draw = RandomValues(random: SplitMix64(seed: 14))
-    for _ in 0..<1000 {
-      let request = draw.request()
-      let hash = request.command.generalBytes.reduce(UInt64(0xcbf2_9ce4_8422_2325)) {
-        ($0 ^ UInt64($1)) &* 0x0000_0100_0000_01b3
-      }
-      #expect(request.command.fingerprint == hash)
-      let bytes = request.encoded()
-      for copy in [bytes] + (0..<4).map({ _ in draw.damaged(bytes) }) {
-        expectSame(copy, Request.init(decoding:), Request.init(general:))
-      }
-    }
   }
 
   @Test("For any event, damaged or not, both decoders return the same value or the same error")
@@ -200,12 +127,9 @@ import Testing
     for _ in 0..<1500 {
       let envelope = draw.envelope()
       let bytes = envelope.encoded()
-      #expect(bytes == envelope.generalBytes)
       #expect(try Envelope(decoding: bytes) == envelope)
       #expect(try Envelope(general: bytes) == envelope)
-      for _ in 0..<4 {
-        expectSame(draw.damaged(bytes), Envelope.init(decoding:), Envelope.init(general:))
-      }
+      for _ in 0..<4 { expectSame(draw.damaged(bytes)) }
     }
   }
 
@@ -216,7 +140,7 @@ import Testing
       let bytes = (0..<draw.number(0...48)).map { _ in
         UInt8.random(in: .min ... .max, using: &draw.random)
       }
-      expectSame(bytes, Envelope.init(decoding:), Envelope.init(general:))
+      expectSame(bytes)
     }
   }
 }

@@ -327,22 +327,20 @@ extension Daemon {
     let tlsSettings = try TLSSettings.clusterAPI(identity: identity)
     let tls = TLSChannelConfiguration(
       tlsConfiguration: tlsSettings.configuration, customVerificationCallback: tlsSettings.verify)
-    let routes = Routes(daemon: self, isLocal: false)
-    let responder = routes.router().buildResponder()
+    let responder = Routes(daemon: self, isLocal: false).router().buildResponder()
     var newServers: [HTTPServer] = []
     let port = settings.clusterPort
     newServers.append(
       try await HTTPServer.start(
         responder, on: .hostname(settings.listen.description, port: port),
         named: "\(settings.listen.bracketed):\(port)", tls: tls,
-        pendingConnections: pendingConnections, commands: routes, loops: httpGroup, logger: logger))
+        pendingConnections: pendingConnections, loops: httpGroup, logger: logger))
     for extra in settings.extraClusterAddresses where extra.host != settings.listen {
       do {
         newServers.append(
           try await HTTPServer.start(
             responder, on: .hostname(extra.host.description, port: port), named: "\(extra)",
-            tls: tls, pendingConnections: pendingConnections, commands: routes, loops: httpGroup,
-            logger: logger))
+            tls: tls, pendingConnections: pendingConnections, loops: httpGroup, logger: logger))
       } catch {
         logger.info("not listening on \(extra): \(error)")
       }
@@ -362,11 +360,10 @@ extension Daemon {
 
   private func startLocalServer() async throws {
     try directory.remove(directory.socket)
-    let routes = Routes(daemon: self, isLocal: true)
     let server = try await HTTPServer.start(
-      routes.router().buildResponder(),
+      Routes(daemon: self, isLocal: true).router().buildResponder(),
       on: .unixDomainSocket(path: directory.socket), named: directory.socket, tls: nil,
-      commands: routes, loops: httpGroup, logger: logger)
+      loops: httpGroup, logger: logger)
     servers.withLock { $0.local = server }
   }
 }

@@ -14,11 +14,7 @@ struct CloseOnShutdown: RouterMiddleware {
     next: (Request, Context) async throws -> Response
   ) async throws -> Response {
     var response = try await next(request, context)
-    update(&response.headers)
+    if daemon.isStopping { response.headers[.connection] = "close" }
     return response
-  }
-
-  func update(_ headers: inout HTTPFields) {
-    if daemon.isStopping { headers[.connection] = "close" }
   }
 }

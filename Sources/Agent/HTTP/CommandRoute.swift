@@ -1,5 +1,5 @@
-// POST /v1/commands: a request in Protobuf, for programs that send many. The response is an outcome
-// in Protobuf. `CommandHandler` answers most of these requests before they reach the router.
+// POST /v1/commands: a request in Protobuf, as workers send theirs to the control plane. The
+// response is an outcome in Protobuf.
 
 import HTTPTypes
 import Hummingbird
@@ -18,12 +18,14 @@ extension Routes {
         try allowedRequest(body, from: client), on: try daemon.controlPlane("decide"),
         timeout: Query(request).timeout)
       return Response(
-        status: .ok, headers: RequestOutcome.headers, body: .init(byteBuffer: outcome.body))
+        status: .ok, headers: [.contentType: "application/x-protobuf"],
+        body: .init(byteBuffer: ByteBuffer(bytes: Frame.answer(id: 0, outcome: outcome).encoded())))
     }
   }
 
   /// Decodes a request, checks that the client may send it, and makes the client its actor.
-  func allowedRequest(_ body: ByteBuffer, from client: ClientIdentity) throws -> Membership.Request
+  private func allowedRequest(_ body: ByteBuffer, from client: ClientIdentity) throws
+    -> Membership.Request
   {
     var request: Membership.Request
     do throws(MalformedData) {
@@ -46,14 +48,6 @@ extension Routes {
     guard request.command.isClientCommand else { throw Self.forbidden }
     return request
   }
-}
-
-extension RequestOutcome {
-  /// The headers of a response with an outcome.
-  static let headers: HTTPFields = [.contentType: "application/x-protobuf"]
-
-  /// The body of a response with this outcome.
-  var body: ByteBuffer { ByteBuffer(bytes: Frame.answer(id: 0, outcome: self).encoded()) }
 }
 
 extension Command {

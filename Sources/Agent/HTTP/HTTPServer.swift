@@ -20,20 +20,17 @@ final class HTTPServer: Sendable {
   }
 
   /// Starts a server and returns once it listens.
-  /// - Parameters:
-  ///   - pendingConnections: limits idle connections on a port that anybody can reach.
-  ///   - commands: the routes of the responder, if it serves /v1/commands.
+  /// - Parameter pendingConnections: limits idle connections on a port that anybody can reach.
   /// - Throws: `Failure` with the address if listening fails.
   static func start<Responder: HTTPResponder>(
     _ responder: Responder, on address: BindAddress, named name: String,
     tls: TLSChannelConfiguration?, pendingConnections: PendingConnections? = nil,
-    commands: Routes? = nil, loops: any EventLoopGroup, logger: Logger
+    loops: any EventLoopGroup, logger: Logger
   ) async throws -> HTTPServer
   where Responder.Context: InitializableFromSource<ApplicationRequestContextSource> {
     @Sendable func handlers() -> [any RemovableChannelHandler] {
       var handlers: [any RemovableChannelHandler] = [ConnectionRules.Installer(), ClientKey()]
       if let pendingConnections { handlers.append(PendingConnectionHandler(pendingConnections)) }
-      if let commands { handlers.append(CommandHandler.Installer(commands)) }
       return handlers
     }
     let http = HTTPServerBuilder.http1(

@@ -9,10 +9,8 @@ import Projections
 struct Query: Sendable {
   private let parameters: [(String, String)]
 
-  init(_ request: Request) { self.init(request.head) }
-
-  init(_ head: HTTPRequest) {
-    guard let path = head.path, path.utf8.contains(UInt8(ascii: "?")) else {
+  init(_ request: Request) {
+    guard let path = request.head.path, path.utf8.contains(UInt8(ascii: "?")) else {
       parameters = []
       return
     }

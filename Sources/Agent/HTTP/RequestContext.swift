@@ -28,8 +28,7 @@ struct AgentRequestContext: RequestContext {
   }
 
   /// Larger bodies are refused without reading them.
-  static let maxBodySize = 64 << 10
-  var maxUploadSize: Int { Self.maxBodySize }
+  var maxUploadSize: Int { 64 << 10 }
 
   /// Returns the key of the client's certificate; nil without a certificate.
   func clientKey() async -> Digest? {

@@ -62,13 +62,8 @@ struct Routes: Sendable {
   // MARK: Permissions
 
   func clientIdentity(_ request: Request, _ context: AgentRequestContext) async -> ClientIdentity {
-    clientIdentity(request.head, key: isLocal ? nil : await context.clientKey())
-  }
-
-  /// - Parameter key: the key that the connection's handshake proved.
-  func clientIdentity(_ head: HTTPRequest, key: Membership.Digest?) -> ClientIdentity {
-    guard isLocal else { return key.map(ClientIdentity.key) ?? .anonymous }
-    return .local(user: head.headerFields[.musterUser].map(Self.sanitized) ?? "unknown")
+    guard isLocal else { return await context.clientKey().map(ClientIdentity.key) ?? .anonymous }
+    return .local(user: request.headers[.musterUser].map(Self.sanitized) ?? "unknown")
   }
 
   /// Returns at most 32 printable characters, for the actor of an event.

@@ -32,7 +32,7 @@ final class ReplicaDriver: Sendable {
   private struct PendingRequest: Sendable {
     /// When it was submitted.
     var start: UInt64
-    var answer: @Sendable (RequestOutcome) -> Void
+    var caller: CheckedContinuation<RequestOutcome, Never>
   }
 
   private struct Submission: Sendable {
@@ -111,21 +111,16 @@ final class ReplicaDriver: Sendable {
       return .refused(
         code: "malformed", exitCode: 2, message: "the request cannot be taken: \(error)")
     }
-    return await withCheckedContinuation { continuation in
-      submit(validated: request, timeout: timeout) { continuation.resume(returning: $0) }
+    let start = MonotonicClock.now()
+    return await withCheckedContinuation { caller in
+      enqueue(
+        Submission(
+          request: request, deadline: start &+ timeout.nanoseconds,
+          pending: PendingRequest(start: start, caller: caller)))
     }
   }
 
-  /// Submits a request that was decoded or validated.
-  /// - Parameter answer: gets the outcome once, later, on the event loop of HTTP.
-  func submit(
-    validated request: Request, timeout: Duration,
-    answer: @escaping @Sendable (RequestOutcome) -> Void
-  ) {
-    let start = MonotonicClock.now()
-    let submission = Submission(
-      request: request, deadline: start &+ timeout.nanoseconds,
-      pending: PendingRequest(start: start, answer: answer))
+  private func enqueue(_ submission: Submission) {
     let isFirst = submissions.withLock { submissions in
       submissions.append(submission)
       return submissions.count == 1
@@ -148,7 +143,9 @@ final class ReplicaDriver: Sendable {
   /// Hands outcomes to their callers, with one wake-up.
   private func answer(_ outcomes: [(PendingRequest, RequestOutcome)]) {
     guard !outcomes.isEmpty else { return }
-    httpLoop.execute { for (request, outcome) in outcomes { request.answer(outcome) } }
+    httpLoop.execute {
+      for (request, outcome) in outcomes { request.caller.resume(returning: outcome) }
+    }
   }
 
   /// Returns whether the leader confirmed that this node's applied state is current (a read index).
