@@ -16,18 +16,20 @@ struct Usage: Error, CustomStringConvertible {
 enum BenchLoad {
   static let help = """
     usage: bench-load load     PEER --servers H:P,... --cert FILE --key FILE
-                               [--clients N] [--seconds S] [--count N] [--bytes N]
+                               [--clients N] [--seconds S] [--count N]
            bench-load failover PEER --servers H:P,... --cert FILE --key FILE
                                --process PID [--signal kill|stop]
            bench-load steady   PEER --servers H:P,... --cert FILE --key FILE --stop FILE
                                [--clients N]
            bench-load follow   muster --servers H:P --cert FILE --key FILE [--clients N]
-           bench-load objects  create|update|get|list|watch --servers H:P,... [--prefix KEY]
+           bench-load objects  create|update|get|list|keys|watch --servers H:P,... [--prefix KEY]
                                [--clients N] [--seconds S] [--count N] [--stop FILE] [--watches N]
+                               [--bytes N]
+           bench-load objects  position --servers H:P
            bench-load objects  failover --servers H:P,... --process PID
     PEER is muster or etcd; --servers of failover are the survivors; steady asks until there is
     a file at --stop. objects needs servers of etcd's API without TLS; watch counts the events of
-    updates.
+    updates; keys lists all keys in one answer; position prints the revision and Raft's term.
     """
 
   static func main() {
@@ -51,8 +53,7 @@ enum BenchLoad {
     }
     guard let peer = Peer(rawValue: arguments[1]) else { throw Usage(help) }
     let access = try Access(
-      peer, certificate: try options.text("cert"), key: try options.text("key"),
-      bytes: Int(try options.number("bytes", 200)))
+      peer, certificate: try options.text("cert"), key: try options.text("key"))
     let servers = try options.servers
     switch arguments[0] {
     case "load":
@@ -88,13 +89,20 @@ enum BenchLoad {
         survivors: try options.servers, process: try options.process, on: loop)
       return "milliseconds=\(time.map { "\($0 / 1_000_000)" } ?? "none")"
     }
+    if operation == "position" {
+      let answer = try ObjectLoad.read(
+        ObjectRequest.get([0]), from: try options.servers[0], on: loop)
+      return "revision=\(answer.revision) term=\(answer.term)"
+    }
+    let bytes = Int(try options.number("bytes", 1024))
+    guard (4...15_000).contains(bytes) else { throw Usage("--bytes is from 4 to 15000") }
     let isWatch = operation == "watch"
     guard let operation = isWatch ? .update : ObjectLoad.Operation(rawValue: operation) else {
       throw Usage(help)
     }
     let load = ObjectLoad(
       operation: operation, servers: try options.servers,
-      prefix: options["prefix"] ?? "/registry/pods/",
+      prefix: options["prefix"] ?? "/registry/pods/", value: ObjectRequest.value(bytes: bytes),
       clients: max(1, Int(try options.number("clients", 1))),
       nanoseconds: UInt64(try options.number("seconds", 2) * 1e9),
       count: Int(try options.number("count", 1e9 - 1)), stop: options["stop"])
@@ -163,6 +171,7 @@ extension Round {
       "committed=\(committed)", "failed=\(failed)",
       "rate=\(Int((Double(committed) / seconds).rounded()))",
       "p50=\(Int(microseconds(0.5)))", "p99=\(Int(microseconds(0.99)))",
+      "longest=\(Int(microseconds(1)))",
       "client_cpu=\(Int(processorTime / Double(max(1, committed + failed))))",
     ]
     if let why = firstFailure {

@@ -9,7 +9,6 @@ final class Client: ChannelInboundHandler {
   typealias InboundIn = ByteBuffer
   typealias OutboundOut = ByteBuffer
 
-  private let peer: Peer
   private var wishes: Wishes
   private var parser = AnswerParser()
   private var context: ChannelHandlerContext?
@@ -20,10 +19,7 @@ final class Client: ChannelInboundHandler {
   /// Takes the verdict and when it was asked for; says whether to go on.
   var answered: (Verdict, _ asked: UInt64) -> Bool = { _, _ in false }
 
-  init(_ peer: Peer, wishes: Wishes) {
-    self.peer = peer
-    self.wishes = wishes
-  }
+  init(wishes: Wishes) { self.wishes = wishes }
 
   /// Whether it can still be asked anything.
   var isConnected: Bool { context?.channel.isActive ?? false }
@@ -46,7 +42,7 @@ final class Client: ChannelInboundHandler {
     parser.take(unwrapInboundIn(data).readableBytesView)
     do {
       guard let (status, body) = try parser.next() else { return }
-      settle(peer.judge(status: status, body: body))
+      settle(Verdict(status: status, body: body))
     } catch {
       errorCaught(context: context, error: error)
     }
@@ -75,14 +71,12 @@ final class Client: ChannelInboundHandler {
 struct Access: Sendable {
   let peer: Peer
   let tls: NIOSSLContext
-  let bytes: Int
 
   /// TLS 1.3, or 1.2 where the server offers no more (etcd 3.5), with the client's certificate. The
   /// server is not checked: muster's certificates are pinned by key and etcd's are made for the
   /// occasion, and both cost the client the same.
-  init(_ peer: Peer, certificate: String, key: String, bytes: Int) throws {
+  init(_ peer: Peer, certificate: String, key: String) throws {
     self.peer = peer
-    self.bytes = bytes
     var configuration = TLSConfiguration.makeClientConfiguration()
     configuration.minimumTLSVersion = peer == .etcd ? .tlsv12 : .tlsv13
     configuration.certificateVerification = .none
@@ -96,7 +90,7 @@ struct Access: Sendable {
   /// Connects to HOST:PORT; the client is ready once the handshake is through or fails later.
   func connect(_ address: String, on loop: any EventLoop) -> EventLoopFuture<NIOLoopBound<Client>> {
     connect(address, on: loop) {
-      Client(peer, wishes: Wishes(peer, host: address, bytes: bytes))
+      Client(wishes: Wishes(peer, host: address))
     }.flatMapThrowing { channel in
       NIOLoopBound(
         try channel.pipeline.syncOperations.handler(type: Client.self), eventLoop: loop)

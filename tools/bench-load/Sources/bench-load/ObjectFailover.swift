@@ -51,7 +51,7 @@ private final class FailoverRequests {
     let created = loop.makePromise(of: Void.self)
     let key = Array("/registry/leases/failover/\(id)-\(sent)".utf8)
     connections[sent % connections.count].call(
-      ObjectRequest.put(StoredObject(key: key, revision: 0))
+      ObjectRequest.put(StoredObject(key: key, revision: 0), ObjectRequest.value(bytes: 1024))
     ) { answer in
       created.completeWith(
         Result {

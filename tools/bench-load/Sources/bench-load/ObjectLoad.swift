@@ -14,6 +14,8 @@ struct ObjectLoad: Sendable {
     case get
     /// All objects in pages of 500.
     case list
+    /// All keys in one answer, as a kube-apiserver asks for them to estimate sizes.
+    case keys
 
     var method: GRPCConnection.Method {
       self == .create || self == .update ? .transaction : .range
@@ -24,6 +26,8 @@ struct ObjectLoad: Sendable {
   var servers: [String]
   /// Of all keys, like `/registry/pods/`.
   var prefix: String
+  /// What is written.
+  var value: [UInt8]
   var clients: Int
   var nanoseconds: UInt64
   /// How many operations at most.
@@ -41,8 +45,9 @@ struct ObjectLoad: Sendable {
   }
 
   func run(on loop: any EventLoop) throws -> Outcome {
-    let objects = operation == .create ? [] : try listKeys(on: loop)
-    guard operation == .create || objects.count >= clients else {
+    let needsObjects = operation != .create && operation != .keys
+    let objects = needsObjects ? try listKeys(on: loop) : []
+    guard !needsObjects || objects.count >= clients else {
       throw Usage("\(prefix) has fewer objects than there are clients: create some first")
     }
     let connections = try (0..<min(clients, Self.maxConnections)).map {
@@ -62,15 +67,20 @@ struct ObjectLoad: Sendable {
 
   /// Asks for the keys of all objects, without their values.
   private func listKeys(on loop: any EventLoop) throws -> [StoredObject] {
-    let connection = try GRPCConnection.connect(to: servers[0], for: .range, on: loop)
-    let request = ObjectRequest.page(
-      from: Array(prefix.utf8), of: prefix, at: 0, limit: 0, keysOnly: true)
+    try Self.read(ObjectRequest.keys(of: prefix), from: servers[0], on: loop).objects.map {
+      StoredObject($0)
+    }
+  }
+
+  /// Sends one `RangeRequest` and waits for the answer.
+  static func read(
+    _ request: [UInt8], from server: String, on loop: any EventLoop
+  ) throws -> PageAnswer {
+    let connection = try GRPCConnection.connect(to: server, for: .range, on: loop)
     return try loop.flatSubmit {
-      let listed = loop.makePromise(of: [StoredObject].self)
-      connection.value.call(request) { answer in
-        listed.completeWith(answer.map { PageAnswer($0).objects.map { StoredObject($0) } })
-      }
-      return listed.futureResult
+      let answered = loop.makePromise(of: PageAnswer.self)
+      connection.value.call(request) { answered.completeWith($0.map(PageAnswer.init)) }
+      return answered.futureResult
     }.wait()
   }
 }
@@ -159,11 +169,12 @@ private final class ObjectClient {
     let place = objects.isEmpty ? 0 : turn % objects.count
     switch run.load.operation {
     case .create:
-      connection.call(ObjectRequest.put(StoredObject(key: run.newKey(), revision: 0))) { answer in
+      let object = StoredObject(key: run.newKey(), revision: 0)
+      connection.call(ObjectRequest.put(object, run.load.value)) { answer in
         self.finish(answer) { PutAnswer($0).succeeded ? nil : "the object exists already" }
       }
     case .update:
-      connection.call(ObjectRequest.put(objects[place])) { answer in
+      connection.call(ObjectRequest.put(objects[place], run.load.value)) { answer in
         self.finish(answer) {
           let answer = PutAnswer($0)
           self.objects[place].revision = answer.revision
@@ -175,6 +186,10 @@ private final class ObjectClient {
         self.finish(answer) { PageAnswer($0).objects.count == 1 ? nil : "the object is missing" }
       }
     case .list: list(from: Array(run.load.prefix.utf8), at: 0)
+    case .keys:
+      connection.call(ObjectRequest.keys(of: run.load.prefix)) { answer in
+        self.finish(answer) { PageAnswer($0).objects.isEmpty ? "there are no keys" : nil }
+      }
     }
   }
 

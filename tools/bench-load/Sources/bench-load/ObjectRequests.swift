@@ -24,10 +24,12 @@ struct StoredObject: Sendable {
 
 enum ObjectRequest {
   /// An object in Kubernetes's encoding, as far as a datastore can tell.
-  private static let value = Array("k8s\0".utf8) + Array(repeating: UInt8(ascii: "."), count: 1020)
+  static func value(bytes: Int) -> [UInt8] {
+    Array("k8s\0".utf8) + Array(repeating: UInt8(ascii: "."), count: bytes - 4)
+  }
 
   /// `TxnRequest`: creates the object, or changes it if it still has that revision.
-  static func put(_ object: StoredObject) -> [UInt8] {
+  static func put(_ object: StoredObject, _ value: [UInt8]) -> [UInt8] {
     var request = Protobuf()
     request.field(1) {
       $0.field(1, varint: 0)  // EQUAL
@@ -65,6 +67,11 @@ enum ObjectRequest {
     if revision > 0 { request.field(4, varint: revision) }
     if keysOnly { request.field(8, varint: 1) }
     return request.bytes
+  }
+
+  /// `RangeRequest` for all keys of a prefix, without their values.
+  static func keys(of prefix: String) -> [UInt8] {
+    page(from: Array(prefix.utf8), of: prefix, at: 0, limit: 0, keysOnly: true)
   }
 
   /// `WatchRequest` for all changes of a prefix from now on.
@@ -113,13 +120,17 @@ struct PutAnswer {
 /// `RangeResponse`.
 struct PageAnswer {
   var revision: UInt64 = 0
+  /// Raft's term, which each election raises.
+  var term: UInt64 = 0
   var objects: [ArraySlice<UInt8>] = []
   var hasMore = false
 
   init(_ message: [UInt8]) {
     for field in ProtobufFields(message[...]) {
       switch field.number {
-      case 1: revision = PutAnswer.revision(ofHeader: field.bytes)
+      case 1:
+        revision = PutAnswer.revision(ofHeader: field.bytes)
+        term = ProtobufFields(field.bytes ?? []).first { $0.number == 4 }?.value ?? 0
       case 2: objects.append(field.bytes ?? [])
       case 3: hasMore = field.value == 1
       default: break

@@ -1,6 +1,6 @@
-// The two servers that are measured, and the few bytes in which they differ: what a durable write
-// is asked with, and how its success is known. Everything else of the generator is the same for
-// both: the connections, TLS, HTTP/1.1, one request at a time for each client, the clock.
+// The two servers that are measured, and the few bytes in which they differ: the request for a
+// durable write. Everything else of the generator is the same for both: the connections, TLS,
+// HTTP/1.1, JSON, one request at a time for each client, the clock.
 
 /// Which program answers.
 enum Peer: String, Sendable {
@@ -12,70 +12,46 @@ enum Peer: String, Sendable {
 struct Wishes {
   private let peer: Peer
   private let host: String
-  /// Size of a value, or of a record in the log, in bytes.
-  private let bytes: Int
   private var random = SystemRandomNumberGenerator()
 
-  init(_ peer: Peer, host: String, bytes: Int) {
+  init(_ peer: Peer, host: String) {
     self.peer = peer
     self.host = host
-    self.bytes = bytes
   }
 
   /// A whole HTTP request; `milliseconds` since 1970-01-01 UTC.
   mutating func next(at milliseconds: UInt64) -> [UInt8] {
     switch peer {
     case .muster:
-      http("/v1/commands", "application/x-protobuf", invitation(at: milliseconds))
+      http("/v1/tokens", invitation(at: milliseconds))
     case .etcd:
-      http("/v3/kv/put", "application/json", put())
+      http("/v3/kv/put", put())
     }
   }
 
-  private func http(_ path: String, _ type: String, _ body: [UInt8]) -> [UInt8] {
-    var out = Array(
-      ("POST \(path) HTTP/1.1\r\nhost: \(host)\r\ncontent-type: \(type)\r\n"
-        + "content-length: \(body.count)\r\n\r\n").utf8)
-    out += body
-    return out
+  private func http(_ path: String, _ json: String) -> [UInt8] {
+    Array(
+      ("POST \(path) HTTP/1.1\r\nhost: \(host)\r\ncontent-type: application/json\r\n"
+        + "content-length: \(json.utf8.count)\r\n\r\n\(json)").utf8)
   }
 
-  /// `muster.v1.Request` with a token issued: two secrets, as `muster add-node` makes them, and a
-  /// reason that brings the record to its size.
-  private mutating func invitation(at milliseconds: UInt64) -> [UInt8] {
-    var token = Protobuf()
-    token.field(1, varint: random.next() & 0xff_ffff_ffff)
-    for roles in [[1, 2], [2]] as [[UInt8]] {
-      var secret = Protobuf()
-      secret.field(1, bytes: digest())
-      secret.field(2, bytes: roles)
-      token.field(2, bytes: secret.bytes)
-    }
-    token.field(3, varint: 1)
-    token.field(4, varint: milliseconds + 86_400_000)
-    var command = Protobuf()
-    command.field(1, bytes: token.bytes)
-    var request = Protobuf()
-    request.field(1, fixed64: milliseconds << 16 | random.next() & 0xffff)
-    request.field(2, fixed64: random.next())
-    // Time, ids, fingerprint and actor take about 45 bytes of the record.
-    request.field(4, bytes: Array(repeating: 0x2e, count: max(0, bytes - token.bytes.count - 45)))
-    request.field(5, bytes: command.bytes)
-    return request.bytes
+  /// What `muster add-node` sends. Its event has about 136 bytes.
+  private mutating func invitation(at milliseconds: UInt64) -> String {
+    let id = hex(milliseconds << 16 | random.next() & 0xffff) + hex(random.next())
+    return #"{"command":"\#(id)","uses":1,"ttlSeconds":86400}"#
   }
 
-  private mutating func digest() -> [UInt8] {
-    var out: [UInt8] = []
-    for _ in 0..<4 { withUnsafeBytes(of: random.next()) { out += $0 } }
-    return out
+  /// A new key of 22 bytes and a value: together as large as an invitation's event.
+  private mutating func put() -> String {
+    #"{"key":"\#(base64(Array("bench/\(hex(random.next()))".utf8)))","value":"\#(Self.value)"}"#
   }
 
-  /// A new key of 22 bytes, and a value.
-  private mutating func put() -> [UInt8] {
-    let key = Array("bench/\(String(random.next() | 1 << 63, radix: 16))".utf8)
-    let text = #"{"key":""# + base64(key) + #"","value":""#
-    return Array(text.utf8) + Array(base64(Array(repeating: 0x2e, count: bytes)).utf8)
-      + Array(#""}"#.utf8)
+  private static let value = base64(Array(repeating: 0x2e, count: 114))
+
+  /// Returns 16 digits.
+  private func hex(_ number: UInt64) -> String {
+    let digits = String(number, radix: 16)
+    return String(repeating: "0", count: 16 - digits.utf8.count) + digits
   }
 }
 
@@ -83,25 +59,12 @@ struct Wishes {
 enum Verdict: Equatable {
   case committed
   case failed(String)
-}
 
-extension Peer {
-  /// Whether an answer says that the write is durable and agreed on.
-  func judge(status: Int, body: [UInt8]) -> Verdict {
-    guard status == 200 else {
-      return .failed("HTTP \(status): \(String(decoding: body.prefix(200), as: UTF8.self))")
-    }
-    switch self {
-    case .etcd: return .committed
-    case .muster:
-      // Frame.answer (4) with Answer.committed (2).
-      guard let answer = Protobuf.value(of: 4, in: body[...]) else {
-        return .failed("no answer in \(body)")
-      }
-      if Protobuf.value(of: 2, in: answer) != nil { return .committed }
-      let text = Protobuf.value(of: 3, in: answer) ?? Protobuf.value(of: 4, in: answer) ?? answer
-      return .failed(String(decoding: text, as: UTF8.self))
-    }
+  /// Both programs answer with 200 only once the write is committed.
+  init(status: Int, body: [UInt8]) {
+    self =
+      status == 200
+      ? .committed : .failed("HTTP \(status): \(String(decoding: body.prefix(200), as: UTF8.self))")
   }
 }
 

@@ -16,11 +16,6 @@ struct Protobuf {
     varint(value)
   }
 
-  mutating func field(_ number: UInt64, fixed64 value: UInt64) {
-    varint(number << 3 | 1)
-    withUnsafeBytes(of: value.littleEndian) { bytes += $0 }
-  }
-
   mutating func field(_ number: UInt64, bytes value: [UInt8]) {
     varint(number << 3 | 2)
     varint(UInt64(value.count))

@@ -1,7 +1,7 @@
-// Clients that go on asking while servers come and go: one request at a time each, sent again as it
-// was (muster knows it by its command id, etcd by its key) until it is committed. A server that
-// does not listen, or says that it closes the connection, is left for the next one; that is no
-// failure. A failure is a request that was sent and not answered with a commit.
+// Clients that go on asking while servers come and go: one request at a time each, and a new one
+// after a failure, as from an operator who repeats `muster add-node`. A server that does not
+// listen, or says that it closes the connection, is left for the next one; that is no failure. A
+// failure is a request that was sent and not answered with a commit.
 
 import NIOCore
 import NIOPosix
@@ -87,15 +87,13 @@ private final class SteadyClient {
   private let loop: any EventLoop
   private var place: Int
   private var wishes: Wishes
-  /// The request that is to be committed.
-  private var wish: [UInt8]?
+  /// Whether a write is not committed yet.
+  private(set) var isAsking = false
   private var begun: UInt64 = 0
   private var link: SteadyLink?
   private var limit: Scheduled<Void>?
   /// It finishes what it has in hand.
   var isOver = false
-
-  var isAsking: Bool { wish != nil }
 
   init(
     _ access: Access, servers: [String], from place: Int, _ tally: SteadyTally,
@@ -106,21 +104,21 @@ private final class SteadyClient {
     self.place = place
     self.tally = tally
     self.loop = loop
-    wishes = Wishes(access.peer, host: "bench", bytes: access.bytes)
+    wishes = Wishes(access.peer, host: "bench")
   }
 
   /// Asks for the next thing, or again for what is not committed yet.
   func proceed() {
-    if wish == nil {
+    if !isAsking {
       guard !isOver else { return }
-      wish = wishes.next(at: wallClock())
+      isAsking = true
       begun = now()
     }
     guard let link, link.isUsable else { return connect() }
     limit = loop.assumeIsolated().scheduleTask(in: Self.patience) { [weak self] in
       self?.link?.abandon("no answer within 5 s")
     }
-    link.send(wish ?? [])
+    link.send(wishes.next(at: wallClock()))
   }
 
   private func connect() {
@@ -128,7 +126,7 @@ private final class SteadyClient {
     place += 1
     let access = access
     let client = NIOLoopBound(self, eventLoop: loop)
-    access.connect(server, on: loop) { SteadyLink(access.peer, client.value) }
+    access.connect(server, on: loop) { SteadyLink(client.value) }
       .assumeIsolated()
       .whenFailure { _ in client.value.notServed() }
   }
@@ -150,7 +148,7 @@ private final class SteadyClient {
     switch verdict {
     case .committed:
       tally.committed(asked: begun)
-      wish = nil
+      isAsking = false
     case .failed(let why):
       tally.failed("\(servers[(place - 1) % servers.count]): \(why)")
       link = nil
@@ -164,7 +162,6 @@ private final class SteadyLink: ChannelInboundHandler {
   typealias InboundIn = ByteBuffer
   typealias OutboundOut = ByteBuffer
 
-  private let peer: Peer
   private let client: SteadyClient
   private var parser = AnswerParser()
   private var context: ChannelHandlerContext?
@@ -173,8 +170,7 @@ private final class SteadyLink: ChannelInboundHandler {
   private var isOver = false
   private var why = "the connection was closed"
 
-  init(_ peer: Peer, _ client: SteadyClient) {
-    self.peer = peer
+  init(_ client: SteadyClient) {
     self.client = client
   }
 
@@ -208,7 +204,7 @@ private final class SteadyLink: ChannelInboundHandler {
     do {
       guard isAsked, let (status, body) = try parser.next() else { return }
       isAsked = false
-      client.answered(peer.judge(status: status, body: body))
+      client.answered(Verdict(status: status, body: body))
     } catch {
       abandon("\(error)")
     }
