@@ -30,6 +30,8 @@ struct BackupManifest: Codable {
   var doubt: String?
   /// The oldest release among the API servers that muster ran; nil if it ran none.
   var kubernetes: String?
+  /// The datastore's limit in the history, in bytes; nil in a backup of 0.2.0.
+  var datastoreLimit: Int?
 }
 
 /// A file of the data directory in a backup.

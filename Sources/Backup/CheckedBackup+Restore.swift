@@ -36,6 +36,7 @@ extension CheckedBackup {
     try unpack(files + (hasHistory ? [history] : []), into: unpacked)
     let settings = try given.restoring(manifest.node, unpacked: unpacked, report: report)
     let moves = try places(from: unpacked, in: directory, report: report)
+    reportSize(report)
     // Nothing refuses the restore from here on. If it fails, the operator has to repeat it.
     isUnfinished = true
     let restored = RestoredContent(
@@ -55,6 +56,17 @@ extension CheckedBackup {
           + "only 1.\(release.minor) or 1.\(release.minor + 1) with them")
     }
     return node
+  }
+
+  /// Warns if the objects do not fit. They are loaded all the same: only a cluster that runs can
+  /// raise its limit.
+  private func reportSize(_ report: (String) -> Void) {
+    let limit = (hasHistory ? manifest.datastoreLimit : nil) ?? Policy().datastoreLimitBytes
+    guard let excess = SizeExcess(size: objects.countedSize, limit: limit) else { return }
+    report(
+      "warning: \(excess.finding). All are restored, but it takes no writes until you "
+        + (excess.command.map { "raise the limit, once the agent runs: \($0)" }
+          ?? "delete some and compact: see the manual's page Datastore"))
   }
 
   /// Names the flags and hooks that have the address of a lost control-plane node.

@@ -65,7 +65,8 @@ package struct ClusterBackup {
       controlPlane: state.controlPlane.map(Succession.FormerMember.init),
       hasDatastore: state.datastore != nil, hasObjects: self.objects != nil,
       files: files.map(\.file), doubt: doubt ?? source?.doubt,
-      kubernetes: state.oldestAPIServerRelease?.description)
+      kubernetes: state.oldestAPIServerRelease?.description,
+      datastoreLimit: state.policy.datastoreLimitBytes)
   }
 
   /// Waits until this node has all committed events. Returns false if no leader confirms that.

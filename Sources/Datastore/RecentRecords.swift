@@ -7,29 +7,60 @@ struct RecentRecords: Sendable {
   private(set) var records: [Record] = []
   /// The memory that the records take, about.
   private(set) var size = 0
-  /// The place of the newest record of each key.
-  private var newest: [Key: Int] = [:]
-  /// The keys of `newest`, sorted.
+  /// The keys of the records, sorted.
   private(set) var keys: [Key] = []
+  /// The place of the newest record of each of `keys`.
+  private var newest: [Int] = []
 
   mutating func append(_ record: Record) {
-    if newest.updateValue(records.count, forKey: record.key) == nil {
-      keys.insert(record.key, at: position(of: record.key))
+    let position = position(of: record.key)
+    if position < keys.count, keys[position] == record.key {
+      newest[position] = records.count
+    } else {
+      keys.insert(record.key, at: position)
+      newest.insert(records.count, at: position)
     }
     records.append(record)
     size += record.size
   }
 
-  /// Removes the records up to and including `last`.
-  mutating func removeAll(through last: RecordID) {
-    // Few records are left, because a flush takes nearly all. So it is faster to add them again
-    // than to remove each of the others.
-    let left = records[place(atOrAfter: RecordID(last.revision, last.part + 1))...]
-    self = RecentRecords()
-    for record in left { append(record) }
+  /// Appends records whose keys differ and are sorted. Each key here moves once at most.
+  mutating func append(sorted added: [Record]) {
+    guard let first = added.first else { return }
+    let start = position(of: first.key)
+    var (end, merged, places): (Int, [Key], [Int]) = (start, [], [])
+    merged.reserveCapacity(added.count)
+    places.reserveCapacity(added.count)
+    for (offset, record) in added.enumerated() {
+      while end < keys.count, !record.key.precedes(keys[end]) {
+        if keys[end] != record.key {
+          merged.append(keys[end])
+          places.append(newest[end])
+        }
+        end += 1
+      }
+      merged.append(record.key)
+      places.append(records.count + offset)
+      size += record.size
+    }
+    keys.replaceSubrange(start..<end, with: merged)
+    newest.replaceSubrange(start..<end, with: places)
+    records += added
   }
 
-  func newest(of key: Key) -> Record? { newest[key].map { records[$0] } }
+  /// Removes the records up to and including `last`.
+  mutating func removeAll(through last: RecordID) {
+    let count = place(atOrAfter: RecordID(last.revision, last.part + 1))
+    let kept = newest.indices.filter { newest[$0] >= count }
+    (keys, newest) = (kept.map { keys[$0] }, kept.map { newest[$0] - count })
+    records = Array(records[count...])
+    size = records.reduce(0) { $0 + $1.size }
+  }
+
+  func newest(of key: Key) -> Record? {
+    let position = position(of: key)
+    return position < keys.count && keys[position] == key ? records[newest[position]] : nil
+  }
 
   /// Returns whether records from `id` on are here, and none before it.
   func holds(_ id: RecordID) -> Bool { records.first.map { $0.id <= id } ?? false }

@@ -83,6 +83,21 @@ package struct Record: Hashable, Sendable {
   package var isDeletion: Bool { fields.isDeletion }
   /// The memory that it takes, about.
   var size: Int { key.count + value.count + 160 }
+
+  /// What it counts towards the datastore's limit.
+  package var countedSize: Int { Self.countedSize(ofBytes: key.count + value.count) }
+
+  /// Returns what a record counts towards the datastore's limit: about the space that etcd needs
+  /// for it, so that a limit holds as many objects as the same quota there.
+  ///
+  /// etcd adds some 50 bytes, and fills pages of 4 KiB to nine tenths. Larger records go in pairs
+  /// onto as many pages as they need.
+  /// - Parameter bytes: Those of its key and its value.
+  package static func countedSize(ofBytes bytes: Int) -> Int {
+    let (page, size) = (4096, bytes + 50)
+    let together = max(2, page * 9 / 10 / size)
+    return (together * size + page - 1) / page * page / together
+  }
 }
 
 /// What is needed to know a record's size in an answer.
@@ -101,6 +116,19 @@ package struct RecordPointer: Hashable, Sendable {
   package var id: RecordID
   package var isDeletion: Bool
   package var hasLease: Bool
+  /// Nil if only the record itself has it.
+  package var share: Share?
+
+  /// What a value adds to the store's state. With it, a key is deleted without reading its value.
+  package struct Share: Hashable, Sendable {
+    package var digest: UInt64
+    package var lease: LeaseID
+
+    package init(digest: UInt64, lease: LeaseID) {
+      self.digest = digest
+      self.lease = lease
+    }
+  }
 
   package init(id: RecordID, isDeletion: Bool, hasLease: Bool) {
     self.id = id
@@ -110,6 +138,14 @@ package struct RecordPointer: Hashable, Sendable {
 
   package init(_ fields: RecordFields) {
     self.init(id: fields.id, isDeletion: fields.isDeletion, hasLease: fields.lease != 0)
+  }
+
+  /// Creates a pointer with the record's share.
+  package init(sharing record: Record) {
+    self.init(record.fields)
+    guard !isDeletion else { return }
+    share = Share(
+      digest: record.fields.digest(record.key.span, record.value.span), lease: record.fields.lease)
   }
 }
 

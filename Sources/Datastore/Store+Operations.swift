@@ -100,15 +100,12 @@ extension Store {
       return true
     }
     var previous: [Record] = []
-    for (key, pointer) in found {
-      if request.returnsPrevious, returnsRecords, writer.room >= 0,
-        let record = try record(at: pointer.id)
-      {
-        previous.append(record)
-        writer.room -= record.size
-      }
-      try delete(key, before: pointer, &writer)
+    for (_, pointer) in found where request.returnsPrevious && returnsRecords && writer.room >= 0 {
+      guard let record = try record(at: pointer.id) else { continue }
+      previous.append(record)
+      writer.room -= record.size
     }
+    try delete(sorted: found, &writer)
     return .delete(count: found.count, previous: previous)
   }
 

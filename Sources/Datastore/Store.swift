@@ -14,7 +14,7 @@ package struct Store: Sendable {
   var recent = RecentRecords()
   /// The records on the disk; none while the disk still has those that a copy replaces.
   var disk: any DurableRecords
-  let wholeDisk: any DurableRecords
+  var wholeDisk: any DurableRecords
   /// How often a copy has replaced everything here, and on the disk.
   var (replacements, replacementsOnDisk) = (0, 0)
   /// How many keys have a value.
@@ -51,22 +51,22 @@ package struct Store: Sendable {
     wholeDisk = disk
     (revision, compacted, copy) = (summary.revision, summary.compacted, summary.copy)
     for (id, terms) in summary.leases { leases[id] = Lease(terms: terms) }
-    var (keyCount, attached): (Int, [RecordID]) = (0, [])
+    var (keyCount, attached): (Int, [RecordPointer]) = (0, [])
     var undigested: [RecordID] = []
     try disk.forEachKey(in: KeyRange([], end: [0])) { _, pointer in
       if !pointer.isDeletion { keyCount += 1 }
       if !pointer.isDeletion, summary.digest == nil { undigested.append(pointer.id) }
-      if pointer.hasLease { attached.append(pointer.id) }
+      if pointer.hasLease { attached.append(pointer) }
       return true
     }
     self.keyCount = keyCount
     digest = summary.digest ?? 0
     for id in undigested.sorted() { digest &+= digest(of: id) }
-    for id in attached {
-      var lease: LeaseID = 0
-      _ = try disk.withRecord(at: id) { fields, _, _ in lease = fields.lease }
-      leases[lease]?.records.insert(id)
-    }
+    for pointer in attached { leases[try lease(of: pointer)]?.records.insert(pointer.id) }
+  }
+
+  private func lease(of pointer: RecordPointer) throws -> LeaseID {
+    pointer.hasLease ? try pointer.share?.lease ?? fields(at: pointer.id)?.lease ?? 0 : 0
   }
 
   /// Returns the digest of a record; 0 if it is damaged. Other members then find a difference.
@@ -119,11 +119,11 @@ package struct Store: Sendable {
   /// Deletes the keys of a lease in one revision.
   private mutating func deleteKeys(of lease: Lease) throws {
     var writer = Writer(revision: revision + 1)
+    var found: [(key: Key, pointer: RecordPointer)] = []
     for key in try keys(of: lease) {
-      if let pointer = try newest(of: key), !pointer.isDeletion {
-        try delete(key, before: pointer, &writer)
-      }
+      if let pointer = try newest(of: key), !pointer.isDeletion { found.append((key, pointer)) }
     }
+    try delete(sorted: found, &writer)
     finish(writer)
   }
 
@@ -142,32 +142,44 @@ package struct Store: Sendable {
     if writer.hasWritten { revision = writer.revision }
   }
 
-  /// Writes the next record of a key.
+  /// Writes the next value of a key.
   mutating func write(
     _ key: Key, _ value: ArraySlice<UInt8>, created: Revision, version: UInt64, lease: LeaseID,
     after previous: RecordPointer?, _ writer: inout Writer
   ) throws {
-    let id = RecordID(writer.revision, writer.part)
-    writer.part += 1
-    if let previous, previous.hasLease, let lease = try self.fields(at: previous.id)?.lease {
-      leases[lease]?.records.remove(previous.id)
-    }
+    let id = try nextID(after: previous, &writer)
     if lease != 0 { leases[lease]?.records.insert(id) }
-    if let previous, !previous.isDeletion {
-      keyCount -= 1
-      digest &-= digest(of: previous.id)
-    }
     let fields = RecordFields(
       id: id, created: created, version: version, lease: lease, previous: previous?.id)
-    if version > 0 {
-      keyCount += 1
-      digest &+= fields.digest(key.span, value.span)
-    }
+    keyCount += 1
+    digest &+= fields.digest(key.span, value.span)
     recent.append(Record(fields: fields, key: key, value: value))
   }
 
-  mutating func delete(_ key: Key, before pointer: RecordPointer, _ writer: inout Writer) throws {
-    try write(key, [], created: 0, version: 0, lease: 0, after: pointer, &writer)
+  /// Deletes keys, of which there may be a million. Their values need not be read.
+  mutating func delete(
+    sorted found: [(key: Key, pointer: RecordPointer)], _ writer: inout Writer
+  ) throws {
+    let deletions = try found.map { key, pointer in
+      let fields = RecordFields(
+        id: try nextID(after: pointer, &writer), created: 0, version: 0, lease: 0,
+        previous: pointer.id)
+      return Record(fields: fields, key: key, value: [])
+    }
+    recent.append(sorted: deletions)
+  }
+
+  /// Takes a key's value out of the state, and returns the id of the record that replaces it.
+  private mutating func nextID(
+    after previous: RecordPointer?, _ writer: inout Writer
+  ) throws -> RecordID {
+    if let previous, !previous.isDeletion {
+      if previous.hasLease { leases[try lease(of: previous)]?.records.remove(previous.id) }
+      keyCount -= 1
+      digest &-= previous.share?.digest ?? digest(of: previous.id)
+    }
+    writer.part += 1
+    return RecordID(writer.revision, writer.part - 1)
   }
 
   // MARK: Flushing
@@ -209,5 +221,11 @@ package struct Store: Sendable {
     guard flush.replacements == replacements else { return }
     if flush.replacesAll { (replacementsOnDisk, disk) = (replacements, wholeDisk) }
     if let last = flush.records.last { recent.removeAll(through: last.id) }
+  }
+
+  /// Goes on with another disk that has the same records. No flush may be under way.
+  package mutating func move(to disk: any DurableRecords) {
+    wholeDisk = disk
+    if replacements == replacementsOnDisk { self.disk = disk }
   }
 }

@@ -8,6 +8,8 @@ import LocalNode
 package struct DatastoreExport: Sendable {
   package private(set) var revision: Revision = 0
   package private(set) var content = ContentSummary()
+  /// What the records count towards a datastore's limit.
+  private(set) var countedSize = 0
   /// Keys whose values are damaged, so that they are missing here.
   package private(set) var damagedKeys: [Key] = []
   /// What is wrong with the files that were read; empty if they are intact.
@@ -107,6 +109,7 @@ package struct DatastoreExport: Sendable {
       let parts = String(decoding: record.key, as: UTF8.self).split(separator: "/")
       if parts.dropLast().last == "masterleases" { apiServer = parts.last.map(String.init) }
     }
+    countedSize += record.countedSize
     let encoded = ExportFormat.encode(record)
     content.add(encoded, hasLease: lease != 0)
     return pieces + ExportFormat.piece(.record, encoded)

@@ -13,13 +13,15 @@ package struct DatastoreMigration: Sendable {
   /// Copies `source` into `target`.
   /// - Parameters:
   ///   - folder: Where to keep the copy until it is loaded.
+  ///   - limit: The bytes that `target` takes.
   ///   - progress: Called with the number of records that were loaded, and of all.
   package static func run(
     from source: RemoteDatastore, to target: RemoteDatastore, keepingIn folder: DataDirectory,
-    replacesKeys: Bool, progress: @escaping (Int, Int) -> Void
+    limit: Int, replacesKeys: Bool, progress: @escaping (Int, Int) -> Void
   ) async throws -> DatastoreMigration {
     let file = try ReadableFile(unnamedIn: folder)
     let export = try await DatastoreExport.write(source) { try file.append($0) }
+    if let excess = SizeExcess(size: export.countedSize, limit: limit) { throw excess.failure }
     if let address = export.apiServer {
       throw Failure(
         "the API server \(address) still uses \(source.name), or ended less than 15 s ago. Stop "

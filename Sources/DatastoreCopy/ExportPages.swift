@@ -13,6 +13,8 @@ package struct ExportPages {
   /// The seconds of each lease.
   private(set) var leases: [LeaseID: Int64] = [:]
   private var size = 0
+  /// What the records count towards a datastore's limit.
+  package private(set) var countedSize = 0
   /// The number of records that were exported; nil until the end was read.
   private var total: UInt64?
   private var lastKey: Key?
@@ -61,6 +63,7 @@ package struct ExportPages {
     if isInGap { gaps.append((lastKey, record.key)) }
     (isInGap, lastKey) = (false, record.key)
     revision = max(revision, record.id.revision)
+    countedSize += record.countedSize
     let lease = record.fields.lease
     if lease != 0, leases[lease] == nil { leases[lease] = Self.lostLeaseSeconds }
     entries.append(ExportedFile.Entry(revision: record.id.revision, offset: offset, size: size))

@@ -22,8 +22,8 @@ package final class ExportedFile {
   /// In the order of their revisions.
   private(set) var entries: [Entry] = []
   package private(set) var content = ContentSummary()
-  /// The bytes of all records.
-  package private(set) var size = 0
+  /// What the records count towards a datastore's limit.
+  package private(set) var countedSize = 0
 
   /// Opens a file and checks it.
   /// - Parameters:
@@ -75,7 +75,7 @@ package final class ExportedFile {
         else { throw reader.damage("a record is not valid or not in its place") }
         lastKey = record.key
         entries.append(Entry(revision: record.id.revision, offset: offset, size: content.count))
-        size += content.count
+        countedSize += record.countedSize
         self.content.add(Array(content), hasLease: record.fields.lease != 0)
       case .end: count = ExportFormat.number(content)
       }

@@ -121,7 +121,8 @@ package struct RemoteDatastore: Sendable {
   package func forEachPage(
     at revision: Revision = 0, _ body: ([Record]) async throws -> Void
   ) async throws -> Revision {
-    var (revision, limit) = (revision, Self.pageSize)
+    // The server holds a whole answer in memory, and the records may be large.
+    var (revision, limit) = (revision, 16)
     var next = isKine ? Self.kubernetes.start : [0]
     while true {
       let answer: [UInt8]

@@ -55,7 +55,7 @@ package struct DatastoreOptions: Sendable {
   package var directory: String
   /// The members with which the datastore began.
   package var founders: DatastoreRoles
-  /// The size at which the store takes no more data, in bytes.
+  /// The size at which the store takes no more data, in bytes, until the node gets another one.
   package var sizeLimit = 2 << 30
   /// Seconds after which a silent watch gets the current revision.
   package var progressInterval = 600.0

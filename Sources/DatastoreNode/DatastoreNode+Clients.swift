@@ -1,6 +1,7 @@
 // What clients ask of this node's datastore.
 
 package import Datastore
+import DatastoreStorage
 package import EtcdAPI
 import Monitoring
 import Raft
@@ -16,7 +17,8 @@ extension DatastoreNode: EtcdBackend {
   package var status: EtcdStatus {
     EtcdStatus(
       leader: replica.leader ?? 0, index: replica.raft.commitIndex,
-      appliedIndex: replica.position.index, size: size,
+      appliedIndex: replica.position.index,
+      size: (size.counted + size.free, size.counted), sizeLimit: sizeLimit,
       isLearner: !replica.raft.configuration.isVoter(options.node))
   }
 
@@ -27,7 +29,7 @@ extension DatastoreNode: EtcdBackend {
     return Double(host.clock() - min(host.clock(), replica.leaderSince)) / 1e9
   }
 
-  package var isFull: Bool { size.used > options.sizeLimit || isDiskFull }
+  package var isFull: Bool { size.counted > sizeLimit || isDiskFull }
 
   package func withStore<Result>(_ body: (borrowing Store) throws -> Result) throws -> Result {
     try body(replica.store)

@@ -14,51 +14,77 @@ extension DatastoreNode {
     bytes: 8 << 20, interval: 10_000_000_000 as UInt64, pause: 100_000_000 as UInt64,
     retry: 1_000_000_000 as UInt64
   )
+  /// How long upkeep may keep the next flush waiting, in nanoseconds.
+  private static let upkeepTurn: UInt64 = 250_000_000
 
+  /// Gives the thread of the records its next work, if it is idle.
   /// - Parameter isWanted: Whether a peer waits for a snapshot that is newer than the records.
   func flushIfDue(_ now: UInt64, isWanted: Bool = false) {
+    isFlushWanted = isFlushWanted || isWanted
+    guard !isFlushing, !isStopped, blockedJobs == nil else { return }
     let isLarge = replica.store.unflushedSize >= Self.flush.bytes
-    let isOld = now >= lastFlush + Self.flush.interval && replica.position.index > flushedIndex
+    // In a full store, clients wait for the effect of a compaction.
+    let interval = isFull ? Self.flush.retry : Self.flush.interval
+    let isOld = now >= lastFlush + interval && replica.position.index > flushedIndex
+    let isAwaited = isFlushWanted || shrinking.waiting.first?.index ?? 0 > flushedIndex
     let pause = isFlushBlocked ? Self.flush.retry : Self.flush.pause
-    guard !isFlushing, blockedJobs == nil, isLarge || isOld || isWanted || isFlushBlocked,
-      now >= lastFlush + pause
-    else { return }
-    flush(now)
+    if isLarge || isOld || isAwaited || isFlushBlocked, now >= lastFlush + pause {
+      (lastFlush, isFlushWanted) = (now, false)
+      work(replica.takeFlush(), now)
+    } else if upkeep.hasWork, !isFlushBlocked {
+      work(nil, now)
+    }
   }
 
-  private func flush(_ now: UInt64) {
+  /// Writes a flush, and then gives upkeep its turn.
+  private func work(_ flush: Store.Flush?, _ now: UInt64) {
     isFlushing = true
-    lastFlush = now
     let position = replica.storedPosition
-    let flush = replica.takeFlush()
     let (records, log, loop, needed) = (records, log, loop, neededIndex(now))
+    let (before, folders, clock) = (upkeep, folders, host.clock)
     let node = NIOLoopBound(self, eventLoop: loop)
     recordThread.execute {
-      let result = Result { () throws -> (used: Int, file: Int) in
-        try records.write(flush, at: position, log)
-        log.store(Snapshot(position), keepingAfter: needed)
-        while try records.clean() {}
-        return try records.size()
+      var upkeep = before
+      let result = Result { () throws -> RecordsSize in
+        if let flush {
+          if flush.replacesAll { upkeep.discardCopy() }
+          try records.write(flush, at: position, log)
+          log.store(Snapshot(position), keepingAfter: needed)
+          upkeep.isCleaning = true
+        }
+        let end = clock() + Self.upkeepTurn
+        while upkeep.hasWork, clock() < end { try upkeep.step(records, folders) }
+        return try ((try? upkeep.outcome?.get()) ?? records).size()
       }
-      loop.execute { node.value.flushed(flush, position.index, result) }
+      if case .failure(let error) = result { upkeep.giveUp(DatastoreFault(describing: error)) }
+      loop.execute { [upkeep] in node.value.worked(flush, position.index, upkeep, result) }
     }
   }
 
-  private func flushed(
-    _ flush: Store.Flush, _ index: Index, _ result: Result<(used: Int, file: Int), any Error>
+  private func worked(
+    _ flush: Store.Flush?, _ index: Index, _ done: RecordUpkeep,
+    _ result: Result<RecordsSize, any Error>
   ) {
-    isFlushing = false
-    isFlushBlocked = false
+    (isFlushing, isFlushBlocked, upkeep) = (false, false, done)
+    upkeep.outcome = nil
+    let before = size.file
     switch result {
     case .success(let size):
-      self.size = (size.file, size.used)
-      flushedIndex = index
-      replica.flushed(flush)
+      self.size = size
+      if let flush {
+        flushedIndex = index
+        replica.flushed(flush)
+      }
     case .failure(let error as DatastoreFault) where error.cause == .fullDisk:
       isFlushBlocked = true
-      replica.retryFlush(flush)
+      if let flush { replica.retryFlush(flush) }
+      refuseShrinking("\(error)")
     case .failure(let error): stop(because: "\(error)")
     }
+    if let outcome = done.outcome { shrunk(outcome, from: before) }
+    let now = host.clock()
+    shrinkIfDue(now)
+    flushIfDue(now)
   }
 
   /// Finds out whether the disk has space. A misplaced file counts as a full disk and does not end

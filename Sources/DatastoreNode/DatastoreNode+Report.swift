@@ -1,6 +1,7 @@
 // What operators see of a node's datastore.
 
 import Datastore
+import DatastoreStorage
 import EtcdAPI
 package import Monitoring
 package import Raft
@@ -70,7 +71,7 @@ extension DatastoreNode {
       revision: store.revision, compacted: store.compacted,
       keys: store.isLoading ? nil : store.keyCount, isLoading: store.isLoading,
       awaitsCopy: store.awaitsCopy, localConnections: service?.localConnectionCount ?? 0,
-      size: size.used + store.unflushedSize, sizeLimit: options.sizeLimit, leader: replica.leader,
+      size: size.counted + store.unflushedSize, sizeLimit: sizeLimit, leader: replica.leader,
       leadershipAge: now - min(now, replica.leaderSince),
       members: replica.isLeader ? Dictionary(uniqueKeysWithValues: members) : nil,
       differing: replica.areObjectsInDoubt ? replica.differingPeers : [],

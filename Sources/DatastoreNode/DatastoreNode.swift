@@ -2,7 +2,7 @@
 //
 // One event loop owns the replica and serves the clients, so a request needs no change of thread on
 // its way to the replica and back. Two more threads write: one the log, whose syncs clients wait
-// for, and one the records, which keep no client waiting.
+// for, and one the records, which keep no client waiting. A third copies and removes whole files.
 
 import Datastore
 import DatastoreStorage
@@ -20,9 +20,10 @@ package final class DatastoreNode {
   let loop: any EventLoop
   private let threads: MultiThreadedEventLoopGroup
   let log: RequestLog
-  var folders: RecordFolders
+  let folders: RecordFolders
   var records: RecordStore
   let recordThread: any EventLoop
+  let copyThread: any EventLoop
   private(set) var appender: LogAppender?
   /// The number of append jobs that the log's thread has not finished.
   private var unfinishedJobs = 0
@@ -39,7 +40,11 @@ package final class DatastoreNode {
   private var clockTask: RepeatedTask?
   private var reported: DatastoreProgress?
   private var reportedIndex: UInt64 = 0
+  /// Whether the thread of the records has work. It then has `upkeep`, too.
   var isFlushing = false
+  var isFlushWanted = false
+  var upkeep = RecordUpkeep()
+  var shrinking = Shrinking()
   /// Whether the last flush found no space on the disk.
   var isFlushBlocked = false
   /// Whether the disk has no space or a file is misplaced, as of the last second.
@@ -57,7 +62,9 @@ package final class DatastoreNode {
   var blockedJobs: [AppendJob]?
   var flushedIndex: Index
   var lastFlush: UInt64
-  var size: (file: Int, used: Int) = (0, 0)
+  var size: RecordsSize
+  /// The counted size above which the store takes no more data, in bytes.
+  package var sizeLimit: Int
   var isStopped = false
   private var closed: EventLoopFuture<Void>?
 
@@ -79,8 +86,8 @@ package final class DatastoreNode {
       try log.append([], nil)
     }
     log.store(Snapshot(position))
-    threads = MultiThreadedEventLoopGroup(numberOfThreads: 2)
-    recordThread = threads.next()
+    threads = MultiThreadedEventLoopGroup(numberOfThreads: 3)
+    (recordThread, copyThread) = (threads.next(), threads.next())
     let now = host.clock()
     var raft = Machine.Options(id: options.node, seed: host.randomNumber())
     // The membership's heartbeats share the link, so little else may be on its way.
@@ -90,8 +97,7 @@ package final class DatastoreNode {
       store: try Store(disk: records, summary: summary), position: position,
       hardState: log.hardState, log: log, at: now)
     (flushedIndex, lastFlush) = (position.index, now)
-    let size = try records.size()
-    self.size = (size.file, size.used)
+    (size, sizeLimit) = (try records.size(), options.sizeLimit)
     let node = NIOLoopBound(self, eventLoop: loop)
     appender = LogAppender(log: log, thread: threads.next(), clock: host.clock) { result in
       loop.execute { node.value.appended(result) }
@@ -221,13 +227,16 @@ package final class DatastoreNode {
 
   /// Continues with the records of a snapshot.
   func installed(
-    _ result: Result<(RecordFolders, RecordStore, DatastorePosition, Store), any Error>,
+    _ result: Result<(RecordStore, RecordsSize, DatastorePosition, Store), any Error>,
     _ job: AppendJob
   ) {
-    guard !isStopped else { return }
     do {
-      let (folders, records, position, store) = try result.get()
-      (self.folders, self.records, flushedIndex) = (folders, records, position.index)
+      let (records, size, position, store) = try result.get()
+      replaceRecords(with: records)
+      guard !isStopped else { return }
+      (self.size, flushedIndex, upkeep.isCleaning) = (size, position.index, true)
+      if let smaller = upkeep.smaller { recordThread.execute { smaller.discard() } }
+      upkeep.smaller = nil
       replica.restore(store, at: position)
       let blocked = blockedJobs ?? []
       blockedJobs = nil
@@ -287,6 +296,7 @@ package final class DatastoreNode {
     guard !isStopped else { return }
     endStalledTransfers(now)
     report()
+    shrinkIfDue(now)
     flushIfDue(now)
   }
 
@@ -326,15 +336,19 @@ package final class DatastoreNode {
     service = nil
     let flush = storesRecords && !isFlushing && blockedJobs == nil ? replica.takeFlush() : nil
     let (position, records, log) = (replica.storedPosition, records, log)
-    let (recordThread, threads) = (recordThread, threads)
+    let (recordThread, copyThread, threads) = (recordThread, copyThread, threads)
     // After everything that the threads still have to write.
-    (appender?.thread ?? recordThread).execute {
-      recordThread.execute {
-        if let flush { try? records.write(flush, at: position, log) }
-        records.close()
+    (appender?.thread ?? recordThread).submit {}.flatMap {
+      recordThread.submit { if let flush { try? records.write(flush, at: position, log) } }
+    }.hop(to: loop).assumeIsolated().whenComplete { [self] _ in
+      // The last work of the threads may have replaced the records.
+      copyThread.execute { [current = self.records, smaller = upkeep.smaller] in
+        smaller?.discard()
+        current.close()
         promise.succeed()
         threads.shutdownGracefully { _ in }
       }
+      (shrinking.waiting, shrinking.served) = ([], [])
     }
     return promise.futureResult
   }

@@ -28,6 +28,8 @@ struct IncomingSnapshot {
   let transfer: UInt64
   let file: SnapshotFile
   var received = 0
+  /// Who waits for the last receipt, while the complete file is synced.
+  var waitingSender: PeerID?
 }
 
 extension DatastoreNode {
@@ -48,7 +50,7 @@ extension DatastoreNode {
     host.logger.info("sending the datastore's records to \(name(of: peer))")
     let (records, loop, examine) = (records, loop, host.examine)
     let node = NIOLoopBound(self, eventLoop: loop)
-    recordThread.execute {
+    copyThread.execute {
       let file = Result {
         try RecordFolders.create(folder)
         try records.copy(to: folder)
@@ -111,7 +113,7 @@ extension DatastoreNode {
 
   func endSending(to peer: PeerID, failed: Bool) {
     guard let state = outgoing.removeValue(forKey: peer) else { return }
-    recordThread.execute { try? RecordFolders.remove(state.folder) }
+    copyThread.execute { try? RecordFolders.remove(state.folder) }
     step(.snapshotReported(peer, failed: failed))
   }
 
@@ -120,6 +122,10 @@ extension DatastoreNode {
     for (peer, state) in outgoing
     where !state.isCopying && now > state.lastProgress + Self.patience {
       endSending(to: peer, failed: true)
+    }
+    // Syncing gigabytes can take longer than the sender's patience.
+    if let incoming, let sender = incoming.waitingSender {
+      acknowledge(incoming.transfer, incoming.file.size - 1, to: sender)
     }
   }
 
@@ -159,6 +165,7 @@ extension DatastoreNode {
       guard state.received + part.bytes.count == state.file.size else {
         return acknowledge(state.transfer, state.received + part.bytes.count, to: peer)
       }
+      incoming?.waitingSender = peer
       complete(state, from: peer, term: part.term)
     } catch {
       host.logger.error("cannot receive the datastore's records: \(error)")
@@ -200,6 +207,7 @@ extension DatastoreNode {
       incoming = nil
       return
     }
+    incoming?.waitingSender = nil
     acknowledge(state.transfer, state.file.size, to: peer)
     step(.message(Message(from: peer, to: options.node, term: term, .snapshot(Snapshot(position)))))
   }
@@ -207,29 +215,20 @@ extension DatastoreNode {
   /// Replaces the records with the received ones, then lets the log continue after them.
   func install(_ job: AppendJob) {
     incoming = nil
-    let (before, old, loop, logger) = (folders, records, loop, host.logger)
+    let (folders, loop) = (folders, loop)
     let node = NIOLoopBound(self, eventLoop: loop)
     recordThread.execute {
-      let result = Result { () throws -> (RecordFolders, RecordStore, DatastorePosition, Store) in
-        var folders = before
-        try folders.install()
-        let records = try RecordStore(directory: folders.current)
+      let result = Result { () throws -> (RecordStore, RecordsSize, DatastorePosition, Store) in
+        let records = try folders.install(folders.incoming)
         guard let restored = try records.restored() else {
           throw DatastoreFault("the received records are empty")
         }
         return (
-          folders, records, try DatastorePosition(decoding: restored.position),
+          records, try records.size(), try DatastorePosition(decoding: restored.position),
           try Store(disk: records, summary: restored.summary)
         )
       }
-      loop.execute {
-        node.value.installed(result, job)
-        // All reads of the old records have ended.
-        node.value.recordThread.execute {
-          old.close()
-          do { try RecordFolders.remove(old.directory) } catch { logger.warning("\(error)") }
-        }
-      }
+      loop.execute { node.value.installed(result, job) }
     }
   }
 }

@@ -3,6 +3,9 @@
 // LMDB's keys have 511 bytes at most, those of clients may be longer. Long keys with the same first
 // 510 bytes share a row, which has the rest of each, sorted. Its key is those 510 bytes and a byte
 // of 255. So all rows are in the order of the keys they hold.
+//
+// The row of a short key ends with the share of its value: 8 bytes of the digest, and 8 of the
+// lease if it has one. Release 0.2.0 ignores them, and writes rows without.
 
 import Datastore
 import LMDB
@@ -87,7 +90,12 @@ struct KeyTable: Sendable {
   ) throws {
     guard key.count > Self.longestKey else {
       if let pointer {
-        try transaction.putSealed(pointer.row, for: key, in: table)
+        var row = pointer.row
+        if let share = pointer.share {
+          row.append(bigEndian: share.digest)
+          if pointer.hasLease { row.append(bigEndian: UInt64(bitPattern: share.lease)) }
+        }
+        try transaction.putSealed(row, for: key, in: table)
       } else {
         try transaction.delete(key, from: table)
       }
@@ -117,8 +125,12 @@ struct KeyTable: Sendable {
   // MARK: Rows
 
   private static func pointer(in row: Span<UInt8>, of key: Span<UInt8>) throws -> RecordPointer {
-    guard row.isSealed(after: Checksum.of(key)), let pointer = RecordPointer(row: row, at: 4) else {
+    guard row.isSealed(after: Checksum.of(key)), var pointer = RecordPointer(row: row, at: 4) else {
       throw damage
+    }
+    if let digest = row.bigEndian64(at: 4 + RecordPointer.rowSize) {
+      let lease = row.bigEndian64(at: 12 + RecordPointer.rowSize) ?? 0
+      pointer.share = RecordPointer.Share(digest: digest, lease: LeaseID(bitPattern: lease))
     }
     return pointer
   }

@@ -1,5 +1,5 @@
-// Where the records are. A snapshot of another node replaces them as a whole: it gets a folder of
-// its own, whose new name makes it the current one.
+// Where the records are. A snapshot of another node, or a smaller file, replaces them as a whole:
+// it gets a folder of its own, whose new name makes it the current one.
 
 import Glibc
 
@@ -7,14 +7,16 @@ import Glibc
 /// which the last one counts.
 package struct RecordFolders: Sendable {
   package let directory: String
-  private var number = 1
+  /// The folder that was the current one when this value was made.
+  package let current: String
 
   /// Finds the current folder, or creates the first one. Removes what an earlier start left.
   package init(in directory: String) throws {
     self.directory = directory
     let names = try Self.names(in: directory)
     let newest = Self.newestNumber(names)
-    number = newest ?? 1
+    let number = newest ?? 1
+    current = "\(directory)/records-\(number)"
     for name in names
     where name.hasPrefix("incoming") || name.hasPrefix("outgoing")
       || name.hasPrefix("records-") && name != "records-\(number)"
@@ -33,16 +35,20 @@ package struct RecordFolders: Sendable {
     names.compactMap { $0.hasPrefix("records-") ? Int($0.dropFirst(8)) : nil }.max()
   }
 
-  package var current: String { "\(directory)/records-\(number)" }
   package var incoming: String { "\(directory)/incoming" }
+  /// Every release removes it at its start, because of its name.
+  var smaller: String { "\(directory)/incoming-smaller" }
   package func outgoing(_ number: UInt64) -> String { "\(directory)/outgoing-\(number)" }
 
-  /// Makes the complete records in `incoming` the current ones.
-  package mutating func install() throws {
+  /// Makes the complete records in a folder the current ones, and opens them. Call this on the
+  /// thread that writes records. Write nothing to the old ones afterwards, also if it fails.
+  package func install(_ folder: String) throws -> RecordStore {
+    let number = Self.newestNumber(try Self.names(in: directory)) ?? 1
     let next = "\(directory)/records-\(number + 1)"
-    guard rename(incoming, next) == 0 else { throw DatastoreFault(system: "rename", incoming) }
+    try RequestLog.sync(folder)
+    guard rename(folder, next) == 0 else { throw DatastoreFault(system: "rename", folder) }
     try RequestLog.sync(directory)
-    number += 1
+    return try RecordStore(directory: next)
   }
 
   /// Creates an empty folder.

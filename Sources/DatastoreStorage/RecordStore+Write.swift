@@ -12,18 +12,20 @@ extension RecordStore {
   package func write(_ flush: Store.Flush, position: [UInt8], mark: LogMark? = nil) throws {
     let size = flush.records.reduce(0) { $0 + $1.key.count + $1.value.count }
     do {
+      let before = flush.replacesAll ? 0 : try countedSize()
       try commit(about: size) { transaction in
         if flush.replacesAll {
           for table in [keys.table, records, leases] { try transaction.removeAll(from: table) }
           try transaction.delete(Self.cleanedKey, from: state)
         }
         let last = try transaction.lastKey(of: records).flatMap { RecordID(row: $0.span) }
-        var newest: [Key: RecordPointer] = [:]
+        var counted = before
         for record in flush.records where last.map({ record.id > $0 }) ?? true {
           try transaction.append(RecordRow.encode(record), for: record.id.row, to: records)
-          newest[record.key] = RecordPointer(record.fields)
+          try keys.set(record.key, to: RecordPointer(sharing: record), transaction)
+          counted += record.countedSize
         }
-        for (key, pointer) in newest { try keys.set(key, to: pointer, transaction) }
+        try store(size: counted, at: flush.summary.revision, transaction)
         for (id, terms) in flush.leases {
           var key: [UInt8] = []
           key.append(bigEndian: UInt64(bitPattern: id))
@@ -58,7 +60,9 @@ extension RecordStore {
   ///
   /// If a full disk cuts a write short, LMDB reports EIO, as for a broken disk. Reserving the space
   /// tells the two apart: that fails with ENOSPC, or the transaction fails although it has room.
-  private func commit(about size: Int, _ body: (borrowing WriteTransaction) throws -> Void) throws {
+  func commit(about size: Int, _ body: (borrowing WriteTransaction) throws -> Void) throws {
+    // No page is used again that a reader might see, even if its process was killed long ago.
+    try environment.clearStaleReaders()
     for room in [2 * size + (1 << 20), 4 * size + (32 << 20)] {
       do {
         return try environment.write(body)
@@ -69,48 +73,71 @@ extension RecordStore {
     try environment.write(body)
   }
 
-  /// The number of records that one call of `clean` looks at.
-  private static let cleaningStep = 2_000
+  /// What one call of `clean` looks at.
+  private static let cleaningStep = (records: 2_000, bytes: 16 << 20)
 
   /// Removes records that cannot be read since the last compaction: those that a later one
   /// replaced up to the compacted revision, and deletions before it. Looks at a limited number, so
   /// that new records need not wait long.
   /// - Returns: whether there may be more to remove.
   package func clean() throws -> Bool {
-    let (start, compacted) = try environment.read { transaction in
-      let cleaned = try transaction.getSealed(Self.cleanedKey, in: state)
-      let summary = try transaction.getSealed(Self.summaryKey, in: state)
-      return (
-        cleaned.flatMap { RecordID(row: $0.span) } ?? RecordID(0),
-        summary?.span.bigEndian64(at: 8) ?? 0
-      )
+    let (cleaned, summary) = try environment.read {
+      (try $0.getSealed(Self.cleanedKey, in: state), try $0.getSealed(Self.summaryKey, in: state))
     }
-    guard start.revision < compacted else { return false }
+    guard let revision = summary?.span.bigEndian64(at: 0),
+      let compacted = summary?.span.bigEndian64(at: 8), compacted > 0
+    else { return false }
+    let start = Self.cleaningStart(cleaned ?? [], compacted)
+    guard start.revision <= compacted else { return false }
     var seen: [(fields: RecordFields, key: Key)] = []
-    try forEachRecord(from: start) { fields, key, _ in
-      guard fields.id.revision <= compacted, seen.count < Self.cleaningStep else { return false }
+    var (next, bytes) = (RecordID(compacted + 1), 0)
+    try forEachRecord(from: start) { fields, key, value in
+      guard fields.id.revision <= compacted else { return false }
+      guard seen.count < Self.cleaningStep.records, bytes < Self.cleaningStep.bytes else {
+        next = fields.id
+        return false
+      }
       seen.append((fields, key.array))
+      bytes += key.count + value.count
       return true
     }
-    let isLast = seen.count < Self.cleaningStep
-    // Records of the compacted revision are looked at again after the next compaction: a deletion
-    // among them stays until then, because a watch may begin there.
-    let next = isLast ? RecordID(compacted) : seen.last?.fields.id ?? RecordID(compacted)
+    var row = next.row
+    row.append(bigEndian: compacted)
     do {
+      let before = try countedSize()
       try commit(about: 0) { transaction in
+        var size = before
         for (fields, key) in seen {
-          if let previous = fields.previous { try transaction.delete(previous.row, from: records) }
+          if let previous = fields.previous { size -= try remove(previous, transaction) }
           guard fields.isDeletion, fields.id.revision < compacted else { continue }
-          try transaction.delete(fields.id.row, from: records)
+          size -= try remove(fields.id, transaction)
           if try keys.find(key, transaction)?.id == fields.id {
             try keys.set(key, to: nil, transaction)
           }
         }
-        try transaction.putSealed(next.row, for: Self.cleanedKey, in: state)
+        try store(size: size, at: revision, transaction)
+        try transaction.putSealed(row, for: Self.cleanedKey, in: state)
       }
     } catch let error as LMDBError {
       throw DatastoreFault("compact \(directory)", error)
     }
-    return !isLast
+    return next.revision <= compacted
+  }
+
+  /// Returns the first record to look at, from the row that the last step left.
+  private static func cleaningStart(_ row: [UInt8], _ compacted: Revision) -> RecordID {
+    // The row of release 0.2.0 names no compaction. That release skipped some records.
+    guard let next = RecordID(row: row.span), let earlier = row.span.bigEndian64(at: 12) else {
+      return RecordID(0)
+    }
+    // Deletions of the compacted revision stay until the next compaction: a watch may begin there.
+    return earlier == compacted ? next : min(next, RecordID(earlier))
+  }
+
+  /// Removes a record if it is there. Returns what it counted.
+  private func remove(_ id: RecordID, _ transaction: borrowing WriteTransaction) throws -> Int {
+    guard let bytes = try transaction.size(of: id.row, in: records) else { return 0 }
+    try transaction.delete(id.row, from: records)
+    return Self.countedSize(ofRow: bytes)
   }
 }

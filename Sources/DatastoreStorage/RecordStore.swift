@@ -5,7 +5,7 @@
 // - `records`: each record under its id. So new records are written one after another, and a watch
 //   reads them in order.
 // - `leases`: the terms of each lease.
-// - `state`: revision, compaction, digest and the position in the log of requests.
+// - `state`: revision, compaction, digest, size and the position in the log of requests.
 //
 // Keys and records have checksums: LMDB has none, and would return damaged bytes as they are.
 //
@@ -29,16 +29,18 @@ package final class RecordStore: DurableRecords, Sendable {
   /// The names in `state`.
   static let summaryKey = Array("summary".utf8)
   static let positionKey = Array("position".utf8)
-  /// The first record that the compaction on the disk has not looked at.
+  /// The first record that `clean` has not looked at, and for which compaction that holds.
   static let cleanedKey = Array("cleaned".utf8)
+  static let sizeKey = Array("size".utf8)
   static let markKey = Array("log".utf8)
 
   /// Opens the records in an existing folder, or creates them.
   /// - Parameter isReadOnly: Only reads, also beside the process that writes.
   package init(directory: String, isReadOnly: Bool = false) throws {
     self.directory = directory
+    // Objects can take twice their counted size, and long readers keep old pages in use.
     environment = try Environment(
-      directory: directory, options: .init(isReadOnly: isReadOnly, maxTables: 8))
+      directory: directory, options: .init(isReadOnly: isReadOnly, mapSize: 64 << 30, maxTables: 8))
     keys = KeyTable(table: try environment.table("keys", create: !isReadOnly))
     records = try environment.table("records", create: !isReadOnly)
     leases = try environment.table("leases", create: !isReadOnly)
@@ -81,12 +83,6 @@ package final class RecordStore: DurableRecords, Sendable {
       }
       return (summary, position)
     }
-  }
-
-  /// The bytes in use, without the pages that are free again.
-  package func size() throws -> (used: Int, file: Int) {
-    let info = try environment.info()
-    return (info.usedSize - (try environment.freePages()) * info.pageSize, info.fileSize)
   }
 
   /// Writes a consistent copy without free pages into an empty folder.
@@ -170,7 +166,7 @@ struct RecordRow {
   /// Where the key is in the row. The value follows.
   let key: Range<Int>
 
-  private static let headerSize = 52
+  static let headerSize = 52
 
   /// - Throws: `DatastoreFault` if the row is not what was written for this id.
   init(_ row: Span<UInt8>, _ id: RecordID, verifies: Bool = true) throws {

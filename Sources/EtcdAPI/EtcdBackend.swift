@@ -26,6 +26,8 @@ package protocol EtcdBackend: AnyObject {
   func newLeaseID() -> LeaseID
   /// Hands leadership to that member. Returns false if it cannot lead.
   func transferLeadership(to member: UInt64) -> Bool
+  /// Gives the space that compactions have freed back to the disk, and calls `answer` then.
+  func shrink(_ answer: @escaping (_ failure: String?) -> Void)
   /// The disk cannot be read. The node has to stop.
   func failed(_ error: any Error)
 }
@@ -35,18 +37,20 @@ package struct EtcdStatus: Sendable {
   package var leader: UInt64
   package var index: UInt64
   package var appliedIndex: UInt64
-  /// The size of the store's file, and the part in use, in bytes.
+  /// The bytes that count towards the limit: with the free part of the file, and without.
   package var size: (file: Int, used: Int)
+  package var sizeLimit: Int
   package var isLearner: Bool
 
   package init(
     leader: UInt64, index: UInt64, appliedIndex: UInt64, size: (file: Int, used: Int),
-    isLearner: Bool
+    sizeLimit: Int, isLearner: Bool
   ) {
     self.leader = leader
     self.index = index
     self.appliedIndex = appliedIndex
     self.size = size
+    self.sizeLimit = sizeLimit
     self.isLearner = isLearner
   }
 }

@@ -10,17 +10,12 @@ extension EtcdService {
     writer.add(backend.header)
     switch method {
     case "Status": addStatus(to: &writer)
-    case "Alarm":
-      // An alarm cannot be set or removed: it tells whether the store is full right now.
-      if backend.isFull {
-        writer.addMessage(2) { writer in
-          writer.add(1, backend.header.member)
-          writer.add(2, 1 as UInt64)
-        }
-      }
+    case "Alarm": try addAlarms(message, to: &writer)
     case "MemberList": addMembers(to: &writer)
-    // The file has no gaps to close: free pages are used again.
-    case "Defragment": break
+    case "Defragment":
+      return backend.shrink { [answer = writer.bytes] failure in
+        if let failure { call.finish(GRPCStatus(9, failure)) } else { call.reply(answer) }
+      }
     case "HashKV":
       return reads.answerHash(call, at: Revision(max(0, try StoreRequest.numbers(message).0)))
     case "MoveLeader":
@@ -50,8 +45,36 @@ extension EtcdService {
     writer.add(6, backend.header.term)
     writer.add(7, status.appliedIndex)
     if status.leader == 0 { writer.add(8, "etcdserver: no leader") }
+    if backend.isFull { writer.add(8, "memberID:\(backend.header.member) alarm:NOSPACE ") }
     writer.add(9, UInt64(status.size.used))
     writer.add(10, status.isLearner)
+    writer.add(12, UInt64(status.sizeLimit))
+  }
+
+  /// The only alarm is NOSPACE. It is not stored: it tells whether the store is full right now.
+  private func addAlarms(_ message: ArraySlice<UInt8>, to writer: inout ProtobufWriter) throws {
+    let (get, deactivate): (Int64, Int64) = (0, 2)
+    let action = try StoreRequest.numbers(message).0
+    guard action == get || action == deactivate else {
+      throw Self.unimplemented("raising an alarm: it has NOSPACE exactly while it is full")
+    }
+    guard backend.isFull else { return }
+    guard action == get else { throw GRPCStatus(9, whyFull) }
+    writer.addMessage(2) { writer in
+      writer.add(1, backend.header.member)
+      writer.add(2, 1 as UInt64)
+    }
+  }
+
+  private var whyFull: String {
+    let status = backend.status
+    let cause =
+      status.size.used > status.sizeLimit
+      ? "the datastore has \(status.size.used >> 20) MiB, and its limit is "
+        + "\(status.sizeLimit >> 20) MiB. Delete objects and compact, or raise the limit: muster "
+        + "policy set datastore-limit SIZE"
+      : "this node's disk is full. Make room there"
+    return "the alarm NOSPACE ends by itself once there is space, but \(cause)"
   }
 
   private func addMembers(to writer: inout ProtobufWriter) {

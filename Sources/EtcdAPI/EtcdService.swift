@@ -117,7 +117,7 @@ package final class EtcdService {
     case "Txn":
       let transaction = try Transaction(message: message)
       try RequestCheck.check(transaction)
-      if backend.isFull, transaction.hasPuts { throw GRPCStatus.noSpace }
+      if backend.isFull, transaction.needsSpace { throw GRPCStatus.noSpace }
       guard transaction.isReadOnly else { return try submit(call, .transaction, message) }
       backend.confirm { [self] isCurrent in
         guard isCurrent else { return call.finish(.timedOut) }

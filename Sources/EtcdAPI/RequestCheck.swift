@@ -64,13 +64,13 @@ enum RequestCheck {
 }
 
 extension Transaction {
-  /// Whether a branch writes a value.
-  var hasPuts: Bool {
+  /// Whether a full store refuses it. API servers note each compaction in a key before they do it.
+  var needsSpace: Bool {
     (success + failure).contains { operation in
       switch operation {
-      case .put: true
+      case .put(let put): !put.key.elementsEqual("compact_rev_key".utf8) || put.value.count > 64
       case .range, .delete: false
-      case .transaction(let inner): inner.hasPuts
+      case .transaction(let inner): inner.needsSpace
       }
     }
   }

@@ -178,6 +178,9 @@ extension PolicyChanged {
       words.append("recover after \(formattedDuration(milliseconds: recoverAfter))")
     }
     if let spread { words.append(spread ? "spread over domains" : "no spreading over domains") }
+    if let datastoreLimit {
+      words.append("datastore limit \(SizeText.of(mebibytes: datastoreLimit))")
+    }
     return words.isEmpty ? "nothing" : words.joined(separator: ", ")
   }
 }

@@ -164,7 +164,7 @@ extension PolicyChanged {
   var fields: [(String, Document)] {
     let numbers: [(String, UInt32?)] = [
       ("voters", voters), ("standbys", standbys), ("suspectAfterMilliseconds", suspectAfter),
-      ("recoverAfterMilliseconds", recoverAfter),
+      ("recoverAfterMilliseconds", recoverAfter), ("datastoreLimitMebibytes", datastoreLimit),
     ]
     return numbers.compactMap { name, value in value.map { (name, .number(UInt64($0))) } }
       + (spread.map { [("spread", .bool($0))] } ?? [])

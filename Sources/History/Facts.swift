@@ -39,7 +39,8 @@ package struct Facts: Hashable, Sendable {
     .map { "ha." + $0 } + ["endpoints.apiservers", "endpoints.index", "nodes.count"]
     + ["since", "outgoing"].map { "change." + $0 }
     + ["node", "kind", "since"].map { "departure." + $0 }
-    + ["voters", "standbys", "suspectAfter", "recoverAfter", "spread"].map { "policy." + $0 }
+    + ["voters", "standbys", "suspectAfter", "recoverAfter", "spread", "datastoreLimit"]
+    .map { "policy." + $0 }
     + [
       "id", "role", "datastoreRole", "state", "suspectedSince", "lostSince", "maintenance",
       "voteLentTo", "address", "datastoreAddress", "apiserverAddress", "apiserverReady",
@@ -159,6 +160,7 @@ package struct Facts: Hashable, Sendable {
       ("voters", "\(policy.voters)"), ("standbys", "\(policy.standbys)"),
       ("suspectAfter", time(policy.suspectAfter)), ("recoverAfter", time(policy.recoverAfter)),
       ("spread", policy.spread ? "yes" : "no"),
+      ("datastoreLimit", SizeText.of(mebibytes: policy.datastoreLimit)),
     ]
     return facts.map { Fact(path: "policy.\($0)", value: $1, origin: .setting) }
   }

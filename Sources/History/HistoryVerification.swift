@@ -135,6 +135,7 @@ private struct EventCheck {
   private(set) var firstError: (any Error)?
   private var last: (time: Timestamp, term: UInt64)?
   private var kinds: Set<EventType> = []
+  private var format = EventType.formatVersion
 
   init(_ history: History) {
     self.history = history
@@ -153,6 +154,7 @@ private struct EventCheck {
     }
     last = (recorded.envelope.time, recorded.term)
     kinds.insert(recorded.envelope.event.type)
+    format = max(format, recorded.envelope.event.format)
     next += 1
     return true
   }
@@ -182,8 +184,7 @@ private struct EventCheck {
   }
 
   func words(through index: UInt64) -> String {
-    let format = kinds.compactMap(\.format).max() ?? EventType.formatVersion
-    return "\(history.first)..\(index) without a gap, of \(counted(kinds.count, "kind", "kinds")), "
+    "\(history.first)..\(index) without a gap, of \(counted(kinds.count, "kind", "kinds")), "
       + "all of schema \(format), times in order"
   }
 }

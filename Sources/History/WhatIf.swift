@@ -244,6 +244,9 @@ extension PolicyChanged {
     case ("standbys", let count?, _): standbys = count
     case ("suspect-after", let time?, _): suspectAfter = time
     case ("recover-after", let time?, _): recoverAfter = time
+    case ("datastore-limit", _, _):
+      guard let size = SizeText.mebibytes(value) else { return nil }
+      datastoreLimit = size
     case ("spread", _, "on"): spread = true
     case ("spread", _, "off"): spread = false
     default: return nil
@@ -255,6 +258,7 @@ extension PolicyChanged {
       voters.map { "voters \($0)" }, standbys.map { "standbys \($0)" },
       suspectAfter.map { "suspect-after \($0) ms" }, recoverAfter.map { "recover-after \($0) ms" },
       spread.map { "spread \($0 ? "on" : "off")" },
+      datastoreLimit.map { "datastore-limit \(SizeText.of(mebibytes: $0))" },
     ].compactMap { $0 }.joined(separator: ", ")
   }
 }

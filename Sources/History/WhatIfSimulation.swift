@@ -56,7 +56,11 @@ struct WhatIfSimulation {
   private var healthy: Set<NodeID> { reachable.subtracting(unhealthy) }
 
   private var observation: Observation {
-    Observation(reachable: reachable, caughtUp: healthy, alive: reachable.union(alive))
+    // A history does not say which event schemas the nodes read today.
+    let formats = cluster.controlPlane.map { ($0.id, UInt32(EventType.newestFormat)) }
+    return Observation(
+      reachable: reachable, caughtUp: healthy, alive: reachable.union(alive),
+      formats: Dictionary(uniqueKeysWithValues: formats))
   }
 
   // MARK: Changes (nothing is decided without a quorum)

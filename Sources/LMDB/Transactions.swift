@@ -51,6 +51,11 @@ package struct WriteTransaction: ~Copyable {
   /// Returns the number of keys in a table.
   package func count(of table: Table) throws(LMDBError) -> Int { try entryCount(of: table, handle) }
 
+  /// Returns the bytes of a value without reading it; nil if the key is missing.
+  package func size(of key: [UInt8], in table: Table) throws(LMDBError) -> Int? {
+    try lookUp(key, table, handle)?.mv_size
+  }
+
   /// Returns the greatest key; nil if the table is empty.
   package func lastKey(of table: Table) throws(LMDBError) -> [UInt8]? {
     var cursor = try Cursor(transaction: handle, table: table)

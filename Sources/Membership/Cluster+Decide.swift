@@ -48,17 +48,17 @@ extension Cluster {
       case .rotateAuthority(let step): try rotate(step, context)
       }
     if case .append(let envelope, _) = decision {
-      try requireReaders(of: envelope.event.type, context)
+      try requireReaders(of: envelope.event.format, context)
     }
     return decision
   }
 
   /// Refuses events of a new schema until every control-plane node can read them. An older version
-  /// of muster halts at them.
-  private func requireReaders(of type: EventType, _ context: DecisionContext) throws(Refusal) {
-    guard let format = type.format, format > eventFormat else { return }
+  /// of muster halts at them, or misses what they say.
+  private func requireReaders(of format: Int, _ context: DecisionContext) throws(Refusal) {
+    guard format > eventFormat else { return }
     let outdated = controlPlane.filter { (context.observation.formats[$0.id] ?? 0) < format }
-    guard outdated.isEmpty else { throw .versionTooOld(outdated.map(\.name)) }
+    guard outdated.isEmpty else { throw .versionTooOld(outdated.map(\.name), format: format) }
   }
 
   /// The input of a decision besides the state.

@@ -23,7 +23,7 @@ extension Cluster {
     term = recorded.term
     apply(recorded)
     let type = recorded.envelope.event.type
-    if let format = type.format { eventFormat = max(eventFormat, format) }
+    eventFormat = max(eventFormat, recorded.envelope.event.format)
     if type != .leaderElected {
       recentCommands.record(recorded.envelope, at: recorded.index)
     }

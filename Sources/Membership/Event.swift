@@ -87,7 +87,7 @@ package enum EventType: Int, Sendable, CaseIterable {
   package static let formatVersion = 1
   /// The release that brought each event schema, from schema 1 on. A version of muster halts at an
   /// event that it does not know, so the first new type after a release needs a new schema.
-  package static let releases: [String] = ["0.1.0", "0.2.0"]
+  package static let releases: [String] = ["0.1.0", "0.2.0", "0.3.0"]
   /// The newest event schema that this version reads.
   package static var newestFormat: Int { releases.count }
 }
@@ -172,6 +172,12 @@ package indirect enum Event: Hashable, Sendable {
 }
 
 extension Event {
+  /// The first event schema that has all that the event says.
+  package var format: Int {
+    if case .policyChanged(let change) = self, change.datastoreLimit != nil { return 3 }
+    return type.format ?? EventType.formatVersion
+  }
+
   /// The nodes that the event is about. Filters, lanes and causes use them.
   package var nodes: [NodeID] {
     switch self {

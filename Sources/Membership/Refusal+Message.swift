@@ -166,8 +166,9 @@ extension Refusal: CustomStringConvertible {
       "\(name) is not in maintenance, and nothing was changed. See: muster nodes -o wide"
     case .notFormed: "there is no cluster yet"
     case .requestInvalid(let why): "this request cannot be recorded: \(why)"
-    case .versionTooOld(let names):
-      "this is possible once every control-plane node runs muster \(EventType.releases.last ?? "")"
+    case .versionTooOld(let names, let format):
+      "this is possible once every control-plane node runs muster "
+        + EventType.releases[format - 1]
         + " or later, and \(joinedList(names, "and")) \(names.count == 1 ? "does" : "do") not, or"
         + " \(names.count == 1 ? "has" : "have") not been reached since the leader started. See:"
         + " muster nodes -o wide"

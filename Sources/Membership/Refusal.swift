@@ -60,7 +60,7 @@ package enum Refusal: Error, Hashable, Sendable {
   /// The request has a missing or invalid field.
   case requestInvalid(String)
   /// These control-plane nodes cannot read the event, as far as the leader knows.
-  case versionTooOld([String])
+  case versionTooOld([String], format: Int)
 
   // Command ids.
   case commandReused(CommandID, first: UInt64)

@@ -7,7 +7,7 @@ package import Membership
 extension Cluster {
   /// The version of the format. Raise it whenever the bytes or the meaning of an event change:
   /// checkpoints of other versions are not used.
-  private static let checkpointVersion: UInt64 = 8
+  private static let checkpointVersion: UInt64 = 9
 
   /// Returns the state without its commands. Reading it takes about a tenth of the time that
   /// replaying its events takes.
@@ -39,6 +39,7 @@ extension Cluster {
     out.put(policy.suspectAfter) { $0.put(UInt64($1)) }
     out.put(policy.recoverAfter) { $0.put(UInt64($1)) }
     out.put(policy.spread)
+    out.put(UInt64(policy.datastoreLimit))
     out.put(policyIndex)
     out.put(datastore) { out, datastore in
       out.put(datastore.index)

@@ -27,6 +27,7 @@ extension WirePolicyChanged {
     if let time = event.suspectAfter { suspectAfter = time }
     if let time = event.recoverAfter { recoverAfter = time }
     if let wanted = event.spread { spread = wanted }
+    if let size = event.datastoreLimit { datastoreLimit = size }
   }
 }
 
@@ -36,6 +37,7 @@ extension PolicyChanged {
       voters: wire.hasVoters ? wire.voters : nil, standbys: wire.hasStandbys ? wire.standbys : nil,
       suspectAfter: wire.hasSuspectAfter ? wire.suspectAfter : nil,
       recoverAfter: wire.hasRecoverAfter ? wire.recoverAfter : nil,
-      spread: wire.hasSpread ? wire.spread : nil)
+      spread: wire.hasSpread ? wire.spread : nil,
+      datastoreLimit: wire.hasDatastoreLimit ? wire.datastoreLimit : nil)
   }
 }

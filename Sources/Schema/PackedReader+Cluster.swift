@@ -139,7 +139,7 @@ extension PackedReader {
       standbys: Int(truncatingIfNeeded: try number()),
       suspectAfter: try flag() ? UInt32(truncatingIfNeeded: try number()) : nil,
       recoverAfter: try flag() ? UInt32(truncatingIfNeeded: try number()) : nil,
-      spread: try flag())
+      spread: try flag(), datastoreLimit: UInt32(clamping: try number()))
     guard policy.invalidReason == nil else { throw invalid("has an invalid policy") }
     return policy
   }

@@ -98,7 +98,7 @@ struct ImportDatastore: AsyncParsableCommand {
     let exported =
       try file.map { try ExportedFile($0, keepingIn: agent.directory) }
       ?? ExportedFile(emptyIn: agent.directory)
-    let datastore = try await agent.datastore(taking: exported.size, replacing: force)
+    let datastore = try await agent.datastore(taking: exported.countedSize, replacing: force)
     let count = exported.content.records
     let revision = try await DatastoreImport(exported, into: datastore, replacesKeys: force) {
       LoadProgress.show($0, of: count)
@@ -154,10 +154,11 @@ struct CopyDatastore: AsyncParsableCommand {
     let address = ServerAddress(from, authority: cacert, certificate: cert, key: key)
     let source = try await RemoteDatastore.connect(to: address)
     let target = try await agent.datastore(taking: 0, replacing: force)
+    let own: DatastoreAnswer = try await agent.client.call("GET", "/v1/datastore?own=1")
     Terminal.note("reading \(from)")
     let copied = try await DatastoreMigration.run(
-      from: source, to: target, keepingIn: agent.directory, replacesKeys: force,
-      progress: LoadProgress.show)
+      from: source, to: target, keepingIn: agent.directory, limit: own.limitBytes ?? .max,
+      replacesKeys: force, progress: LoadProgress.show)
     LoadProgress.end()
     let digest = hex(copied.export.content.digest.prefix(8))
     Terminal.out(
@@ -242,6 +243,9 @@ extension LocalAgent {
     taking size: Int? = nil, replacing replacesKeys: Bool = false
   ) async throws -> RemoteDatastore {
     var answer: DatastoreAnswer = try await client.call("GET", "/v1/datastore?own=1")
+    if let excess = SizeExcess(size: size ?? 0, limit: answer.limitBytes ?? .max) {
+      throw excess.failure
+    }
     if answer.disk == .damaged, size != nil, replacesKeys {
       answer = try await client.call("POST", "/v1/datastore/replace")
     }
@@ -257,10 +261,6 @@ extension LocalAgent {
       throw Failure("there is nothing to export: this cluster's datastore has no objects yet")
     }
     if size != nil, !replacesKeys, answer.keys ?? 0 > 0 { throw DatastoreImport.hasKeys }
-    if let size, let limit = answer.limitBytes, size > limit {
-      throw Failure(
-        "the file has \(size >> 20) MiB of objects, and the datastore takes \(limit >> 20) MiB")
-    }
     if size != nil, answer.disk == .lostObjects, answer.leader == nil {
       throw Failure(
         "this node lost its objects, and no node that has them leads the datastore. Nothing was "

@@ -36,6 +36,7 @@ struct PolicyCommand: AsyncParsableCommand {
     case voters, standbys, spread
     case suspectAfter = "suspect-after"
     case recoverAfter = "recover-after"
+    case datastoreLimit = "datastore-limit"
   }
 
   struct SetPolicy: AsyncParsableCommand {
@@ -48,6 +49,7 @@ struct PolicyCommand: AsyncParsableCommand {
         suspect-after 3s to 1h (10s): how long a voter is unreachable before it is replaced.
         recover-after 3s to 1h (10s): how long it is back in contact before it is trusted again.
         spread on or off (on): whether votes move to failure domains that have none.
+        datastore-limit 16MiB to 8GiB (2GiB): the size above which the datastore takes no writes.
 
         Examples:
 
@@ -72,6 +74,12 @@ struct PolicyCommand: AsyncParsableCommand {
       case .standbys: change.standbys = try number()
       case .suspectAfter: change.suspectAfterMilliseconds = try milliseconds()
       case .recoverAfter: change.recoverAfterMilliseconds = try milliseconds()
+      case .datastoreLimit:
+        guard let size = SizeText.mebibytes(value) else {
+          throw ValidationError(
+            "datastore-limit is a size like 512MiB or 8GiB, not \(quoted(value))")
+        }
+        change.datastoreLimitMebibytes = size
       case .spread:
         guard value == "on" || value == "off" else {
           throw ValidationError("spread is on or off, not \(quoted(value))")
@@ -84,7 +92,18 @@ struct PolicyCommand: AsyncParsableCommand {
       else { return }
       let appended: Appended = try await agent.client.append(
         "/v1/policy", body: change, timeout: patience.duration)
+      if let size = change.datastoreLimitMebibytes { try await requireLimit(size) }
       Terminal.out("\(setting.rawValue) is \(value) since index \(appended.last).\n")
+    }
+
+    /// An agent or a leader of release 0.2.0 drops the setting, and reports success.
+    private func requireLimit(_ size: UInt32) async throws {
+      let policy: PolicySettings = try await agent.client.call("GET", "/v1/policy?format=json")
+      guard policy.datastoreLimitMebibytes != size else { return }
+      throw Failure(
+        "the limit is not \(value) on this node. The agents of all control-plane nodes must run "
+          + "muster 0.3.0 or later: see muster nodes -o wide, then run the same command again",
+        exitCode: 6)
     }
 
     private func number() throws -> UInt32 {

@@ -76,6 +76,22 @@ import Testing
     }
   }
 
+  @Test("A reader that was killed does not make the file grow")
+  func killedReader() throws {
+    let writer = try load(entries: .max >> 1, fileSize: 256 << 10)
+    while writer.process.isRunning, Report(writer.output).acknowledged < 100 { usleep(1000) }
+    let reader = Process()
+    (reader.executableURL, reader.arguments) = (writer.process.executableURL, [directory.log])
+    try reader.run()
+    reader.waitUntilExit()
+    #expect(reader.terminationStatus == SIGKILL)
+    let file = URL(filePath: directory.log + "/data.mdb")
+    let before = try Data(contentsOf: file).count
+    // Some 60 flushes, each of which replaces several pages.
+    writer.kill(after: writer.output.utf8.count + 3500, andMicroseconds: 0)
+    #expect(try Data(contentsOf: file).count < before + 500_000)
+  }
+
   @Test(
     "After a power failure the datastore has every acknowledged change",
     .enabled(if: DiskShim.library != nil, "no C compiler (cc) here"), arguments: [1, 2] as [UInt64])

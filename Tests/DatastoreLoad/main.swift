@@ -10,6 +10,10 @@
 //     v KEY N           the key had the value N after the start
 //     o INDEX REVISION  the log ended with this entry, and the store had this revision
 //     a N               the new entries up to N are durable
+//
+//     datastore-load DIRECTORY
+//
+// is killed while it reads the records, like an export that an operator interrupts.
 
 import Datastore
 import DatastoreStorage
@@ -91,6 +95,11 @@ struct DatastoreLoad {
 }
 
 let arguments = CommandLine.arguments
+if arguments.count == 2 {
+  try RecordStore(directory: arguments[1], isReadOnly: true).forEachRecord(from: RecordID(0)) {
+    _, _, _ in raise(SIGKILL) == 0
+  }
+}
 guard arguments.count == 4, let fileSize = Int(arguments[2]), let entries = Index(arguments[3])
 else {
   print("usage: datastore-load DIRECTORY FILE_SIZE ENTRIES")

@@ -160,7 +160,7 @@ struct WhyTests {
     try story.continueInNewCluster()
     for state in story.states where state.isFormed {
       let lines = try Blame.lines(story.history, at: state.lastIndex, path: "policy")
-      #expect(lines.count == 5)
+      #expect(lines.count == 6)
       for line in lines {
         let origin = (1...Int(state.lastIndex)).last {
           Facts(story.states[$0])[line.fact.path] != Facts(story.states[$0 - 1])[line.fact.path]

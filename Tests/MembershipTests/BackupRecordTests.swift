@@ -17,7 +17,7 @@ extension Command {
     #expect(throws: Refusal.self) { try harness.submit(.backup(by: node, upTo: last + 1)) }
     #expect(throws: Refusal.self) { try harness.submit(.backup(by: NodeID(9), upTo: last)) }
     harness.outdated = [NodeID(3)]
-    #expect(throws: Refusal.versionTooOld(["n3"])) {
+    #expect(throws: Refusal.versionTooOld(["n3"], format: 2)) {
       try harness.submit(.backup(by: node, upTo: last))
     }
     #expect(harness.cluster.lastBackup == nil)

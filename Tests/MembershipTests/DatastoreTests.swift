@@ -40,10 +40,34 @@ import Testing
     var harness = try ClusterHarness.controlPlane(3)
     try harness.join(4, .worker)
     harness.outdated = [NodeID(3), NodeID(4)]
-    #expect(throws: Refusal.versionTooOld(["n3"])) { try harness.submit(.foundDatastore) }
+    #expect(throws: Refusal.versionTooOld(["n3"], format: 2)) {
+      try harness.submit(.foundDatastore)
+    }
     #expect(harness.cluster.eventFormat == EventType.formatVersion)
     harness.outdated = [NodeID(4)]
     try harness.submit(.foundDatastore)
-    #expect(harness.cluster.eventFormat == EventType.newestFormat)
+    #expect(harness.cluster.eventFormat == 2)
+  }
+
+  @Test("The limit changes only within its bounds, and once every control-plane node knows it")
+  func limit() throws {
+    var harness = try ClusterHarness.controlPlane(3)
+    try harness.submit(.foundDatastore)
+    let raise = Command.changePolicy(PolicyChanged(datastoreLimit: 8192))
+    harness.outdated = [NodeID(3)]
+    let refusal = Refusal.versionTooOld(["n3"], format: 3)
+    #expect(throws: refusal) { try harness.submit(raise) }
+    #expect(refusal.message.contains("muster 0.3.0 or later, and n3 does not"))
+    try harness.submit(.changePolicy(PolicyChanged(standbys: 1)))
+    #expect(harness.cluster.policy.datastoreLimitBytes == 2 << 30)
+    harness.outdated = []
+    for wrong in [0, 15, 8193, .max] as [UInt32] {
+      #expect(throws: Refusal.self) {
+        try harness.submit(.changePolicy(PolicyChanged(datastoreLimit: wrong)))
+      }
+    }
+    try harness.submit(raise)
+    #expect(harness.cluster.policy.datastoreLimitBytes == 8 << 30)
+    #expect(harness.cluster.eventFormat == 3)
   }
 }

@@ -44,7 +44,7 @@ import Testing
       .policyInvalid(Policy(voters: 4).invalidReason ?? ""),
       .policyInvalid(Policy(standbys: 9).invalidReason ?? ""),
       .policyInvalid(Policy(suspectAfter: 5).invalidReason ?? ""), .notInMaintenance("n2"),
-      .versionTooOld(["n2"]), .versionTooOld(["n2", "n3"]),
+      .versionTooOld(["n2"], format: 2), .versionTooOld(["n2", "n3"], format: 2),
       .commandReused(id, first: 8), .commandForgotten(id),
       .commandFromFuture(id),
     ]

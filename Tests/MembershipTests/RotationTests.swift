@@ -28,6 +28,8 @@ struct RotationTests {
   func oldNodes() throws {
     var harness = try ClusterHarness.controlPlane(2)
     harness.outdated = [NodeID(2)]
-    #expect(throws: Refusal.versionTooOld(["n2"])) { try harness.submit(step(.trusted, 1)) }
+    #expect(throws: Refusal.versionTooOld(["n2"], format: 2)) {
+      try harness.submit(step(.trusted, 1))
+    }
   }
 }

@@ -67,7 +67,8 @@ struct CheckpointTests {
         node: NodeID(3), kind: .remove, forced: true, attribution: attribution, index: 6,
         settled: true),
       policy: Policy(
-        voters: 7, standbys: 0, suspectAfter: 3000, recoverAfter: 4000, spread: false),
+        voters: 7, standbys: 0, suspectAfter: 3000, recoverAfter: 4000, spread: false,
+        datastoreLimit: 4096),
       policyIndex: 5,
       datastore: DatastoreFounding(index: 7, voters: [NodeID(2), NodeID(0xfeed)]),
       lastBackup: Timestamp(milliseconds: 1_700_000_000_123),

@@ -18,7 +18,7 @@ import Testing
       EventType.allCases.count { $0.format == 2 } == 4,
       "Membership/Event.swift: release 0.2.0 halts at new types, so they need a later schema")
     #expect(
-      EventType.allCases.compactMap(\.format).max() == EventType.newestFormat,
+      Samples.events.map(\.event.format).max() == EventType.newestFormat,
       "Membership/Event.swift: each schema needs the release that brings it")
   }
 

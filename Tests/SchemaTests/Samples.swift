@@ -151,6 +151,7 @@ enum Samples {
         PolicyChanged(
           voters: 5, standbys: 0, suspectAfter: 20_000, recoverAfter: 5000, spread: false))
     ),
+    ("policy.changed_limit", .policyChanged(PolicyChanged(datastoreLimit: 8192))),
     ("certificate.issued", .certificateIssued(certificate)),
     ("kubernetes-ca.rotated", .kubernetesCARotated(rotation)),
     ("backup.taken", .backupTaken(backup)),

@@ -12,20 +12,23 @@ private struct ModelRun {
   var model = StoreModel()
   var log: [StoreRequest] = []
   var flush: (content: Store.Flush, position: Int, isWritten: Bool)?
+  var smaller: SmallerRecords?
+  var shrinks = 0
 
   init(seed: UInt64) throws {
     folder = try TemporaryFolder()
     generator = RequestGenerator(random: SplitMix64(seed: seed))
-    records = try RecordStore(directory: folder.path)
+    records = try RecordStore(directory: try RecordFolders(in: folder.path).current)
     store = try Store(disk: records)
   }
 
   mutating func step() throws {
     switch Int.random(in: 0..<1000, using: &generator.random) {
     case 0..<20: try advanceFlush()
-    case 20..<25: _ = try records.clean()
+    case 20..<25: if smaller == nil { _ = try records.clean() }
     case 25..<30: try restart()
-    case 30..<400: try compareRange()
+    case 30..<90: try advanceShrinking()
+    case 90..<400: try compareRange()
     case 400..<450: try compareChanges()
     default:
       let request = generator.request(near: store.revision)
@@ -56,10 +59,33 @@ private struct ModelRun {
     }
   }
 
+  /// Copies a few rows, so that flushes and crashes come between all steps.
+  private mutating func advanceShrinking() throws {
+    guard flush == nil else { return }
+    guard smaller != nil else {
+      guard generator.chance(30) else { return }
+      smaller = try SmallerRecords(of: records, in: try RecordFolders(in: folder.path))
+      return
+    }
+    guard try smaller?.step(bytes: 6000) == true, let new = try smaller?.install() else { return }
+    try #require(try new.size().counted == records.size().counted)
+    (smaller, shrinks) = (nil, shrinks + 1)
+    // A crash may come before the old file is removed.
+    if generator.chance(25) {
+      new.close()
+      return try restart()
+    }
+    try records.remove()
+    records = new
+    store.move(to: new)
+  }
+
   /// Loses what is only in memory, and applies the requests again that the disk does not have.
   private mutating func restart() throws {
     records.close()
-    records = try RecordStore(directory: folder.path)
+    smaller = nil
+    defer { #expect((try? records.size().counted) == (try? records.countAll())) }
+    records = try RecordStore(directory: try RecordFolders(in: folder.path).current)
     let (restored, digest) = (try records.restored(), store.digest)
     if var summary = restored?.summary {
       let stored = summary.digest
@@ -118,17 +144,28 @@ private struct ModelRun {
 
 @Suite struct ModelTests {
   @Test(
-    "Whatever is flushed, compacted or lost in a crash, the store answers like a list of changes",
+    "Whatever is flushed, compacted, shrunk or lost in a crash, it answers like a list of changes",
     arguments: [1, 2, 3, 4] as [UInt64])
   func random(seed: UInt64) throws {
     var run = try ModelRun(seed: seed)
     for _ in 0..<2_000 { try run.step() }
-    #expect(run.model.revision > 400)
+    #expect(run.model.revision > 400 && run.shrinks > 0)
     for revision in max(1, run.model.compacted)...run.model.revision {
       var request = RangeRequest(keys: .all)
       request.revision = revision
       try run.compare(request)
     }
+  }
+}
+
+extension RecordStore {
+  fileprivate func countAll() throws -> Int {
+    var size = 0
+    try forEachRecord(from: RecordID(0)) { _, key, value in
+      size += Record.countedSize(ofBytes: key.count + value.count)
+      return true
+    }
+    return size
   }
 }
 

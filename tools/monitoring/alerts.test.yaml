@@ -130,7 +130,7 @@ tests:
           - exp_labels: {severity: critical, instance: n1, job: muster}
             exp_annotations:
               summary: The Kubernetes datastore is nearly full, and then takes no more writes
-              description: "Delete objects that are not needed, such as events, and compact: see the page Datastore of the manual"
+              description: "Delete objects that are not needed, such as events, and compact, or raise the limit: see the page Datastore of the manual"
       - alertname: MusterCertificateEnds
         eval_time: 15m
         exp_alerts:

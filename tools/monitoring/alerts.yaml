@@ -189,4 +189,4 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The Kubernetes datastore is nearly full, and then takes no more writes"
-          description: "Delete objects that are not needed, such as events, and compact: see the page Datastore of the manual"
+          description: "Delete objects that are not needed, such as events, and compact, or raise the limit: see the page Datastore of the manual"

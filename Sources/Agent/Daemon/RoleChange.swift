@@ -124,8 +124,9 @@ extension Daemon {
     let needed = await node.driver.withReplica { $0.cluster.eventFormat }
     guard (format ?? 1) < needed else { return }
     throw APIError(
-      "cannot \(action): \(name) runs a version of muster before 0.2.0, which cannot read this "
-        + "cluster's log. Install a newer one there and try again", code: "version", exitCode: 6)
+      "cannot \(action): \(name) runs a version of muster before "
+        + "\(EventType.releases[needed - 1]), which cannot read this cluster's log. Install a "
+        + "newer one there and try again", code: "version", exitCode: 6)
   }
 
   /// Checks that a worker and the control plane reach one another before it is promoted.

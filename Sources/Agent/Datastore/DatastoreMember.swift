@@ -27,6 +27,7 @@ final class DatastoreMember: Sendable {
     var driver: ReplicaDriver?
     var wiring = DatastoreWiring()
     var isRequested = false
+    var sizeLimit = Policy().datastoreLimitBytes
   }
   let membership = Mutex(Membership())
   /// What is damaged or missing since the last start; nil if nothing is.
@@ -65,8 +66,12 @@ final class DatastoreMember: Sendable {
 
   // MARK: Called by the membership's event loop
 
-  /// Takes the datastore's founding and roles from a new state of the cluster.
+  /// Takes the datastore's limit, founding and roles from a new state of the cluster.
   func follow(_ cluster: Cluster) {
+    let limit = cluster.policy.datastoreLimitBytes
+    if membership.withLock({ exchange(&$0.sizeLimit, with: limit) }) != limit {
+      loop.execute { self.state.value.node?.sizeLimit = limit }
+    }
     // Before the newest recovery, the log describes a datastore that does not exist any more.
     guard cluster.lastIndex >= context.file.recovery?.index ?? 0 else { return }
     let changed = membership.withLock { $0.wiring.follow(cluster) }
@@ -121,6 +126,7 @@ final class DatastoreMember: Sendable {
         directory: directory.datastore, founders: DatastoreRoles(founding))
       options.isDoubtful = directory.exists(directory.datastoreDoubt)
       options.hasLostObjects = try directory.read(directory.datastoreDoubt) == Self.lostObjects
+      options.sizeLimit = membership.withLock { $0.sizeLimit }
       options.progressInterval = Double(context.settings.watchProgress)
       let node = try DatastoreNode(options, host: host, on: loop)
       (state.value.node, state.value.failure) = (node, nil)
@@ -239,18 +245,7 @@ final class DatastoreMember: Sendable {
     let request = Request(
       id: .generate(), command: .foundDatastore, actor: context.file.name,
       origin: context.file.nodeID)
-    // A leader of an older version does not understand the request, and never answers it.
-    let outdated = await driver.withReplica { replica -> String? in
-      do throws(Refusal) {
-        _ = try replica.cluster.decide(
-          request, fingerprint: request.command.fingerprint, at: replica.time,
-          observation: replica.estimatedObservation)
-      } catch {
-        if case .versionTooOld = error { return error.message }
-      }
-      return nil
-    }
-    if let outdated { return outdated }
+    if let refusal = await driver.outdated(request) { return refusal.message }
     return switch await driver.submit(request, timeout: .seconds(30)) {
     case .committed: nil
     case .refused(_, _, let message): message

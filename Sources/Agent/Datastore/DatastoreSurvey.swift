@@ -82,7 +82,10 @@ struct DatastoreSurvey: Sendable {
       return Double(used) / Double(limit)
     }
     guard let share = shares.max(), share > 0.8 else { return nil }
-    let fix = "delete objects that are not needed, and compact: see the manual's page Datastore"
+    let canRise = cluster.policy.datastoreLimit < Policy.allowedDatastoreLimits.upperBound
+    let fix =
+      "delete objects that are not needed, and compact: see the manual's page Datastore"
+      + (canRise ? ". Or raise the limit: muster policy set datastore-limit 8GiB" : "")
     return share > 1
       ? Problem(.full, "the datastore is full, and takes no writes", fix: fix)
       : Problem(

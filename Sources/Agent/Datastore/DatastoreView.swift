@@ -45,13 +45,12 @@ extension Daemon {
     let syncs = [await node.driver.meter.syncs, condition.report?.syncs]
     let sync = syncs.compactMap { $0?.sustained(at: MonotonicClock.now()) }.max() ?? 0
     answer.slowSyncMilliseconds = sync < 1_000_000_000 ? nil : Int64(sync / 1_000_000)
+    let cluster = await node.driver.withReplica { $0.cluster }
+    answer.limitBytes = cluster.policy.datastoreLimitBytes
     guard let report = condition.report else { return answer }
     answer.leadershipMilliseconds = Int64(report.leadershipAge / 1_000_000)
     (answer.revision, answer.compactedRevision) = (report.revision, report.compacted)
-    (answer.keys, answer.usedBytes, answer.limitBytes) = (
-      report.keys, report.size, report.sizeLimit
-    )
-    let cluster = await node.driver.withReplica { $0.cluster }
+    (answer.keys, answer.usedBytes) = (report.keys, report.size)
     if !report.differing.isEmpty {
       answer.differsFrom = report.differing.map { cluster.name(of: NodeID($0)) }
     }

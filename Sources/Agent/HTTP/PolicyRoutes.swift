@@ -22,6 +22,11 @@ extension Routes {
       let actor = try await requireControlPlane(request, context)
       let body = try await decode(PolicySettings.self, request, context)
       guard let id = body.command.flatMap({ CommandID($0) }) else { throw Query.missingCommandID }
+      let asked = Membership.Request(
+        id: id, command: .changePolicy(body.change), actor: actor, origin: daemon.file.nodeID)
+      if let refusal = try await daemon.controlPlane("change the cluster").driver.outdated(asked) {
+        throw APIError(refusal.message, code: refusal.code, exitCode: refusal.exitCode)
+      }
       return try await append(
         .changePolicy(body.change), id: id, actor: actor, reason: body.reason ?? "",
         timeout: Query(request).timeout)
@@ -72,11 +77,13 @@ extension PolicySettings {
     suspectAfterMilliseconds = policy.suspectAfter ?? defaultDelay
     recoverAfterMilliseconds = policy.recoverAfter ?? defaultDelay
     spread = policy.spread
+    datastoreLimitMebibytes = policy.datastoreLimit
   }
 
   fileprivate var change: PolicyChanged {
     PolicyChanged(
       voters: voters, standbys: standbys, suspectAfter: suspectAfterMilliseconds,
-      recoverAfter: recoverAfterMilliseconds, spread: spread)
+      recoverAfter: recoverAfterMilliseconds, spread: spread,
+      datastoreLimit: datastoreLimitMebibytes)
   }
 }

@@ -310,6 +310,9 @@ package enum Rendering {
           row(
             "spread", settings.spread == false ? "off" : "on",
             "whether failure domains without a voter get one"),
+          row(
+            "datastore-limit", SizeText.of(mebibytes: settings.datastoreLimitMebibytes ?? 0),
+            "above this size the Kubernetes datastore takes no writes"),
         ]
       ).render()
     case "json": return try json(settings)

@@ -120,6 +120,7 @@ package struct PolicySettings: Codable, Sendable, Equatable {
   package var suspectAfterMilliseconds: UInt32?
   package var recoverAfterMilliseconds: UInt32?
   package var spread: Bool?
+  package var datastoreLimitMebibytes: UInt32?
   package var reason: String?
 
   package init(command: String? = nil, reason: String? = nil) {

@@ -327,6 +327,9 @@ package struct DatastoreReplica: Sendable {
   /// Records that a flush failed and has to be repeated.
   package mutating func retryFlush(_ flush: Store.Flush) { store.retry(flush) }
 
+  /// Goes on with another disk that has the same records.
+  package mutating func moveRecords(to disk: any DurableRecords) { store.move(to: disk) }
+
   /// Replaces the state with that of a snapshot, which the disk has now. Call this before the
   /// append job with that snapshot is reported.
   package mutating func restore(_ store: Store, at position: DatastorePosition) {

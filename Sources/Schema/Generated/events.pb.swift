@@ -1202,6 +1202,16 @@ nonisolated struct WirePolicyChanged: Sendable {
   /// Clears the value of `spread`. Subsequent reads from it will return its default value.
   mutating func clearSpread() {self._spread = nil}
 
+  /// The size of the Kubernetes datastore in MiB. Since event schema 3.
+  var datastoreLimit: UInt32 {
+    get {_datastoreLimit ?? 0}
+    set {_datastoreLimit = newValue}
+  }
+  /// Returns true if `datastoreLimit` has been explicitly set.
+  var hasDatastoreLimit: Bool {self._datastoreLimit != nil}
+  /// Clears the value of `datastoreLimit`. Subsequent reads from it will return its default value.
+  mutating func clearDatastoreLimit() {self._datastoreLimit = nil}
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   init() {}
@@ -1211,6 +1221,7 @@ nonisolated struct WirePolicyChanged: Sendable {
   fileprivate var _suspectAfter: UInt32? = nil
   fileprivate var _recoverAfter: UInt32? = nil
   fileprivate var _spread: Bool? = nil
+  fileprivate var _datastoreLimit: UInt32? = nil
 }
 
 /// A Kubernetes certificate was signed for a node.
@@ -3175,7 +3186,7 @@ nonisolated extension WireMaintenanceExited: SwiftProtobuf.Message, SwiftProtobu
 
 nonisolated extension WirePolicyChanged: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".PolicyChanged"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}voters\0\u{1}standbys\0\u{3}suspect_after\0\u{3}recover_after\0\u{1}spread\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}voters\0\u{1}standbys\0\u{3}suspect_after\0\u{3}recover_after\0\u{1}spread\0\u{3}datastore_limit\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -3188,6 +3199,7 @@ nonisolated extension WirePolicyChanged: SwiftProtobuf.Message, SwiftProtobuf._M
       case 3: try { try decoder.decodeSingularUInt32Field(value: &self._suspectAfter) }()
       case 4: try { try decoder.decodeSingularUInt32Field(value: &self._recoverAfter) }()
       case 5: try { try decoder.decodeSingularBoolField(value: &self._spread) }()
+      case 6: try { try decoder.decodeSingularUInt32Field(value: &self._datastoreLimit) }()
       default: break
       }
     }
@@ -3213,6 +3225,9 @@ nonisolated extension WirePolicyChanged: SwiftProtobuf.Message, SwiftProtobuf._M
     try { if let v = self._spread {
       try visitor.visitSingularBoolField(value: v, fieldNumber: 5)
     } }()
+    try { if let v = self._datastoreLimit {
+      try visitor.visitSingularUInt32Field(value: v, fieldNumber: 6)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -3222,6 +3237,7 @@ nonisolated extension WirePolicyChanged: SwiftProtobuf.Message, SwiftProtobuf._M
     if lhs._suspectAfter != rhs._suspectAfter {return false}
     if lhs._recoverAfter != rhs._recoverAfter {return false}
     if lhs._spread != rhs._spread {return false}
+    if lhs._datastoreLimit != rhs._datastoreLimit {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
