@@ -17,6 +17,9 @@ final class WatchHub {
   private var streams: [ObjectIdentifier: WatchStream] = [:]
   /// Live watches have got everything up to this revision.
   private(set) var published: Revision?
+  /// One deletion can remove gigabytes. A watch that would get more bytes of their old values ends
+  /// as after a compaction, and its client reads the remaining keys instead.
+  var maxDeletedBytes = 64 << 20
   private var lastID: Watcher.ID = 0
   private var now = 0.0
   private var loop: (any EventLoop)?
@@ -178,6 +181,7 @@ final class WatchHub {
   ) -> (events: [Watcher.ID: [[UInt8]]], through: Revision) {
     var events: [Watcher.ID: [[UInt8]]] = [:]
     var (through, records, bytes) = (first - 1, 0, 0)
+    var deleted: [Watcher.ID: (revision: Revision, bytes: Int)] = [:]
     do {
       try backend.withStore { store in
         try store.forEachRecord(from: RecordID(first)) { fields, key, value in
@@ -202,6 +206,13 @@ final class WatchHub {
             }
             bytes += event.count
             events[id, default: []].append(event)
+            guard fields.isDeletion, watcher.wantsPrevious, let watch = watches[id] else { return }
+            if deleted[id]?.revision != revision { deleted[id] = (revision, 0) }
+            deleted[id]?.bytes += event.count
+            if deleted[id]?.bytes ?? 0 > maxDeletedBytes {
+              events[id] = nil
+              watch.stream.cancel(watch, compacted: revision + 1)
+            }
           }
           return true
         }
@@ -242,7 +253,7 @@ final class WatchHub {
     let (events, through) = collect(
       from: first, through: revision, behind, maxRecords: Self.step.records)
     var streams: [ObjectIdentifier: WatchStream] = [:]
-    for watch in ready {
+    for watch in ready where watches[watch.watcher.id] != nil {
       let id = watch.watcher.id
       if let batch = events[id] {
         // Other watches of the same call may have sent enough for now.

@@ -1,10 +1,11 @@
 import Datastore
 import DatastoreNode
-import EtcdAPI
 import EtcdTestClient
 import Foundation
 import NIOCore
 import Testing
+
+@testable import EtcdAPI
 
 extension DatastoreAPI {
   @Suite("A full store")
@@ -66,6 +67,30 @@ extension DatastoreAPI {
         try await datastore.flush()
         #expect(try await client.get("d")?.utf8.count == 1_000_000)
         #expect(try await client.get("e") == "1")
+      }
+    }
+
+    @Test("A deletion of too many bytes ends the watches that want the old values, and no others")
+    func largeDeletion() async throws {
+      try await withDatastore { datastore, client in
+        for key in ["a", "b", "c"] { try await client.put(key, String(repeating: "v", count: 600)) }
+        try await datastore.loop.submit {
+          datastore.node.value.service?.watches.maxDeletedBytes = 1000
+        }.get()
+        let watch = try await WatchCall(datastore.socket, .create(withPrevious: true), .create())
+        #expect(try await watch.lines(2) == ["0 created", "1 created"])
+        try await client.call("KV/DeleteRange") {
+          $0.add(1, "a")
+          $0.add(2, "z")
+        }
+        let end = "cancelled below 6: \(GRPCStatus.compacted.message)"
+        #expect(
+          try await watch.lines(4) == [
+            "0 \(end)", "1 a deleted 5", "1 b deleted 5", "1 c deleted 5",
+          ]
+        )
+        watch.send(.create(from: 5, withPrevious: true))
+        #expect(try await watch.lines(2) == ["2 created", "2 \(end)"])
       }
     }
 
