@@ -15,8 +15,12 @@ package struct RemoteDatastore: Sendable {
   /// API server asks for.
   private var isKine = false
 
-  /// The keys of Kubernetes, which kine must be asked for.
-  private static let kubernetes = KeyRange.prefix(Array("/registry/".utf8))
+  /// The keys that are read, in order. kine lists only prefixes that end with a slash: those of
+  /// k3s's own certificates, and of Kubernetes.
+  private var ranges: [KeyRange] {
+    isKine
+      ? ["/bootstrap/", "/registry/"].map { .prefix(Array($0.utf8)) } : [KeyRange([0], end: [0])]
+  }
 
   /// Connects to a server and makes sure that it answers.
   /// - Parameter name: What messages call it; nil for the address.
@@ -121,13 +125,20 @@ package struct RemoteDatastore: Sendable {
   package func forEachPage(
     at revision: Revision = 0, _ body: ([Record]) async throws -> Void
   ) async throws -> Revision {
-    // The server holds a whole answer in memory, and the records may be large.
-    var (revision, limit) = (revision, 16)
-    var next = isKine ? Self.kubernetes.start : [0]
+    var revision = revision
+    for keys in ranges { revision = try await forEachPage(of: keys, at: revision, body) }
+    return revision
+  }
+
+  private func forEachPage(
+    of keys: KeyRange, at revision: Revision, _ body: ([Record]) async throws -> Void
+  ) async throws -> Revision {
+    // The records may be large.
+    var (revision, limit, next) = (revision, 16, keys.start)
     while true {
       let answer: [UInt8]
       do {
-        answer = try await page(from: next, limit: limit, at: revision)
+        answer = try await page(from: next, to: keys.end ?? [0], limit: limit, at: revision)
       } catch let status as GRPCStatus where status == .answerTooLarge && limit > 1 {
         limit = max(1, limit / 8)
         continue
@@ -159,10 +170,12 @@ package struct RemoteDatastore: Sendable {
     }
   }
 
-  private func page(from key: Key, limit: Int, at revision: Revision) async throws -> [UInt8] {
+  private func page(from key: Key, to end: Key, limit: Int, at revision: Revision) async throws
+    -> [UInt8]
+  {
     var request = ProtobufWriter()
     request.add(1, key.span)
-    request.add(2, (isKine ? Self.kubernetes.end ?? [0] : [0]).span)
+    request.add(2, end.span)
     request.add(3, UInt64(limit))
     request.add(4, revision)
     return try await call("KV/Range", request.bytes)
