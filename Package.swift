@@ -326,6 +326,7 @@ let package = Package(
       name: "EtcdAPITests",
       dependencies: [
         "Allocations", "Datastore", "DatastoreNode", "EtcdAPI", "EtcdTestClient", "Replication",
+        "DatastoreCopy", "Monitoring",
         .product(name: "Logging", package: "swift-log"),
         .product(name: "NIOCore", package: "swift-nio"),
         .product(name: "NIOPosix", package: "swift-nio"),

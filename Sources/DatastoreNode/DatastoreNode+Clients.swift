@@ -65,12 +65,6 @@ extension DatastoreNode: EtcdBackend {
 
   package func newLeaseID() -> LeaseID { LeaseID(host.randomNumber() >> 1 | 1) }
 
-  package func transferLeadership(to member: UInt64) -> Bool {
-    guard replica.raft.configuration.isVoter(member) else { return false }
-    step(.transferLeadership(member))
-    return true
-  }
-
   /// Whether this node's files were damaged or lost, and it has not fetched everything again.
   package var hasLostObjects: Bool { replica.hasLostObjects }
 

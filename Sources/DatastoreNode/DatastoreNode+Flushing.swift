@@ -43,12 +43,12 @@ extension DatastoreNode {
     let (records, log, loop, needed) = (records, log, loop, neededIndex(now))
     let (before, folders, clock) = (upkeep, folders, host.clock)
     let node = NIOLoopBound(self, eventLoop: loop)
-    recordThread.execute {
+    recordThread.execute { [flushes = meter.flushes] in
       var upkeep = before
       let result = Result { () throws -> RecordsSize in
         if let flush {
           if flush.replacesAll { upkeep.discardCopy() }
-          try records.write(flush, at: position, log)
+          try flushes.measure { try records.write(flush, at: position, log) }
           log.store(Snapshot(position), keepingAfter: needed)
           upkeep.isCleaning = true
         }

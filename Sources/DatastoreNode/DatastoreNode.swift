@@ -34,6 +34,7 @@ package final class DatastoreNode {
   var reads: [Caller: (Bool) -> Void] = [:]
   var lastCaller: Caller = 0
   var latency = DatastoreLatency()
+  var meter: DatastoreMeter
   private var willRun = false
   private var timer: Scheduled<Void>?
   private var timerDue = UInt64.max
@@ -73,6 +74,7 @@ package final class DatastoreNode {
     self.options = options
     self.host = host
     self.loop = loop
+    meter = DatastoreMeter(clock: host.clock)
     isDoubtStored = options.isDoubtful
     log = try RequestLog(directory: options.directory)
     folders = try RecordFolders(in: options.directory)
@@ -139,6 +141,7 @@ package final class DatastoreNode {
     if let reason = effects.halt { return stop(because: reason, isOutvoted: effects.isOutvoted) }
     if replica.raft.abstains, !isDoubtStored { storeDoubt(true) }
     logFindings(effects)
+    meter.record(effects, leader: replica.leader, at: now)
     for (peer, note) in effects.notes { host.send([DatastoreFrame.note(note).encoded()], peer) }
     send(effects.messages)
     append(effects.appends)
@@ -173,6 +176,7 @@ package final class DatastoreNode {
       case .raft(let message):
         // Forwarded requests keep their first sender, who is a member as well.
         guard message.to == options.node else { return }
+        meter.received(message, at: host.clock())
         step(.message(message))
       case .note(let note): step(.note(note, from: peer))
       case .part(let part): receive(part, from: peer)

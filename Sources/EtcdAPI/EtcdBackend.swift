@@ -8,6 +8,7 @@ package protocol EtcdBackend: AnyObject {
   var header: ResponseHeader { get }
   var status: EtcdStatus { get }
   var members: [EtcdMember] { get }
+  var measurements: EtcdMeasurements { get }
   /// How long no leader has been known, in seconds; 0 while one is.
   var secondsWithoutLeader: Double { get }
   /// Whether the store has reached its limit. It then only takes requests that free space.
@@ -24,8 +25,6 @@ package protocol EtcdBackend: AnyObject {
   func remainingSeconds(of lease: LeaseID) -> Int64?
   /// Returns a random id for a lease.
   func newLeaseID() -> LeaseID
-  /// Hands leadership to that member. Returns false if it cannot lead.
-  func transferLeadership(to member: UInt64) -> Bool
   /// Gives the space that compactions have freed back to the disk, and calls `answer` then.
   func shrink(_ answer: @escaping (_ failure: String?) -> Void)
   /// The disk cannot be read. The node has to stop.

@@ -128,10 +128,7 @@ private final class ClientCalls: ChannelInboundHandler {
       HTTP2Setting(parameter: .initialWindowSize, value: window),
       HTTP2Setting(parameter: .maxHeaderListSize, value: 64 << 10),
     ]
-    // gRPC's servers measure the connection with pings while they receive data.
-    connection.controlFrameRateLimit.maximumCount = 1_000
-    connection.controlFrameRateLimit.windowLength = .seconds(1)
-    return NIOHTTP2Handler(mode: .client, connectionConfiguration: connection)
+    return .grpc(.client, connection)
   }
 
   func handlerAdded(context: ChannelHandlerContext) { self.context = context }

@@ -6,6 +6,7 @@
 import Datastore
 import Monitoring
 package import NIOCore
+import NIOHPACK
 import NIOHTTP1
 import NIOHTTP2
 
@@ -16,36 +17,50 @@ package enum EtcdListener {
   package static func prepare(
     _ channel: any Channel, for service: EtcdService, isLocal: Bool = true
   ) throws {
-    try channel.pipeline.syncOperations.addHandler(
-      ProtocolDetector(service: service, isLocal: isLocal))
+    let detector = ProtocolDetector {
+      GRPCConnection(service: service, isLocal: isLocal)
+    } pages: { method, uri, answer in
+      // The client connects again, and finds the datastore that this node has then.
+      if service.isStopped { return channel.close(promise: nil) }
+      service.page(method, uri, answer)
+    }
+    try channel.pipeline.syncOperations.addHandler(detector)
   }
 
   /// Adds handlers that answer every call with the reason why there is no datastore yet. They close
   /// the connection after a second, so that the client connects again and asks anew.
   package static func refuse(_ channel: any Channel, because reason: String) throws {
-    let pipeline = channel.pipeline.syncOperations
-    try pipeline.addHandler(GRPCConnection.http2Handler())
-    try pipeline.addHandler(CallRefuser(GRPCStatus(14, "muster: \(reason)")))
+    let status = GRPCStatus(14, "muster: \(reason)")
+    let page = EtcdPage(body: status.message + "\n", status: .serviceUnavailable)
+    let detector = ProtocolDetector {
+      CallRefuser(status, page)
+    } pages: { _, _, answer in
+      answer(page)
+    }
+    try channel.pipeline.syncOperations.addHandler(detector)
     channel.eventLoop.scheduleTask(in: .seconds(1)) { channel.close(promise: nil) }
   }
 }
 
-/// Ends every call with the same status.
+/// Ends every call with the same status, and serves the same page for every path.
 private final class CallRefuser: ChannelInboundHandler {
   typealias InboundIn = HTTP2Frame
   typealias OutboundOut = HTTP2Frame
 
   private let status: GRPCStatus
+  private let page: EtcdPage
 
-  init(_ status: GRPCStatus) { self.status = status }
+  init(_ status: GRPCStatus, _ page: EtcdPage) { (self.status, self.page) = (status, page) }
 
   func channelRead(context: ChannelHandlerContext, data: NIOAny) {
     let frame = unwrapInboundIn(data)
-    guard case .headers = frame.payload else { return }
-    let headers = HTTP2Frame.FramePayload.headers(
+    guard case .headers(let request) = frame.payload else { return }
+    let end = HTTP2Frame.FramePayload.headers(
       .init(headers: GRPCConnection.trailers(status, isFirst: true), endStream: true))
-    context.writeAndFlush(
-      wrapOutboundOut(HTTP2Frame(streamID: frame.streamID, payload: headers)), promise: nil)
+    for payload in request.headers.isGRPC ? [end] : page.frames(for: request.headers) {
+      context.writeAndFlush(
+        wrapOutboundOut(HTTP2Frame(streamID: frame.streamID, payload: payload)), promise: nil)
+    }
   }
 
   func errorCaught(context: ChannelHandlerContext, error: any Error) {
@@ -57,15 +72,16 @@ private final class ProtocolDetector: ChannelInboundHandler, RemovableChannelHan
   typealias InboundIn = ByteBuffer
   typealias InboundOut = ByteBuffer
 
-  private let service: EtcdService
-  private let isLocal: Bool
+  private let calls: () -> any ChannelHandler
+  private let pages: HTTPPages.Source
   private var received = ByteBuffer()
   /// What every HTTP/2 connection begins with, and no request of HTTP/1.1.
   private static let preface = Array("PRI".utf8)
 
-  init(service: EtcdService, isLocal: Bool) {
-    self.service = service
-    self.isLocal = isLocal
+  /// - Parameter calls: Returns the handler of HTTP/2's frames.
+  init(calls: @escaping () -> any ChannelHandler, pages: @escaping HTTPPages.Source) {
+    self.calls = calls
+    self.pages = pages
   }
 
   func channelRead(context: ChannelHandlerContext, data: NIOAny) {
@@ -77,11 +93,10 @@ private final class ProtocolDetector: ChannelInboundHandler, RemovableChannelHan
       if start == Self.preface {
         try pipeline.addHandler(GRPCConnection.http2Handler(), position: .after(self))
         let http2 = try pipeline.handler(type: NIOHTTP2Handler.self)
-        try pipeline.addHandler(
-          GRPCConnection(service: service, isLocal: isLocal), position: .after(http2))
+        try pipeline.addHandler(calls(), position: .after(http2))
       } else {
         try pipeline.configureHTTPServerPipeline(position: .after(self))
-        try pipeline.addHandler(HTTPPages(service: service))
+        try pipeline.addHandler(HTTPPages(source: pages))
       }
     } catch {
       return context.close(promise: nil)
@@ -97,52 +112,33 @@ private final class ProtocolDetector: ChannelInboundHandler, RemovableChannelHan
 private final class HTTPPages: ChannelInboundHandler {
   typealias InboundIn = HTTPServerRequestPart
   typealias OutboundOut = HTTPServerResponsePart
+  typealias Source = (_ method: String, _ uri: String, _ answer: @escaping (EtcdPage) -> Void) ->
+    Void
 
-  private let service: EtcdService
+  private let source: Source
   private var head: HTTPRequestHead?
 
-  init(service: EtcdService) { self.service = service }
+  init(source: @escaping Source) { self.source = source }
 
   func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-    // The client connects again, and finds the datastore that this node has then.
-    if service.isStopped { return context.close(promise: nil) }
     switch unwrapInboundIn(data) {
     case .head(let head): self.head = head
     case .body: break
     case .end:
       guard let head else { return }
       self.head = nil
-      answer(head, context)
-    }
-  }
-
-  private func answer(_ request: HTTPRequestHead, _ context: ChannelHandlerContext) {
-    let isReading = request.method == .GET || request.method == .HEAD
-    let path = request.uri.prefix { $0 != "?" }
-    guard isReading, path == "/health" else {
-      return send(isReading ? service.page(String(path)) : nil, for: request, context)
-    }
-    service.health(request.uri.dropFirst(path.count + 1).split(separator: "&")) { [self] in
-      send($0, for: request, context)
+      source(head.method.rawValue, head.uri) { [self] in send($0, for: head, context) }
     }
   }
 
   private func send(
-    _ page: EtcdService.Page?, for request: HTTPRequestHead, _ context: ChannelHandlerContext
+    _ page: EtcdPage, for request: HTTPRequestHead, _ context: ChannelHandlerContext
   ) {
-    let isReading = request.method == .GET || request.method == .HEAD
-    let body = ByteBuffer(
-      string: page?.body ?? "muster's datastore serves gRPC, and GET /version, /health, /metrics\n")
-    var headers = HTTPHeaders([
-      ("content-type", page?.type ?? "text/plain; charset=utf-8"),
-      ("content-length", "\(body.readableBytes)"),
-    ])
-    if !request.isKeepAlive { headers.add(name: "connection", value: "close") }
-    let status: HTTPResponseStatus =
-      page.map { $0.isHealthy ? .ok : .serviceUnavailable } ?? (isReading ? .notFound : .badRequest)
-    context.write(
-      wrapOutboundOut(.head(HTTPResponseHead(version: .http1_1, status: status, headers: headers))),
-      promise: nil)
+    let body = ByteBuffer(string: page.body)
+    var head = HTTPResponseHead(
+      version: .http1_1, status: page.status, headers: HTTPHeaders(page.headers))
+    if !request.isKeepAlive { head.headers.add(name: "connection", value: "close") }
+    context.write(wrapOutboundOut(.head(head)), promise: nil)
     if request.method != .HEAD {
       context.write(wrapOutboundOut(.body(.byteBuffer(body))), promise: nil)
     }
@@ -153,13 +149,28 @@ private final class HTTPPages: ChannelInboundHandler {
   }
 }
 
-extension EtcdService {
-  fileprivate struct Page {
-    var type: String
-    var body: String
-    var isHealthy = true
+/// An answer to a request that is no call.
+struct EtcdPage {
+  var type = "text/plain; charset=utf-8"
+  var body: String
+  var status = HTTPResponseStatus.ok
+
+  var headers: [(String, String)] {
+    [("content-type", type), ("content-length", "\(body.utf8.count)")]
   }
 
+  /// Returns the answer for HTTP/2.
+  func frames(for request: HPACKHeaders) -> [HTTP2Frame.FramePayload] {
+    let head = HPACKHeaders([(":status", "\(status.code)")] + headers)
+    if request.first(name: ":method") == "HEAD" {
+      return [.headers(.init(headers: head, endStream: true))]
+    }
+    let data = IOData.byteBuffer(ByteBuffer(string: body))
+    return [.headers(.init(headers: head)), .data(.init(data: data, endStream: true))]
+  }
+}
+
+extension EtcdService {
   /// Why this node serves no reads; nil if it does.
   private var unreadiness: String? {
     if backend.status.leader == 0 { return "no leader" }
@@ -168,12 +179,12 @@ extension EtcdService {
 
   /// Tells whether this node serves current reads, and takes writes.
   /// - Parameter query: etcd's `exclude=NOSPACE` and `serializable=true` each leave out a check.
-  fileprivate func health(_ query: [Substring], _ answer: @escaping (Page) -> Void) {
-    func page(_ reason: String?) -> Page {
-      Page(
+  private func health(_ query: [Substring], _ answer: @escaping (EtcdPage) -> Void) {
+    func page(_ reason: String?) -> EtcdPage {
+      EtcdPage(
         type: "application/json",
         body: #"{"health":"\#(reason == nil)","reason":"\#(reason ?? "")"}"#,
-        isHealthy: reason == nil)
+        status: reason == nil ? .ok : .serviceUnavailable)
     }
     if backend.status.leader == 0 { return answer(page("RAFT NO LEADER")) }
     if let unreadiness { return answer(page(unreadiness)) }
@@ -182,42 +193,24 @@ extension EtcdService {
     backend.confirm { answer(page($0 ? nil : "this node is behind")) }
   }
 
-  fileprivate func page(_ path: String) -> Page? {
-    switch path {
-    case "/version":
-      return Page(
-        type: "application/json",
-        body: #"{"etcdserver":"\#(Self.version)","etcdcluster":"3.6.0","storage":"3.6.0"}"#)
-    case "/livez": return Page(type: "text/plain; charset=utf-8", body: "ok\n")
-    case "/readyz":
-      return Page(
-        type: "text/plain; charset=utf-8", body: (unreadiness ?? "ok") + "\n",
-        isHealthy: unreadiness == nil)
-    case "/metrics":
-      return Page(type: MetricsPage.contentType, body: metrics)
-    default: return nil
+  /// Answers a request of HTTP.
+  func page(_ method: String, _ uri: String, _ answer: @escaping (EtcdPage) -> Void) {
+    let help = "muster's datastore serves gRPC, and GET /version, /health, /metrics\n"
+    guard method == "GET" || method == "HEAD" else {
+      return answer(EtcdPage(body: help, status: .badRequest))
     }
-  }
-
-  /// The metrics that dashboards for etcd show.
-  private var metrics: String {
-    let (status, header) = (backend.status, backend.header)
-    var page = MetricsPage()
-    page.add(
-      "etcd_server_has_leader", .gauge, "Whether a leader is known.", status.leader == 0 ? 0 : 1)
-    page.add(
-      "etcd_server_is_leader", .gauge, "Whether this member leads.",
-      status.leader == header.member ? 1 : 0)
-    page.add(
-      "etcd_debugging_mvcc_current_revision", .gauge, "The newest revision.", header.revision)
-    page.add(
-      "etcd_mvcc_db_total_size_in_bytes", .gauge, "The size of the file.", status.size.file)
-    page.add(
-      "etcd_mvcc_db_total_size_in_use_in_bytes", .gauge, "The part of the file in use.",
-      status.size.used)
-    page.add(
-      "etcd_server_proposals_applied_total", .gauge, "The last entry of the log that is applied.",
-      status.appliedIndex)
-    return page.text
+    let path = uri.prefix { $0 != "?" }
+    switch path {
+    case "/health": health(uri.dropFirst(path.count + 1).split(separator: "&"), answer)
+    case "/version":
+      let body = #"{"etcdserver":"\#(Self.version)","etcdcluster":"3.6.0","storage":"3.6.0"}"#
+      answer(EtcdPage(type: "application/json", body: body))
+    case "/livez": answer(EtcdPage(body: "ok\n"))
+    case "/readyz":
+      let refusal = unreadiness.map { EtcdPage(body: $0 + "\n", status: .serviceUnavailable) }
+      answer(refusal ?? EtcdPage(body: "ok\n"))
+    case "/metrics": answer(EtcdPage(type: MetricsPage.contentType, body: metrics))
+    default: answer(EtcdPage(body: help, status: .notFound))
+    }
   }
 }

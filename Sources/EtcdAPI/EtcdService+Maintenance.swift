@@ -9,6 +9,8 @@ extension EtcdService {
     var writer = ProtobufWriter()
     writer.add(backend.header)
     switch method {
+    case "Alarm" where try StoreRequest.numbers(message).0 == 1:
+      throw Self.unimplemented("the activation of alarms: they follow from its state")
     case "Status": addStatus(to: &writer)
     case "Alarm": try addAlarms(message, to: &writer)
     case "MemberList": addMembers(to: &writer)
@@ -23,8 +25,11 @@ extension EtcdService {
       guard backend.status.leader == backend.header.member else {
         throw GRPCStatus(9, "etcdserver: not leader")
       }
-      guard backend.transferLeadership(to: target) else {
-        throw GRPCStatus(9, "etcdserver: bad leader transferee")
+      // The membership's leader would take the leadership back at once.
+      guard target == backend.header.member else {
+        throw Self.unimplemented(
+          "move-leader: the cluster's leader leads it. To move both away from a node, use: "
+            + "muster maintenance enter NODE")
       }
     case "MemberAdd", "MemberRemove", "MemberUpdate", "MemberPromote":
       throw Self.unimplemented(

@@ -13,6 +13,7 @@ package final class EtcdService {
   let backend: any EtcdBackend
   let watches: WatchHub
   private(set) lazy var reads = Reads(self)
+  let calls = CallCounts()
   private var connections: [ObjectIdentifier: GRPCConnection] = [:]
 
   /// - Parameter progressInterval: Seconds after which a silent watch gets the current revision.
@@ -58,6 +59,8 @@ package final class EtcdService {
 
   /// Prepares a call for its messages.
   func begin(_ call: GRPCCall, on loop: any EventLoop) {
+    call.counts = calls.started(call.method)
+    if call.needsLeader, watches.lacksLeader { return call.finish(.noLeader) }
     switch call.method {
     case "/etcdserverpb.Watch/Watch": watches.begin(call, on: loop)
     case "/etcdserverpb.Lease/LeaseKeepAlive": beginKeepAlive(call)

@@ -9,6 +9,8 @@ final class GRPCCall {
   let method: String
   /// Whether the client wants the call to end when there is no leader.
   let needsLeader: Bool
+  /// The counters of its method; nil if that is unknown.
+  var counts: CallCounts.Method?
   /// Nil once the call has ended.
   private weak var connection: GRPCConnection?
   private var received = ByteBuffer()

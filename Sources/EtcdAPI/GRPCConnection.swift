@@ -20,9 +20,10 @@ final class GRPCConnection: ChannelInboundHandler {
 
   /// How much a client may send ahead, on the whole connection and for one call.
   private static let window = (connection: 8 << 20, call: 4 << 20)
+  private static let maxCalls = 20_000
 
   static let settings: HTTP2Settings = [
-    HTTP2Setting(parameter: .maxConcurrentStreams, value: 20_000),
+    HTTP2Setting(parameter: .maxConcurrentStreams, value: maxCalls),
     HTTP2Setting(parameter: .initialWindowSize, value: window.call),
     HTTP2Setting(parameter: .maxHeaderListSize, value: 64 << 10),
   ]
@@ -31,14 +32,9 @@ final class GRPCConnection: ChannelInboundHandler {
   static func http2Handler() -> NIOHTTP2Handler {
     var connection = NIOHTTP2Handler.ConnectionConfiguration()
     connection.initialSettings = settings
-    // gRPC's clients measure the connection with pings while they receive data.
-    connection.controlFrameRateLimit.maximumCount = 1_000
-    connection.controlFrameRateLimit.windowLength = .seconds(1)
-    var stream = NIOHTTP2Handler.StreamConfiguration()
-    stream.streamResetFrameRateLimit.maximumCount = 1_000
-    stream.streamResetFrameRateLimit.windowLength = .seconds(1)
-    return NIOHTTP2Handler(
-      mode: .server, connectionConfiguration: connection, streamConfiguration: stream)
+    // Headers wait while the socket is full, and each call has two.
+    connection.maximumBufferedControlFrames = 3 * maxCalls
+    return .grpc(.server, connection)
   }
 
   init(service: EtcdService, isLocal: Bool) {
@@ -67,16 +63,19 @@ final class GRPCConnection: ChannelInboundHandler {
   func handlerRemoved(context: ChannelHandlerContext) {
     self.context = nil
     service.closed(self)
-    let open = calls.values
-    calls = [:]
-    for call in open { call.ended() }
+    for stream in calls.keys { cancel(stream) }
   }
 
   func channelInactive(context: ChannelHandlerContext) {
-    let open = calls.values
-    calls = [:]
-    for call in open { call.ended() }
+    for stream in calls.keys { cancel(stream) }
     context.fireChannelInactive()
+  }
+
+  /// Ends a call whose client is gone.
+  private func cancel(_ stream: HTTP2StreamID) {
+    guard let call = calls.removeValue(forKey: stream) else { return }
+    call.counts?.ended(GRPCStatus(1, ""))
+    call.ended()
   }
 
   func errorCaught(context: ChannelHandlerContext, error: any Error) {
@@ -86,9 +85,7 @@ final class GRPCConnection: ChannelInboundHandler {
   }
 
   func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-    if let closed = event as? StreamClosedEvent {
-      calls.removeValue(forKey: closed.streamID)?.ended()
-    }
+    if let closed = event as? StreamClosedEvent { cancel(closed.streamID) }
     context.fireUserInboundEventTriggered(event)
   }
 
@@ -114,17 +111,28 @@ final class GRPCConnection: ChannelInboundHandler {
   private func begin(
     _ stream: HTTP2StreamID, _ frame: HTTP2Frame.FramePayload.Headers, _ loop: any EventLoop
   ) {
-    // Trailers of a request say nothing of interest.
-    guard calls[stream] == nil else { return }
-    let call = GRPCCall(
-      stream, method: frame.headers.first(name: ":path") ?? "",
-      needsLeader: frame.headers.first(name: "hasleader") == "true", connection: self)
-    calls[stream] = call
-    guard frame.headers.first(name: "content-type")?.hasPrefix("application/grpc") == true else {
-      return call.finish(GRPCStatus(3, "this port speaks gRPC"))
+    // Trailers of a request have no path, and only say that the client is done.
+    guard let path = frame.headers.first(name: ":path") else {
+      calls[stream]?.clientDone()
+      return
     }
+    let call = GRPCCall(
+      stream, method: path, needsLeader: frame.headers.first(name: "hasleader") == "true",
+      connection: self)
+    calls[stream] = call
+    guard frame.headers.isGRPC else { return sendPage(for: call, frame.headers) }
     service.begin(call, on: loop)
     if frame.endStream { call.clientDone() }
+  }
+
+  /// Answers a request of curl or Prometheus, which choose HTTP/2 where TLS offers it.
+  private func sendPage(for call: GRPCCall, _ request: HPACKHeaders) {
+    call.hasRequest = true
+    service.page(request.first(name: ":method") ?? "", call.method) { [self] page in
+      guard calls.removeValue(forKey: call.stream) != nil else { return }
+      call.ended()
+      for payload in page.frames(for: request) { write(payload, call.stream, nil) }
+    }
   }
 
   private func receive(_ bytes: inout ByteBuffer, _ stream: HTTP2StreamID, isLast: Bool) {
@@ -184,6 +192,7 @@ final class GRPCConnection: ChannelInboundHandler {
 
   func finish(_ call: GRPCCall, _ status: GRPCStatus, isFirst: Bool) {
     calls[call.stream] = nil
+    call.counts?.ended(status)
     let trailers = Self.trailers(status, isFirst: isFirst)
     write(.headers(.init(headers: trailers, endStream: true)), call.stream, nil)
   }
@@ -221,4 +230,24 @@ final class GRPCConnection: ChannelInboundHandler {
       self?.context?.flush()
     }
   }
+}
+
+extension NIOHTTP2Handler {
+  /// Returns a handler that lets its peer ping and cancel calls at any rate.
+  ///
+  /// grpc-go sends a ping whenever data arrives, and a busy client may cancel thousands of calls at
+  /// once. A limit would protect nothing, because every client may delete all objects.
+  static func grpc(_ mode: ParserMode, _ connection: ConnectionConfiguration) -> NIOHTTP2Handler {
+    var (connection, stream) = (connection, StreamConfiguration())
+    // The limits have no switch, and reserve memory for their count. So they count for no time.
+    connection.controlFrameRateLimit.windowLength = .nanoseconds(-1)
+    stream.streamResetFrameRateLimit.windowLength = .nanoseconds(-1)
+    return NIOHTTP2Handler(
+      mode: mode, connectionConfiguration: connection, streamConfiguration: stream)
+  }
+}
+
+extension HPACKHeaders {
+  /// Whether a request is a call, and does not ask for a page.
+  var isGRPC: Bool { first(name: "content-type")?.hasPrefix("application/grpc") == true }
 }

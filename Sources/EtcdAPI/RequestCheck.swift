@@ -16,10 +16,16 @@ enum RequestCheck {
   }
 
   static func check(_ transaction: Transaction) throws(GRPCStatus) {
-    let counts = [
-      transaction.conditions.count, transaction.success.count, transaction.failure.count,
-    ]
-    if counts.contains(where: { $0 > maxOperations }) { throw .tooManyOperations }
+    try checkForm(transaction, limit: maxOperations)
+    _ = try changedKeys(transaction.success)
+    _ = try changedKeys(transaction.failure)
+  }
+
+  /// - Parameter limit: The operations that the transactions around this one leave to it.
+  private static func checkForm(_ transaction: Transaction, limit: Int) throws(GRPCStatus) {
+    let count = max(
+      transaction.conditions.count, transaction.success.count, transaction.failure.count)
+    if count > limit { throw .tooManyOperations }
     if transaction.conditions.contains(where: { $0.keys.start.isEmpty }) { throw .emptyKey }
     for operations in [transaction.success, transaction.failure] {
       for operation in operations {
@@ -27,38 +33,35 @@ enum RequestCheck {
         case .range(let request): if request.keys.start.isEmpty { throw .emptyKey }
         case .put(let request): try check(request)
         case .delete(let request): try check(request)
-        case .transaction(let inner): try check(inner)
+        case .transaction(let inner): try checkForm(inner, limit: limit - count)
         }
       }
-      _ = try changedKeys(operations)
     }
   }
 
   /// Returns the keys and ranges that operations change. No key may be put twice, or put and
-  /// deleted, as the order would matter.
+  /// deleted. As in etcd, two deletions are exempt: that of a range without an end, and that in an
+  /// inner transaction, for the puts of the same or an earlier inner transaction.
   private static func changedKeys(
     _ operations: [Operation]
   ) throws(GRPCStatus) -> (puts: Set<Key>, deletions: [KeyRange]) {
     var puts: Set<Key> = []
     var deletions: [KeyRange] = []
-    for operation in operations {
-      switch operation {
-      case .range: break
-      case .put(let request):
-        guard puts.insert(request.key).inserted else { throw .duplicateKey }
-      case .delete(let request): deletions.append(request.keys)
-      case .transaction(let inner):
-        // Only one of the branches is carried out, so both may change the same keys.
-        let (success, failure) = (
-          try changedKeys(inner.success), try changedKeys(inner.failure)
-        )
-        let innerPuts = success.puts.union(failure.puts)
-        guard puts.isDisjoint(with: innerPuts) else { throw .duplicateKey }
-        puts.formUnion(innerPuts)
-        deletions += success.deletions + failure.deletions
+    func put(_ key: Key) throws(GRPCStatus) {
+      guard puts.insert(key).inserted, !deletions.contains(where: { $0.contains(key) }) else {
+        throw .duplicateKey
       }
     }
-    for keys in deletions where puts.contains(where: { keys.contains($0) }) { throw .duplicateKey }
+    for case .delete(let request) in operations where request.keys.end != nil {
+      deletions.append(request.keys)
+    }
+    for case .transaction(let inner) in operations {
+      // Only one of the branches is carried out, so both may change the same keys.
+      let (success, failure) = (try changedKeys(inner.success), try changedKeys(inner.failure))
+      for key in success.puts.union(failure.puts) { try put(key) }
+      deletions += success.deletions + failure.deletions
+    }
+    for case .put(let request) in operations { try put(request.key) }
     return (puts, deletions)
   }
 }

@@ -24,12 +24,14 @@ final class WatchHub {
   private var now = 0.0
   private var loop: (any EventLoop)?
   private var willCatchUp = false
+  /// Whether a client may still wait for the answer to its progress request.
+  var isProgressOwed = false
 
   /// A client that has not read so many bytes gets no further changes for now.
   private static let maxUnsent = 1 << 20
   /// The limits of one step of catching up, so that other clients need not wait long.
   private static let step = (records: 2_000, bytes: 1 << 20)
-  /// How long the leader may be away before the watches that need one end, in seconds.
+  /// How long the leader may be away before the calls that need one end, in seconds.
   private static let patience = 3.0
 
   init(backend: any EtcdBackend, progressInterval: Double) {
@@ -42,15 +44,18 @@ final class WatchHub {
     var watcher: Watcher
     let number: Int64
     let wantsProgress: Bool
+    let wantsFragments: Bool
     unowned let stream: WatchStream
     var lastSent: Double
 
     init(
-      _ watcher: Watcher, number: Int64, wantsProgress: Bool, stream: WatchStream, at now: Double
+      _ watcher: Watcher, number: Int64, wantsProgress: Bool, wantsFragments: Bool,
+      stream: WatchStream, at now: Double
     ) {
       self.watcher = watcher
       self.number = number
       self.wantsProgress = wantsProgress
+      self.wantsFragments = wantsFragments
       self.stream = stream
       lastSent = now
     }
@@ -61,13 +66,14 @@ final class WatchHub {
     if isLoading { return call.finish(.loading) }
     let stream = WatchStream(call: call, hub: self)
     streams[ObjectIdentifier(call)] = stream
-    call.onMessage = { [unowned self, stream] message in
+    // The watches go on after the client's last message.
+    call.willAnswer()
+    call.onMessage = { [stream] message in
       do {
         try stream.receive(message)
       } catch {
         call.finish((error as? GRPCStatus) ?? GRPCStatus(3, "\(error)"))
       }
-      _ = self
     }
     call.onDrained = { [unowned self] in catchUpSoon() }
     call.onEnd = { [unowned self, stream, key = ObjectIdentifier(call)] in
@@ -79,11 +85,12 @@ final class WatchHub {
 
   func add(
     _ watcher: (Watcher.ID) -> Watcher, number: Int64, wantsProgress: Bool,
-    stream: WatchStream
+    wantsFragments: Bool, stream: WatchStream
   ) -> Watch {
     lastID += 1
     let watch = Watch(
-      watcher(lastID), number: number, wantsProgress: wantsProgress, stream: stream, at: now)
+      watcher(lastID), number: number, wantsProgress: wantsProgress,
+      wantsFragments: wantsFragments, stream: stream, at: now)
     watches[lastID] = watch
     if watch.watcher.next > publishedRevision {
       live.insert(lastID, watch.watcher.keys)
@@ -106,7 +113,16 @@ final class WatchHub {
   var count: Int { watches.count }
 
   /// Whether the watch has got everything that is published.
-  func isLive(_ watch: Watch) -> Bool { !behindIDs.contains(watch.watcher.id) }
+  private func isLive(_ watch: Watch) -> Bool { !behindIDs.contains(watch.watcher.id) }
+
+  /// Whether the watch may be told the published revision as its progress. Its client resumes after
+  /// that revision, which must not lie before the watch's start.
+  func isCurrent(_ watch: Watch) -> Bool {
+    isLive(watch) && watch.watcher.next <= publishedRevision + 1
+  }
+
+  /// Whether the leader has been away for longer than an election takes.
+  var lacksLeader: Bool { backend.secondsWithoutLeader > Self.patience }
 
   var publishedRevision: Revision {
     if published == nil { published = backend.header.revision }
@@ -136,8 +152,8 @@ final class WatchHub {
       for stream in streams.values { stream.call.finish(.loading) }
       return
     }
-    let compacted = (try? backend.withStore { $0.compacted }) ?? 0
-    guard revision > before, before + 1 >= compacted else {
+    let hasChanges = (try? backend.withStore { $0.hasChanges(from: before + 1) }) ?? false
+    guard revision > before, hasChanges else {
       // The state was replaced by another node's, which may lack some of the changes.
       for watch in watches.values where isLive(watch) {
         live.remove(watch.watcher.id, watch.watcher.keys)
@@ -145,7 +161,7 @@ final class WatchHub {
       }
       return
     }
-    let batches = collect(from: before + 1, through: revision, live, maxRecords: .max)
+    let batches = collect(from: before + 1, through: revision, isLive: true)
     for (id, batch) in batches.events {
       guard let watch = watches[id] else { continue }
       if watch.stream.call.unsent > Self.maxUnsent {
@@ -155,6 +171,9 @@ final class WatchHub {
         send(batch, to: watch)
       }
     }
+    guard isProgressOwed else { return }
+    isProgressOwed = false
+    for stream in streams.values { stream.answerProgress() }
   }
 
   private func fallBehind(_ watch: Watch, from revision: Revision) {
@@ -166,19 +185,36 @@ final class WatchHub {
 
   private func send(_ events: [[UInt8]], to watch: Watch) {
     watch.lastSent = now
-    var response = ProtobufWriter()
-    response.reserveCapacity(events.reduce(64) { $0 + $1.count + 8 })
-    response.add(header)
-    response.add(2, watch.number)
-    for event in events { response.addMessage(11, encoded: event[...]) }
-    watch.stream.call.send(response.bytes)
+    var rest = events[...]
+    repeat {
+      let part = watch.wantsFragments ? Self.fragment(of: rest) : rest
+      rest = rest.dropFirst(part.count)
+      var response = ProtobufWriter()
+      response.reserveCapacity(part.reduce(64) { $0 + $1.count + 8 })
+      response.add(header)
+      response.add(2, watch.number)
+      response.add(7, !rest.isEmpty)
+      for event in part { response.addMessage(11, encoded: event[...]) }
+      watch.stream.call.send(response.bytes)
+    } while !rest.isEmpty
+  }
+
+  /// Returns the first events that fit into the size of a request, and at least one.
+  private static func fragment(of events: ArraySlice<[UInt8]>) -> ArraySlice<[UInt8]> {
+    var size = 64
+    let fitting = events.prefix { event in
+      size += event.count + 8
+      return size <= EtcdService.maxRequestBytes
+    }
+    return events.prefix(max(1, fitting.count))
   }
 
   /// Returns the encoded events of each watch, which share their memory, and the last revision that
   /// was read.
   private func collect(
-    from first: Revision, through last: Revision, _ index: WatcherIndex, maxRecords: Int
+    from first: Revision, through last: Revision, isLive: Bool
   ) -> (events: [Watcher.ID: [[UInt8]]], through: Revision) {
+    let (index, maxRecords) = isLive ? (live, Int.max) : (behind, Self.step.records)
     var events: [Watcher.ID: [[UInt8]]] = [:]
     var (through, records, bytes) = (first - 1, 0, 0)
     var deleted: [Watcher.ID: (revision: Revision, bytes: Int)] = [:]
@@ -189,7 +225,7 @@ final class WatchHub {
           guard revision <= last else { return false }
           if revision > through {
             // A revision is sent as a whole.
-            if records >= maxRecords || maxRecords < .max && bytes > Self.step.bytes {
+            if records >= maxRecords || !isLive && bytes > Self.step.bytes {
               return false
             }
             through = revision
@@ -202,7 +238,7 @@ final class WatchHub {
               watcher.wants(fields)
             else { return }
             let event = encoded.bytes(withPrevious: watcher.wantsPrevious) {
-              try? store.previous(of: fields)
+              try? store.value(before: fields, evenIfCompacted: isLive)
             }
             bytes += event.count
             events[id, default: []].append(event)
@@ -250,8 +286,7 @@ final class WatchHub {
     // Those that are ahead of the others wait for them.
     ready.sort { ($0.watcher.next, $0.watcher.id) < ($1.watcher.next, $1.watcher.id) }
     guard let first = ready.first?.watcher.next else { return }
-    let (events, through) = collect(
-      from: first, through: revision, behind, maxRecords: Self.step.records)
+    let (events, through) = collect(from: first, through: revision, isLive: false)
     var streams: [ObjectIdentifier: WatchStream] = [:]
     for watch in ready where watches[watch.watcher.id] != nil {
       let id = watch.watcher.id
@@ -275,13 +310,35 @@ final class WatchHub {
 
   func tick(at seconds: Double) {
     now = seconds
-    if backend.secondsWithoutLeader > Self.patience {
+    if lacksLeader {
       for stream in streams.values where stream.call.needsLeader { stream.call.finish(.noLeader) }
     }
     for watch in watches.values
-    where watch.wantsProgress && now - watch.lastSent >= progressInterval && isLive(watch) {
+    where watch.wantsProgress && now - watch.lastSent >= progressInterval && isCurrent(watch) {
       send([], to: watch)
     }
+  }
+}
+
+extension Store {
+  /// Whether all changes from a revision on can be read. A compaction removes none that are still
+  /// in memory, but a loaded copy has replaced them.
+  fileprivate func hasChanges(from revision: Revision) -> Bool {
+    if revision >= compacted { return true }
+    var copied = self
+    let unflushed = copied.takeFlush()
+    return !unflushed.replacesAll
+      && unflushed.records.first?.id ?? RecordID(.max) <= RecordID(revision)
+  }
+
+  /// Returns the value that a key had before the revision of a change.
+  fileprivate func value(before change: RecordFields, evenIfCompacted: Bool) throws -> Record? {
+    var fields = change
+    if evenIfCompacted { fields.id = RecordID(compacted + 1) }
+    guard let record = try previous(of: fields) else { return nil }
+    if record.id.revision < change.id.revision { return record }
+    // One transaction has put the key and then deleted it.
+    return try value(before: record.fields, evenIfCompacted: evenIfCompacted)
   }
 }
 

@@ -39,29 +39,37 @@ final class WatchStream {
 
   private func create(_ request: WatchRequest) {
     var number = request.number
+    if let reason = request.refusal { return refuse(because: reason) }
     if number == 0 {
       while watches[nextNumber] != nil { nextNumber += 1 }
       number = nextNumber
       nextNumber += 1
     } else if watches[number] != nil {
-      return send { writer in
-        writer.add(2, number)
-        writer.add(3, true)
-        writer.add(4, true)
-        writer.add(6, "mvcc: duplicate watch ID provided on the WatchStream")
-      }
+      return refuse(because: "mvcc: duplicate watch ID provided on the WatchStream")
     }
     send { writer in
       writer.add(2, number)
       writer.add(3, true)
     }
-    let start = request.start == 0 ? hub.publishedRevision + 1 : request.start
+    let start = request.start == 0 ? hub.publishedRevision + 1 : Revision(request.start)
     watches[number] = hub.add(
       { id in
         Watcher(
           id: id, keys: request.keys, from: start, wantsPrevious: request.wantsPrevious,
           omitsPuts: request.omitsPuts, omitsDeletions: request.omitsDeletions)
-      }, number: number, wantsProgress: request.wantsProgress, stream: self)
+      }, number: number, wantsProgress: request.wantsProgress,
+      wantsFragments: request.wantsFragments, stream: self)
+  }
+
+  /// Answers a request without creating a watch. The answer names none, or the client would take
+  /// it for the end of one that exists.
+  private func refuse(because reason: String) {
+    send { writer in
+      writer.add(2, -1 as Int64)
+      writer.add(3, true)
+      writer.add(4, true)
+      writer.add(6, reason)
+    }
   }
 
   /// Tells the client that the changes it still needs are compacted.
@@ -80,7 +88,11 @@ final class WatchStream {
   /// Sends the current revision if the client waits for it and all its watches have got everything
   /// up to there.
   func answerProgress() {
-    guard owesProgress, watches.values.allSatisfy(hub.isLive) else { return }
+    guard owesProgress else { return }
+    guard watches.values.allSatisfy(hub.isCurrent) else {
+      hub.isProgressOwed = true
+      return
+    }
     owesProgress = false
     send { $0.add(2, -1 as Int64) }
   }
@@ -96,12 +108,19 @@ final class WatchStream {
 /// etcd's `WatchCreateRequest`.
 private struct WatchRequest {
   var keys = KeyRange([0])
-  var start: Revision = 0
+  var start: Int64 = 0
   var number: Int64 = 0
   var wantsProgress = false
   var wantsPrevious = false
   var omitsPuts = false
   var omitsDeletions = false
+  var wantsFragments = false
+
+  /// Why no watch can be created; nil if one can.
+  var refusal: String? {
+    if start < 0 { return GRPCStatus.compacted.message }
+    return keys.contains(keys.start) ? nil : "mvcc: watcher range is empty"
+  }
 
   init(message: ArraySlice<UInt8>) throws(MalformedMessage) {
     var (key, end): (Key, Key) = ([], [])
@@ -110,7 +129,7 @@ private struct WatchRequest {
       switch field.number {
       case 1: key = try field.value.array
       case 2: end = try field.value.array
-      case 3: start = Revision(max(0, try field.value.signed))
+      case 3: start = try field.value.signed
       case 4: wantsProgress = try field.value.bool
       case 5:
         // One number, or several in one field.
@@ -122,6 +141,7 @@ private struct WatchRequest {
         omitsDeletions = omitsDeletions || filters.contains(1)
       case 6: wantsPrevious = try field.value.bool
       case 7: number = try field.value.signed
+      case 8: wantsFragments = try field.value.bool
       default: break
       }
     }

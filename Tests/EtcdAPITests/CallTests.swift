@@ -69,13 +69,14 @@ extension DatastoreAPI {
       }
     }
 
-    @Test(
-      "As many pings as a client sends in an hour, one every 10 s, are answered without a pause")
+    /// grpc-go pings whenever data arrives.
+    @Test("A connection stays open, however fast its client pings and cancels calls")
     func pings() async throws {
       try await withDatastore { datastore, _ in
         let watch = try await WatchCall(datastore.socket, .create("a"))
         #expect(try await watch.lines(1) == ["0 created"])
-        for _ in 0..<360 { try await watch.call.ping() }
+        try await watch.call.ping(count: 3_000)
+        watch.call.cancelCalls(count: 1_500)
         watch.send(.askForProgress)
         #expect(try await watch.lines(1) == ["-1 progress 1"])
       }

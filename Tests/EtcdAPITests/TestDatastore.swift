@@ -33,7 +33,7 @@ final class TestDatastore: Sendable {
   var loop: any EventLoop { node.eventLoop }
   var socket: String { folder + "/socket" }
 
-  init() async throws {
+  init(_ configure: @escaping @Sendable (inout DatastoreOptions) -> Void) async throws {
     let folder = NSTemporaryDirectory() + "/etcd-api-tests-" + UUID().uuidString
     let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     let (loop, clock) = (group.next(), clock)
@@ -46,7 +46,8 @@ final class TestDatastore: Sendable {
       clock: { clock.now() }, logger: Logger(label: "") { _ in SwiftLogNoOpLogHandler() })
     node = try await loop.submit {
       let founders = DatastoreRoles(index: 1, voters: [1], learners: [])
-      let options = DatastoreOptions(cluster: 1, node: 1, directory: folder, founders: founders)
+      var options = DatastoreOptions(cluster: 1, node: 1, directory: folder, founders: founders)
+      configure(&options)
       return NIOLoopBound(try DatastoreNode(options, host: host, on: loop), eventLoop: loop)
     }.get()
     self.folder = folder
@@ -111,9 +112,10 @@ final class TestDatastore: Sendable {
 
 /// Runs a test with a new datastore and a client of it.
 func withDatastore(
+  options configure: @escaping @Sendable (inout DatastoreOptions) -> Void = { _ in },
   _ body: (TestDatastore, DatastoreClient) async throws -> Void
 ) async throws {
-  let datastore = try await TestDatastore()
+  let datastore = try await TestDatastore(configure)
   do {
     try await body(datastore, DatastoreClient(datastore.socket))
   } catch {

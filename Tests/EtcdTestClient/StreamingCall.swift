@@ -13,8 +13,10 @@ package final class StreamingCall: Sendable {
   private let messages: AsyncThrowingStream<[UInt8], any Error>
 
   /// Connects to a node's socket and begins the call.
-  /// - Parameter method: Like `/etcdserverpb.Watch/Watch`.
-  package init(_ method: String, on socket: String) async throws {
+  /// - Parameters:
+  ///   - method: Like `/etcdserverpb.Watch/Watch`.
+  ///   - needsLeader: Whether the call shall end if there is no leader.
+  package init(_ method: String, on socket: String, needsLeader: Bool = false) async throws {
     let (messages, received) = AsyncThrowingStream<[UInt8], any Error>.makeStream()
     let channel = try await ClientBootstrap(group: .singletonMultiThreadedEventLoopGroup)
       .channelInitializer { channel in
@@ -27,7 +29,7 @@ package final class StreamingCall: Sendable {
       .connect(unixDomainSocketPath: socket).get()
     frames = try await channel.eventLoop.submit {
       let frames = try channel.pipeline.syncOperations.handler(type: CallFrames.self)
-      frames.begin(method)
+      frames.begin(method, needsLeader: needsLeader)
       return NIOLoopBound(frames, eventLoop: channel.eventLoop)
     }.get()
     self.channel = channel
@@ -53,9 +55,22 @@ package final class StreamingCall: Sendable {
     }.get()
   }
 
-  /// Sends a ping, and waits for its answer.
-  package func ping() async throws {
-    try await channel.eventLoop.flatSubmit { [frames] in frames.value.ping() }.get()
+  /// Tells the server that no further message follows.
+  package func endSending() {
+    channel.eventLoop.execute { [frames] in frames.value.endSending() }
+  }
+
+  /// Sends pings at once, and waits for their answers.
+  package func ping(count: Int = 1) async throws {
+    try await channel.eventLoop.flatSubmit { [frames] in
+      EventLoopFuture.andAllSucceed(
+        (0..<count).map { _ in frames.value.ping() }, on: frames.eventLoop)
+    }.get()
+  }
+
+  /// Begins further calls on this connection, and cancels each at once.
+  package func cancelCalls(count: Int) {
+    channel.eventLoop.execute { [frames] in frames.value.cancelCalls(count: count) }
   }
 
   package func close() async { try? await channel.close() }
@@ -121,12 +136,22 @@ private final class CallFrames: ChannelInboundHandler {
       wrapOutboundOut(HTTP2Frame(streamID: stream, payload: payload)), promise: nil)
   }
 
-  func begin(_ method: String) {
+  func begin(_ method: String, needsLeader: Bool, _ stream: HTTP2StreamID = CallFrames.stream) {
     let headers: HPACKHeaders = [
       ":method": "POST", ":scheme": "http", ":path": method, ":authority": "localhost",
-      "content-type": "application/grpc", "te": "trailers",
+      "content-type": "application/grpc", "te": "trailers", "hasleader": "\(needsLeader)",
     ]
-    write(.headers(.init(headers: headers)))
+    write(.headers(.init(headers: headers)), stream)
+  }
+
+  func endSending() { write(.data(.init(data: .byteBuffer(ByteBuffer()), endStream: true))) }
+
+  func cancelCalls(count: Int) {
+    for number in 1...count {
+      let stream = HTTP2StreamID(2 * number + 1)
+      begin("/etcdserverpb.KV/Range", needsLeader: false, stream)
+      write(.rstStream(.cancel), stream)
+    }
   }
 
   func send(_ messages: [[UInt8]]) {

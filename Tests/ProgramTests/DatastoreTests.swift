@@ -147,6 +147,13 @@ extension Program {
         }
         #expect(early?.code == 14 && early?.message.contains("n2 does not") == true)
         #expect(try await n1.succeed("datastore", "status").contains("n2 does not"))
+        for version in ["--http1.1", "--http2-prior-knowledge"] {
+          let words = [
+            "-sw", "%{http_code}", "--unix-socket", n1.data + "/datastore.sock", version,
+          ]
+          let page = try await Tool("curl", words + ["http://localhost/health"], n1.folder).result()
+          #expect(page.out.contains("n2 does not") && page.out.hasSuffix("503"), "\(page)")
+        }
         try await n2.start()
         try await eventually("a client that goes on asking is served") {
           (try? await Client(n1).put("/registry/a", "1")) != nil

@@ -1,5 +1,8 @@
 // Runs the real etcdctl against the datastore.
 
+import Datastore
+import EtcdAPI
+import EtcdTestClient
 import Foundation
 import Testing
 
@@ -48,6 +51,15 @@ private struct Etcdctl {
       .result()
     try #require(outcome.code == 0, "etcdctl txn: \(outcome)")
     return outcome.out.split(separator: "\n").map(String.init)
+  }
+}
+
+extension Node {
+  /// Returns the sum of the values on the datastore's page of metrics whose lines begin so.
+  fileprivate func etcdMetric(_ start: String) async throws -> Double {
+    let words = ["--silent", "--unix-socket", data + "/datastore.sock", "http://localhost/metrics"]
+    let lines = try await Tool("curl", words, folder).result().lines.filter { $0.hasPrefix(start) }
+    return lines.compactMap { $0.split(separator: " ").last.flatMap { Double($0) } }.reduce(0, +)
   }
 }
 
@@ -109,7 +121,84 @@ extension Program {
       }
     }
 
-    @Test("Members, their health, their data, and a change of leader")
+    @Test("Locks work, and an alarm that would have no effect is refused")
+    func locks() async throws {
+      try await withSandbox { sandbox in
+        let node = try await sandbox.startNode("n1")
+        let etcdctl = try Etcdctl([node])
+        #expect(try await etcdctl("lock", "a", "echo", "held") == ["held"])
+        let client = try await DatastoreClient(node.data + "/datastore.sock")
+        let refusal = await #expect(throws: GRPCStatus.self) {
+          try await client.call("Maintenance/Alarm") { request in
+            for field in [1, 3] as [UInt64] { request.add(field, true) }
+          }
+        }
+        #expect(refusal?.code == 12)
+        #expect(try await etcdctl("alarm", "list") == [])
+      }
+    }
+
+    /// etcdctl waits for each watch before it asks for the next, and grpc-go pings after each
+    /// answer. It would replace a closed connection without a word, and begin another call.
+    @Test("A busy client keeps its connection")
+    func busyClient() async throws {
+      try await withSandbox { sandbox in
+        let node = try await sandbox.startNode("n1")
+        let etcdctl = try Etcdctl([node])
+        #expect(try await etcdctl("put", "last", "1") == ["OK"])
+        // etcdctl ends with its input. A pipe that it holds open itself has no end.
+        let script = """
+          mkfifo ~/input && exec <>~/input
+          { seq -f "watch k%g" 2000; echo watch last --rev 2; } >~/input
+          exec "$0" "$@" watch -i
+          """
+        let watch = try Tool(
+          "bash", ["-c", script, etcdctl.program] + etcdctl.options, node.folder)
+        try await eventually("the last watch has its change", within: .seconds(120)) {
+          watch.lines == ["PUT", "last", "1"]
+        }
+        #expect(try await node.etcdMetric(#"grpc_server_started_total{grpc_method="Watch""#) == 1)
+        watch.end()
+        try await eventually("the call counts as cancelled") {
+          try await node.etcdMetric(
+            #"grpc_server_handled_total{grpc_code="Canceled",grpc_method="Watch""#) == 1
+        }
+      }
+    }
+
+    @Test("The printed address serves etcdctl, and pages with both versions of HTTP")
+    func secondAddress() async throws {
+      try await withSandbox { sandbox in
+        let (node, url) = (sandbox.addNode("n1"), "https://\(Sandbox.makeAddress()):2379")
+        node.flags = ["--datastore-api", url]
+        try await node.start()
+        let folder = sandbox.folder.path + "/client"
+        let printed = try await node.succeed("datastore", "credentials", folder)
+        #expect(printed.hasPrefix("--etcd-servers=\(url)\n"))
+        let files = ["--cacert", "ca.crt", "--cert", "client.crt", "--key", "client.key"].map {
+          $0.hasPrefix("--") ? $0 : "\(folder)/\($0)"
+        }
+        let put = try await Tool(
+          try #require(Etcdctl.program), files + ["--endpoints", url, "put", "a", "1"], node.folder
+        ).result()
+        try #require(put.out == "OK\n", "\(put)")
+        let pages = [
+          ("version", "etcdserver", 200), ("health", #""health":"true""#, 200),
+          ("metrics", "etcd_server_has_leader 1", 200), ("other", "GET /version", 404),
+        ]
+        for version in ["1.1", "2"] {
+          for (path, text, code) in pages {
+            let words = [
+              "--http" + version, "-sSw", "%{http_version} %{http_code}", "\(url)/\(path)",
+            ]
+            let page = try await Tool("curl", files + words, node.folder).result()
+            #expect(page.out.contains(text) && page.out.hasSuffix("\(version) \(code)"), "\(page)")
+          }
+        }
+      }
+    }
+
+    @Test("Members, their health, their data, and the metrics of a change of leader")
     func members() async throws {
       try await withSandbox { sandbox in
         let nodes = try await sandbox.startCluster(3)
@@ -127,17 +216,43 @@ extension Program {
           return outcome.code == 0 && hashes.count == 3 && Set(hashes).count == 1
         }
 
+        var (leader, other): (Node?, [String]) = (nil, [])
         // The datastore may just move the leader by itself.
-        try await eventually("another node leads") {
+        try await eventually("move-leader says what to use instead") {
           let status = try await etcdctl("endpoint", "status").map {
             $0.components(separatedBy: ", ")
           }
-          guard let leader = status.first(where: { $0[4] == "true" })?[1],
-            let other = status.first(where: { $0[4] == "false" })?[1]
-          else { return false }
-          let outcome = try await etcdctl.run(["move-leader", other])
-          return outcome.out == "Leadership transferred from \(leader) to \(other)\n"
+          leader = zip(nodes, status).first { $1[4] == "true" }?.0
+          other = status.filter { $0[4] == "false" }.map { $0[1] }
+          let outcome = try await etcdctl.run(["move-leader", other[0]])
+          try #require(outcome.code != 0, "\(outcome)")
+          return leader != nil && outcome.err.contains("muster maintenance enter")
         }
+        try await checkMetrics(nodes, leader: try #require(leader), followers: other)
+      }
+    }
+
+    /// - Parameter followers: Their ids.
+    private func checkMetrics(_ nodes: [Node], leader: Node, followers: [String]) async throws {
+      let others = nodes.filter { $0 !== leader }
+      let (node, etcdctl) = (others[0], try Etcdctl([others[0]]))
+      let handled = #"grpc_server_handled_total{grpc_code="OutOfRange",grpc_method="Range""#
+      #expect(try await etcdctl.run(["get", "a", "--rev", "9"]).code == 1)
+      #expect(try await node.etcdMetric(handled) == 1)
+      #expect(try await node.etcdMetric("etcd_server_quota_backend_bytes ") == Double(2 << 30))
+      #expect(try await node.etcdMetric("etcd_disk_wal_fsync_duration_seconds_count") > 0)
+      try await eventually("the leader has timed a heartbeat") {
+        _ = try await etcdctl("get", "a")
+        return try await leader.etcdMetric(
+          #"etcd_network_peer_round_trip_time_seconds_count{To="\#(followers[0])"}"#) > 0
+      }
+      let changes = try await node.etcdMetric("etcd_server_leader_changes_seen_total")
+      leader.kill()
+      try await eventually("the change of leader and the lost member are counted") {
+        var failures = 0.0
+        for node in others { failures += try await node.etcdMetric("etcd_network_peer_sent_fail") }
+        return try await node.etcdMetric("etcd_server_leader_changes_seen_total") > changes
+          && failures > 0
       }
     }
   }

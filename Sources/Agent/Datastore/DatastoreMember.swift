@@ -105,6 +105,10 @@ final class DatastoreMember: Sendable {
     loop.execute { self.state.value.node?.linkClosed(peer.rawValue) }
   }
 
+  func dropped(frames count: Int, to peer: UInt64) {
+    loop.execute { self.state.value.node?.dropped(frames: count, to: peer) }
+  }
+
   // MARK: Starting
 
   private func startIfFounded() {
@@ -200,9 +204,17 @@ final class DatastoreMember: Sendable {
       EtcdMember(
         id: entry.id.rawValue, name: entry.name,
         peerURL: entry.datastore.map { "https://\($0)" } ?? "",
-        clientURL: entry.datastore.flatMap { context.settings.datastoreAPI?.url(on: $0.host) },
+        clientURL: clientURL(of: entry.id, at: entry.datastore?.host),
         isLearner: roles?.voters.contains(entry.id.rawValue) != true)
     }
+  }
+
+  /// Returns where a node serves clients. If this node serves on its own address or on all, the
+  /// others are taken to do the same. Otherwise their addresses are unknown.
+  private func clientURL(of node: NodeID, at host: Host?) -> String? {
+    guard let api = context.settings.datastoreAPI else { return nil }
+    if api.host == context.settings.address || api.host.isUnspecified { return host.map(api.url) }
+    return node == context.file.nodeID ? api.description : nil
   }
 
   // MARK: Clients

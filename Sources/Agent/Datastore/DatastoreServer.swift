@@ -32,7 +32,7 @@ final class DatastoreServer: Sendable {
     }
     guard let address = settings.datastoreAPI else { return DatastoreServer(channels) }
     do {
-      let tls = try address.isPlain ? nil : tls(settings)
+      let tls = try address.isPlain ? nil : tls(settings, on: address.host)
       channels.append(
         try await bootstrap(member, tls: tls)
           .childChannelOption(.tcpOption(.tcp_nodelay), value: 1).bind(
@@ -70,9 +70,9 @@ final class DatastoreServer: Sendable {
   }
 
   /// Returns TLS settings that admit clients with a certificate of the datastore's authority.
-  private static func tls(_ settings: Settings) throws -> NIOSSLContext {
+  private static func tls(_ settings: Settings, on host: Host) throws -> NIOSSLContext {
     let authority = try KubernetesFiles(settings.dataDirectory).authority().datastoreAuthority()
-    let addresses = Set([settings.address, settings.listen] + settings.extraAddresses)
+    let addresses = Set([settings.address, settings.listen, host] + settings.extraAddresses)
     let issued = try authority.issueServer(
       addresses: addresses.map(\.description).sorted(), commonName: "muster-datastore")
     var configuration = TLSConfiguration.makeServerConfiguration(

@@ -338,7 +338,7 @@ final class ControlPlane: Sendable {
         case .notAdmitted(let from, let reason):
           logger.debug("turned away a connection from \(from): \(describe(reason))")
           appliedState.noteRejectedConnection()
-        case .dropped: break
+        case .dropped(let peer, let count): datastore.dropped(frames: count, to: peer)
         }
       })
   }
