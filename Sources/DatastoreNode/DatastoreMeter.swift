@@ -71,7 +71,7 @@ extension DatastoreNode {
 
   package var measurements: EtcdMeasurements {
     var measured = meter.measured
-    measured.sizeLimit = options.sizeLimit
+    measured.sizeLimit = sizeLimit
     measured.syncs = appender?.syncs ?? Histogram()
     measured.flushes = meter.flushes.histogram.withLock { $0 }
     return measured

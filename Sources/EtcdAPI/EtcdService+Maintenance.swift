@@ -9,8 +9,6 @@ extension EtcdService {
     var writer = ProtobufWriter()
     writer.add(backend.header)
     switch method {
-    case "Alarm" where try StoreRequest.numbers(message).0 == 1:
-      throw Self.unimplemented("the activation of alarms: they follow from its state")
     case "Status": addStatus(to: &writer)
     case "Alarm": try addAlarms(message, to: &writer)
     case "MemberList": addMembers(to: &writer)
