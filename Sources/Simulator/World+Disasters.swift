@@ -72,6 +72,11 @@ extension World {
   /// Runs `muster recover` on some node, and does as it says.
   /// - Returns: Why the operator has to try again; nil if the disaster is over.
   private func tryRecovery(_ objects: DatastoreWorld) -> String? {
+    if let backup, nodes.allSatisfy({ $0.isGone || !truth.isControlPlaneMember($0.id) }) {
+      // The last survivor was departing.
+      restore(backup, objects)
+      return nil
+    }
     guard let own = objects.dice.pick(runningMembers), let (plan, tail) = planRecovery(on: own)
     else { return "no member runs" }
     guard own.writing.isEmpty, objects.nodes[own.index].jobs.isEmpty else { return "a disk writes" }

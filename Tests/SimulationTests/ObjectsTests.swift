@@ -11,9 +11,9 @@ import Testing
 
   /// A bug, the first seed to try, and the invariant that the bug breaks.
   static let cases: [(DatastoreBug, Int, Invariant)] = [
-    (.forgetsPromises, 2, .objects), (.comparesNothing, 2, .objects),
-    (.endsOnFullDisk, 1, .liveness), (.hidesFullDisk, 87, .availability),
-    (.trustsShortLog, 2, .objects), (.recoversOnAnyNode, 3, .objects),
+    (.forgetsPromises, 18, .objects), (.comparesNothing, 8, .objects),
+    (.endsOnFullDisk, 1, .liveness), (.hidesFullDisk, 112, .availability),
+    (.trustsShortLog, 18, .objects), (.recoversOnAnyNode, 9, .objects),
     (.reusesRevisions, 3, .objects),
   ]
 
