@@ -273,12 +273,13 @@ final class WatchHub {
 
   private func catchUp() {
     let revision = publishedRevision
-    let compacted = (try? backend.withStore { $0.compacted }) ?? 0
+    let (compacted, oldest) =
+      (try? backend.withStore { ($0.compacted, try $0.oldestChange()) }) ?? (0, 0)
     var ready: [Watch] = []
     for id in behindIDs {
       guard let watch = watches[id], watch.stream.call.unsent <= Self.maxUnsent else { continue }
-      if watch.watcher.next < compacted {
-        watch.stream.cancel(watch, compacted: compacted)
+      if watch.watcher.next < oldest {
+        watch.stream.cancel(watch, compacted: watch.watcher.next < compacted ? compacted : oldest)
       } else {
         ready.append(watch)
       }
@@ -321,6 +322,17 @@ final class WatchHub {
 }
 
 extension Store {
+  /// Returns the first revision at which a watch can begin. A loaded copy may be compacted at a
+  /// revision that has no records, although all objects changed with it.
+  fileprivate func oldestChange() throws -> Revision {
+    var first: Revision?
+    try forEachRecord(from: RecordID(compacted)) { fields, _, _ in
+      first = fields.id.revision
+      return false
+    }
+    return compacted <= 1 || first == compacted ? compacted : compacted + 1
+  }
+
   /// Whether all changes from a revision on can be read. A compaction removes none that are still
   /// in memory, but a loaded copy has replaced them.
   fileprivate func hasChanges(from revision: Revision) -> Bool {

@@ -123,6 +123,21 @@ extension DatastoreAPI {
       }
     }
 
+    @Test("A watch that resumes after an import of older objects ends as compacted")
+    func afterImport() async throws {
+      try await withDatastore { datastore, client in
+        for value in ["2", "3"] { try await client.put("a", value) }
+        var copy = LoadRequest(copy: 2)
+        (copy.isFirst, copy.replacesKeys, copy.revision) = (true, true, 1)
+        let loader = try await EtcdClient.connect(to: .socket(path: datastore.socket))
+        _ = try await loader.call("/muster.Datastore/Load", copy.encoded())
+        await loader.close()
+        try await client.put("b")
+        let watch = try await WatchCall(datastore.socket, .create(from: 4))
+        #expect(try await watch.lines(2).last?.hasPrefix("0 cancelled below 5") == true)
+      }
+    }
+
     // MARK: Progress
 
     @Test("A progress notification never overtakes a change")
