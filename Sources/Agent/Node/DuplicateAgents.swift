@@ -135,8 +135,8 @@ extension Daemon {
         if oldStart == newStart { return }
         appliedState.noteDuplicate(move.node, at: [move.from, move.to])
         misses = 0
-      case (nil, _): return
-      case (_, nil): misses += 1
+      // A busy machine may answer the next time.
+      default: misses += 1
       }
       try? await Task.sleep(for: .seconds(10))
     }
