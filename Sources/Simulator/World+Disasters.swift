@@ -79,7 +79,10 @@ extension World {
     }
     guard let own = objects.dice.pick(runningMembers), let (plan, tail) = planRecovery(on: own)
     else { return "no member runs" }
-    guard own.writing.isEmpty, objects.nodes[own.index].jobs.isEmpty else { return "a disk writes" }
+    let part = objects.nodes[own.index]
+    guard own.writing.isEmpty, part.replica == nil || part.jobs.isEmpty else {
+      return "a disk writes"
+    }
     switch plan.finding {
     case .works, .cutOff:
       // A change of the voters was on its way.

@@ -153,7 +153,9 @@ extension World {
       members.allSatisfy({
         $0.isUp && ($0.diskBeforeLoss != nil || $0.disk.syncedLast >= truth.lastIndex)
       }),
-      members.contains(where: { $0 !== victim && $0.diskBeforeLoss == nil }),
+      members.contains(where: {
+        $0 !== victim && $0.diskBeforeLoss == nil && $0.holds(truth.lastIndex, of: truth.term)
+      }),
       // A change that is not committed yet may make this node indispensable.
       members.allSatisfy({ $0.seen.changes.allSatisfy { $0 <= truth.lastIndex } })
     else { return }

@@ -118,7 +118,7 @@ extension World {
     disk.install(image)
     return truth.voters.count >= 3 && (try? disk.fold().voters.count) ?? 0 > 1
       && truth.controlPlane.allSatisfy { member in
-        node(member.id).map { $0.isUp && $0.disk.syncedLast >= truth.lastIndex } ?? false
+        node(member.id).map { $0.isUp && $0.holds(truth.lastIndex, of: truth.term) } ?? false
       }
   }
 
