@@ -1,5 +1,5 @@
-// The answer to a range request in etcd's format. It is made part by part, so that its size does not
-// matter for the memory.
+// The answer to a range request in etcd's format. It is made part by part, so that its size does
+// not matter for the memory.
 
 /// An answer whose size is known, and whose records are still in the store.
 package struct RangeAnswer: Sendable {

@@ -2,8 +2,8 @@
 // request changes nothing, and conditions are about the state before the request, as in etcd.
 
 extension Store {
-  /// The most bytes of records in the result of a transaction or a deletion, which is in memory as a
-  /// whole.
+  /// The most bytes of records in the result of a transaction or a deletion, which is in memory as
+  /// a whole.
   package static let maxResultBytes = 64 << 20
 
   mutating func apply(_ operation: Operation, returnsRecords: Bool) throws -> StoreResult {

@@ -44,8 +44,8 @@ package struct GRPCStatus: Error, Hashable, Sendable {
   static func answerExceedsLimit(_ size: Int) -> GRPCStatus {
     GRPCStatus(
       8,
-      "muster: the answer has \(size >> 20) MiB, and the limit is 2048. Ask for pages with a limit, "
-        + "or for keys only")
+      "muster: the answer has \(size >> 20) MiB, and the limit is 2048. Ask for pages with a "
+        + "limit, or for keys only")
   }
   static let resultTooLarge = GRPCStatus(
     8,

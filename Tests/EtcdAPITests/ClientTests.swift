@@ -92,10 +92,10 @@ extension DatastoreAPI {
           let call = try await StreamingCall(
             "/etcdserverpb.KV/Put", on: datastore.socket, needsLeader: needsLeader)
           call.send([request.bytes])
-          try await call.ping()
-          datastore.clock.advance(seconds: 8)
           await #expect(throws: needsLeader ? GRPCStatus.noLeader : .timedOut) {
-            try await call.next()
+            try await call.ping()
+            datastore.clock.advance(seconds: 8)
+            return try await call.next()
           }
         }
         let measured = try await datastore.loop.submit { datastore.node.value.measurements }.get()
