@@ -72,8 +72,9 @@ extension World {
   /// Runs `muster recover` on some node, and does as it says.
   /// - Returns: Why the operator has to try again; nil if the disaster is over.
   private func tryRecovery(_ objects: DatastoreWorld) -> String? {
-    if let backup, nodes.allSatisfy({ $0.isGone || !truth.isControlPlaneMember($0.id) }) {
-      // The last survivor was departing.
+    let survivors = nodes.filter { !$0.isGone && truth.isControlPlaneMember($0.id) }
+    if let backup, survivors.allSatisfy({ $0.isUp && planRecovery(on: $0) == nil }) {
+      // The last survivors were departing, or had not fetched the log yet.
       restore(backup, objects)
       return nil
     }
