@@ -33,6 +33,11 @@ import Testing
     #expect(world.statistics.objects["recoveries"] == 1 && world.violation == nil)
   }
 
+  @Test("A change of the voters ends although a new voter died before the datastore had it")
+  func newVoterDies() {
+    #expect(run(200_152).violation == nil)
+  }
+
   @Test("A seed always gives the same run")
   func deterministic() {
     let first = run(2)

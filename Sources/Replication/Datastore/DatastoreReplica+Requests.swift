@@ -167,6 +167,19 @@ extension DatastoreReplica {
     stepRaft(.propose([entry]))
   }
 
+  /// Whether new voters have the data. One that died since it was chosen gets its vote all the
+  /// same, if the others are a majority: the membership can only replace it after this change.
+  private func mayPromote(_ promoted: [PeerID], to voters: [PeerID]) -> Bool {
+    let lagging = promoted.filter { raft.progress(of: $0).map(isCaughtUp) != true }
+    func isSilent(_ id: PeerID) -> Bool {
+      now >= max(leaderSince, raft.progress(of: id)?.lastContact ?? 0) + 5 * electionTimeout
+    }
+    let ready = voters.count {
+      $0 == node || !isSilent($0) && raft.progress(of: $0).map(isCaughtUp) == true
+    }
+    return lagging.isEmpty || lagging.allSatisfy(isSilent) && ready > voters.count / 2
+  }
+
   /// Returns the next configuration change; nil if none is due, or while a node that shall vote
   /// still fetches the data.
   private func nextSteps(towards roles: DatastoreRoles) -> [ConfigurationChange.Step]? {
@@ -174,9 +187,7 @@ extension DatastoreReplica {
     let wanted = (roles.voters + roles.learners).sorted()
     if let new = wanted.first(where: { !current.contains($0) }) { return [.addLearner(new)] }
     let promoted = roles.voters.filter { !current.isVoter($0) }
-    guard promoted.allSatisfy({ raft.progress(of: $0).map(isCaughtUp) ?? false }) else {
-      return nil
-    }
+    guard mayPromote(promoted, to: roles.voters) else { return nil }
     var steps = promoted.map { ConfigurationChange.Step.addVoter($0) }
     // Only a leader that stays can tell the others that the change is committed. So one that shall
     // not vote first hands over to a voter that stays.
