@@ -38,6 +38,12 @@ import Testing
     #expect(run(200_152).violation == nil)
   }
 
+  @Test("A sole voter with old files waits for a member whose event it has not applied again")
+  func unappliedMember() {
+    let world = run(300_086)
+    #expect(world.statistics.objects["restored files", default: 0] > 0 && world.violation == nil)
+  }
+
   @Test("A seed always gives the same run")
   func deterministic() {
     let first = run(2)

@@ -21,6 +21,8 @@ struct DatastorePeers: Sendable {
   var committed = LogPlace()
   /// Until when this node waits for notes after its start; nil once the wait is over.
   var waitEnd: UInt64?
+  /// Nodes to wait for as well, which neither the log nor the roles may have yet.
+  var awaited: [PeerID] = []
   /// Peers that have sent a note since this node started.
   var heard: Set<PeerID> = []
   /// Peers that have sent something since their link last closed.
@@ -46,7 +48,7 @@ extension DatastoreReplica {
   /// The other members. An old copy of the log may lack some that the roles have.
   private var otherMembers: Set<PeerID> {
     let assigned = roles.map { $0.voters + $0.learners } ?? []
-    return Set(raft.configuration.members + assigned).subtracting([node])
+    return Set(raft.configuration.members + assigned + peers.awaited).subtracting([node])
   }
 
   // MARK: Sending
@@ -140,7 +142,7 @@ extension DatastoreReplica {
     guard let end = peers.waitEnd,
       now >= end || raft.leader != nil || otherMembers.isSubset(of: peers.heard)
     else { return }
-    peers.waitEnd = nil
+    (peers.waitEnd, peers.awaited) = (nil, [])
     if raft.leader == nil, raft.configuration.voters == [node] { stepRaft(.campaign) }
   }
 }

@@ -25,6 +25,8 @@ package enum DatastoreInput: Sendable {
   case linkClosed(PeerID)
   /// The datastore roles, as the log of events has them.
   case roles(DatastoreRoles)
+  /// Further nodes that may be members, whose notes this start waits for.
+  case awaitNotes([PeerID])
   /// A snapshot arrived at a peer, or failed to.
   case snapshotReported(PeerID, failed: Bool)
   /// Start an election if no leader is known.
@@ -211,6 +213,7 @@ package struct DatastoreReplica: Sendable {
       guard roles.index >= self.roles?.index ?? 0 else { return }
       self.roles = roles
       nextRolesCheck = now
+    case .awaitNotes(let members): peers.awaited = members
     case .snapshotReported(let peer, let failed):
       stepRaft(.snapshotReported(peer, failed: failed))
     case .campaign: if raft.leader == nil, peers.waitEnd == nil { stepRaft(.campaign) }

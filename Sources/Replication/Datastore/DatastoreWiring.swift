@@ -13,6 +13,8 @@ package struct DatastoreWiring: Sendable {
   /// Whether the membership takes this node's disk for an old copy.
   package var isDoubtful = false
   private var isStarted = false
+  /// The members in the log of a leader, which has not applied its last events after a start.
+  private var loggedMembers: [PeerID] = []
   /// The last event that this node has applied.
   private var lastIndex: UInt64 = 0
   /// `DatastoreProgress.begunIndex`.
@@ -36,6 +38,7 @@ package struct DatastoreWiring: Sendable {
   /// while it waits for its peers after a start. That is no doubt: nothing would end it.
   package mutating func followLeadership(of replica: Replica) {
     (leader, isDoubtful) = (replica.leader, replica.amnesiaCheck.abstentionReason != nil)
+    if !isStarted { loggedMembers = replica.isLeader ? replica.raft.possibleMembers : [] }
   }
 
   /// Takes a report of the datastore.
@@ -62,7 +65,8 @@ package struct DatastoreWiring: Sendable {
 
   /// What a datastore that starts has to know before its first step.
   package var firstInputs: [DatastoreInput] {
-    (roles.map { [.roles($0)] } ?? []) + [.preferLeader(leader?.rawValue), .trust(!isDoubtful)]
+    [.awaitNotes(loggedMembers)] + (roles.map { [.roles($0)] } ?? [])
+      + [.preferLeader(leader?.rawValue), .trust(!isDoubtful)]
   }
 }
 
