@@ -249,9 +249,13 @@ extension ProgramInTrouble {
         for node in gone { node.kill() }
         for node in rest { try await node.waitForPlan(0, "Afterwards") }
         let commands = try rest.map { try $0.startCommand("recover", "--yes", "--accept-loss") }
-        var codes: [Int32] = []
-        for command in commands { codes.append(try await command.result().code) }
-        #expect(codes.contains(0), "\(codes)")
+        var (codes, told): ([Int32], String) = ([], "")
+        for command in commands {
+          let result = try await command.result()
+          codes.append(result.code)
+          told += "\(result)\n"
+        }
+        #expect(codes.contains(0), "\(told)")
         try await eventually("an event through one node reaches the other") {
           guard try await rest[0].run("add-node").code == 0,
             try await rest[1].run("status", "--consistent").code == 0

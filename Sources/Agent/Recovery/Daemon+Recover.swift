@@ -70,6 +70,7 @@ extension Daemon {
       reason: request.reason, event: .clusterRecovered(event))
     await stopNode(keepsComponents: true)
     let directory = directory
+    await Self.waitUntilLogIsClosed(in: directory)
     let written = try? await NIOThreadPool.singleton.runIfActive {
       Result { try Self.writeLog(in: directory, endingWith: envelope, after: tail, hasObjects) }
     }
@@ -94,6 +95,17 @@ extension Daemon {
     if case .failure(let error) = written { throw explained(error, needing: needed) }
     await announceEndpoints()
     return event
+  }
+
+  /// A reader, such as another node's survey, keeps the log of a stopped node open for a moment.
+  /// Until then, this process cannot open it again.
+  private static func waitUntilLogIsClosed(in directory: DataDirectory) async {
+    for _ in 0..<40 {
+      if let log = try? EventLog.open(directory: directory.log, mode: .readOnly) {
+        return log.close()
+      }
+      try? await Task.sleep(for: .milliseconds(50))
+    }
   }
 
   /// Stores the last revision that was kept. Lost nodes learn it when they are turned away.
