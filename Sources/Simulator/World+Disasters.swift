@@ -93,6 +93,9 @@ extension World {
     case .newerElsewhere
     where objects.logEnd(own.index) == nil || objects.dice.chance(percent: 70):
       return plan.avoidableLoss
+    // Only lost nodes knew of the datastore, and the operator does.
+    case _ where tail.datastore == nil && truth.datastore != nil:
+      backup.map { restore($0, objects) }
     case .newerElsewhere, .newerEventsElsewhere, .quorumLost:
       recover(own, plan, after: tail, objects)
     }

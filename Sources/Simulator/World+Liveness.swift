@@ -94,7 +94,9 @@ extension World {
     guard settle(within: healed + recoveryTimeout - now) else {
       if violation == nil {
         violation = Violation(
-          .liveness, "\(recoveryTimeout / second) s after healing \(unsettledReason ?? "")")
+          .liveness,
+          "\(recoveryTimeout / second) s after healing \(unsettledReason ?? "")"
+            + (objects.map { ". The datastore:\n  \($0.states)" } ?? ""))
       }
       return
     }

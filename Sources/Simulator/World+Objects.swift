@@ -25,6 +25,8 @@ extension World {
   /// Passes on what the membership's replica has just done.
   func wireDatastore(of node: SimulatedNode, _ effects: ReplicaEffects) {
     guard let objects, let running = node.running else { return }
+    // It may work only for a moment between two checks, and report that.
+    if node.brokenSince != nil, canAcknowledge(node) { node.brokenSince = nil }
     var inputs: [DatastoreInput] = []
     if !effects.events.isEmpty, let roles = running.wiring.follow(running.replica.cluster) {
       inputs.append(.roles(roles))
@@ -58,14 +60,15 @@ extension World {
     }
   }
 
+  private func canAcknowledge(_ node: SimulatedNode) -> Bool {
+    guard let part = objects?.nodes[node.index] else { return false }
+    return node.isUp && part.replica?.raft.abstains == false && !part.isBlocked
+  }
+
   /// Checks each status which says that a node may be lost.
   private func checkAvailability() {
     guard let objects, truth.datastore != nil else { return }
-    for node in nodes {
-      let part = objects.nodes[node.index]
-      let works = node.isUp && part.replica?.raft.abstains == false && !part.isBlocked
-      node.brokenSince = works ? nil : node.brokenSince ?? now
-    }
+    for node in nodes { node.brokenSince = canAcknowledge(node) ? nil : node.brokenSince ?? now }
     let broken = nodes.filter { $0.brokenSince.map { now >= $0 + Self.noticeTime } ?? false }
     guard !broken.isEmpty,
       let datastore = objects.history.states[objects.history.newestIndex]?.position.configuration

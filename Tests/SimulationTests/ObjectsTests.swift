@@ -44,6 +44,16 @@ import Testing
     #expect(world.statistics.objects["restored files", default: 0] > 0 && world.violation == nil)
   }
 
+  @Test("A crash before a sync is not taken for a loss, so the others need no dead voter")
+  func crashIsNoLoss() {
+    #expect(run(400_634).violation == nil)
+  }
+
+  @Test("A voter that leaves takes part in a unanimous election that needs it")
+  func leavingVoterAbstains() {
+    #expect(run(400_659).violation == nil)
+  }
+
   @Test("A seed always gives the same run")
   func deterministic() {
     let first = run(2)

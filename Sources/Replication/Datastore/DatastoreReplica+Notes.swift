@@ -17,6 +17,8 @@ struct DatastorePeers: Sendable {
   var promises: [PeerID: LogPlace]
   /// No promise that this start knows of itself is newer.
   var ownPromise: LogPlace
+  /// The promise of each append job that is not durable yet.
+  var pendingPromises: [LogPlace] = []
   /// The newest entry that a peer has applied.
   var committed = LogPlace()
   /// Until when this node waits for notes after its start; nil once the wait is over.
@@ -77,9 +79,14 @@ extension DatastoreReplica {
 
   /// Records what this node promises with messages that leave once a job is durable.
   mutating func notePromises(in job: AppendJob) {
-    for message in job.released {
-      if let place = message.promise { promise(place) }
-    }
+    let place = job.released.lazy.compactMap(\.promise).max() ?? LogPlace()
+    peers.ownPromise = max(peers.ownPromise, place)
+    peers.pendingPromises.append(place)
+  }
+
+  /// The oldest job is durable. If notes had its promise earlier, a crash would look like a loss.
+  mutating func confirmPromise() {
+    if !peers.pendingPromises.isEmpty { promise(peers.pendingPromises.removeFirst()) }
   }
 
   private mutating func promise(_ place: LogPlace) {

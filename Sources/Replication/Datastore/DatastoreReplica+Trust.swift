@@ -93,12 +93,15 @@ extension DatastoreReplica {
     }
   }
 
-  /// The members that an operator has removed from the cluster. An election does not wait for them.
+  /// The members that leave the cluster, or that an operator has removed. An election does not wait
+  /// for them, unless the others are no majority.
   private var removedMembers: [PeerID] {
     guard let roles, roles.index >= position.rolesIndex else { return [] }
-    return raft.possibleMembers.filter {
+    let removed = raft.possibleMembers.filter {
       !roles.voters.contains($0) && !roles.learners.contains($0)
     }
+    if Quorum.vote(raft.configuration, votes: { !removed.contains($0) }) == .won { return removed }
+    return removed.filter { !peers.connected.contains($0) }
   }
 
   /// Whether this node lost its objects, and has received none since.

@@ -101,7 +101,7 @@ package struct DatastoreReplica: Sendable {
   var effects = DatastoreEffects()
   var submissions = Submissions()
   var reads: DatastoreReads
-  var roles: DatastoreRoles?
+  package private(set) var roles: DatastoreRoles?
   /// When each lease was granted or renewed, as far as this node knows.
   var leaseStarts: [LeaseID: UInt64] = [:]
   /// Leases whose end is on its way into the log.
@@ -204,7 +204,9 @@ package struct DatastoreReplica: Sendable {
           caller: caller, request: .init(kind: kind, bytes: bytes),
           deadline: now + Self.timeLimit))
     case .read(let caller): reads.add(.init(caller: caller, deadline: now + Self.timeLimit))
-    case .appended(let ack): stepRaft(.appended(ack))
+    case .appended(let ack):
+      confirmPromise()
+      stepRaft(.appended(ack))
     case .linkClosed(let peer):
       peers.connected.remove(peer)
       stepRaft(.unreachable(peer))

@@ -49,6 +49,7 @@ extension DatastoreWorld {
       return "\(place + 1) (\(replica.node)) \(replica.raft.role) \(replica.raft.term) "
         + "\(replica.position.index)/\(replica.raft.lastIndex) \(replica.position.configuration)"
         + (replica.raft.abstains ? " abstains" : "")
+        + (replica.roles.map { "\n    follows \($0)" } ?? "")
     }.joined(separator: "\n  ")
   }
 
