@@ -1,6 +1,7 @@
 // Liveness: after the faults the cluster must recover by itself.
 
 import Membership
+import Projections
 import Raft
 import Replication
 
@@ -75,11 +76,12 @@ extension World {
   /// last contact to expire, and a minute for everything else.
   package var recoveryTimeout: UInt64 { 60 * second + 6 * options.damping }
 
-  /// Goes on without a node whose join was never committed, as an operator would after reading
-  /// `status`. It has no log, so a unanimous election would wait for it in vain.
-  private func abandonUncommittedJoin() {
+  /// Goes on without a join or a lost entry that was never committed, as an operator would after
+  /// reading `status`. No node can know that, so a unanimous election would wait in vain.
+  private func abandonUncommitted() {
     let asking = nodes.first { node in
       node.running?.raft.possibleMembers.contains { indexes[NodeID($0)] == nil } ?? false
+        || node.running?.replica.stalledElection?.lostIndex ?? 0 > truth.lastIndex
     }
     if violation == nil, nodes.allSatisfy({ !$0.isLeader }), let asking {
       acceptLoss(at: asking)
@@ -90,7 +92,7 @@ extension World {
   package func recover() {
     guard violation == nil else { return }
     let healed = now
-    if !settle(within: recoveryTimeout / 4) { abandonUncommittedJoin() }
+    if !settle(within: recoveryTimeout / 4) { abandonUncommitted() }
     guard settle(within: healed + recoveryTimeout - now) else {
       if violation == nil {
         violation = Violation(
