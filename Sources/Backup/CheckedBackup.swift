@@ -31,7 +31,7 @@ package struct CheckedBackup {
     }
     var objects = ExportPages()
     try reader.read(BackupPart.objects, gap: { objects.addGap() }, { try objects.add($0) })
-    let lost = Set(manifest.files.filter { !reader.isComplete($0.name) }.map(Self.pair))
+    let lost = Set(manifest.files.filter { !reader.index.isComplete($0.name) }.map(Self.pair))
     files = manifest.files.filter { !lost.contains(Self.pair($0)) }
     (self.path, self.reader, self.manifest, self.objects) = (path, reader, manifest, objects)
   }
@@ -43,7 +43,8 @@ package struct CheckedBackup {
     var finding = "it differs from what was written"
     do {
       let backup = try CheckedBackup(path) { secret }
-      if backup.reader.damagedBytes == 0, backup.losses.isEmpty, backup.objects.count == objects,
+      if backup.reader.index.damagedBytes == 0, backup.losses.isEmpty,
+        backup.objects.count == objects,
         FileStatus(path)?.size == Int64(size)
       {
         return
@@ -61,18 +62,19 @@ package struct CheckedBackup {
     file.name.hasSuffix(".crt") ? file.name.dropLast(4) + ".key" : file.name
   }
 
-  var hasHistory: Bool { reader.isComplete(BackupPart.history) }
+  var hasHistory: Bool { reader.index.isComplete(BackupPart.history) }
 
   /// Whose backup it is and what it has, in sentences.
   package var summary: String {
     let content =
       [counted(hasHistory ? Int(clamping: manifest.index) : 0, "event")]
       + [counted(objects.count, "object"), counted(files.count, "file")]
-    let isHarmless = reader.damagedBytes > 0 && losses.isEmpty
+    let isHarmless = reader.index.damagedBytes > 0 && losses.isEmpty
     let sentences: [String?] = [
       "\(path) is a backup of cluster \(manifest.node.cluster), taken on \(manifest.node.name) at "
         + "\(manifest.time). It has \(joinedList(content, "and")).",
-      isHarmless ? "\(reader.damagedBytes) bytes of it are damaged, but nothing is lost." : nil,
+      isHarmless
+        ? "\(reader.index.damagedBytes) bytes of it are damaged, but nothing is lost." : nil,
       manifest.kubernetes.map { "Its cluster ran Kubernetes \($0)." },
       manifest.doubt.map { "It may lack changes from before that time (\($0))." },
     ]

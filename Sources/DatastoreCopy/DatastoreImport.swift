@@ -63,14 +63,14 @@ package struct DatastoreImport {
     var part = LoadRequest(copy: copy)
     (part.isFirst, part.replacesKeys) = (true, replacesKeys)
     var (size, loaded) = (0, 0)
-    for lease in file.leases {
+    for lease in file.index.leases {
       part.leases.append(lease)
       // A lease takes about 20 bytes.
       guard part.leases.count >= Self.partSize / 32 else { continue }
       _ = try await target.load(part)
       part = LoadRequest(copy: copy)
     }
-    for entry in file.entries {
+    for entry in file.index.entries {
       let isNewRevision = part.records.last?.id.revision != entry.revision
       if isNewRevision, size + entry.size > Self.partSize, !part.records.isEmpty {
         _ = try await target.load(part)
@@ -85,7 +85,7 @@ package struct DatastoreImport {
     _ = try await target.load(part)
     try await confirm()
     var end = LoadRequest(copy: copy)
-    end.revision = file.revision
+    end.revision = file.index.revision
     return try await target.load(end)
   }
 
@@ -105,10 +105,11 @@ package struct DatastoreImport {
       }
     }
     content.finish()
-    guard content == file.content else {
+    guard content == file.index.content else {
       throw Failure(
         "\(target.name) differs from the copy: it has \(content.records) keys instead of "
-          + "\(file.content.records), or other values. Run the same command again with --force",
+          + "\(file.index.content.records), or other values. Run the same command again "
+          + "with --force",
         exitCode: 65)
     }
   }

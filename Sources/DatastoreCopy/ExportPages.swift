@@ -8,7 +8,7 @@ import Membership
 /// The records in the intact pages of an export.
 package struct ExportPages {
   /// Their offsets count only the intact pages.
-  private(set) var entries: [ExportedFile.Entry] = []
+  private(set) var entries: [ExportIndex.Entry] = []
   private(set) var revision: Revision = 1
   /// The seconds of each lease.
   private(set) var leases: [LeaseID: Int64] = [:]
@@ -66,7 +66,7 @@ package struct ExportPages {
     countedSize += record.countedSize
     let lease = record.fields.lease
     if lease != 0, leases[lease] == nil { leases[lease] = Self.lostLeaseSeconds }
-    entries.append(ExportedFile.Entry(revision: record.id.revision, offset: offset, size: size))
+    entries.append(ExportIndex.Entry(revision: record.id.revision, offset: offset, size: size))
   }
 
   /// The ranges of keys that are missing, in words.

@@ -46,9 +46,9 @@ package final class ReadableFile {
     return count == 0 ? nil : Array(bytes[..<count])
   }
 
-  package func read(at offset: Int, count: Int) throws(Failure) -> [UInt8] {
-    var bytes = [UInt8](repeating: 0, count: count)
-    guard pread(descriptor, &bytes, count, off_t(offset)) == count else {
+  package func read(_ range: Range<Int>) throws(Failure) -> [UInt8] {
+    var bytes = [UInt8](repeating: 0, count: range.count)
+    guard pread(descriptor, &bytes, range.count, off_t(range.lowerBound)) == range.count else {
       throw .system("read", path)
     }
     return bytes

@@ -98,8 +98,8 @@ struct ImportDatastore: AsyncParsableCommand {
     let exported =
       try file.map { try ExportedFile($0, keepingIn: agent.directory) }
       ?? ExportedFile(emptyIn: agent.directory)
-    let datastore = try await agent.datastore(taking: exported.countedSize, replacing: force)
-    let count = exported.content.records
+    let datastore = try await agent.datastore(taking: exported.index.countedSize, replacing: force)
+    let count = exported.index.content.records
     let revision = try await DatastoreImport(exported, into: datastore, replacesKeys: force) {
       LoadProgress.show($0, of: count)
     }.run()

@@ -30,7 +30,7 @@ import Testing
     let reader = try BackupReader(url.path) { try key(text) }
     var blocks: [[UInt8]] = []
     try reader.read("part") { blocks.append($0) }
-    return (blocks, reader.isComplete("part"))
+    return (blocks, reader.index.isComplete("part"))
   }
 
   @Test("Any changed or lost byte is noticed, and costs only its block")

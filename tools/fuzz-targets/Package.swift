@@ -15,6 +15,7 @@ let package = Package(
   platforms: [.macOS(.v15)],
   dependencies: [
     .package(url: "https://github.com/apple/swift-collections.git", from: "1.3.0"),
+    .package(url: "https://github.com/apple/swift-crypto.git", from: "4.5.2"),
     .package(url: "https://github.com/apple/swift-protobuf.git", from: "1.39.0", traits: []),
   ],
   targets: [
@@ -40,10 +41,16 @@ let package = Package(
       swiftSettings: settings),
     .systemLibrary(name: "CYAML"),
     .target(name: "YAML", dependencies: ["CYAML"], swiftSettings: settings),
-    .target(name: "Words", dependencies: ["Membership"], swiftSettings: settings),
+    .target(name: "LocalNode", dependencies: ["Membership"], swiftSettings: settings),
+    .target(
+      name: "Files",
+      dependencies: ["Datastore", "LocalNode", .product(name: "Crypto", package: "swift-crypto")],
+      swiftSettings: settings),
     .executableTarget(
       name: "fuzz",
-      dependencies: ["Datastore", "Membership", "Raft", "Replication", "Schema", "Words", "YAML"],
+      dependencies: [
+        "Datastore", "Files", "LocalNode", "Membership", "Raft", "Replication", "Schema", "YAML",
+      ],
       path: "Sources/Fuzz", swiftSettings: settings),
   ]
 )

@@ -4,12 +4,13 @@
 // again. libFuzzer reports both as a crash, and keeps the input.
 
 import Datastore
+import Files
 import Glibc
+import LocalNode
 import Membership
 import Raft
 import Replication
 import Schema
-import Words
 import YAML
 
 enum Target: String, CaseIterable {
@@ -17,7 +18,7 @@ enum Target: String, CaseIterable {
   case join = "join-string"
   case store = "etcd-requests"
   case datastoreFrame = "datastore-frame"
-  case yaml
+  case yaml, export, backup
   /// Must crash, to show that a crash is found.
   case planted
 
@@ -46,6 +47,8 @@ enum Target: String, CaseIterable {
     case .datastoreFrame:
       again(bytes, { try DatastoreFrame(decoding: $0) }, { $0.encoded() })
     case .yaml: _ = try? YAMLDocument(bytes)
+    case .export: FileTargets.export(bytes)
+    case .backup: FileTargets.backup(bytes)
     case .planted: plant(bytes)
     }
   }

@@ -1,0 +1,1 @@
+../../../../Sources/DatastoreCopy/ExportPages.swift
