@@ -136,8 +136,8 @@ struct DatastoreSurvey: Sendable {
         .failed, on: name,
         "the datastore does not start on \(name), and no other node has the objects: \(reason)",
         fix:
-          "on \(name), save what can be read: muster datastore export FILE; then load it: muster "
-          + "datastore import --force FILE. A backup is for muster restore")
+          "on \(name), run muster recover. It tells whether muster datastore export can save "
+          + "objects, or a backup is needed")
     case (_, .failed):
       return Problem(
         .failed, on: name, "the datastore ended on \(name): \(reason)",
