@@ -48,10 +48,13 @@ extension Machine {
       }
       log.replace(from: append.entries[Int(conflict - append.previousIndex - 1)...])
     }
+    let committed = log.committed
     // Commit only what this append has verified. Later entries may be another leader's.
     if !log.commit(to: min(append.commit, lastNew)) {
       halt("commit index \(append.commit) lies beyond the log's end \(log.lastIndex)")
     }
+    // A leader that does wait for the response asks again, and that raises nothing.
+    if options.savesMessages, append.entries.isEmpty, log.committed > committed { return }
     send(.appendResponse(Message.AppendResponse(index: lastNew)), to: peer)
   }
 

@@ -52,7 +52,9 @@ extension Machine {
     case .propose(let entries):
       _ = try handleProposals(entries, from: message.from)
     case .readIndex(let context):
-      try read(PendingReads.ReadRequest(from: message.from, context: context))
+      let request = PendingReads.ReadRequest(from: message.from, context: context)
+      if message.term == term, !message.abstains, answerIfMajority(request) { return }
+      try read(request)
     case .transferLeader(let target):
       guard message.term >= term else { return }
       if message.term > term { becomeFollower(term: message.term, leader: nil) }

@@ -69,8 +69,9 @@ extension Machine {
   mutating func read(_ request: PendingReads.ReadRequest) throws(Rejection) {
     guard roleState.isLeader else {
       guard case .follower = roleState, let leader else { throw .notLeader(leader: nil) }
-      forward(.readIndex(context: request.context), from: request.from, to: leader)
-      return
+      let body = Message.Body.readIndex(context: request.context)
+      if options.savesMessages, request.from == id { return send(body, to: leader) }
+      return forward(body, from: request.from, to: leader)
     }
     guard log.matches(log.committed, term) else {
       // Before an entry of its own term is committed, the leader may not know the newest commit
@@ -79,6 +80,16 @@ extension Machine {
       return
     }
     startRead(request)
+  }
+
+  /// Answers a follower that asked in this term, if it is a majority with this leader. Both were in
+  /// the term after the read began, which is all that a heartbeat could show.
+  mutating func answerIfMajority(_ request: PendingReads.ReadRequest) -> Bool {
+    guard roleState.isLeader, log.matches(log.committed, term),
+      Quorum.vote(configuration, votes: { $0 == id || $0 == request.from }) == .won
+    else { return false }
+    answer(PendingReads.IndexedRead(request: request, index: log.committed))
+    return true
   }
 
   mutating func startRead(_ request: PendingReads.ReadRequest) {

@@ -4,7 +4,7 @@
 public struct Message: Codable, Equatable, Sendable {
   public var from: PeerID
   public var to: PeerID
-  /// The sender's term; 0 for `propose` and `readIndex`.
+  /// The sender's term; 0 for `propose`, and for a `readIndex` that does not tell it.
   public var term: Term
   /// The sender may have forgotten votes or acknowledgements. No majority may count this message.
   public var abstains = false

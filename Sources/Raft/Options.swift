@@ -45,6 +45,10 @@ extension Machine {
     /// Entries are applied only once they are durable here. If false, the host stores and applies
     /// everything it is given before it asks again.
     package var asyncStorageWrites = true
+    /// Leaves out two kinds of messages that etcd sends. An append that only raises the commit
+    /// index gets no response. And a follower's read has its term, so it needs no heartbeat if that
+    /// follower and the leader are a majority.
+    package var savesMessages = false
     public var readOnly = ReadMode.safe
     /// After a start, voters campaign one after another, about this far apart. They retry with
     /// growing delays until the election timeout takes over. If nil, they wait for the election

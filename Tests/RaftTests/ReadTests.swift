@@ -58,6 +58,33 @@ import Testing
     #expect(group[1].reads == [ReadState(index: 1, context: 1)])
   }
 
+  @Test(
+    "a follower's read needs no heartbeat only if it counts, and is a majority with the leader",
+    arguments: [
+      (3, 2, false, true), (3, 2, true, false), (3, 9, false, false), (5, 2, false, false),
+    ]
+      as [(PeerID, PeerID, Bool, Bool)])
+  func followerConfirms(voters: PeerID, reader: PeerID, abstains: Bool, isAnswered: Bool) throws {
+    var group = Group(voters: Array(1...voters), learners: [9]) { $0.savesMessages = true }
+    try group.elect(1)
+    group.drops = { if case .heartbeat = $0.body { true } else { false } }
+    try group.step(reader, .abstain(abstains))
+    try group.step(reader, .readIndex(context: 1))
+    try group.runUntilIdle()
+    #expect(group[reader].reads == (isAnswered ? [ReadState(index: 1, context: 1)] : []))
+  }
+
+  @Test("a deposed leader does not answer a follower that is in a later term")
+  func followerOfLaterTerm() throws {
+    var group = Group(voters: [1, 2, 3]) { $0.savesMessages = true }
+    try group.elect(1)
+    group.partitioned = [2, 3]
+    let later = Message(from: 2, to: 1, term: 2, .readIndex(context: 1))
+    try group.step(1, .receive(later))
+    try group.runUntilIdle()
+    #expect(!group.sent.contains { if case .readIndexResponse = $0.body { true } else { false } })
+  }
+
   @Test("an answer to an older heartbeat confirms no newer read, even with the same context")
   func oldAnswer() throws {
     var group = Group(voters: [1, 2, 3])

@@ -14,6 +14,16 @@ import Testing
     return answers
   }
 
+  @Test("an entry costs each follower one response if messages are saved, and is still applied")
+  func savedResponses() throws {
+    var group = Group(voters: [1, 2, 3]) { $0.savesMessages = true }
+    try group.elect(1)
+    group.sent = []
+    try group.propose(1, "x")
+    try group.runUntilIdle()
+    #expect(group.sent.count { $0.from == 2 } == 1 && group[2].machine.commitIndex == 2)
+  }
+
   @Test("an entry of an earlier term is not committed by counting replicas (Raft paper, figure 8)")
   func figureEight() throws {
     var group = Group(voters: [])

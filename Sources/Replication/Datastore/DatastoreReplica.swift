@@ -139,7 +139,7 @@ package struct DatastoreReplica: Sendable {
     log: any StableLog, at now: UInt64
   ) {
     var options = options
-    options.forwardsProposals = true
+    (options.forwardsProposals, options.savesMessages) = (true, true)
     // Links are up within about 50 ms, so nodes that start together can elect a leader soon.
     options.firstElectionDelay = 100_000_000
     node = options.id
@@ -280,7 +280,7 @@ package struct DatastoreReplica: Sendable {
 
   /// Returns whether a message would make this leader send the same probe again too soon.
   ///
-  /// Each read is a heartbeat, so a member that was paused answers thousands at once. Raft repeats
+  /// Reads cause heartbeats, so a member that was paused answers thousands at once. Raft repeats
   /// its probe for each answer, with all the entries that the member lacks.
   private mutating func repeatsProbe(_ message: Message) -> Bool {
     guard case .heartbeatResponse = message.body, let progress = raft.progress(of: message.from),
