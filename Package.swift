@@ -72,7 +72,8 @@ let package = Package(
     .target(
       name: "DatastoreStorage",
       dependencies: [
-        "LMDB", "Raft", "Datastore", .product(name: "DequeModule", package: "swift-collections"),
+        "CLinux", "LMDB", "Raft", "Datastore",
+        .product(name: "DequeModule", package: "swift-collections"),
       ],
       swiftSettings: settings),
     .target(

@@ -1,5 +1,6 @@
-// CRC-32, eight bytes at a time.
+// CRC-32, eight bytes at a time, or sixteen where the processor multiplies polynomials.
 
+import CLinux
 import LMDB
 
 /// Computes the checksums of what the datastore stores.
@@ -23,16 +24,22 @@ enum Checksum {
   static func of(_ bytes: Span<UInt8>, after before: UInt32 = 0) -> UInt32 {
     tables.withUnsafeBufferPointer { tables in
       bytes.withUnsafeBytes { bytes in
-        var crc = ~before
-        var offset = 0
-        while offset + 8 <= bytes.count {
-          let word = UInt64(
-            littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
-          let mixed = word ^ UInt64(crc)
-          crc = 0
+        func checksum(of word: UInt64) -> UInt32 {
+          var crc: UInt32 = 0
           for place in 0..<8 {
-            crc ^= tables[(7 - place) << 8 | Int(mixed >> (UInt64(place) << 3) & 255)]
+            crc ^= tables[(7 - place) << 8 | Int(word >> (UInt64(place) << 3) & 255)]
           }
+          return crc
+        }
+        var (crc, offset) = (~before, 0)
+        var (low, high): (UInt64, UInt64) = (0, 0)
+        if bytes.count >= 32, clinux_fold_crc(crc, bytes.baseAddress, bytes.count / 16, &low, &high)
+        {
+          (crc, offset) = (checksum(of: high ^ UInt64(checksum(of: low))), bytes.count / 16 * 16)
+        }
+        while offset + 8 <= bytes.count {
+          let word = bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+          crc = checksum(of: UInt64(littleEndian: word) ^ UInt64(crc))
           offset += 8
         }
         while offset < bytes.count {

@@ -78,7 +78,7 @@ struct LogBatch {
     }
     bytes.set(UInt32(bytes.count - headerSize), at: headerSize - 8)
     bytes.set(Checksum.of(bytes.span), at: headerSize - 4)
-    bytes.append(contentsOf: repeatElement(0, count: bytes.count.roundedUpToBlocks - bytes.count))
+    bytes += [UInt8](repeating: 0, count: bytes.count.roundedUpToBlocks - bytes.count)
     return (bytes, places)
   }
 

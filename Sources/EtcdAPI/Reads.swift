@@ -48,13 +48,15 @@ final class Reads {
     do {
       let bytes = try backend.withStore { store -> [UInt8]? in
         if request.keys.isSingle { return try store.answer(to: request, header) }
-        guard request.isInOrderOfKeys else { return nil }
+        // A later page is known to be large.
+        let size = min(known ?? 0, request.limit > 0 ? request.limit : .max)
+        guard request.isInOrderOfKeys, size <= Self.small.keys else { return nil }
         let selection = try store.select(request, count: known, maxKeys: Self.small.keys)
-        var answer = try RangeAnswer(to: request, selection, from: copy store, header: header)
-        guard answer.remaining <= Self.small.bytes else { return nil }
-        let bytes = try answer.nextPart(reading: Self.small.bytes)
+        let answer = try RangeAnswer(
+          to: request, selection, from: copy store, header: header, reading: Self.small.bytes)
+        guard answer.remaining == 0 else { return nil }
         remember(answer, to: request, header)
-        return answer.remaining == 0 ? bytes : nil
+        return answer.beginning
       }
       if let bytes { return call.reply(bytes) }
     } catch is TooManyKeys {
@@ -63,11 +65,11 @@ final class Reads {
     }
     withSnapshot(for: call) { store, header, _ in
       let selection = try store.select(request, count: known)
-      var answer = try RangeAnswer(to: request, selection, from: store, header: header)
-      let size = answer.remaining
+      let answer = try RangeAnswer(
+        to: request, selection, from: store, header: header, reading: Self.partSize)
+      let size = answer.beginning.count + answer.remaining
       guard size <= Int32.max else { throw GRPCStatus.answerExceedsLimit(size) }
-      let part = GRPCCall.frame(try answer.nextPart(reading: Self.partSize), of: size)
-      return (answer, part, header)
+      return (answer, GRPCCall.frame(answer.beginning, of: size), header)
     } then: { [self] (answer: RangeAnswer, part: ByteBuffer, header: ResponseHeader) in
       remember(answer, to: request, header)
       send(part, of: answer, to: call)

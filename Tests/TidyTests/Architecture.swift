@@ -18,7 +18,7 @@ enum Architecture {
     "Datastore": [],
     "Monitoring": [],
     "Replication": ["Datastore", "DequeModule", "Membership", "Projections", "Raft", "Schema"],
-    "DatastoreStorage": system.union(["Datastore", "DequeModule", "LMDB", "Raft"]),
+    "DatastoreStorage": system.union(["CLinux", "Datastore", "DequeModule", "LMDB", "Raft"]),
     "EtcdAPI": [
       "Datastore", "Monitoring", "NIOCore", "NIOHPACK", "NIOHTTP1", "NIOHTTP2", "NIOPosix",
       "NIOSSL", "Synchronization",

@@ -2,6 +2,7 @@
 // of `struct stat`, for example, depends on what a file imports first.
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/epoll.h>
@@ -67,3 +68,8 @@ void clinux_cancel_restart(void);
 
 // Sets the incomplete file that the handler removes before it exits; empty for none.
 void clinux_remove_on_damage(const char *path);
+
+// Reduces blocks of 16 bytes to one with the same CRC-32. `state` is that of the CRC before them;
+// the result begins with a state of 0. Returns false if the processor has no instruction for it.
+bool clinux_fold_crc(uint32_t state, const void *blocks, size_t count, uint64_t *low,
+                     uint64_t *high);
