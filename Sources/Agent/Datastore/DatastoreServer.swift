@@ -3,6 +3,7 @@
 import DatastoreNode
 import EtcdAPI
 import FoundationEssentials
+import Glibc
 import LocalNode
 import Logging
 import Membership
@@ -33,11 +34,18 @@ final class DatastoreServer: Sendable {
     guard let address = settings.datastoreAPI else { return DatastoreServer(channels) }
     do {
       let tls = try address.isPlain ? nil : tls(settings, on: address.host)
-      channels.append(
-        try await bootstrap(member, tls: tls)
-          .childChannelOption(.tcpOption(.tcp_nodelay), value: 1).bind(
-            host: address.host.description, port: address.port
-          ).get())
+      let server = bootstrap(member, tls: tls).childChannelOption(
+        .tcpOption(.tcp_nodelay), value: 1)
+      let bound =
+        passedSocket().map { server.withBoundSocket($0) }
+        ?? server.bind(host: address.host.description, port: address.port)
+      let channel = try await bound.get()
+      let host = channel.localAddress?.ipAddress.flatMap { try? Host(parsing: $0) }
+      guard !address.isPlain || host?.isLoopback == true else {
+        try await channel.close()
+        throw Failure("other machines could reach its socket without TLS")
+      }
+      channels.append(channel)
       context.logger.info("the datastore serves on \(address)")
     } catch {
       context.logger.error(
@@ -49,12 +57,25 @@ final class DatastoreServer: Sendable {
     return DatastoreServer(channels)
   }
 
+  /// Returns a copy of the socket that the parent opened for the port, as `sd_listen_fds(3)`
+  /// describes. Clients wait there until the datastore serves.
+  private static func passedSocket() -> Int32? {
+    let environment = ProcessInfo.processInfo.environment
+    guard environment["LISTEN_PID"] == "\(getpid())", environment["LISTEN_FDS"] == "1" else {
+      return nil
+    }
+    let copy = fcntl(3, F_DUPFD_CLOEXEC, 0)
+    return copy < 0 ? nil : copy
+  }
+
   private static func bootstrap(
     _ member: DatastoreMember, tls: NIOSSLContext?
   ) -> ServerBootstrap {
     ServerBootstrap(group: member.loop, childGroup: member.loop)
       .serverChannelOption(.backlog, value: 1024)
       .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+      // A page of a list leaves in one write.
+      .childChannelOption(.writeBufferWaterMark, value: .init(low: 256 << 10, high: 1 << 20))
       .childChannelInitializer { channel in
         member.running().flatMapThrowing { refusal in
           if let tls {
