@@ -1,12 +1,14 @@
 // Sends the records to nodes that need more than the log has, and receives them.
 //
 // The records travel as a copy of their file, in parts of which a few are on their way at a time.
-// So other messages need not wait long behind them.
+// So other messages need not wait long behind them. Other threads read and write the parts, since
+// a busy disk can hold them up for seconds.
 
 import Datastore
 import DatastoreStorage
 import Logging
 import NIOCore
+import NIOPosix
 import Raft
 import Replication
 
@@ -17,6 +19,7 @@ struct OutgoingSnapshot {
   var isCopying = true
   /// Nil until the copy is complete, and if it failed.
   var file: SnapshotFile?
+  var isReading = false
   var sent = 0
   var received = 0
   /// When the receiver last reported progress.
@@ -37,6 +40,10 @@ extension DatastoreNode {
   private static let maxUnacknowledged = 1 << 20
   /// A transfer without progress for so long has failed, in nanoseconds.
   private static let patience: UInt64 = 15_000_000_000
+  /// For how long the log waits for a silent member that gets the records. Its size is limited too.
+  private static let logPatience: UInt64 = 600_000_000_000
+  /// The receiver syncs after so many bytes. Gigabytes at once would hold up its other syncs.
+  private static let syncStep = 256 << 20
 
   // MARK: Sending
 
@@ -71,7 +78,7 @@ extension DatastoreNode {
     do {
       outgoing[peer]?.file = try file.get()
       outgoing[peer]?.lastProgress = host.clock()
-      try sendParts(to: peer)
+      sendParts(to: peer)
     } catch {
       let fault = DatastoreFault(describing: error)
       if fault.cause == .damage { return stop(because: "\(fault)") }
@@ -80,16 +87,27 @@ extension DatastoreNode {
     }
   }
 
-  private func sendParts(to peer: PeerID) throws {
-    while let state = outgoing[peer], let file = state.file, state.sent < file.size,
-      state.sent - state.received < Self.maxUnacknowledged
-    {
-      let bytes = try file.read(at: state.sent, count: Self.partSize)
-      let part = DatastoreFrame.SnapshotPart(
-        transfer: state.transfer, term: replica.raft.term, size: UInt64(file.size),
-        offset: UInt64(state.sent), bytes: bytes[...])
-      host.send([DatastoreFrame.part(part).encoded()], peer)
-      outgoing[peer]?.sent += bytes.count
+  private func sendParts(to peer: PeerID) {
+    guard let state = outgoing[peer], let file = state.file, !state.isReading else { return }
+    let end = min(file.size, state.received + Self.maxUnacknowledged)
+    guard state.sent < end else { return }
+    outgoing[peer]?.isReading = true
+    outgoing[peer]?.sent = end
+    let (transfer, term, start) = (state.transfer, replica.raft.term, state.sent)
+    NIOThreadPool.singleton.runIfActive(eventLoop: loop) {
+      try stride(from: start, to: end, by: Self.partSize).map { offset in
+        let bytes = try file.read(at: offset, count: min(Self.partSize, end - offset))
+        let part = DatastoreFrame.SnapshotPart(
+          transfer: transfer, term: term, size: UInt64(file.size), offset: UInt64(offset),
+          bytes: bytes[...])
+        return DatastoreFrame.part(part).encoded()
+      }
+    }.assumeIsolated().whenComplete { [self] frames in
+      guard !isStopped, outgoing[peer]?.transfer == transfer else { return }
+      guard let frames = try? frames.get() else { return endSending(to: peer, failed: true) }
+      outgoing[peer]?.isReading = false
+      host.send(frames, peer)
+      sendParts(to: peer)
     }
   }
 
@@ -101,14 +119,10 @@ extension DatastoreNode {
       outgoing[peer]?.file = nil
       return
     }
-    outgoing[peer]?.received = Int(clamping: receipt.received)
+    outgoing[peer]?.received = min(file.size, Int(clamping: receipt.received))
     outgoing[peer]?.lastProgress = host.clock()
     if receipt.received >= UInt64(file.size) { return endSending(to: peer, failed: false) }
-    do {
-      try sendParts(to: peer)
-    } catch {
-      endSending(to: peer, failed: true)
-    }
+    sendParts(to: peer)
   }
 
   func endSending(to peer: PeerID, failed: Bool) {
@@ -136,7 +150,7 @@ extension DatastoreNode {
     for (peer, index) in catchingUp {
       let member = progress.first { $0.id == peer }
       if let member, member.match < flushedIndex,
-        now < (member.lastContact ?? 0) + Self.patience
+        now < (member.lastContact ?? 0) + Self.logPatience
       {
         catchingUp[peer] = max(index, member.match)
       } else {
@@ -149,31 +163,39 @@ extension DatastoreNode {
   // MARK: Receiving
 
   func receive(_ part: DatastoreFrame.SnapshotPart, from peer: PeerID) {
-    do {
-      if part.offset == 0 {
+    if part.offset == 0 {
+      do {
         try RecordFolders.create(folders.incoming)
         incoming = IncomingSnapshot(
           transfer: part.transfer,
           file: try SnapshotFile(writing: folders.incoming, size: Int(clamping: part.size)))
         host.logger.info("receiving the datastore's records from \(name(of: peer))")
+      } catch {
+        return refuse(part.transfer, of: peer, error)
       }
-      guard let state = incoming, state.transfer == part.transfer,
-        part.offset == UInt64(state.received), state.received + part.bytes.count <= state.file.size
-      else { return }
+    }
+    guard let state = incoming, state.transfer == part.transfer,
+      part.offset == UInt64(state.received), state.received + part.bytes.count <= state.file.size
+    else { return }
+    let end = state.received + part.bytes.count
+    incoming?.received = end
+    copyThread.submit {
       try state.file.write(part.bytes, at: state.received)
-      incoming?.received += part.bytes.count
-      guard state.received + part.bytes.count == state.file.size else {
-        return acknowledge(state.transfer, state.received + part.bytes.count, to: peer)
-      }
+      if end / Self.syncStep > state.received / Self.syncStep { try state.file.sync() }
+    }.hop(to: loop).assumeIsolated().whenComplete { [self] result in
+      guard !isStopped, incoming?.transfer == state.transfer else { return }
+      if case .failure(let error) = result { return refuse(state.transfer, of: peer, error) }
+      guard end == state.file.size else { return acknowledge(state.transfer, end, to: peer) }
       incoming?.waitingSender = peer
       complete(state, from: peer, term: part.term)
-    } catch {
-      host.logger.error("cannot receive the datastore's records: \(error)")
-      incoming = nil
-      let receipt = DatastoreFrame.SnapshotReceipt(
-        transfer: part.transfer, received: 0, hasFailed: true)
-      host.send([DatastoreFrame.receipt(receipt).encoded()], peer)
     }
+  }
+
+  private func refuse(_ transfer: UInt64, of peer: PeerID, _ error: any Error) {
+    host.logger.error("cannot receive the datastore's records: \(error)")
+    incoming = nil
+    let receipt = DatastoreFrame.SnapshotReceipt(transfer: transfer, received: 0, hasFailed: true)
+    host.send([DatastoreFrame.receipt(receipt).encoded()], peer)
   }
 
   private func acknowledge(_ transfer: UInt64, _ received: Int, to peer: PeerID) {
