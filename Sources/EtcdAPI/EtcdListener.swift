@@ -172,8 +172,8 @@ struct EtcdPage {
 
 extension EtcdService {
   /// Why this node serves no reads; nil if it does.
-  private var unreadiness: String? {
-    if backend.status.leader == 0 { return "no leader" }
+  private func unreadiness(needsLeader: Bool) -> String? {
+    if needsLeader, backend.status.leader == 0 { return "RAFT NO LEADER" }
     return (try? backend.withStore { $0.isLoading }) == false ? nil : "clients are refused"
   }
 
@@ -186,28 +186,33 @@ extension EtcdService {
         body: #"{"health":"\#(reason == nil)","reason":"\#(reason ?? "")"}"#,
         status: reason == nil ? .ok : .serviceUnavailable)
     }
-    if backend.status.leader == 0 { return answer(page("RAFT NO LEADER")) }
-    if let unreadiness { return answer(page(unreadiness)) }
+    // kubeadm restarts a member that fails this with `serializable=true`.
+    let isLocal = query.contains("serializable=true")
+    if let reason = unreadiness(needsLeader: !isLocal) { return answer(page(reason)) }
     if backend.isFull, !query.contains("exclude=NOSPACE") { return answer(page("ALARM NOSPACE")) }
-    if query.contains("serializable=true") { return answer(page(nil)) }
+    if isLocal { return answer(page(nil)) }
     backend.confirm { answer(page($0 ? nil : "this node is behind")) }
   }
 
   /// Answers a request of HTTP.
   func page(_ method: String, _ uri: String, _ answer: @escaping (EtcdPage) -> Void) {
-    let help = "muster's datastore serves gRPC, and GET /version, /health, /metrics\n"
+    let help =
+      "muster's datastore serves gRPC, and GET /version, /health, /livez, /readyz, /metrics\n"
     guard method == "GET" || method == "HEAD" else {
       return answer(EtcdPage(body: help, status: .badRequest))
     }
     let path = uri.prefix { $0 != "?" }
+    let query = uri.dropFirst(path.count + 1).split(separator: "&")
     switch path {
-    case "/health": health(uri.dropFirst(path.count + 1).split(separator: "&"), answer)
+    case "/health": health(query, answer)
     case "/version":
       let body = #"{"etcdserver":"\#(Self.version)","etcdcluster":"3.6.0","storage":"3.6.0"}"#
       answer(EtcdPage(type: "application/json", body: body))
-    case "/livez": answer(EtcdPage(body: "ok\n"))
-    case "/readyz":
-      let refusal = unreadiness.map { EtcdPage(body: $0 + "\n", status: .serviceUnavailable) }
+    case "/livez", "/livez/serializable_read": answer(EtcdPage(body: "ok\n"))
+    case "/readyz", "/readyz/linearizable_read":
+      let refusal = unreadiness(needsLeader: !query.contains("exclude=linearizable_read")).map {
+        EtcdPage(body: $0 + "\n", status: .serviceUnavailable)
+      }
       answer(refusal ?? EtcdPage(body: "ok\n"))
     case "/metrics": answer(EtcdPage(type: MetricsPage.contentType, body: metrics))
     default: answer(EtcdPage(body: help, status: .notFound))

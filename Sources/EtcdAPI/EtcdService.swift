@@ -70,7 +70,8 @@ package final class EtcdService {
 
   /// Answers a call with one message.
   func answer(_ call: GRPCCall, _ message: ArraySlice<UInt8>) {
-    let parts = call.method.split(separator: "/")
+    // By bytes, because splitting by characters takes as long as a small read.
+    let parts = call.method.utf8.split(separator: UInt8(ascii: "/")).map(Substring.init)
     do {
       switch parts.first {
       case "etcdserverpb.KV": try answerKV(call, parts.last ?? "", message)
@@ -137,7 +138,7 @@ package final class EtcdService {
     if kind == .load, try !LoadRequest(message: message).hasRoomToCount {
       throw MalformedMessage("a revision, version or lease of the copy is out of range")
     }
-    if backend.isFull, kind == .put { throw GRPCStatus.noSpace }
+    if backend.isFull, kind == .put || kind == .grantLease { throw GRPCStatus.noSpace }
     backend.submit(kind, message) { [self] in answer(call, $0) }
   }
 

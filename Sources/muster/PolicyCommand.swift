@@ -77,7 +77,8 @@ struct PolicyCommand: AsyncParsableCommand {
       case .datastoreLimit:
         guard let size = SizeText.mebibytes(value) else {
           throw ValidationError(
-            "datastore-limit is a size like 512MiB or 8GiB, not \(quoted(value))")
+            "datastore-limit is a whole number of MiB or GiB, like 1536MiB or 8GiB, not "
+              + "\(quoted(value))")
         }
         change.datastoreLimitMebibytes = size
       case .spread:
@@ -88,12 +89,24 @@ struct PolicyCommand: AsyncParsableCommand {
       }
       let time = change.suspectAfterMilliseconds ?? change.recoverAfterMilliseconds
       let target = "\(setting.rawValue),\(time.map(String.init) ?? value)"
-      guard try await confirmation.shouldProceed("policy", target, keeping: "the policy", agent)
+      let warning = await warning(about: change.datastoreLimitMebibytes)
+      guard
+        try await confirmation.shouldProceed(
+          "policy", target, keeping: "the policy", warning: warning, agent)
       else { return }
       let appended: Appended = try await agent.client.append(
         "/v1/policy", body: change, timeout: patience.duration)
       if let size = change.datastoreLimitMebibytes { try await requireLimit(size) }
       Terminal.out("\(setting.rawValue) is \(value) since index \(appended.last).\n")
+    }
+
+    /// Returns nil unless the datastore is larger than a new limit.
+    private func warning(about limit: UInt32?) async -> String? {
+      guard let limit,
+        let own: DatastoreAnswer = try? await agent.client.call("GET", "/v1/datastore?own=1"),
+        let used = own.usedBytes, used > Int(limit) << 20
+      else { return nil }
+      return "the datastore has \(used >> 20) MiB, so with this limit it takes no writes"
     }
 
     /// An agent or a leader of release 0.2.0 drops the setting, and reports success.

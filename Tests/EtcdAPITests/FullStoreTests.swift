@@ -29,6 +29,9 @@ extension DatastoreAPI {
         await #expect(throws: Self.noSpace) {
           try await client.putTogether(["compact_rev_key", "e"])
         }
+        await #expect(throws: Self.noSpace) {
+          try await client.call("Lease/LeaseGrant") { $0.add(1, 60 as UInt64) }
+        }
         let status = try await client.call("Maintenance/Status")
         #expect(status.text(8) == "memberID:1 alarm:NOSPACE " && status.number(12) == 1 << 20)
         #expect(try await client.call("Maintenance/Alarm").messages(2).map { $0.number(2) } == [1])

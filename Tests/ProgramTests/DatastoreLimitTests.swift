@@ -14,9 +14,11 @@ extension ProgramInTrouble {
         for number in 0..<17 { try await old.putObject("/large/\(number)", value) }
         let file = sandbox.folder.appending(path: "objects").path
         try await old.succeed("datastore", "export", file)
-        for node in [old, new] {
-          try await node.succeed("policy", "set", "datastore-limit", "16MiB")
+        let lower = ["policy", "set", "datastore-limit", "16MiB"]
+        try await eventually("a limit below the size gets a warning") {
+          try await old.run(lower + ["--dry-run"]).err.contains("it takes no writes")
         }
+        for node in [old, new] { #expect(try await node.run(lower).code == 0) }
         try await eventually("the store that runs follows the limit") {
           (try? await old.putObject("/small", "1")) == nil
         }
