@@ -92,7 +92,7 @@ extension Replica {
     switch amnesiaCheck.abstentionReason {
     case .lost: if raft.leader != nil { startCatchUpCheck() }
     case nil where cluster.node(options.node)?.replicaLostSince != nil:
-      guard requests.local[Self.ownCaller] == nil else { return }
+      // Also if a request waits: its frame may have been dropped.
       submitOwnRequest(
         .refetchReplica(ReplicaRefetched(node: options.node, index: cluster.lastIndex)), 2)
     case nil, .contested: amnesiaCheck.nextCheck = .max

@@ -54,6 +54,11 @@ import Testing
     #expect(run(400_659).violation == nil)
   }
 
+  @Test("A node that has fetched its log again says so until the log has it")
+  func refetchIsRepeated() {
+    #expect(run(402_255).violation == nil)
+  }
+
   @Test("A seed always gives the same run")
   func deterministic() {
     let first = run(2)
