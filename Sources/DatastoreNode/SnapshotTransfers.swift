@@ -31,7 +31,8 @@ struct IncomingSnapshot {
   let transfer: UInt64
   let file: SnapshotFile
   var received = 0
-  /// Who waits for the last receipt, while the complete file is synced.
+  var written = 0
+  /// Who waits for a receipt, while parts are written or the file is synced.
   var waitingSender: PeerID?
 }
 
@@ -137,9 +138,9 @@ extension DatastoreNode {
     where !state.isCopying && now > state.lastProgress + Self.patience {
       endSending(to: peer, failed: true)
     }
-    // Syncing gigabytes can take longer than the sender's patience.
+    // A slow disk can take longer than the sender's patience.
     if let incoming, let sender = incoming.waitingSender {
-      acknowledge(incoming.transfer, incoming.file.size - 1, to: sender)
+      acknowledge(incoming.transfer, min(incoming.written, incoming.file.size - 1), to: sender)
     }
   }
 
@@ -179,15 +180,17 @@ extension DatastoreNode {
     else { return }
     let end = state.received + part.bytes.count
     incoming?.received = end
+    incoming?.waitingSender = peer
     copyThread.submit {
       try state.file.write(part.bytes, at: state.received)
       if end / Self.syncStep > state.received / Self.syncStep { try state.file.sync() }
     }.hop(to: loop).assumeIsolated().whenComplete { [self] result in
       guard !isStopped, incoming?.transfer == state.transfer else { return }
       if case .failure(let error) = result { return refuse(state.transfer, of: peer, error) }
-      guard end == state.file.size else { return acknowledge(state.transfer, end, to: peer) }
-      incoming?.waitingSender = peer
-      complete(state, from: peer, term: part.term)
+      incoming?.written = end
+      if end == state.file.size { return complete(state, from: peer, term: part.term) }
+      if incoming?.received == end { incoming?.waitingSender = nil }
+      acknowledge(state.transfer, end, to: peer)
     }
   }
 
