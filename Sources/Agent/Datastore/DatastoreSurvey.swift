@@ -137,7 +137,7 @@ struct DatastoreSurvey: Sendable {
         "the datastore does not start on \(name), and no other node has the objects: \(reason)",
         fix:
           "on \(name), run muster recover. It tells whether muster datastore export can save "
-          + "objects, or a backup is needed")
+          + "objects, or muster restore is needed")
     case (_, .failed):
       return Problem(
         .failed, on: name, "the datastore ended on \(name): \(reason)",
