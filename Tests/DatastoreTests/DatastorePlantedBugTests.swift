@@ -7,7 +7,7 @@ import Testing
   static let cases: [(bug: DatastoreBug, seeds: ClosedRange<UInt64>)] = [
     (.renumbersRequests, 1...2), (.doesNotConfirmReads, 1...2), (.forgetsSessions, 1...2),
     (.acknowledgesBeforeWriting, 47...340), (.forgetsCommitIndex, 25...316),
-    (.forgetsDoubt, 960...3000),
+    (.forgetsDoubt, 174...1300),
   ]
 
   @Test("The simulation finds planted bugs", arguments: cases)

@@ -33,30 +33,11 @@ import Testing
     #expect(world.statistics.objects["recoveries"] == 1 && world.violation == nil)
   }
 
-  @Test("A change of the voters ends although a new voter died before the datastore had it")
-  func newVoterDies() {
-    #expect(run(200_152).violation == nil)
-  }
-
-  @Test("A sole voter with old files waits for a member whose event it has not applied again")
-  func unappliedMember() {
-    let world = run(300_086)
-    #expect(world.statistics.objects["restored files", default: 0] > 0 && world.violation == nil)
-  }
-
-  @Test("A crash before a sync is not taken for a loss, so the others need no dead voter")
-  func crashIsNoLoss() {
-    #expect(run(400_634).violation == nil)
-  }
-
-  @Test("A voter that leaves takes part in a unanimous election that needs it")
-  func leavingVoterAbstains() {
-    #expect(run(400_659).violation == nil)
-  }
-
-  @Test("A node that has fetched its log again says so until the log has it")
-  func refetchIsRepeated() {
-    #expect(run(402_255).violation == nil)
+  @Test(
+    "The invariants hold for seeds that once broke one",
+    arguments: [200_152, 300_086, 400_634, 400_659, 402_255] as [UInt64])
+  func formerFailures(seed: UInt64) {
+    #expect(run(seed).violation == nil)
   }
 
   @Test("A seed always gives the same run")

@@ -64,9 +64,10 @@ extension DatastoreReplica {
       trust.leaderlessSince = now
       trust.nextElection = now + 2 * electionTimeout
     }
-    if let since = trust.leaderlessSince, now >= trust.nextElection {
-      // Nodes ask one after another: each waits for another time, from its id.
-      trust.nextElection = now + electionTimeout + (node &+ since) % electionTimeout
+    if trust.leaderlessSince != nil, now >= trust.nextElection {
+      // Each attempt restarts Raft's timer. With a fixed delay, no ordinary election might begin.
+      var random = SplitMix64(seed: nonce &+ now)
+      trust.nextElection = now + electionTimeout + random.next() % electionTimeout
       holdElection()
     }
     guard trust.abstainingSince != nil, trust.isTrusted else { return }

@@ -16,7 +16,8 @@ package enum DatastoreBug: String, CaseIterable, Sendable {
   case acknowledgesBeforeWriting
   /// Entries are written without the commit index.
   case forgetsCommitIndex
-  /// A node that returned with an empty disk forgets at its next start that it abstains.
+  /// A node that returned with an empty disk forgets at its next start that it abstains, and no
+  /// member reminds it.
   case forgetsDoubt
   /// Members remember nothing of one another, so an old copy or a short log goes unnoticed.
   case forgetsPromises
@@ -38,7 +39,9 @@ extension DatastoreWorld {
   /// Returns what a planted bug leaves of a note.
   func altered(_ note: DatastoreNote, for place: Int) -> DatastoreNote {
     var note = note
-    let forgets = bug == .forgetsPromises || bug == .trustsShortLog && nodes[place].hasShortLog
+    let forgets =
+      bug == .forgetsPromises || bug == .forgetsDoubt
+      || bug == .trustsShortLog && nodes[place].hasShortLog
     if forgets { (note.promises, note.applied.place.term) = ([:], 0) }
     if forgets || bug == .comparesNothing { note.applied.place.index = 0 }
     return note
