@@ -1,6 +1,6 @@
 // swift-tools-version:6.2
-// Reading this manifest is reading the architecture: see Sources/README.md for what each target
-// owns.
+// The layers of muster, the lowest first. Each is a folder of Sources/ and Tests/. A target uses only
+// targets that stand before it, and imports only what it lists here: TidyTests check both.
 import PackageDescription
 
 let settings: [SwiftSetting] = [
@@ -9,6 +9,268 @@ let settings: [SwiftSetting] = [
   .enableUpcomingFeature("InternalImportsByDefault"),
   .enableUpcomingFeature("MemberImportVisibility"),
   .treatAllWarnings(as: .error),
+]
+
+/// The modules of other packages.
+let modules = [
+  "async-http-client": ["AsyncHTTPClient"],
+  "hummingbird": ["Hummingbird", "HummingbirdCore", "HummingbirdTLS"],
+  "swift-argument-parser": ["ArgumentParser"],
+  "swift-asn1": ["SwiftASN1"],
+  "swift-certificates": ["X509"],
+  "swift-collections": ["DequeModule", "HashTreeCollections"],
+  "swift-crypto": ["Crypto", "CryptoExtras"],
+  "swift-http-types": ["HTTPTypes"],
+  "swift-log": ["Logging"],
+  "swift-nio": ["NIOCore", "NIOFoundationEssentialsCompat", "NIOHTTP1", "NIOPosix", "NIOTLS"],
+  "swift-nio-extras": ["NIOExtras", "NIOHTTPTypes"],
+  "swift-nio-http2": ["NIOHPACK", "NIOHTTP2"],
+  "swift-nio-ssl": ["NIOSSL"],
+  "swift-protobuf": ["SwiftProtobuf"],
+  "swift-service-lifecycle": ["ServiceLifecycle", "UnixSignals"],
+]
+
+func dependencies(_ names: [String]) -> [Target.Dependency] {
+  names.map { name in
+    let owner = modules.first { $0.value.contains(name) }?.key
+    return owner.map { .product(name: name, package: $0) } ?? .target(name: name)
+  }
+}
+
+func name(_ path: String) -> String { String(path.reversed().prefix { $0 != "/" }.reversed()) }
+
+func library(_ path: String, _ uses: [String] = [], exclude: [String] = [], embed: [String] = [])
+  -> Target
+{
+  .target(
+    name: name(path), dependencies: dependencies(uses), path: path, exclude: exclude,
+    resources: embed.isEmpty ? nil : embed.map { .embedInCode($0) }, swiftSettings: settings)
+}
+
+func program(_ path: String, _ uses: [String], packageAccess: Bool = true) -> Target {
+  .executableTarget(
+    name: name(path), dependencies: dependencies(uses), path: path, packageAccess: packageAccess,
+    swiftSettings: settings)
+}
+
+func tests(_ path: String, _ uses: [String] = [], exclude: [String] = []) -> Target {
+  .testTarget(
+    name: name(path), dependencies: dependencies(uses), path: path, exclude: exclude,
+    swiftSettings: settings)
+}
+
+let layers: [Target] = [
+  // Core: values and rules, without I/O, clocks or randomness.
+  library("Sources/Core/Raft"),
+  library("Sources/Core/Membership", ["HashTreeCollections"]),
+  library("Sources/Core/Projections", ["Membership"]),
+  library("Sources/Core/Schema", ["Membership", "Raft", "SwiftProtobuf"], exclude: ["Protos"]),
+  library("Sources/Core/Datastore"),
+  library(
+    "Sources/Core/Replication",
+    ["Datastore", "Membership", "Projections", "Raft", "Schema", "DequeModule"]),
+  library("Sources/Core/Monitoring"),
+
+  // Platform: the operating system, and C libraries made safe.
+  .target(name: "CLinux", path: "Sources/Platform/CLinux"),
+  .systemLibrary(name: "CLMDB", path: "Sources/Platform/CLMDB", providers: [.apt(["liblmdb-dev"])]),
+  .systemLibrary(name: "CYAML", path: "Sources/Platform/CYAML", providers: [.apt(["libyaml-dev"])]),
+  library("Sources/Platform/LMDB", ["CLMDB"]),
+  library("Sources/Platform/YAML", ["CYAML"]),
+  library(
+    "Sources/Platform/Platform",
+    ["CLinux", "Membership", "Logging", "NIOCore", "NIOPosix", "UnixSignals"]),
+
+  // Storage: logs and records on disk, and questions about them.
+  library("Sources/Storage/EventLog", ["LMDB", "Platform", "Raft", "Crypto"]),
+  library(
+    "Sources/Storage/DatastoreStorage",
+    ["CLinux", "Datastore", "LMDB", "Platform", "Raft", "DequeModule"]),
+  library(
+    "Sources/Storage/History",
+    ["EventLog", "Membership", "Projections", "Raft", "Schema", "Crypto"],
+    embed: ["Page/timeline.html", "Page/timeline.css", "Page/timeline.js"]),
+
+  // Network: keys, TLS, links between nodes, a TCP proxy and etcd's API.
+  library("Sources/Network/Certificates", ["Platform", "Crypto", "SwiftASN1", "X509"]),
+  library(
+    "Sources/Network/Transport",
+    ["Certificates", "Crypto", "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS"]),
+  library(
+    "Sources/Network/Proxy", ["CLinux", "Transport", "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS"]),
+  library(
+    "Sources/Network/EtcdAPI",
+    [
+      "Datastore", "Monitoring", "NIOCore", "NIOHPACK", "NIOHTTP1", "NIOHTTP2", "NIOPosix",
+      "NIOSSL",
+    ]),
+
+  // Node: what the agent and the commands know of a node.
+  library(
+    "Sources/Node/NodeFiles",
+    [
+      "CLinux", "Certificates", "DatastoreStorage", "EventLog", "Membership", "Platform", "Raft",
+      "Transport", "HummingbirdTLS", "NIOCore", "NIOSSL",
+    ]),
+  library(
+    "Sources/Node/NodeOptions",
+    [
+      "EventLog", "History", "LMDB", "Membership", "NodeFiles", "Platform", "Projections", "YAML",
+      "Logging", "NIOCore",
+    ]),
+  library(
+    "Sources/Node/AgentAPI",
+    [
+      "Certificates", "EventLog", "History", "Membership", "NodeFiles", "NodeOptions", "Platform",
+      "Projections", "Schema", "Transport", "YAML", "AsyncHTTPClient", "NIOCore",
+      "NIOFoundationEssentialsCompat", "NIOHTTP1",
+    ]),
+  library(
+    "Sources/Node/DatastoreNode",
+    [
+      "Datastore", "DatastoreStorage", "EtcdAPI", "Monitoring", "Raft", "Replication", "Logging",
+      "NIOCore", "NIOPosix",
+    ]),
+  library(
+    "Sources/Node/Hooks",
+    [
+      "AgentAPI", "CLinux", "EventLog", "History", "Membership", "NodeFiles", "NodeOptions",
+      "Platform", "Projections", "Crypto", "Logging", "NIOPosix",
+    ]),
+
+  // Kubernetes: running it, reaching it, and looking like it.
+  library(
+    "Sources/Kubernetes/WorkerProxy",
+    [
+      "AgentAPI", "Membership", "NodeFiles", "NodeOptions", "Platform", "Projections", "Proxy",
+      "Transport", "YAML", "AsyncHTTPClient", "Logging", "NIOCore", "NIOFoundationEssentialsCompat",
+      "NIOHTTP1", "NIOPosix", "NIOSSL", "UnixSignals",
+    ]),
+  library(
+    "Sources/Kubernetes/Components",
+    [
+      "AgentAPI", "Certificates", "Membership", "NodeFiles", "NodeOptions", "Platform",
+      "Projections", "Proxy", "Transport", "YAML", "AsyncHTTPClient", "Crypto", "Logging",
+      "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
+    ]),
+  library("Sources/Kubernetes/KubernetesAPI", ["History", "Membership", "Projections"]),
+  library("Sources/Kubernetes/MicroK8s", ["History", "Membership"]),
+
+  // Agent: the process that runs a node.
+  library(
+    "Sources/Agent/Agent",
+    [
+      "AgentAPI", "Certificates", "Components", "Datastore", "DatastoreNode", "DatastoreStorage",
+      "EtcdAPI", "EventLog", "History", "Hooks", "KubernetesAPI", "Membership", "MicroK8s",
+      "Monitoring", "NodeFiles", "NodeOptions", "Platform", "Projections", "Proxy", "Raft",
+      "Replication", "Schema", "Transport", "WorkerProxy", "YAML", "AsyncHTTPClient", "Crypto",
+      "HTTPTypes", "Hummingbird", "HummingbirdCore", "HummingbirdTLS", "Logging", "NIOCore",
+      "NIOFoundationEssentialsCompat", "NIOHTTP1", "NIOHTTPTypes", "NIOPosix", "NIOSSL",
+      "ServiceLifecycle", "UnixSignals",
+    ]),
+
+  // Operations: what operators do beside the agent.
+  library(
+    "Sources/Operations/DatastoreCopy",
+    [
+      "Datastore", "EtcdAPI", "Membership", "NodeFiles", "Platform", "Transport", "Crypto",
+      "NIOSSL",
+    ]),
+  library(
+    "Sources/Operations/Backup",
+    [
+      "Agent", "AgentAPI", "Certificates", "DatastoreCopy", "EventLog", "History", "Membership",
+      "NodeFiles", "NodeOptions", "Platform", "Crypto", "CryptoExtras",
+    ]),
+  library(
+    "Sources/Operations/Doctor",
+    [
+      "AgentAPI", "Certificates", "EventLog", "History", "Hooks", "Membership", "NodeFiles",
+      "NodeOptions", "Platform", "Projections", "Transport", "WorkerProxy", "YAML", "NIOCore",
+      "NIOHTTP1", "NIOPosix",
+    ]),
+
+  // Simulation: whole clusters as values, with faults drawn from a seed.
+  library("Sources/Simulation/Linearizability"),
+  library(
+    "Sources/Simulation/Simulator",
+    ["Datastore", "Linearizability", "Membership", "Projections", "Raft", "Replication", "Schema"]),
+  library(
+    "Sources/Simulation/Scenarios", ["Membership", "Raft", "Replication", "Schema", "Simulator"]),
+
+  // Programs: words in, words out.
+  program(
+    "Sources/Programs/muster",
+    [
+      "Agent", "AgentAPI", "Backup", "Components", "DatastoreCopy", "Doctor", "History",
+      "Membership", "NodeFiles", "NodeOptions", "Platform", "Projections", "WorkerProxy",
+      "ArgumentParser",
+    ]),
+  program("Sources/Programs/muster-sim", ["Raft", "Scenarios", "Simulator"]),
+  // Without package access, it sees Raft as other packages do.
+  program("Sources/Programs/raft-example", ["Raft"], packageAccess: false),
+]
+
+let laws: [Target] = [
+  .target(name: "Allocations", path: "Tests/Core/Allocations"),
+  tests("Tests/Core/MembershipTests", ["Membership", "Raft"]),
+  tests("Tests/Core/MonitoringTests", ["Monitoring"]),
+  tests("Tests/Core/ProjectionsTests", ["Membership", "Projections"]),
+  tests("Tests/Core/RaftTests", ["Raft"]),
+  tests(
+    "Tests/Core/ReplicationTests",
+    ["Allocations", "Membership", "Projections", "Raft", "Replication", "Schema", "Simulator"]),
+  tests("Tests/Core/SchemaTests", ["Membership", "Raft", "Schema"]),
+  tests("Tests/Platform/LMDBTests", ["LMDB", "Raft"]),
+  tests("Tests/Platform/YAMLTests", ["YAML"]),
+  tests(
+    "Tests/Storage/CrashTests", ["EventLog", "Raft", "log-load", "datastore-load"],
+    exclude: ["Shim"]),
+  tests(
+    "Tests/Storage/DatastoreStorageTests",
+    ["Datastore", "DatastoreNode", "DatastoreStorage", "LMDB", "Raft", "Replication"]),
+  tests("Tests/Storage/EventLogTests", ["EventLog", "LMDB", "Raft"]),
+  tests(
+    "Tests/Storage/HistoryTests",
+    ["EventLog", "History", "Membership", "Projections", "Raft", "Schema", "Crypto"]),
+  tests("Tests/Storage/PeerDataTests", ["EventLog", "Raft"]),
+  tests("Tests/Storage/StoreTests", ["Datastore", "DatastoreStorage", "Raft"]),
+  program("Tests/Storage/datastore-load", ["Datastore", "DatastoreStorage", "Raft"]),
+  program("Tests/Storage/log-load", ["EventLog", "Raft"]),
+  tests(
+    "Tests/Network/EtcdAPITests",
+    [
+      "Allocations", "Datastore", "DatastoreCopy", "DatastoreNode", "EtcdAPI", "EtcdTestClient",
+      "Monitoring", "Raft", "Replication", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix",
+    ]),
+  library(
+    "Tests/Network/EtcdTestClient",
+    ["Datastore", "EtcdAPI", "NIOCore", "NIOHPACK", "NIOHTTP2", "NIOPosix"]),
+  tests(
+    "Tests/Network/TransportTests",
+    ["Certificates", "Platform", "Proxy", "Transport", "NIOCore", "NIOPosix", "NIOSSL", "X509"]),
+  tests(
+    "Tests/Agent/AgentTests",
+    [
+      "Agent", "AgentAPI", "Certificates", "Components", "Doctor", "EventLog", "History", "Hooks",
+      "KubernetesAPI", "Membership", "MicroK8s", "NodeFiles", "NodeOptions", "Platform",
+      "Projections", "Proxy", "Raft", "Replication", "Schema", "Transport", "WorkerProxy",
+      "Logging", "NIOSSL",
+    ]),
+  tests(
+    "Tests/Operations/BackupTests",
+    [
+      "Agent", "AgentAPI", "Backup", "Certificates", "Datastore", "DatastoreCopy", "Membership",
+      "NodeFiles", "NodeOptions", "Platform", "Projections", "Raft", "Crypto",
+    ]),
+  tests("Tests/Simulation/DatastoreTests", ["Datastore", "Raft", "Replication", "Simulator"]),
+  tests(
+    "Tests/Simulation/SimulationTests",
+    ["Linearizability", "Membership", "Raft", "Replication", "Scenarios", "Schema", "Simulator"]),
+  tests(
+    "Tests/Programs/ProgramTests",
+    ["Datastore", "EtcdAPI", "EtcdTestClient", "Linearizability", "Raft"]),
+  tests("Tests/Programs/TidyTests"),
 ]
 
 let package = Package(
@@ -36,339 +298,5 @@ let package = Package(
     .package(url: "https://github.com/swift-server/swift-service-lifecycle.git", from: "2.13.0"),
     .package(url: "https://github.com/apple/swift-http-types.git", from: "1.8.0", traits: []),
   ],
-  targets: [
-    // L0: C headers, and system calls that Swift does not import.
-    .systemLibrary(name: "CLMDB", providers: [.apt(["liblmdb-dev"])]),
-    .systemLibrary(name: "CYAML", providers: [.apt(["libyaml-dev"])]),
-    .target(name: "CLinux"),
-
-    // L1: rules, agreement, frozen bytes, pages, files that people write.
-    .target(name: "Raft", swiftSettings: settings),
-    .target(
-      name: "Membership",
-      dependencies: [.product(name: "HashTreeCollections", package: "swift-collections")],
-      swiftSettings: settings),
-    .target(name: "Projections", dependencies: ["Membership"], swiftSettings: settings),
-    .target(name: "Datastore", swiftSettings: settings),
-    .target(name: "Monitoring", swiftSettings: settings),
-    .target(
-      name: "Schema",
-      dependencies: [
-        "Membership", "Raft", .product(name: "SwiftProtobuf", package: "swift-protobuf"),
-      ],
-      exclude: ["Protos"],
-      swiftSettings: settings),
-    .target(name: "LMDB", dependencies: ["CLMDB"], swiftSettings: settings),
-    .target(name: "YAML", dependencies: ["CYAML"], swiftSettings: settings),
-
-    // L2: one node as a value, time travel, the disk, the wire.
-    .target(
-      name: "Replication",
-      dependencies: [
-        "Raft", "Membership", "Projections", "Schema", "Datastore",
-        .product(name: "DequeModule", package: "swift-collections"),
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "DatastoreStorage",
-      dependencies: [
-        "CLinux", "LMDB", "Raft", "Datastore",
-        .product(name: "DequeModule", package: "swift-collections"),
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "EventLog",
-      dependencies: ["LMDB", "Raft", .product(name: "Crypto", package: "swift-crypto")],
-      swiftSettings: settings),
-    .target(
-      name: "History",
-      dependencies: [
-        "EventLog", "Projections", "Membership", "Schema", "Raft",
-        .product(name: "Crypto", package: "swift-crypto"),
-      ],
-      resources: [
-        .embedInCode("Page/timeline.html"), .embedInCode("Page/timeline.css"),
-        .embedInCode("Page/timeline.js"),
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "Transport",
-      dependencies: [
-        "CLinux",
-        .product(name: "NIOCore", package: "swift-nio"),
-        .product(name: "NIOPosix", package: "swift-nio"),
-        .product(name: "NIOTLS", package: "swift-nio"),
-        .product(name: "NIOSSL", package: "swift-nio-ssl"),
-        .product(name: "NIOExtras", package: "swift-nio-extras"),
-        .product(name: "X509", package: "swift-certificates"),
-        .product(name: "SwiftASN1", package: "swift-asn1"),
-        .product(name: "Crypto", package: "swift-crypto"),
-      ],
-      swiftSettings: settings),
-
-    // L3: a node from outside: its files, its options, and the requests to its agent.
-    .target(
-      name: "LocalNode",
-      dependencies: [
-        "Raft", "Membership", "Projections", "Schema", "YAML", "EventLog", "History", "Transport",
-        "CLinux", "DatastoreStorage",
-        .product(name: "AsyncHTTPClient", package: "async-http-client"),
-        .product(name: "Logging", package: "swift-log"),
-        .product(name: "NIOCore", package: "swift-nio"),
-        .product(name: "NIOPosix", package: "swift-nio"),
-        .product(name: "NIOSSL", package: "swift-nio-ssl"),
-        .product(name: "NIOFoundationEssentialsCompat", package: "swift-nio"),
-        .product(name: "NIOHTTP1", package: "swift-nio"),
-        .product(name: "HummingbirdTLS", package: "hummingbird"),
-        .product(name: "UnixSignals", package: "swift-service-lifecycle"),
-      ],
-      swiftSettings: settings),
-    // L4: what runs beside a node's core.
-    .target(
-      name: "WorkerProxy",
-      dependencies: [
-        "Membership", "Projections", "YAML", "Transport", "LocalNode",
-        .product(name: "AsyncHTTPClient", package: "async-http-client"),
-        .product(name: "Logging", package: "swift-log"),
-        .product(name: "NIOCore", package: "swift-nio"),
-        .product(name: "NIOPosix", package: "swift-nio"),
-        .product(name: "NIOSSL", package: "swift-nio-ssl"),
-        .product(name: "NIOFoundationEssentialsCompat", package: "swift-nio"),
-        .product(name: "NIOHTTP1", package: "swift-nio"),
-        .product(name: "UnixSignals", package: "swift-service-lifecycle"),
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "EtcdAPI",
-      dependencies: [
-        "Datastore", "Monitoring",
-        .product(name: "NIOCore", package: "swift-nio"),
-        .product(name: "NIOPosix", package: "swift-nio"),
-        .product(name: "NIOHTTP1", package: "swift-nio"),
-        .product(name: "NIOHTTP2", package: "swift-nio-http2"),
-        .product(name: "NIOHPACK", package: "swift-nio-http2"),
-        .product(name: "NIOSSL", package: "swift-nio-ssl"),
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "DatastoreCopy",
-      dependencies: [
-        "Datastore", "EtcdAPI", "LocalNode", "Membership", "Transport",
-        .product(name: "Crypto", package: "swift-crypto"),
-        .product(name: "NIOCore", package: "swift-nio"),
-        .product(name: "NIOSSL", package: "swift-nio-ssl"),
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "DatastoreNode",
-      dependencies: [
-        "Datastore", "DatastoreStorage", "EtcdAPI", "Monitoring", "Raft", "Replication",
-        .product(name: "Logging", package: "swift-log"),
-        .product(name: "NIOCore", package: "swift-nio"),
-        .product(name: "NIOPosix", package: "swift-nio"),
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "Hooks",
-      dependencies: [
-        "Membership", "Projections", "Replication", "EventLog", "History", "Transport", "CLinux",
-        "LocalNode",
-        .product(name: "Crypto", package: "swift-crypto"),
-        .product(name: "Logging", package: "swift-log"),
-        .product(name: "NIOPosix", package: "swift-nio"),
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "Components",
-      dependencies: [
-        "Membership", "Projections", "YAML", "Transport", "CLinux", "LocalNode",
-        .product(name: "NIOPosix", package: "swift-nio"),
-        .product(name: "AsyncHTTPClient", package: "async-http-client"),
-        .product(name: "Crypto", package: "swift-crypto"),
-        .product(name: "Logging", package: "swift-log"),
-        .product(name: "NIOCore", package: "swift-nio"),
-        .product(name: "NIOHTTP1", package: "swift-nio"),
-        .product(name: "NIOSSL", package: "swift-nio-ssl"),
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "KubernetesAPI",
-      dependencies: [
-        "Membership", "Projections", "History", "LocalNode",
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "MicroK8s",
-      dependencies: [
-        "Membership", "History", "LocalNode",
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "Doctor",
-      dependencies: [
-        "Membership", "Projections", "YAML", "EventLog", "History", "Transport", "LocalNode",
-        "WorkerProxy", "Hooks",
-        .product(name: "NIOCore", package: "swift-nio"),
-        .product(name: "NIOPosix", package: "swift-nio"),
-        .product(name: "NIOHTTP1", package: "swift-nio"),
-      ],
-      swiftSettings: settings),
-    // L5: a node in the world, a world in a box.
-    .target(
-      name: "Agent",
-      dependencies: [
-        "Raft", "Membership", "Projections", "Schema", "YAML", "Replication", "EventLog", "History",
-        "Transport", "LocalNode", "WorkerProxy", "Hooks", "KubernetesAPI", "MicroK8s",
-        "Datastore", "DatastoreNode", "DatastoreStorage", "EtcdAPI", "Monitoring", "Components",
-        .product(name: "AsyncHTTPClient", package: "async-http-client"),
-        .product(name: "Crypto", package: "swift-crypto"),
-        .product(name: "Logging", package: "swift-log"),
-        .product(name: "NIOCore", package: "swift-nio"),
-        .product(name: "NIOPosix", package: "swift-nio"),
-        .product(name: "NIOSSL", package: "swift-nio-ssl"),
-        .product(name: "NIOFoundationEssentialsCompat", package: "swift-nio"),
-        .product(name: "NIOHTTP1", package: "swift-nio"),
-        .product(name: "NIOHTTPTypes", package: "swift-nio-extras"),
-        .product(name: "HTTPTypes", package: "swift-http-types"),
-        .product(name: "Hummingbird", package: "hummingbird"),
-        .product(name: "HummingbirdCore", package: "hummingbird"),
-        .product(name: "HummingbirdTLS", package: "hummingbird"),
-        .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        .product(name: "UnixSignals", package: "swift-service-lifecycle"),
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "Backup",
-      dependencies: [
-        "Agent", "Datastore", "DatastoreCopy", "EventLog", "History", "LocalNode", "Membership",
-        "Transport",
-        .product(name: "Crypto", package: "swift-crypto"),
-        .product(name: "CryptoExtras", package: "swift-crypto"),
-      ],
-      swiftSettings: settings),
-    .target(name: "Linearizability", swiftSettings: settings),
-    .target(
-      name: "Simulator",
-      dependencies: [
-        "Replication", "Schema", "Projections", "Raft", "Membership", "Datastore",
-        "Linearizability",
-      ],
-      swiftSettings: settings),
-
-    // L4: words in, words out.
-    .executableTarget(
-      name: "muster",
-      dependencies: [
-        "Agent", "Backup", "Components", "DatastoreCopy", "Doctor", "History", "LocalNode",
-        "Membership", "Projections", "WorkerProxy",
-        .product(name: "ArgumentParser", package: "swift-argument-parser"),
-      ],
-      swiftSettings: settings),
-    .executableTarget(
-      name: "muster-sim", dependencies: ["Simulator", "Raft"], swiftSettings: settings),
-
-    // Without package access, it sees Raft as other packages do.
-    .executableTarget(
-      name: "raft-example", dependencies: ["Raft"],
-      packageAccess: false, swiftSettings: settings),
-
-    // Laws.
-    .testTarget(name: "TidyTests", swiftSettings: settings),
-    .testTarget(
-      name: "RaftTests", dependencies: ["Raft", "raft-example"], swiftSettings: settings),
-    .testTarget(
-      name: "PeerDataTests", dependencies: ["EventLog", "Raft"], swiftSettings: settings),
-    .testTarget(
-      name: "MembershipTests", dependencies: ["Membership", "Raft"], swiftSettings: settings),
-    .testTarget(
-      name: "ProjectionsTests", dependencies: ["Projections", "Membership"],
-      swiftSettings: settings),
-    .testTarget(
-      name: "SchemaTests", dependencies: ["Schema", "Membership", "Raft"],
-      swiftSettings: settings),
-    .testTarget(name: "LMDBTests", dependencies: ["LMDB", "Raft"], swiftSettings: settings),
-    .testTarget(
-      name: "StoreTests", dependencies: ["Datastore", "DatastoreStorage", "Raft"],
-      swiftSettings: settings),
-    .testTarget(
-      name: "DatastoreStorageTests",
-      dependencies: ["DatastoreNode", "DatastoreStorage", "Datastore", "Raft", "Replication"],
-      swiftSettings: settings),
-    .testTarget(name: "YAMLTests", dependencies: ["YAML"], swiftSettings: settings),
-    .testTarget(name: "MonitoringTests", dependencies: ["Monitoring"], swiftSettings: settings),
-    .testTarget(
-      name: "EventLogTests", dependencies: ["EventLog", "LMDB", "Raft"],
-      swiftSettings: settings),
-    .executableTarget(
-      name: "log-load", dependencies: ["EventLog", "Raft"], path: "Tests/LogLoad",
-      swiftSettings: settings),
-    .executableTarget(
-      name: "datastore-load", dependencies: ["DatastoreStorage", "Datastore", "Raft"],
-      path: "Tests/DatastoreLoad", swiftSettings: settings),
-    .testTarget(
-      name: "CrashTests", dependencies: ["EventLog", "Raft", "log-load", "datastore-load"],
-      exclude: ["Shim"],
-      swiftSettings: settings),
-    .target(name: "Allocations", path: "Tests/Allocations"),
-    .testTarget(
-      name: "ReplicationTests", dependencies: ["Allocations", "Replication", "Simulator"],
-      swiftSettings: settings),
-    .target(
-      name: "EtcdTestClient",
-      dependencies: [
-        "Datastore", "EtcdAPI",
-        .product(name: "NIOCore", package: "swift-nio"),
-        .product(name: "NIOPosix", package: "swift-nio"),
-        .product(name: "NIOHTTP2", package: "swift-nio-http2"),
-        .product(name: "NIOHPACK", package: "swift-nio-http2"),
-      ],
-      path: "Tests/EtcdTestClient", swiftSettings: settings),
-    .testTarget(
-      name: "EtcdAPITests",
-      dependencies: [
-        "Allocations", "Datastore", "DatastoreNode", "EtcdAPI", "EtcdTestClient", "Replication",
-        "DatastoreCopy", "Monitoring",
-        .product(name: "Logging", package: "swift-log"),
-        .product(name: "NIOCore", package: "swift-nio"),
-        .product(name: "NIOPosix", package: "swift-nio"),
-      ],
-      swiftSettings: settings),
-    .testTarget(
-      name: "HistoryTests",
-      dependencies: [
-        "History", "EventLog", "Projections", "Membership", "Schema", "Raft",
-        .product(name: "Crypto", package: "swift-crypto"),
-      ],
-      swiftSettings: settings),
-    .testTarget(
-      name: "BackupTests",
-      dependencies: [
-        "Agent", "Backup", "Datastore", "DatastoreCopy", "LocalNode", "Membership", "Projections",
-        "Raft", "Transport", .product(name: "Crypto", package: "swift-crypto"),
-      ],
-      swiftSettings: settings),
-    .testTarget(name: "TransportTests", dependencies: ["Transport"], swiftSettings: settings),
-    .testTarget(
-      name: "AgentTests",
-      dependencies: [
-        "Agent", "Components", "Doctor", "EventLog", "History", "Hooks", "KubernetesAPI",
-        "LocalNode", "Membership", "MicroK8s", "Projections", "Raft", "Schema", "Transport",
-        "WorkerProxy",
-      ],
-      swiftSettings: settings),
-    .testTarget(
-      name: "DatastoreTests",
-      dependencies: ["Datastore", "Raft", "Replication", "Simulator"],
-      swiftSettings: settings),
-    .testTarget(
-      name: "SimulationTests",
-      dependencies: [
-        "Linearizability", "Simulator", "Replication", "Raft", "Membership", "Schema",
-      ],
-      swiftSettings: settings),
-    .testTarget(
-      name: "ProgramTests",
-      dependencies: ["Datastore", "EtcdAPI", "EtcdTestClient", "Linearizability", "Raft"],
-      swiftSettings: settings),
-  ]
+  targets: layers + laws
 )

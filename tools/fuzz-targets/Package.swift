@@ -41,15 +41,16 @@ let package = Package(
       swiftSettings: settings),
     .systemLibrary(name: "CYAML"),
     .target(name: "YAML", dependencies: ["CYAML"], swiftSettings: settings),
-    .target(name: "LocalNode", dependencies: ["Membership"], swiftSettings: settings),
+    .target(name: "Platform", dependencies: ["Membership"], swiftSettings: settings),
+    .target(name: "AgentAPI", dependencies: ["Platform"], swiftSettings: settings),
     .target(
       name: "Files",
-      dependencies: ["Datastore", "LocalNode", .product(name: "Crypto", package: "swift-crypto")],
+      dependencies: ["Datastore", "Platform", .product(name: "Crypto", package: "swift-crypto")],
       swiftSettings: settings),
     .executableTarget(
       name: "fuzz",
       dependencies: [
-        "Datastore", "Files", "LocalNode", "Membership", "Raft", "Replication", "Schema", "YAML",
+        "AgentAPI", "Datastore", "Files", "Membership", "Raft", "Replication", "Schema", "YAML",
       ],
       path: "Sources/Fuzz", swiftSettings: settings),
   ]

@@ -43,14 +43,15 @@ let package = Package(
     .target(
       name: "Simulator", dependencies: ["Linearizability", "Replication"],
       swiftSettings: settings),
-    .executableTarget(name: "muster-sim", dependencies: ["Simulator"], swiftSettings: settings),
+    .target(name: "Scenarios", dependencies: ["Simulator"], swiftSettings: settings),
+    .executableTarget(name: "muster-sim", dependencies: ["Scenarios"], swiftSettings: settings),
     .target(name: "Linearizability", swiftSettings: settings),
     .testTarget(
       name: "DatastoreTests", dependencies: ["Simulator"],
       swiftSettings: settings),
     .testTarget(name: "MembershipTests", dependencies: ["Membership"], swiftSettings: settings),
     .testTarget(
-      name: "SimulationTests", dependencies: ["Linearizability", "Simulator"],
+      name: "SimulationTests", dependencies: ["Linearizability", "Scenarios"],
       swiftSettings: settings),
   ]
 )

@@ -1,1 +1,1 @@
-../../../../Sources/Backup/BackupFormat.swift
+../../../../Sources/Operations/Backup/BackupFormat.swift

@@ -1,1 +1,1 @@
-../../../../Sources/Backup/BackupIndex.swift
+../../../../Sources/Operations/Backup/BackupIndex.swift

@@ -1,1 +1,1 @@
-../../../../Sources/DatastoreCopy/ExportFormat.swift
+../../../../Sources/Operations/DatastoreCopy/ExportFormat.swift

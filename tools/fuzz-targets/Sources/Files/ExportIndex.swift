@@ -1,1 +1,1 @@
-../../../../Sources/DatastoreCopy/ExportIndex.swift
+../../../../Sources/Operations/DatastoreCopy/ExportIndex.swift

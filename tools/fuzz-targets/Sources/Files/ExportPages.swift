@@ -1,1 +1,1 @@
-../../../../Sources/DatastoreCopy/ExportPages.swift
+../../../../Sources/Operations/DatastoreCopy/ExportPages.swift

@@ -6,7 +6,7 @@
 import Datastore
 import Files
 import Glibc
-import LocalNode
+import AgentAPI
 import Membership
 import Raft
 import Replication

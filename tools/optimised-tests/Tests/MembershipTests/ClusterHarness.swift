@@ -1,1 +1,1 @@
-../../../../Tests/MembershipTests/ClusterHarness.swift
+../../../../Tests/Core/MembershipTests/ClusterHarness.swift

@@ -1,1 +1,1 @@
-../../../../Tests/MembershipTests/RolePolicyOracleTests.swift
+../../../../Tests/Core/MembershipTests/RolePolicyOracleTests.swift

@@ -1,0 +1,83 @@
+package import Certificates
+package import Membership
+import Platform
+
+/// A certificate that a node has for its components.
+package enum CertificateKind: String, CaseIterable, Sendable {
+  case apiserver
+  case kubeletClient = "apiserver-kubelet-client"
+  case frontProxy = "front-proxy-client"
+  case controllers = "controller-manager"
+  case scheduler
+  /// The kubelet as a server.
+  case kubelet
+  /// The node as a client: its kubelet, its kube-proxy, and kubectl on a worker.
+  case node
+
+  enum Issuer: String, Sendable {
+    case kubernetes
+    case frontProxy = "front-proxy"
+    /// A worker chooses its name and address. With a server's certificate of the Kubernetes CA, it
+    /// could pose as an API server.
+    case kubelet
+
+    func authority(_ root: KubernetesAuthority) throws -> KubernetesAuthority {
+      self == .kubernetes ? root : try root.derived(rawValue)
+    }
+  }
+
+  private static let day: Int64 = 86_400
+  static let apiserverNames = KubernetesAuthority.serverNames + ["127.0.0.1", "::1"]
+  static func kubeletNames(_ name: String, _ address: Host) -> [String] {
+    Set([name, address.description]).sorted()
+  }
+
+  /// Returns the certificate with which a component calls the API servers.
+  static func client(of component: Component) -> CertificateKind {
+    component == .controllers ? .controllers : component == .scheduler ? .scheduler : .node
+  }
+
+  var issuer: Issuer {
+    self == .frontProxy ? .frontProxy : self == .kubelet ? .kubelet : .kubernetes
+  }
+
+  /// Returns the common name, which Kubernetes takes for the user.
+  func user(_ node: NodeID) -> String {
+    switch self {
+    case .apiserver: "kube-apiserver"
+    case .kubeletClient: NodeAccess.apiserverUser
+    case .frontProxy: "front-proxy-client"
+    case .controllers: "system:kube-controller-manager"
+    case .scheduler: "system:kube-scheduler"
+    case .kubelet, .node: NodeAccess.prefix + node.description
+    }
+  }
+
+  /// Returns a new certificate with its key, valid for a year.
+  func issue(
+    by root: KubernetesAuthority, for node: NodeID, names: [String], now: Timestamp
+  ) throws -> String {
+    try issuer.authority(root).certify(
+      user(node), names: names, until: now.milliseconds / 1000 + 365 * Self.day)
+  }
+
+  /// Returns a new certificate with its key, for the name and address that the log has of a worker.
+  /// - Throws: `Failure` if it is one that only control-plane nodes may have.
+  package func issue(
+    by root: KubernetesAuthority, forWorker worker: NodeRecord, now: Timestamp
+  ) throws -> String {
+    guard self == .kubelet || self == .node else {
+      throw Failure("a worker gets no certificate \(rawValue)", .refused)
+    }
+    let names = Self.kubeletNames(worker.name, worker.endpoints.cluster.host.resolved)
+    return try issue(by: root, for: worker.id, names: self == .node ? [] : names, now: now)
+  }
+
+  /// Returns from when on a certificate is replaced: 90 to 120 days before its end. The time
+  /// depends on the node, because components restart then. Nil if a new one would not last longer.
+  /// All times are seconds since 1970.
+  func renewal(end: Int64, authorityEnd: Int64, on node: NodeID) -> Int64? {
+    guard issuer != .kubernetes || end < authorityEnd else { return nil }
+    return end - 90 * Self.day - Int64(node.rawValue % UInt64(30 * Self.day))
+  }
+}

@@ -1,0 +1,207 @@
+// Makes the files that a component reads, and renews its certificates. Files that are right stay as
+// they are, since a component restarts when one of them changes.
+
+import AgentAPI
+import Certificates
+import Crypto
+import FoundationEssentials
+import Membership
+package import NodeFiles
+import Platform
+
+/// The files of one component.
+struct ComponentFiles: Sendable {
+  let plan: ComponentPlan
+  /// The API server that the component calls, as `HOST:PORT`.
+  let server: String
+  let now: Timestamp
+  /// Gets a worker's certificate from the control plane.
+  let fetch: @Sendable (CertificateKind) async throws -> String
+
+  private var node: ComponentNode { plan.node }
+  private var directory: DataDirectory { node.directory }
+
+  /// Writes what is missing or outdated, and returns a digest of the files and flags.
+  func update() async throws -> String {
+    var digest = SHA256()
+    digest.update(data: Array(plan.flags.arguments.joined(separator: "\n").utf8))
+    for file in plan.files {
+      let path = file.path(in: directory)
+      let old = try directory.read(path).map { String(decoding: $0, as: UTF8.self) } ?? ""
+      let new = try await content(of: file, old: old)
+      if new != old { try directory.write(Array(new.utf8), to: path) }
+      digest.update(data: Array(new.utf8))
+    }
+    return hex(digest.finalize().prefix(16))
+  }
+
+  private func root() throws -> KubernetesAuthority { try .load(from: directory.kubernetes) }
+
+  private func trusted() throws -> String {
+    guard let text = try KubernetesFiles(directory).authorityPEM()?.certificate else {
+      throw Failure("\(directory.kubernetes)/ca.crt is missing; copy it from a control-plane node")
+    }
+    return text
+  }
+
+  private func content(of file: ComponentFile, old: String) async throws -> String {
+    switch file {
+    case .authority(.kubernetes): return try trusted()
+    case .authority(let issuer):
+      let certificates = try issuer.authority(root()).parts.map { new in
+        // Each derivation has another signature.
+        let kept = try? KubernetesAuthority(certificatePEM: old, privateKeyPEM: new.privateKeyPEM)
+        return try (kept ?? new).signerPEM()
+      }
+      // The Kubernetes CA signs for the kubelets of MicroK8s.
+      return try certificates.joined() + (issuer == .kubelet ? trusted() : "")
+    case .signer: return try root().signerPEM()
+    case .serviceAccountKey: return try root().serviceAccountKey().privateKey
+    case .serviceAccountPublicKey: return try root().serviceAccountKey().publicKey
+    case .certificate(let kind): return try await certificate(kind, old: old)
+    case .kubeconfig(let component): return kubeconfig(component)
+    case .kubeletConfiguration: return kubeletConfiguration
+    }
+  }
+
+  // MARK: Certificates
+
+  private func certificate(_ kind: CertificateKind, old: String) async throws -> String {
+    let seconds = now.milliseconds / 1000
+    guard let key = try fitting(old, kind) else { return try await newCertificate(kind) }
+    guard let renewal = try renewal(key, kind), seconds >= renewal else { return old }
+    guard key.end > seconds else { return try await newCertificate(kind) }
+    // There is time left to try again.
+    return (try? await newCertificate(kind)) ?? old
+  }
+
+  private func renewal(_ key: CertifiedKey, _ kind: CertificateKind) throws -> Int64? {
+    let authorityEnd = try CertificateDates.validity(ofPEM: trusted()).until
+    return kind.renewal(end: key.end, authorityEnd: authorityEnd, on: node.id)
+  }
+
+  /// Returns the certificate in a text if it has the right subject, names and issuer.
+  private func fitting(_ text: String, _ kind: CertificateKind) throws -> CertifiedKey? {
+    guard let key = CertifiedKey(pem: text), key.subject == "CN=" + kind.user(node.id),
+      key.names == plan.names(of: kind)
+    else { return nil }
+    if node.role == .controlPlane {
+      return key.isSigned(by: try kind.issuer.authority(root()).signerPEM()) ? key : nil
+    }
+    return try kind == .kubelet || key.isSigned(by: trusted()) ? key : nil
+  }
+
+  private func newCertificate(_ kind: CertificateKind) async throws -> String {
+    guard node.role == .worker else {
+      return try kind.issue(by: root(), for: node.id, names: plan.names(of: kind), now: now)
+    }
+    let text = try await fetch(kind)
+    guard let key = try fitting(text, kind) else {
+      throw Failure(
+        kind == .node
+          ? "\(directory.kubernetes)/ca.crt is not the cluster's; copy it from a control-plane node"
+          : "the control plane has not recorded the address \(node.address) yet")
+    }
+    guard try renewal(key, kind) ?? .max > now.milliseconds / 1000 else {
+      throw Failure("the clock here is months ahead of the control plane's; set both right")
+    }
+    // A worker cannot verify its kubelet's certificate, so that one is replaced with this one.
+    if kind == .node {
+      try directory.remove(ComponentFile.certificate(.kubelet).path(in: directory))
+    }
+    return text
+  }
+
+  // MARK: Configuration
+
+  private func path(_ file: ComponentFile) -> String { quoted(file.path(in: directory)) }
+
+  private func kubeconfig(_ component: Component) -> String {
+    let certificate = path(.certificate(.client(of: component)))
+    var user = ["client-certificate: \(certificate)", "client-key: \(certificate)"]
+    // See `NodeAccess` for the reason.
+    if component == .kubelet || component == .proxy {
+      let use: CertificateUse = component == .kubelet ? .kubelet : .proxy
+      user.append("as: \(quoted(use.commonName(of: node.name)))")
+      user += use.organizations.map { "as-groups: [\(quoted($0))]" }
+    }
+    return KubernetesFiles.kubeconfig(
+      cluster: [
+        "certificate-authority: \(path(.authority(.kubernetes)))", "server: https://\(server)",
+        "tls-server-name: kubernetes",
+      ], user: user)
+  }
+
+  private var kubeletConfiguration: String {
+    // Pods cannot reach the resolver of systemd on the node's loopback address.
+    let upstream = "/run/systemd/resolve/resolv.conf"
+    return """
+      apiVersion: kubelet.config.k8s.io/v1beta1
+      kind: KubeletConfiguration
+      address: \(quoted(node.listen))
+      healthzBindAddress: \(quoted(node.loopback))
+      tlsCertFile: \(path(.certificate(.kubelet)))
+      tlsPrivateKeyFile: \(path(.certificate(.kubelet)))
+      authentication:
+        anonymous: {enabled: false}
+        webhook: {enabled: true}
+        x509: {clientCAFile: \(path(.authority(.kubernetes)))}
+      authorization: {mode: Webhook}
+      clusterDomain: cluster.local
+      clusterDNS: [\(quoted(plan.dnsAddress))]
+      resolvConf: \(directory.exists(upstream) ? upstream : "/etc/resolv.conf")
+      containerRuntimeEndpoint: unix://\(ComponentPlan.defaultRuntime)
+      cgroupDriver: \(Self.cgroupDriver)
+      failSwapOn: false
+      failCgroupV1: false
+
+      """
+  }
+
+  /// The driver that containerd 1 uses. The kubelet needs the same, and can only ask newer
+  /// runtimes.
+  private static var cgroupDriver: String {
+    let text = (try? String(contentsOfFile: "/etc/containerd/config.toml", encoding: .utf8)) ?? ""
+    let lines = text.split(separator: "\n").map { $0.filter { !$0.isWhitespace } }
+    return lines.contains { $0.hasPrefix("SystemdCgroup=true") } ? "systemd" : "cgroupfs"
+  }
+}
+
+extension DataDirectory {
+  /// The certificate and key with which this node calls API servers that muster runs.
+  package var nodeCertificate: String { ComponentFile.certificate(.node).path(in: canonical) }
+
+  /// The certificates that this node has for components.
+  var componentCertificates: [(kind: CertificateKind, key: CertifiedKey)] {
+    CertificateKind.allCases.compactMap { kind in
+      let bytes = try? read(ComponentFile.certificate(kind).path(in: self))
+      return CertifiedKey(pem: String(decoding: bytes ?? [], as: UTF8.self)).map { (kind, $0) }
+    }
+  }
+
+  /// When all Kubernetes certificates here end, by name, in seconds since 1970.
+  package var certificateEnds: [(name: String, end: Int64)] {
+    KubernetesFiles(self).certificateEnds
+      + componentCertificates.map { ($0.kind.rawValue, $0.key.end) }
+  }
+}
+
+extension CertificateList {
+  /// Reads a node's certificates, with or without a running agent.
+  package init(in directory: DataDirectory) throws {
+    try directory.requireReadable()
+    guard let node = try NodeFile.load(directory)?.nodeID else {
+      throw NotRunning(directory: directory)
+    }
+    func text(_ seconds: Int64) -> String { Timestamp(milliseconds: seconds * 1000).rfc3339 }
+    let others = KubernetesFiles(directory).certificateEnds
+    let own = directory.componentCertificates.map { kind, key in
+      var row = Row(name: kind.rawValue, expires: text(key.end))
+      (row.subject, row.names) = (key.subject, key.names)
+      row.renews = kind.renewal(end: key.end, authorityEnd: others.first?.end ?? .max, on: node)
+        .map(text)
+      return row
+    }
+    self.init(others.map { Row(name: $0.name, expires: text($0.end)) } + own)
+  }
+}

@@ -1,0 +1,79 @@
+// The flags of a component, and the operator's file `args/COMPONENT` in MicroK8s's format: one flag
+// a line, its value after an equals sign or a space, with empty lines and comments between them.
+
+import Membership
+import NodeOptions
+import Platform
+import YAML
+
+/// Flags in their order. A name may occur several times.
+struct ComponentFlags: Codable, Equatable, Sendable, ExpressibleByDictionaryLiteral {
+  struct Flag: Codable, Equatable, Sendable {
+    var name: String
+    var value: String?
+  }
+  private var flags: [Flag] = []
+
+  /// The largest file, in bytes.
+  static let limit = 64 << 10
+
+  /// Leaves out flags whose value is nil.
+  init(dictionaryLiteral elements: (String, String?)...) {
+    flags = elements.filter { $0.1 != nil }.map { Flag(name: $0, value: $1) }
+  }
+
+  /// The last value of a flag.
+  subscript(name: String) -> String? { flags.last { $0.name == name }?.value }
+
+  /// The words of a command line.
+  var arguments: [String] { flags.map { "--\($0.name)" + ($0.value.map { "=\($0)" } ?? "") } }
+
+  /// Returns these flags with others, which replace those of the same name.
+  func overridden(by others: ComponentFlags) -> ComponentFlags {
+    let names = Set(others.flags.map(\.name))
+    var merged = self
+    merged.flags = flags.filter { !names.contains($0.name) } + others.flags
+    return merged
+  }
+
+  /// - Throws: `Failure` with file and line. It does not quote the line, which may hold a secret.
+  init(parsing bytes: [UInt8], file: String) throws(Failure) {
+    guard bytes.count <= Self.limit else { throw Failure("\(file) is larger than 64 KiB") }
+    let text: String
+    do throws(TextError) {
+      text = TextFile.normalizeTypography(try TextFile.decode(bytes))
+    } catch {
+      throw Failure(file, error, .usage)
+    }
+    for (index, line) in text.split(separator: "\n", omittingEmptySubsequences: false).enumerated()
+    {
+      let line = line.drop(while: \.isWhitespace)
+      guard !line.isEmpty, !line.hasPrefix("#") else { continue }
+      guard let flag = Self.flag(line) else {
+        throw Failure("\(file):\(index + 1): expected one flag, like --name=value")
+      }
+      flags.append(flag)
+    }
+  }
+
+  private static func flag(_ line: Substring) -> Flag? {
+    let name = line.drop { $0 == "-" }.prefix { $0 != "=" && !$0.isWhitespace }
+    guard line.hasPrefix("-"), !name.isEmpty, !line.contains("\0") else { return nil }
+    var rest = line[name.endIndex...].drop(while: \.isWhitespace)
+    if rest.isEmpty || rest.hasPrefix("#") { return Flag(name: String(name)) }
+    if rest.hasPrefix("=") { rest = rest.dropFirst().drop(while: \.isWhitespace) }
+    let quotes = "\"'\u{201c}\u{201d}\u{2018}\u{2019}"
+    if let quote = rest.first, quotes.contains(quote) {
+      rest = rest.dropFirst()
+      guard let end = rest.firstIndex(where: { quote.isASCII ? $0 == quote : quotes.contains($0) })
+      else { return nil }
+      let after = rest[end...].dropFirst().drop(while: \.isWhitespace)
+      guard after.isEmpty || after.hasPrefix("#") else { return nil }
+      return Flag(name: String(name), value: String(rest[..<end]))
+    }
+    rest = rest[..<(rest.firstRange(of: " #")?.lowerBound ?? rest.endIndex)]
+    while rest.last?.isWhitespace == true { rest.removeLast() }
+    guard !rest.hasPrefix("--"), rest.firstRange(of: " --") == nil else { return nil }
+    return Flag(name: String(name), value: String(rest))
+  }
+}

@@ -1,0 +1,47 @@
+import NodeFiles
+import Platform
+
+/// `components/state.json`: what a node remembers about its components.
+struct ComponentRecords: Codable, Equatable, Sendable {
+  /// Flags of the operator with which a component did not come up.
+  struct Rejection: Codable, Equatable, Sendable {
+    var flags: ComponentFlags
+    var reason: String
+    var lastLines: [String]
+  }
+
+  /// As in `ComponentNode`: whose the files in `components/cluster` are.
+  var scope: String?
+  /// The release that the cluster accepted in that scope.
+  var release: String?
+  /// The folder that the agent's option names, and the one in use. They differ after an upgrade.
+  var option: String?
+  var folder: String?
+  var isStopped = false
+  /// How many starts of the agent in a row have neither lasted nor ended in an orderly way.
+  var unsteadyStarts: Int?
+  /// After an orderly end of the agent: when the components last reached an API server through it,
+  /// in nanoseconds of the monotonic clock.
+  var endedAt: UInt64?
+  /// The last flags of the operator with which each component came up.
+  var provenFlags: [Component: ComponentFlags] = [:]
+  var rejections: [Component: Rejection] = [:]
+
+  /// Reads the file. Without a readable one, everything is made and checked again.
+  static func load(_ directory: DataDirectory) -> ComponentRecords {
+    (try? JSON.decode(Self.self, directory.read(path(directory)) ?? [])) ?? ComponentRecords()
+  }
+
+  func save(_ directory: DataDirectory) throws(Failure) {
+    try directory.write(try JSON.encode(self, pretty: true), to: Self.path(directory))
+  }
+
+  private static func path(_ directory: DataDirectory) -> String {
+    directory.components + "/state.json"
+  }
+}
+
+extension DataDirectory {
+  /// The folder from which muster last ran Kubernetes on this node.
+  package var programFolder: String? { ComponentRecords.load(self).folder }
+}

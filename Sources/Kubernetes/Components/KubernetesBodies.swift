@@ -1,0 +1,71 @@
+// The objects and patches that muster sends to an API server.
+
+/// The metadata of a new object, or the part of it that a patch changes.
+struct ObjectHead: Encodable {
+  var name: String?
+  var resourceVersion: String?
+  /// In a patch, nil removes a label.
+  var labels: [String: String?]?
+  var annotations: [String: String]?
+
+  static func managed(_ name: String) -> ObjectHead {
+    ObjectHead(name: name, labels: ["app.kubernetes.io/managed-by": "muster"])
+  }
+}
+
+struct ClusterRole: Encodable {
+  struct Rule: Encodable {
+    var apiGroups = [""]
+    var resources: [String]
+    var verbs: [String]
+    var resourceNames: [String]?
+  }
+  var metadata: ObjectHead
+  var rules: [Rule]
+}
+
+struct ClusterRoleBinding: Encodable {
+  struct Reference: Encodable {
+    var apiGroup = "rbac.authorization.k8s.io"
+    var kind: String
+    var name: String
+  }
+  var metadata: ObjectHead
+  var roleRef: Reference
+  var subjects: [Reference]
+}
+
+/// A merge patch for a Node.
+struct NodePatch: Encodable {
+  struct Taint: Codable, Equatable {
+    var key: String
+    var value: String?
+    var effect: String
+    var timeAdded: String?
+
+    static let leaving = Taint(key: NodeAccess.leavingTaint, effect: "NoExecute")
+  }
+  struct Spec: Codable {
+    var unschedulable: Bool?
+    var taints: [Taint]?
+  }
+  struct Status: Encodable {
+    struct Address: Encodable { var type, address: String }
+    var addresses: [Address]
+  }
+  var metadata: ObjectHead?
+  var spec: Spec?
+  var status: Status?
+}
+
+struct Eviction: Encodable {
+  var apiVersion = "policy/v1"
+  var kind = "Eviction"
+  var metadata: ObjectHead
+}
+
+/// A step of a JSON patch (RFC 6902).
+struct PatchStep: Encodable {
+  var op, path: String
+  var value: String?
+}

@@ -1,0 +1,62 @@
+import Membership
+import Platform
+
+/// A folder with the programs of one release of Kubernetes.
+struct ProgramFolder: Sendable {
+  let path: String
+  let release: KubernetesRelease
+  /// The components that it has for the node's role, in their order.
+  let components: [Component]
+  private let files: [FileStatus?]
+
+  /// Older releases lack settings that muster gives.
+  static let oldestMinor = 31
+
+  /// Asks each program for its version.
+  /// - Throws: `Failure` that says what is wrong with the folder.
+  init(_ path: String, for role: NodeRole) async throws {
+    files = Self.files(in: path)
+    let wanted = Component.all(for: role)
+    let found = wanted.filter { FileStatus("\(path)/\($0.rawValue)", followingLinks: true) != nil }
+    // Some network plugins replace kube-proxy.
+    let missing = wanted.filter { !found.contains($0) && $0 != .proxy }.map(\.rawValue)
+    guard missing.isEmpty else {
+      throw Failure(
+        "\(path) has no \(joinedList(missing, "and")); put the official programs of one release "
+          + "there")
+    }
+    let first = try await Self.release(of: "\(path)/\(found[0].rawValue)")
+    for component in found.dropFirst() {
+      let other = try await Self.release(of: "\(path)/\(component.rawValue)")
+      guard other == first else {
+        throw Failure(
+          "\(path) has \(found[0].rawValue) \(first), but \(component.rawValue) \(other); put the "
+            + "programs of one release there")
+      }
+    }
+    guard first.minor >= Self.oldestMinor else {
+      throw Failure("\(path) has Kubernetes \(first); muster runs 1.\(Self.oldestMinor) and later")
+    }
+    (self.path, release, components) = (path, first, found)
+  }
+
+  /// Whether a program was replaced, added or removed since they were asked.
+  var hasChanged: Bool { Self.files(in: path) != files }
+
+  private static func files(in path: String) -> [FileStatus?] {
+    Component.allCases.map { FileStatus("\(path)/\($0.rawValue)", followingLinks: true) }
+  }
+
+  private static func release(of program: String) async throws -> KubernetesRelease {
+    guard (FileStatus(program, followingLinks: true)?.mode ?? 0) & 0o111 != 0 else {
+      throw Failure("\(program) is not executable; run: chmod +x \(shellQuoted(program))")
+    }
+    let lines = try await ChildProcess.run([program, "--version"])
+    let releases = lines.compactMap { KubernetesRelease($0.trimmingPrefix("Kubernetes v")) }
+    guard let release = releases.last else {
+      throw Failure(
+        "\(program) --version names no release of Kubernetes; put the official program there")
+    }
+    return release
+  }
+}

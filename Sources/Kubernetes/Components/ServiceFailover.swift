@@ -1,0 +1,93 @@
+// Moves pods off an API server that failed. They reach it through the Service `kubernetes`, not
+// through muster's proxy.
+//
+// Kubernetes by itself takes up to 25 s to drop a dead server from that Service, and never ends the
+// open connections to one that only lacks its datastore.
+
+import NIOHTTP1
+import Platform
+package import Proxy
+package import Transport
+
+/// What to do about an outage that the proxy observes.
+package struct ServiceFailover: Equatable, Sendable {
+  /// Whether to take the server out of the Service. It puts itself back once it can write again.
+  package var removesEndpoint: Bool
+  /// Whether to reset the connections that pods on this machine have to it.
+  package var resetsConnections: Bool
+
+  package init(_ outage: ProxyOutage) {
+    removesEndpoint = (.seconds(1) ..< .seconds(25)).contains(outage.duration)
+    // This is repeated, since kube-proxy may lead a connection to the same server again at first.
+    resetsConnections = outage.holdsClients && outage.duration < .seconds(15)
+  }
+
+  /// Ends the connections that kube-proxy's rules have led to a server.
+  /// - Throws: `Failure` if the program conntrack is missing or fails.
+  package static func resetConnections(to server: HostPort) async throws {
+    // Without its entry, the next packet of a connection reaches another server, which resets it.
+    let (status, flows) = try await ChildProcess.output(of: [
+      "/usr/bin/env", "conntrack", "--delete", "--family",
+      server.host.contains(":") ? "ipv6" : "ipv4", "--proto", "tcp", "--dst-nat", "--reply-src",
+      server.host, "--reply-port-src", "\(server.port)",
+    ])
+    guard status == 0 || flows.contains("flow entries") else {
+      throw Failure("conntrack \(ChildProcess.ending(status))")
+    }
+    // That packet may be many seconds away. Most kernels can end the socket at once.
+    guard let filter = socketFilter(for: flows) else { return }
+    for place in [[], ["ip", "-all", "netns", "exec"]] {
+      _ = try? await ChildProcess.run(
+        ["/usr/bin/env"] + place + ["ss", "--kill", "--tcp", "--numeric", filter])
+    }
+  }
+
+  /// Returns a filter for ss(8) that matches the established connections in conntrack's output;
+  /// nil if there are none.
+  static func socketFilter(for flows: String) -> String? {
+    let sockets = flows.split(separator: "\n").compactMap { line -> String? in
+      let words = line.split(separator: " ").drop { $0 != "ESTABLISHED" }.dropFirst()
+      // The first four values are what the client sees.
+      let values = zip(["src=", "dst=", "sport=", "dport="], words).compactMap { key, word in
+        word.hasPrefix(key) ? String(word.dropFirst(key.count)) : nil
+      }
+      guard values.count == 4, let own = Int(values[2]), let other = Int(values[3]) else {
+        return nil
+      }
+      return "( src \(HostPort(values[0], own)) and dst \(HostPort(values[1], other)) )"
+    }
+    // An argument may have 128 KiB.
+    return sockets.isEmpty ? nil : sockets.prefix(1000).joined(separator: " or ")
+  }
+}
+
+extension KubernetesClient {
+  private struct EndpointSlice: Decodable {
+    struct Endpoint: Decodable {
+      var addresses: [String]
+    }
+    var metadata: Metadata?
+    var endpoints: [Endpoint]?
+  }
+
+  /// Takes an API server out of the Service `kubernetes`, unless it is the last one there.
+  /// - Parameter endLease: deletes the server's lease, from which the other servers would put it
+  ///   back.
+  /// - Returns: whether it did.
+  package func removeEndpoint(_ host: String, endLease: () async throws -> Void) async throws
+    -> Bool
+  {
+    let path = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
+    guard let slice: EndpointSlice = try await get(path), let endpoints = slice.endpoints,
+      endpoints.count > 1, let index = endpoints.firstIndex(where: { $0.addresses == [host] })
+    else { return false }
+    try await endLease()
+    let version = slice.metadata?.resourceVersion ?? ""
+    let patch = [
+      PatchStep(op: "test", path: "/metadata/resourceVersion", value: version),
+      PatchStep(op: "remove", path: "/endpoints/\(index)"),
+    ]
+    // Another node may have been first.
+    return try await send(.PATCH, path, patch, tolerating: [409, 422]) != nil
+  }
+}

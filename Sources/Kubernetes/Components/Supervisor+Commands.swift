@@ -1,0 +1,166 @@
+// Carries out `muster kubernetes start`, `stop`, `restart` and `upgrade`.
+
+package import AgentAPI
+import Membership
+import Platform
+
+extension Supervisor {
+  /// Makes a change, and waits until each component that it concerns is ready or has failed.
+  package func change(_ change: ComponentsChange, report: ProgressHandler) async throws {
+    guard !isChanging else {
+      throw Failure("another muster kubernetes command runs on this node; wait for it", .timedOut)
+    }
+    isChanging = true
+    defer { isChanging = false }
+    try await wait { !isInRound }
+    let result: String
+    switch change {
+    case .stop:
+      records.isStopped = true
+      try await nextRound()
+      try saveRecords()
+      result =
+        "Kubernetes is stopped on \(node.name); pods go on. To start it: muster kubernetes start"
+    case .start:
+      (records.isStopped, folderProblem) = (false, nil)
+      for state in states.values { state.retryNow() }
+      try await settle(Component.allCases, report)
+      result = "Kubernetes runs on \(node.name)."
+    case .restart(let names): result = try await restart(names, report)
+    case .upgrade(let folder): result = try await upgrade(to: folder, report)
+    }
+    report(ProgressLine(output: result))
+  }
+
+  /// Restarts the components whose certificates or configuration have changed, and waits until they
+  /// are ready.
+  package func reloadFiles() async throws {
+    guard !records.isStopped, programs != nil else { return }
+    let judges = startableComponents
+    try await wait { !isInRound }
+    for state in states.values { state.retryNow() }
+    try await settle(judges) { _ in }
+  }
+
+  /// The components that nothing keeps from starting, such as a missing container runtime.
+  private var startableComponents: [Component] {
+    Component.allCases.filter {
+      states[$0]?.obstacle == nil && ($0 != .proxy || states[.kubelet]?.obstacle == nil)
+    }
+  }
+
+  /// Waits until the programs have been checked once.
+  package func waitForPrograms() async {
+    while programs == nil || release == nil, rounds == 0, !Task.isCancelled {
+      try? await Task.sleep(for: .milliseconds(20))
+    }
+  }
+
+  private func requireStarted() throws {
+    guard records.isStopped else { return }
+    throw Failure(
+      "Kubernetes is stopped on \(node.name); run: muster kubernetes start", .dangerous)
+  }
+
+  private func restart(_ names: [String], _ report: ProgressHandler) async throws -> String {
+    try requireStarted()
+    let known = (programs?.components ?? Component.all(for: node.role)).map(\.rawValue)
+    if let name = names.first(where: { !known.contains($0) }) {
+      throw Failure(
+        "\(node.name) runs no \(quoted(name)), only \(joinedList(known, "and"))", .usage)
+    }
+    let names = names.isEmpty ? known : names
+    let components = names.compactMap(Component.init(rawValue:))
+    for component in components {
+      records.rejections[component] = nil
+      states[component]?.retryNow()
+      states[component]?.overrides = nil
+      states[component]?.mustRestart = true
+    }
+    try await settle(components, report)
+    for component in components {
+      if let problem = states[component]?.flagsProblem { throw failure(component, problem) }
+    }
+    return "Restarted \(joinedList(names, "and"))."
+  }
+
+  /// Runs the programs of another folder. It is remembered only once they work, so after a crash
+  /// the old ones run.
+  private func upgrade(to path: String, _ report: ProgressHandler) async throws -> String {
+    try requireStarted()
+    let new: ProgramFolder
+    do {
+      new = try await checked(path)
+    } catch {
+      throw Failure("cannot upgrade, nothing was changed: \(error)", error.exitStatus)
+    }
+    try await wait { !isInRound }
+    let result = "\(node.name) runs Kubernetes \(new.release) from \(path)."
+    // A component that cannot be started now says nothing about the new release.
+    let judges = startableComponents
+    guard let old = programs else {
+      // There is nothing to go back to.
+      (records.folder, folderProblem) = (path, nil)
+      try await settle(judges, report)
+      return result
+    }
+    report(ProgressLine(progress: "start Kubernetes \(new.release)"))
+    use(new)
+    do {
+      try await settle(judges, report)
+    } catch {
+      report(ProgressLine(progress: "go back to the earlier programs"))
+      try await wait { !isInRound }
+      use(old)
+      try? await settle(judges, report)
+      throw Failure("the upgrade to \(new.release) failed and was undone. \(error)")
+    }
+    records.folder = path
+    await accept(new.release)
+    try saveRecords()
+    return result
+  }
+
+  /// Waits for a whole round that begins after this call.
+  func nextRound() async throws {
+    let end = rounds + (isInRound ? 2 : 1)
+    wake()
+    try await wait { rounds >= end }
+  }
+
+  private func wait(until isDone: () -> Bool) async throws {
+    while !isDone() {
+      guard task?.isCancelled == false else {
+        throw Failure("the node stops or changes its role; see: muster status", .timedOut)
+      }
+      try await Task.sleep(for: .milliseconds(100))
+    }
+  }
+
+  private func settle(_ components: [Component], _ report: ProgressHandler) async throws {
+    var open = components
+    let deadline = now + .seconds(300)
+    while let first = open.first {
+      guard now < deadline else {
+        throw Failure(
+          "timed out: \(first.rawValue) is not ready; see: muster kubernetes status", .timedOut)
+      }
+      try await nextRound()
+      if let folderProblem { throw Failure(folderProblem.text) }
+      open.removeAll { programs?.components.contains($0) == false }
+      for component in open {
+        guard let state = states[component] else { continue }
+        if let problem = state.obstacle ?? state.failure { throw failure(component, problem) }
+        guard state.isSettled else { continue }
+        report(ProgressLine(progress: "\(component.rawValue) is ready"))
+        open.removeAll { $0 == component }
+      }
+    }
+  }
+
+  private func failure(_ component: Component, _ problem: ComponentProblem) -> Failure {
+    let lines = problem.lastLines.map { "\n    \($0)" }.joined()
+    let next = problem.fix.map { "\nnext: \($0)" } ?? ""
+    return Failure("\(component.rawValue): \(problem.text)\(lines)\(next)")
+  }
+}

@@ -1,0 +1,136 @@
+// Tables for kubectl (meta.k8s.io, Table). kubectl prints them as they are, and columns of priority
+// 1 only with `-o wide`. The first five columns of a node are those of real clusters, so that
+// scripts that count columns work.
+
+package import History
+package import Membership
+import Projections
+
+package struct KubernetesTable {
+  /// `v1` or `v1beta1`.
+  package var version: String
+  package var include: Include
+  package var kind: KubernetesKind
+  /// The current time, from which the ages follow.
+  package var now: Timestamp
+
+  package init(
+    version: String = "v1", include: Include = .metadata, kind: KubernetesKind, now: Timestamp
+  ) {
+    self.version = version
+    self.include = include
+    self.kind = kind
+    self.now = now
+  }
+
+  /// The object that comes with each row.
+  package enum Include: String {
+    case metadata = "Metadata"
+    case object = "Object"
+    case none = "None"
+  }
+
+  private struct Column {
+    var name: String
+    var priority = 0
+    var type = "string"
+    var format = ""
+  }
+
+  /// Returns the table as JSON.
+  /// - Parameters:
+  ///   - metadata: the metadata of the list.
+  ///   - hasColumns: whether to define the columns. A watch does so in its first event only.
+  package func document(
+    _ objects: [KubernetesObject], metadata: Document, hasColumns: Bool = true
+  ) -> Document {
+    .object([
+      ("kind", .text("Table")), ("apiVersion", .text("meta.k8s.io/" + version)),
+      ("metadata", metadata),
+      ("columnDefinitions", hasColumns ? .list(columns.map(definition)) : .null),
+      ("rows", .list(objects.map(row))),
+    ])
+  }
+
+  private func definition(_ column: Column) -> Document {
+    .object([
+      ("name", .text(column.name)), ("type", .text(column.type)),
+      ("format", .text(column.format)), ("description", .text("")),
+      ("priority", .number(column.priority)),
+    ])
+  }
+
+  private func row(_ object: KubernetesObject) -> Document {
+    var fields: [(String, Document)] = [("cells", .texts(cells(object)))]
+    switch include {
+    case .none: break
+    case .object: fields.append(("object", object.document))
+    case .metadata:
+      fields.append(("object", Self.partial(object, version: version)))
+    }
+    return .object(fields)
+  }
+
+  /// Returns only the metadata of an object.
+  package static func partial(_ object: KubernetesObject, version: String) -> Document {
+    .object([
+      ("kind", .text("PartialObjectMetadata")),
+      ("apiVersion", .text("meta.k8s.io/" + version)), ("metadata", object.metadata),
+    ])
+  }
+
+  private var columns: [Column] {
+    let name = Column(name: "Name", format: "name")
+    let age = Column(name: "Age")
+    let middle: [Column] =
+      switch kind {
+      case .nodes: [Column(name: "Status"), Column(name: "Roles")]
+      case .namespaces: [Column(name: "Status")]
+      case .services:
+        ["Type", "Cluster-IP", "External-IP", "Port(s)"].map { Column(name: $0) }
+      case .endpoints: [Column(name: "Endpoints")]
+      case .endpointSlices: ["AddressType", "Ports", "Endpoints"].map { Column(name: $0) }
+      case .pods: ["Ready", "Status", "Restarts"].map { Column(name: $0) }
+      case .events: ["Type", "Reason", "Object", "Message"].map { Column(name: $0) }
+      case .leases: [Column(name: "Holder")]
+      }
+    let last =
+      kind == .nodes
+      ? [Column(name: "Version")]
+        + ["Internal-IP", "External-IP", "Datastore", "Failure-Domain"].map {
+          Column(name: $0, priority: 1)
+        } : kind == .services ? [Column(name: "Selector", priority: 1)] : []
+    return [name] + middle + [age] + last
+  }
+
+  private func cells(_ object: KubernetesObject) -> [String] {
+    let age = Age(milliseconds: now.milliseconds - object.created.milliseconds).description
+    let none = "<none>"
+    switch object.content {
+    case .node(let node):
+      return [
+        object.name, node.status == .ready ? "Ready" : "NotReady",
+        node.record.role == .controlPlane ? "control-plane" : none, age,
+        node.record.program, node.record.endpoints.cluster.host.description, none,
+        node.datastoreRole?.name ?? none, node.record.failureDomain,
+      ]
+    case .namespace: return [object.name, "Active", age]
+    case .service: return [object.name, "ClusterIP", "None", none, "443/TCP", age, none]
+    case .endpoints(let servers):
+      return [object.name, Self.abbreviatedList(servers.map(\.address.description)), age]
+    case .slice(let servers):
+      return [
+        object.name, servers.first?.address.host.family ?? none,
+        servers.first.map { "\($0.address.port)" } ?? none,
+        Self.abbreviatedList(servers.map(\.address.host.description)), age,
+      ]
+    }
+  }
+
+  /// Joins texts and, like kubectl, abbreviates more than three.
+  private static func abbreviatedList(_ all: [String]) -> String {
+    if all.isEmpty { return "<none>" }
+    let shown = all.prefix(3).joined(separator: ",")
+    return all.count > 3 ? "\(shown) + \(all.count - 3) more..." : shown
+  }
+}

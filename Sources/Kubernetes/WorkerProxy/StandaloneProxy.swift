@@ -1,0 +1,178 @@
+// `muster apiserver-proxy`: the worker's proxy without an agent, for any provider.yaml, such as
+// MicroK8s's. With a kubeconfig it keeps the list of servers in that file up to date. Without one
+// it only reads the file.
+
+import AgentAPI
+import AsyncHTTPClient
+import FoundationEssentials
+import Logging
+import Membership
+import NIOCore
+import NIOPosix
+import NodeOptions
+import Platform
+import Proxy
+import Transport
+import UnixSignals
+import YAML
+
+/// Runs `muster apiserver-proxy`.
+package struct StandaloneProxy: Sendable {
+  /// The provider.yaml; nil if `traefikConfig` names it.
+  package var provider: String?
+  package var traefikConfig: String?
+  /// `ADDRESS:PORT`, `:PORT` for all addresses.
+  package var listen: String?
+  package var kubeconfig: String?
+  /// Seconds between refreshes; 0 never writes the file.
+  package var refreshInterval: Int64?
+  package var check: String?
+  package var connectTimeout: Double?
+  package var firstByteTimeout: Double?
+  package var drainGrace: Int64?
+  package var maxConnections: Int?
+  package var logLevel: String?
+  package var logFormat: String?
+
+  package init() {}
+
+  /// Serves until SIGTERM or SIGINT.
+  /// - Throws: `Failure` with exit code 2 for a wrong option, 65 for an unusable file, 1 if the
+  ///   proxy cannot listen.
+  package func run() async throws {
+    let logger = try LogOutput.logger(level: logLevel, format: logFormat)
+    let traefik = try traefikConfig.map { try TraefikConfig.read($0) }
+    guard let file = provider ?? traefik?.provider else {
+      throw Failure(
+        "no file with the API servers is given; name it with --provider FILE", .usage)
+    }
+    if let refreshInterval, refreshInterval > 0, kubeconfig == nil {
+      throw Failure(
+        "--refresh-interval needs --kubeconfig, with credentials to ask the API servers. To only "
+          + "read \(file), leave both out", .usage)
+    }
+    let addresses = try Self.addresses(listen ?? traefik?.listen ?? ":16443")
+    let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+    var watch = ProviderWatch(file, logger: logger)
+    let servers = try watch.begin()
+    let proxy = ProxyFactory.make(
+      group, logger: logger, options: try options(),
+      credentials: kubeconfig.flatMap { try? Kubeconfig.read($0) }?.credentials)
+    let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint)
+    do {
+      for address in addresses {
+        let boundAddress = try await proxy.listen(on: address)
+        logger.info("forwarding \(boundAddress) to \(servers.count) API servers")
+      }
+    } catch {
+      await proxy.shutdown()
+      throw Failure("\(error)")
+    }
+    proxy.setBackends(Self.places(servers))
+    let watchTask = Task { [watch, proxy] in
+      var watch = watch
+      while !Task.isCancelled {
+        try? await Task.sleep(for: ProviderWatch.pause)
+        if let servers = watch.look() { proxy.setBackends(Self.places(servers)) }
+      }
+    }
+    let http = HTTPClient(
+      eventLoopGroupProvider: .shared(group), configuration: ClusterClient.configuration)
+    let refreshTask = kubeconfig.flatMap { kubeconfig in
+      refresh(file, kubeconfig, http: http, logger: logger)
+    }
+    ServiceNotification.send("READY=1")
+    for await _ in signals { break }
+    for task in [watchTask, refreshTask].compactMap({ $0 }) {
+      task.cancel()
+      await task.value
+    }
+    try? await http.shutdown()
+    await proxy.shutdown()
+    try? await group.shutdownGracefully()
+  }
+
+  private func refresh(
+    _ file: String, _ kubeconfig: String, http: HTTPClient, logger: Logger
+  ) -> Task<Void, Never>? {
+    let interval = refreshInterval ?? 30
+    guard interval > 0 else { return nil }
+    let refresh = EndpointsRefresh(
+      kubeconfig: kubeconfig, provider: file, interval: interval, http: http, logger: logger)
+    return Task {
+      var refresh = refresh
+      await refresh.run()
+    }
+  }
+
+  private static func places(_ servers: [Address]) -> [HostPort] {
+    servers.map { HostPort($0.host.description, Int($0.port)) }
+  }
+
+  private func options() throws -> ProxyOptions {
+    var options = ProxyOptions()
+    if let check {
+      let kinds: [String: ProxyOptions.Check] = [
+        "none": .none, "connect": .connect, "tls": .handshake, "readyz": .readyz,
+      ]
+      guard let kind = kinds[check] else {
+        throw Failure("--check \(quoted(check)): it is none, connect, tls or readyz", .usage)
+      }
+      options.check = kind
+    }
+    if let connectTimeout {
+      options.connectTimeout = .nanoseconds(Int64(connectTimeout * 1_000_000_000))
+    }
+    if let firstByteTimeout {
+      options.firstByteTimeout = .nanoseconds(Int64(firstByteTimeout * 1_000_000_000))
+    }
+    if let drainGrace { options.drainGrace = .seconds(drainGrace) }
+    if let maxConnections { options.maxConnections = maxConnections }
+    return options
+  }
+
+  /// Parses `--listen`. A port alone means all addresses, IPv6 included if the machine has it.
+  private static func addresses(_ text: String) throws(Failure) -> [HostPort] {
+    if text.hasPrefix(":"), let port = UInt16(text.dropFirst()) {
+      return [HostPort("0.0.0.0", Int(port))]
+        + (hasIPv6 ? [HostPort("::", Int(port))] : [])
+    }
+    do throws(Address.Invalid) {
+      let address = try Address(parsing: text)
+      return [HostPort(address.host.description, Int(address.port))]
+    } catch {
+      throw Failure("--listen \(quoted(text)): \(error)", .usage)
+    }
+  }
+
+  private static var hasIPv6: Bool {
+    FileManager.default.fileExists(atPath: "/proc/net/if_inet6")
+      && (FileManager.default.contents(atPath: "/proc/net/if_inet6")?.isEmpty == false)
+  }
+}
+
+/// The settings that the proxy takes from a traefik.yaml: the entry point and the file of servers.
+struct TraefikConfig: Equatable {
+  var listen: String?
+  var provider: String?
+
+  /// - Throws: `Failure` (exit code 65) if the file cannot be read.
+  static func read(_ file: String) throws(Failure) -> TraefikConfig {
+    guard let bytes = try ProviderStore.read(file) else {
+      throw Failure("cannot read \(file): it is not there", .damaged)
+    }
+    return try parse(bytes, file: file)
+  }
+
+  static func parse(_ bytes: [UInt8], file: String) throws(Failure) -> TraefikConfig {
+    let root: YAMLNode?
+    do throws(TextError) {
+      root = try YAMLDocument(bytes).root
+    } catch {
+      throw Failure(file, error)
+    }
+    return TraefikConfig(
+      listen: root?["entryPoints"]?["apiserver"]?["address"]?.text,
+      provider: root?["providers"]?["file"]?["filename"]?.text)
+  }
+}

@@ -1,0 +1,134 @@
+// HTTPS requests to other nodes, which are verified by their keys.
+//
+// AsyncHTTPClient has no hook to verify a certificate. Therefore a separate handshake fetches the
+// certificate first. If its key is the expected one, it becomes the only trust root of the
+// connection.
+
+package import AsyncHTTPClient
+package import Certificates
+import FoundationEssentials
+package import Membership
+package import NIOCore
+import NIOFoundationEssentialsCompat
+package import NIOHTTP1
+package import Platform
+import Synchronization
+import Transport
+
+package final class ClusterClient: Sendable {
+  package typealias Method = HTTPMethod
+
+  private let identity: NodeIdentity
+  private let group: any EventLoopGroup
+  private let http: HTTPClient
+  /// Verified certificates by their key.
+  private let verified = Mutex<[Digest: [UInt8]]>([:])
+
+  package init(identity: NodeIdentity, group: any EventLoopGroup) {
+    self.identity = identity
+    self.group = group
+    http = HTTPClient(
+      eventLoopGroupProvider: .shared(group), configuration: Self.configuration)
+  }
+
+  /// The configuration for requests to other machines.
+  package static var configuration: HTTPClient.Configuration {
+    var configuration = HTTPClient.Configuration()
+    configuration.timeout.connect = .seconds(2)
+    // Do not retry a refused connection: callers try another node instead.
+    configuration.connectionPool.retryConnectionEstablishment = false
+    configuration.redirectConfiguration = .disallow
+    configuration.connectionPool.idleTimeout = .seconds(90)
+    return configuration
+  }
+
+  package func shutdown() async { try? await http.shutdown() }
+
+  /// Sends a request to the node with this key.
+  /// - Throws: `APIError` if the node refuses; `Failure` with exit code 4 if the key differs, 5 if
+  ///   the connection fails, and 7 after `timeout`.
+  package func call(
+    _ method: HTTPMethod, _ path: String, at address: Address, key: Digest, body: [UInt8] = [],
+    timeout: Duration
+  ) async throws -> [UInt8] {
+    let certificate = try await certificate(of: address, key: key)
+    do {
+      return try await call(
+        method, path, at: address, certificate: certificate, body: body, timeout: timeout)
+    } catch let failure as Failure where failure.exitCode == .identity {
+      verified.withLock { $0[key] = nil }
+      throw failure
+    }
+  }
+
+  /// Sends a request to the server with exactly this certificate.
+  package func call(
+    _ method: HTTPMethod, _ path: String, at address: Address, certificate: [UInt8],
+    body: [UInt8] = [], contentType: String = "application/json", timeout: Duration
+  ) async throws -> [UInt8] {
+    var request = HTTPClientRequest(url: "https://\(address)\(path)")
+    request.method = method
+    request.tlsConfiguration = try TLSSettings.pinnedClient(
+      identity: identity, serverCertificateDER: certificate)
+    if !body.isEmpty {
+      request.headers.add(name: "content-type", value: contentType)
+      request.body = .bytes(ByteBuffer(bytes: body))
+    }
+    let response: HTTPClientResponse
+    let data: ByteBuffer
+    do {
+      response = try await http.execute(
+        request, timeout: .nanoseconds(Int64(clamping: timeout.nanoseconds)))
+      data = try await response.body.collect(upTo: 64 << 20)
+    } catch let error as HTTPClientError where error == .deadlineExceeded {
+      throw Failure("\(address) did not answer in time", .timedOut)
+    } catch {
+      throw Self.failure(of: error, address)
+    }
+    guard (200..<300).contains(response.status.code) else {
+      if let error = try? JSONDecoder().decode(APIError.self, from: Data(buffer: data)) {
+        throw error
+      }
+      throw Failure("\(address) answered \(response.status)")
+    }
+    return Array(buffer: data)
+  }
+
+  /// Checks that the node with this key answers at the address, without sending a request.
+  /// - Throws: the errors of `call`.
+  package func probe(_ key: Digest, at address: Address) async throws {
+    _ = try await fetchCertificate(of: address, key: key)
+  }
+
+  private func certificate(of address: Address, key: Digest) async throws -> [UInt8] {
+    if let known = verified.withLock({ $0[key] }) { return known }
+    let der = try await fetchCertificate(of: address, key: key)
+    verified.withLock { $0[key] = der }
+    return der
+  }
+
+  private func fetchCertificate(of address: Address, key: Digest) async throws -> [UInt8] {
+    let der: [UInt8]
+    do {
+      der = try await PinnedProbe.fetchCertificate(
+        HostPort(address.host.description, Int(address.port)), expectedFingerprint: nil,
+        timeout: .seconds(2), group: group)
+    } catch {
+      throw Self.failure(of: error, address)
+    }
+    guard (try? NodeIdentity.keyDigest(ofCertificate: der)) == key.bytes else {
+      throw Failure(
+        "the node at \(address) has another key than expected", .identity)
+    }
+    return der
+  }
+
+  package static func failure(of error: any Error, _ address: Address) -> Failure {
+    let transport = TransportError(error, subject: address.description)
+    switch transport.kind {
+    case .unexpectedKey: return Failure("\(transport)", .identity)
+    case .timedOut: return Failure("cannot connect to \(address): it does not answer", .unreachable)
+    default: return Failure("\(transport)", .unreachable)
+    }
+  }
+}

@@ -1,0 +1,216 @@
+// The command line's connection to the agent on the same machine: HTTP over the admin socket.
+
+import AsyncHTTPClient
+import FoundationEssentials
+import Glibc
+import Membership
+import NIOCore
+import NIOFoundationEssentialsCompat
+import NIOHTTP1
+package import NodeFiles
+import Platform
+import Synchronization
+
+/// No agent listens on the admin socket.
+package struct NotRunning: Error, Sendable, CustomStringConvertible {
+  package let directory: DataDirectory
+
+  package init(directory: DataDirectory) { self.directory = directory }
+
+  /// The advice to start an agent, or to check the path if it is neither the default directory nor
+  /// a node's: an agent would form a new cluster there.
+  package var description: String {
+    let (path, option) = (directory.path, directory.option)
+    if let pid = ProcFiles.process(holding: directory.lock) {
+      return "muster is not running yet: its agent (process \(pid)) starts, stops or "
+        + "waits for this machine's network, as its log says"
+    }
+    if path != DataDirectory.defaultPath, !directory.exists(directory.nodeFile) {
+      return "muster is not running: "
+        + (directory.exists(path)
+          ? "\(path) is no node's data directory" : "there is no directory \(path)")
+        + ". See whether --data-dir (MUSTER_DATA_DIR) is right; a new node, of a cluster of its "
+        + "own, begins there with: muster agent\(option)"
+    }
+    return "muster is not running. Start it with: muster agent\(option)"
+      + (directory.exists(directory.log + "/data.mdb")
+        ? "; what its log holds: muster status --at HEAD\(option)" : "")
+  }
+}
+
+/// A client of one agent's admin socket.
+package struct LocalClient: Sendable {
+  package let directory: DataDirectory
+  /// Called with the reason why a command takes long.
+  package var reportDelay: (@Sendable (String) -> Void)?
+
+  /// Shared by the whole process. Refused connections are not retried.
+  private static let client: HTTPClient = {
+    var configuration = HTTPClient.Configuration()
+    configuration.timeout.connect = .seconds(5)
+    configuration.connectionPool.retryConnectionEstablishment = false
+    configuration.redirectConfiguration = .disallow
+    return HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
+  }()
+
+  /// The agent's warning in its last answer; nil if there was none.
+  package static var warning: String? { lastWarning.withLock { $0 } }
+  private static let lastWarning = Mutex<String?>(nil)
+
+  package init(_ directory: DataDirectory, reportDelay: (@Sendable (String) -> Void)? = nil) {
+    self.directory = directory
+    self.reportDelay = reportDelay
+  }
+
+  /// Returns a new command id. A retried command keeps its id.
+  package static func newCommandID() -> String {
+    CommandID(at: .now, random: (Random.number(), Random.number())).description
+  }
+
+  /// Sends a request and decodes the answer.
+  /// - Throws: `APIError` if the agent refuses, `NotRunning`, or `Failure` if access to the socket
+  ///   is denied or the request times out.
+  package func call<Answer: Decodable>(
+    _ method: String = "GET", _ path: String, body: (any Encodable & Sendable)? = nil,
+    timeout: Duration = .seconds(30), as type: Answer.Type = Answer.self
+  ) async throws -> Answer {
+    let bytes = try await raw(method, path, body: body, timeout: timeout)
+    return try JSON.decode(type, bytes)
+  }
+
+  /// Sends a command that appends events. Retries temporary failures with the same body, and
+  /// therefore the same command id.
+  /// - Parameters:
+  ///   - path: the path without a query. The remaining time is added as `timeout`, followed by
+  ///     `query`.
+  ///   - timeout: how long to retry.
+  /// - Throws: the errors of `call`; after `timeout`, the last one.
+  package func append<Answer: Decodable>(
+    _ path: String, query: String = "", body: (any Encodable & Sendable)? = nil,
+    timeout: Duration, as type: Answer.Type = Answer.self
+  ) async throws -> Answer {
+    let clock = ContinuousClock()
+    let end = clock.now.advanced(by: timeout)
+    let delayReport = startDelayReport()
+    defer { delayReport.cancel() }
+    while true {
+      let left = max(clock.now.duration(to: end), .milliseconds(100))
+      do {
+        let seconds = Double(left.nanoseconds / 1_000_000) / 1000
+        return try await call(
+          "POST", "\(path)?timeout=\(seconds)\(query)", body: body, timeout: left + .seconds(5))
+      } catch let error as APIError where error.exitCode.mayPass {
+        guard clock.now.advanced(by: .milliseconds(200)) < end else { throw error }
+        try await clock.sleep(for: .milliseconds(200))
+      }
+    }
+  }
+
+  /// Starts a task that reports after two seconds why a command waits for a leader. Cancel it once
+  /// the answer arrives.
+  package func startDelayReport() -> Task<Void, any Error> {
+    Task { [report = reportDelay] in
+      guard let report else { return }
+      try await Task.sleep(for: .seconds(2))
+      let words = String(decoding: try await raw("GET", "/v1/node/waiting"), as: UTF8.self)
+      if !words.isEmpty, !Task.isCancelled { report(words) }
+    }
+  }
+
+  /// Sends a request and returns the body of the answer.
+  package func raw(
+    _ method: String = "GET", _ path: String, body: (any Encodable & Sendable)? = nil,
+    timeout: Duration = .seconds(30)
+  ) async throws -> [UInt8] {
+    let response = try await execute(method, path, body: body, timeout: timeout)
+    do {
+      return Array(buffer: try await response.body.collect(upTo: 64 << 20))
+    } catch is NIOTooManyBytesError {
+      throw Failure("the agent's answer is larger than 64 MiB")
+    } catch {
+      throw notRunning
+    }
+  }
+
+  /// Calls `line` with each line of the answer as it arrives, without its newline. `timeout`
+  /// limits the wait for the start of the answer.
+  /// - Throws: the errors of `call` and of `line`; `NotRunning` if the agent ends meanwhile.
+  package func stream(
+    _ method: String, _ path: String, body: (any Encodable & Sendable)? = nil,
+    timeout: Duration, line: ([UInt8]) async throws -> Void
+  ) async throws {
+    let response = try await execute(method, path, body: body, timeout: timeout)
+    var buffer: [UInt8] = []
+    var chunks = response.body.makeAsyncIterator()
+    while true {
+      let chunk: ByteBuffer?
+      do {
+        chunk = try await chunks.next()
+      } catch {
+        throw notRunning
+      }
+      guard let chunk else { break }
+      buffer += Array(buffer: chunk)
+      while let end = buffer.firstIndex(of: UInt8(ascii: "\n")) {
+        try await line(Array(buffer[..<end]))
+        buffer.removeFirst(end + 1)
+      }
+    }
+    if !buffer.isEmpty { try await line(buffer) }
+  }
+
+  private func execute(
+    _ method: String, _ path: String, body: (any Encodable & Sendable)?, timeout: Duration
+  ) async throws -> HTTPClientResponse {
+    try checkSocket()
+    var request = HTTPClientRequest(url: "http+unix://\(percentEncoded(directory.socket))\(path)")
+    request.method = .init(rawValue: method)
+    request.headers.add(name: "muster-user", value: Self.user)
+    request.headers.add(name: "muster-warn", value: "1")
+    if let body {
+      request.headers.add(name: "content-type", value: "application/json")
+      request.body = .bytes(ByteBuffer(bytes: try JSON.encode(body)))
+    }
+    let response: HTTPClientResponse
+    do {
+      response = try await Self.client.execute(
+        request, timeout: .nanoseconds(Int64(clamping: timeout.nanoseconds)))
+    } catch let error as HTTPClientError where error == .deadlineExceeded {
+      throw Failure(
+        "timed out: the agent on \(directory.path) did not answer in time; the command may still "
+          + "take effect", .timedOut)
+    } catch {
+      throw notRunning
+    }
+    let warning = response.headers.first(name: "muster-warning")
+    Self.lastWarning.withLock { $0 = warning }
+    guard (200..<300).contains(response.status.code) else {
+      let data = try await response.body.collect(upTo: 1 << 20)
+      if let error = try? JSONDecoder().decode(APIError.self, from: data) { throw error }
+      throw Failure("the agent answered \(response.status): \(String(buffer: data))")
+    }
+    return response
+  }
+
+  /// Distinguishes a lack of permission from an agent that is not running.
+  private func checkSocket() throws {
+    if access(directory.socket, R_OK | W_OK) != 0 {
+      if errno == EACCES || errno == EPERM {
+        throw Failure(
+          "no right to open \(directory.socket): only root and the agent's owner may; "
+            + "run the command as one of them (sudo muster ...)")
+      }
+      throw notRunning
+    }
+  }
+
+  private var notRunning: NotRunning { NotRunning(directory: directory) }
+
+  /// The user who runs the command, for the actor of events.
+  package static var user: String {
+    if let entry = getpwuid(getuid()), let name = entry.pointee.pw_name {
+      return String(cString: name)
+    }
+    return "uid\(getuid())"
+  }
+}

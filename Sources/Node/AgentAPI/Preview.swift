@@ -1,0 +1,30 @@
+// The expected effect of a command, shown before it runs.
+
+package import History
+package import Membership
+
+/// The answer to `GET /v1/what-if?format=json`.
+package struct Preview: Codable, Sendable {
+  /// Text for people: lines that end with a newline.
+  package var text: String
+  /// The node or setting that remains unchanged if the command is not run.
+  package var subject: String
+  /// Whether the cluster would lose high availability, its quorum or its last API server.
+  package var costsAvailability: Bool
+  /// The exit code of `muster what-if`.
+  package var exitCode: ExitStatus
+
+  /// Creates a preview from text alone, the answer of agents of earlier versions.
+  package init(text: String, subject: String) {
+    self.text = text
+    self.subject = subject
+    costsAvailability = false
+    exitCode = .success
+  }
+
+  package init(_ finding: WhatIf, subject: String) {
+    self.init(text: finding.text, subject: subject)
+    costsAvailability = finding.costsAvailability
+    exitCode = finding.exitCode
+  }
+}

@@ -1,0 +1,192 @@
+// `log/` and `log/datastore/` on disks of their own, as mount points or symbolic links.
+//
+// Such a folder stays in place, and its content moves by copying. Meanwhile the file `discard`
+// names the folder whose content does not count: first the target, then the source. So after a
+// crash, `finishMove` leaves the state before or after the move, as a rename does.
+
+import EventLog
+import FoundationEssentials
+import Glibc
+import Membership
+package import Platform
+
+extension DataDirectory {
+  /// Names the folder that a move between disks has to empty.
+  var discardMark: String { path + "/discard" }
+
+  /// Returns whether there is a file, or a folder with files. A disk's folder exists without any.
+  package func hasContent(_ folder: String) -> Bool {
+    guard FileStatus(folder, followingLinks: true) != nil else { return false }
+    guard let names = try? contents(of: folder) else { return true }
+    return names.contains { "\(folder)/\($0)" != datastore || hasContent(datastore) }
+  }
+
+  /// Returns the bytes of all files in a folder.
+  package func size(of folder: String) -> Int {
+    guard let status = FileStatus(folder, followingLinks: true) else { return 0 }
+    guard status.kind == .folder else { return Int(status.size) }
+    return ((try? contents(of: folder)) ?? []).reduce(0) { $0 + size(of: "\(folder)/\($1)") }
+  }
+
+  /// Checks that the log can be archived, before a change that cannot stop halfway.
+  /// - Throws: `Failure` if a disk is missing, or if the copy needs more room than there is.
+  package func requireRoomToArchive() throws(Failure) {
+    try requireDisks()
+    guard staysInPlace(log), let space = DiskSpace(at: exists(archive) ? archive : path) else {
+      return
+    }
+    let needed = size(of: log)
+    guard space.free < needed else { return }
+    throw Failure(
+      "the old log needs \(needed >> 20 + 1) MiB in \(archive), but only \(space.free >> 20) MiB "
+        + "are free, so nothing was changed. Make room, and repeat the command")
+  }
+
+  /// The data directory, and the folders in it that are on disks of their own.
+  package var disks: [String] { [path] + [log, datastore].filter(Self.isLinkOrMount) }
+
+  /// Returns a shell command that moves the data directory or the datastore's folder aside, and the
+  /// place, which is new. Mount points and links stay, so that new files use the same disks.
+  package func commandToMoveAside(_ folder: String) -> (command: String, target: String) {
+    let target = unusedPath(folder == path ? path + ".old" : path + "/datastore.old")
+    let all = Array([path, log, datastore].drop { $0 != folder })
+    guard let last = all.lastIndex(where: Self.isLinkOrMount) else {
+      return ("mv -T \(shellQuoted(folder)) \(shellQuoted(target))", shellQuoted(target))
+    }
+    let steps = all[...last].compactMap { level -> String? in
+      guard let names = try? FileManager.default.contentsOfDirectory(atPath: level),
+        let own = try? contents(of: level)
+      else { return nil }
+      let staying = names.sorted().filter {
+        !own.contains($0) || all[...last].contains("\(level)/\($0)")
+      }
+      let place = shellQuoted(target + level.dropFirst(folder.count))
+      return "mkdir -m 700 \(place) && find \(shellQuoted(level + "/")) -mindepth 1 -maxdepth 1"
+        + staying.map { " ! -name \(shellQuoted($0))" }.joined() + " -exec mv -t \(place) {} +"
+    }
+    return (steps.joined(separator: " && "), shellQuoted(target))
+  }
+
+  /// Ends a move between disks that a crash or an error interrupted.
+  package func finishMove() throws(Failure) {
+    guard let bytes = try read(discardMark) else { return }
+    let name = String(decoding: bytes, as: UTF8.self)
+    guard Self.isMovable(name) else {
+      throw Failure(
+        "cannot finish a move of the log: \(discardMark) is damaged. Remove it, then see: "
+          + "muster recover\(option)", .damaged)
+    }
+    try requireDisks()
+    try empty("\(path)/\(name)")
+    try remove(discardMark)
+  }
+
+  /// Returns whether a rename would replace or move a disk's folder.
+  func needsCopy(from source: String, to target: String) -> Bool {
+    staysInPlace(source) || [log, datastore].contains(target) && exists(target)
+  }
+
+  /// Moves a folder's content. Both folders are below the data directory.
+  /// - Parameter afterStep: called whenever the files have changed.
+  func moveByCopying(
+    _ source: String, to target: String, afterStep: () -> Void = {}
+  ) throws(Failure) {
+    let names = [source, target].map { String($0.dropFirst(path.count + 1)) }
+    try finishMove()
+    try requireDisks()
+    guard source.hasPrefix(path + "/"), names.allSatisfy(Self.isMovable) else {
+      throw Failure("cannot move \(source) to \(target): they are on different disks")
+    }
+    guard !hasContent(target) else {
+      throw Failure("cannot move \(source) to \(target): that folder is not empty")
+    }
+    try write(Array(names[1].utf8), to: discardMark)
+    do throws(Failure) {
+      try copy(source, to: target, afterStep: afterStep)
+      try write(Array(names[0].utf8), to: discardMark)
+    } catch {
+      try? finishMove()
+      throw error
+    }
+    afterStep()
+    try empty(source, afterStep: afterStep)
+    try remove(discardMark)
+  }
+
+  /// Returns whether a relative path names a log or a datastore. Nothing else is ever emptied.
+  private static func isMovable(_ name: String) -> Bool {
+    ["log", "archive/log-", "datastore.", "archive/datastore-"].contains { name.hasPrefix($0) }
+      && !name.contains("..")
+  }
+
+  private func requireDisks() throws(Failure) {
+    for link in [log, datastore]
+    where exists(link) && FileStatus(link, followingLinks: true) == nil {
+      throw Failure("\(link) is a link to a folder that is missing. Mount its disk, and try again")
+    }
+  }
+
+  private func staysInPlace(_ folder: String) -> Bool {
+    folder == log && Self.isLinkOrMount(log)
+      || [log, datastore].contains(folder) && Self.isLinkOrMount(datastore)
+  }
+
+  private static func isLinkOrMount(_ folder: String) -> Bool {
+    let parent = FileSystem.parent(of: folder)
+    guard let status = FileStatus(folder) else { return false }
+    if status.kind == .link || status.device != FileStatus(parent + "/.")?.device { return true }
+    // A bind mount has its parent's device. Linux never renames ".", and compares the mounts first.
+    return Glibc.rename(folder + "/.", parent + "/.") != 0 && errno == EXDEV
+  }
+
+  /// Returns the names of muster's files in a folder. A log's identity comes last: without it, no
+  /// command takes a part of a log for a whole one.
+  private func contents(of folder: String) throws(Failure) -> [String] {
+    guard var names = try? FileManager.default.contentsOfDirectory(atPath: folder) else {
+      throw Failure("cannot read folder \(folder)")
+    }
+    if folder == log, Self.isLinkOrMount(log) {
+      names.removeAll { !EventLog.fileNames.contains($0) && $0 != "datastore" }
+    }
+    names.removeAll { $0 == "lost+found" || $0.hasPrefix(".") }
+    return names.filter { $0 != "identity" }.sorted() + names.filter { $0 == "identity" }
+  }
+
+  private func empty(_ folder: String, afterStep: () -> Void = {}) throws(Failure) {
+    guard FileStatus(folder)?.kind == .folder || staysInPlace(folder)
+    else { return try remove(folder) }
+    for name in try contents(of: folder).reversed() {
+      try empty("\(folder)/\(name)", afterStep: afterStep)
+      afterStep()
+    }
+    if !staysInPlace(folder) { try removeTree(folder) }
+  }
+
+  private func copy(_ source: String, to target: String, afterStep: () -> Void) throws(Failure) {
+    guard FileStatus(source, followingLinks: true)?.kind == .folder else {
+      return try copyFile(source, to: target)
+    }
+    try makeFolder(target)
+    // A log creates its ballast again, if its disk has room for that.
+    for name in try contents(of: source) where name != "ballast" {
+      try copy("\(source)/\(name)", to: "\(target)/\(name)", afterStep: afterStep)
+      afterStep()
+    }
+    try syncFolder(target)
+  }
+
+  private func copyFile(_ source: String, to target: String) throws(Failure) {
+    let descriptor = open(source, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
+    guard descriptor >= 0 else { throw .system("read", source) }
+    defer { close(descriptor) }
+    let file = try NewFile(target)
+    var chunk = [UInt8](repeating: 0, count: 1 << 16)
+    while true {
+      let count = Glibc.read(descriptor, &chunk, chunk.count)
+      if count < 0, errno == EINTR { continue }
+      guard count >= 0 else { throw .system("read", source) }
+      if count == 0 { return try file.finish() }
+      try file.write(Array(chunk[..<count]))
+    }
+  }
+}

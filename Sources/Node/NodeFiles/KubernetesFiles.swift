@@ -1,0 +1,233 @@
+// The Kubernetes CA in `kubernetes/`, which is separate from the nodes' identity. It signs only
+// Kubernetes certificates. Its key is on control-plane nodes, and a joining node receives the CA
+// with the answer to its join.
+
+package import Certificates
+import FoundationEssentials
+package import HummingbirdTLS
+package import Membership
+import NIOCore
+import NIOSSL
+package import Platform
+import Transport
+
+package struct KubernetesFiles {
+  let directory: DataDirectory
+
+  package init(_ directory: DataDirectory) { self.directory = directory }
+
+  private var certificate: String { directory.kubernetes + "/ca.crt" }
+  private var key: String { directory.kubernetes + "/ca.key" }
+
+  /// Returns certificate and key as PEM; nil if there is no CA here. `key` is nil on a worker.
+  package func authorityPEM() throws -> (certificate: String, key: String?)? {
+    guard let certificate = try directory.read(certificate) else { return nil }
+    let key = try directory.read(key)
+    return (
+      String(decoding: certificate, as: UTF8.self),
+      key.map { String(decoding: $0, as: UTF8.self) }
+    )
+  }
+
+  /// Returns the CA, and creates it if there is none.
+  package func authority() throws -> KubernetesAuthority {
+    if try directory.read(certificate) == nil {
+      let authority = try KubernetesAuthority.generate()
+      try store(certificate: authority.certificatePEM, key: authority.privateKeyPEM)
+    }
+    return try KubernetesAuthority.load(from: directory.kubernetes)
+  }
+
+  /// Stores the CA from the join's answer. A worker gets no key.
+  package func store(certificate text: String, key secret: String?) throws {
+    if let secret {
+      try directory.write(Array(secret.utf8), to: key)
+    } else {
+      try directory.remove(key)
+    }
+    try directory.write(Array(text.utf8), to: certificate)
+  }
+
+  /// Replaces the CA. After a crash between the steps, the key in the file has its certificate.
+  package func replace(by authority: KubernetesAuthority) throws {
+    let both = (try authorityPEM()?.certificate ?? "") + "\n" + authority.certificatePEM
+    try directory.write(Array(both.utf8), to: certificate)
+    try store(certificate: authority.certificatePEM, key: authority.privateKeyPEM)
+  }
+
+  private var pendingFiles: [(name: String, place: String)] {
+    [("ca.key", key), ("ca.crt", certificate)].map {
+      (directory.identity + "/kubernetes-\($0)", $1)
+    }
+  }
+
+  /// Stores a CA in `identity.new`, so that the new identity and its CA take effect together.
+  package func storeInNewIdentity(_ authority: KubernetesAuthority) throws(Failure) {
+    for (name, text) in [("ca.key", authority.privateKeyPEM), ("ca.crt", authority.certificatePEM)]
+    {
+      try directory.write(
+        Array(text.utf8), to: directory.newIdentity + "/kubernetes-\(name)")
+    }
+  }
+
+  /// Moves a CA that came with this node's identity to `kubernetes/`.
+  package func installPending() throws(Failure) {
+    for (file, place) in pendingFiles where directory.exists(file) {
+      try directory.move(file, to: place)
+    }
+  }
+
+  /// Returns the TLS settings of the embedded API, with a new certificate for each start. TLS
+  /// accepts any client certificate; each request is authorized separately, and refused with a
+  /// message.
+  package func serverTLS(addresses: [String]) throws -> TLSChannelConfiguration {
+    let issued = try authority().issueServer(addresses: addresses)
+    let chain = try NIOSSLCertificate.fromPEMBytes(Array(issued.certificatePEM.utf8))
+    var configuration = TLSConfiguration.makeServerConfiguration(
+      certificateChain: chain.map { .certificate($0) },
+      privateKey: .privateKey(
+        try NIOSSLPrivateKey(bytes: Array(issued.privateKeyPEM.utf8), format: .pem)))
+    configuration.minimumTLSVersion = .tlsv12
+    configuration.certificateVerification = .optionalVerification
+    configuration.trustRoots = .certificates(chain)
+    return TLSChannelConfiguration(
+      tlsConfiguration: configuration,
+      customVerificationCallback: { chain, promise in
+        let digest = chain.first.flatMap { try? TLSSettings.keyDigest(of: $0) }
+        promise.succeed(digest == nil ? .failed : .certificateVerified)
+      })
+  }
+
+  /// Issues a certificate for clients of the datastore. Works without an agent.
+  /// - Returns: PEM texts.
+  /// - Throws: `Failure` if this is no control-plane node.
+  package func datastoreCredentials() throws -> (
+    authority: String, certificate: String, key: String
+  ) {
+    guard try authorityPEM()?.key != nil else {
+      throw Failure(
+        "\(directory.path) has no certificate authority: run the command on a control-plane node, "
+          + "once its agent has started there for the first time")
+    }
+    let authority = try authority().datastoreAuthority()
+    let issued = try authority.issueClient(commonName: "muster-datastore-client", organizations: [])
+    return (authority.certificatePEM, issued.certificatePEM, issued.privateKeyPEM)
+  }
+
+  /// Removes the CA's key from a node that is no control-plane node.
+  package func removeKey() throws(Failure) {
+    if directory.exists(key) { try directory.remove(key) }
+  }
+
+  package func remove() throws {
+    guard directory.exists(directory.kubernetes) else { return }
+    try directory.remove(key)
+    try directory.remove(certificate)
+  }
+
+  /// Writes the administrator's kubeconfig for the API server at that address. It keeps the client
+  /// certificate in the file if this CA issued it.
+  /// - Parameter isProxy: whether the address leads to API servers whose certificates lack it.
+  package func writeKubeconfig(server: Address, isProxy: Bool = false) throws {
+    let authority = try authority()
+    let client =
+      try clientOfKubeconfig(authority)
+      ?? {
+        let issued = try authority.issueClient(
+          commonName: "muster-admin", organizations: ["system:masters"])
+        return (issued.certificatePEM, issued.privateKeyPEM)
+      }()
+    try writeKubeconfig(
+      server: server, authority: authority.certificatePEM, name: isProxy ? "kubernetes" : nil,
+      user: [
+        Self.certificateField + Self.base64(client.certificate),
+        Self.keyField + Self.base64(client.key),
+      ])
+  }
+
+  private static let certificateField = "client-certificate-data: "
+  private static let keyField = "client-key-data: "
+
+  /// Returns a decoded field of the kubeconfig; nil if it is missing.
+  private func kubeconfigValue(_ field: String) -> String? {
+    guard let bytes = try? directory.read(directory.kubeconfig) else { return nil }
+    return String(decoding: bytes, as: UTF8.self).split(separator: "\n").lazy.compactMap { line in
+      line.firstRange(of: field).flatMap { Data(base64Encoded: String(line[$0.upperBound...])) }
+    }.first.map { String(decoding: $0, as: UTF8.self) }
+  }
+
+  /// When the certificates here end, by name, in seconds since 1970. Unreadable ones are left out.
+  package var certificateEnds: [(name: String, end: Int64)] {
+    let authority = try? authorityPEM()?.certificate
+    let certificates = [
+      ("kubernetes-ca", authority), ("kubeconfig", kubeconfigValue(Self.certificateField)),
+    ]
+    return certificates.compactMap { name, text in
+      text.flatMap { try? CertificateDates.validity(ofPEM: $0).until }.map { (name, $0) }
+    }
+  }
+
+  private func clientOfKubeconfig(
+    _ authority: KubernetesAuthority
+  ) -> (certificate: String, key: String)? {
+    guard let certificate = kubeconfigValue(Self.certificateField),
+      let key = kubeconfigValue(Self.keyField),
+      authority.hasIssued(
+        certificatePEM: certificate, privateKeyPEM: key, now: Timestamp.now.milliseconds / 1000)
+    else { return nil }
+    return (certificate, key)
+  }
+
+  /// Writes a worker's kubeconfig, which uses the worker's own proxy and the node's key. That key
+  /// is valid for as long as the node is a member. The file only names the key's path, so that
+  /// printing it reveals no secret.
+  /// - Parameter certificate: a file with another certificate and its key.
+  package func writeWorkerKubeconfig(proxy: Address, certificate: String? = nil) throws {
+    guard let authority = try authorityPEM()?.certificate else { return }
+    try writeKubeconfig(
+      server: proxy, authority: authority,
+      // The servers' certificates do not contain every address of a proxy.
+      name: "kubernetes",
+      user: [
+        "client-certificate: " + (certificate ?? directory.identity + "/node.crt"),
+        "client-key: " + (certificate ?? directory.identity + "/node.key"),
+      ])
+  }
+
+  private func writeKubeconfig(
+    server: Address, authority: String, name: String?, user: [String]
+  ) throws {
+    let cluster =
+      ["certificate-authority-data: \(Self.base64(authority))", "server: https://\(server)"]
+      + (name.map { ["tls-server-name: \($0)"] } ?? [])
+    let text = Self.kubeconfig(cluster: cluster, user: user)
+    try directory.write(Array(text.utf8), to: directory.kubeconfig)
+  }
+
+  /// Returns a kubeconfig with these lines for its one cluster and its one user.
+  package static func kubeconfig(cluster: [String], user: [String]) -> String {
+    """
+    apiVersion: v1
+    kind: Config
+    clusters:
+    - name: muster
+      cluster:
+        \(cluster.joined(separator: "\n    "))
+    contexts:
+    - name: muster
+      context:
+        cluster: muster
+        user: muster
+    current-context: muster
+    users:
+    - name: muster
+      user:
+        \(user.joined(separator: "\n    "))
+
+    """
+  }
+
+  private static func base64(_ text: String) -> String {
+    Data(text.utf8).base64EncodedString()
+  }
+}

@@ -1,0 +1,39 @@
+// The commands that change this node's cluster, while they have no outcome.
+
+import Platform
+
+/// A command that changes this node's cluster. A file stores it until it has an outcome.
+package enum PendingIntent: String, CaseIterable, Sendable {
+  case join, leave
+
+  /// The name passed to `Daemon.beginChange`.
+  package var noun: String { "a \(rawValue)" }
+
+  package func path(_ directory: DataDirectory) -> String {
+    self == .join ? directory.joinIntent : directory.leaveIntent
+  }
+}
+
+/// The deadline of a command. It is valid for one boot of the machine, since no clock tells how
+/// long a machine was off.
+package struct CommandDeadline: Codable, Sendable, Equatable {
+  private var boot: String
+  /// The deadline in nanoseconds of the monotonic clock.
+  private var end: UInt64
+
+  /// - Parameter end: a time of `MonotonicClock.now()`.
+  package init(_ end: UInt64) {
+    boot = Self.boot
+    self.end = end
+  }
+
+  /// The remaining seconds; nil if the deadline has passed.
+  package var left: Double? {
+    let now = MonotonicClock.now()
+    return boot == Self.boot && now < end ? Double(end - now) / 1_000_000_000 : nil
+  }
+
+  private static var boot: String {
+    ProcFiles.text("/proc/sys/kernel/random/boot_id").map { String($0.prefix(36)) } ?? "unknown"
+  }
+}

@@ -1,0 +1,39 @@
+// The option `backup`: every 6h, keep 12, to FOLDER.
+
+import Membership
+package import Platform
+
+/// When an agent takes backups, and where it keeps them.
+package struct BackupSchedule: Equatable, Sendable {
+  /// The time between two backups.
+  package var seconds: Int64
+  /// The number of backups that stay.
+  package var kept: Int
+  package var folder: String
+
+  /// Parses the option. The folder comes last, so it may have commas and spaces.
+  /// - Throws: `Failure` with exit code 2.
+  package init(parsing text: String) throws(Failure) {
+    func wrong(_ why: String) -> Failure {
+      Failure("--backup \(quoted(text)): \(why)", .usage)
+    }
+    let values = zip(["every ", "keep ", "to "], text.split(separator: ",", maxSplits: 2))
+      .compactMap { word, clause -> String? in
+        let clause = clause.drop { $0 == " " }
+        return clause.hasPrefix(word) ? String(clause.dropFirst(word.count)) : nil
+      }
+    guard values.count == 3 else {
+      throw wrong("a schedule is like \"every 6h, keep 12, to /mnt/backups\"")
+    }
+    do {
+      seconds = try DurationText.seconds(values[0])
+    } catch {
+      throw wrong("\(error)")
+    }
+    guard let count = Int(values[1]), count > 0 else { throw wrong("keep 1 backup or more") }
+    guard values[2].hasPrefix("/"), isPrintable(values[2]) else {
+      throw wrong("the folder must be a path that begins with /")
+    }
+    (kept, folder) = (count, values[2])
+  }
+}

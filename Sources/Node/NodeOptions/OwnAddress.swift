@@ -1,0 +1,116 @@
+// Chooses the address by which other nodes know this one, and waits for it if this machine does not
+// have it yet: at boot, the network may come up after the agent.
+
+import EventLog
+import History
+package import Logging
+import Membership
+import NIOCore
+package import NodeFiles
+import Platform
+
+/// This machine has no usable address, or not the one that the node needs.
+package struct MissingAddress: Error, CustomStringConvertible {
+  package let description: String
+
+  /// The error if all addresses of this machine are loopback or virtual.
+  static func any(_ own: [MachineAddress]) -> MissingAddress {
+    MissingAddress(
+      description: "this machine has no address that other nodes reach (it has \(list(own))); "
+        + "to start on one of these, name it with --address")
+  }
+
+  /// - Throws: `MissingAddress` if this machine does not have the address `host`.
+  static func require(_ host: Host, among own: [MachineAddress]) throws {
+    var listenHost = host
+    if case .name(let name) = host {
+      guard let address = try? SocketAddress.makeAddressResolvingHost(name, port: 0),
+        let text = address.ipAddress, let resolved = try? Host(parsing: text)
+      else {
+        throw MissingAddress(
+          description: "cannot listen on \(name): this machine cannot resolve that name; give an "
+            + "address with --address, or where to bind with --listen")
+      }
+      listenHost = resolved
+    }
+    guard !listenHost.isUnspecified, !listenHost.isLoopback,
+      !own.contains(where: { $0.host == listenHost })
+    else { return }
+    throw MissingAddress(
+      description: "cannot listen on \(host): this machine does not have that address; it has "
+        + "\(list(own)). Another is given with --address")
+  }
+
+  private static func list(_ own: [MachineAddress]) -> String {
+    own.isEmpty ? "none" : own.map(\.host.description).joined(separator: ", ")
+  }
+}
+
+extension AgentOptions {
+  /// Returns the node's address and whether an operator chose it; nil if this machine has none to
+  /// use. An address that nobody chose is kept while the machine has it, and is then replaced by
+  /// the best one.
+  func ownAddress(
+    _ recorded: NodeFile?, among own: [MachineAddress], takesVirtual: Bool
+  ) throws -> (host: Host, isChosen: Bool?)? {
+    if let address { return (try Self.host(address, "--address"), true) }
+    let best = MachineAddress.best(of: own).flatMap { takesVirtual || !$0.isVirtual ? $0 : nil }
+    guard let recorded, let recordedHost = try? Host(parsing: recorded.address) else {
+      return best.map { ($0.host, false) }
+    }
+    if case .name = recordedHost { return (recordedHost, recorded.isAddressChosen) }
+    switch recorded.isAddressChosen {
+    case true?: return (recordedHost, true)
+    case nil where recordedHost.isLoopback:
+      // An earlier version chose 127.0.0.1 if it found no default route.
+      guard let best, recordedHost == .ipv4(0x7f00_0001), isAlone(recorded) else {
+        return (recordedHost, nil)
+      }
+      return (best.host, false)
+    case nil where own.contains { $0.host == recordedHost }: return (recordedHost, nil)
+    case nil, false?:
+      let current = own.first { $0.host == recordedHost && !recordedHost.isLoopback }
+      if let current, !current.isVirtual || best?.isVirtual != false {
+        return (recordedHost, false)
+      }
+      return best.map { ($0.host, false) }
+    }
+  }
+
+  /// Returns whether the node's log has never had another member.
+  private func isAlone(_ recorded: NodeFile) -> Bool {
+    let directory = DataDirectory(dataDirectory)
+    guard recorded.role == .controlPlane, recorded.departed == nil,
+      (try? LogExamination.check(directory)) != nil,
+      let log = try? EventLog.open(directory: directory.log, mode: .readOnly)
+    else { return false }
+    defer { log.close() }
+    let history = History(LogSource(log))
+    guard let state = try? history.state(at: history.head) else { return false }
+    return state.nodes.allSatisfy { $0.id == recorded.nodeID } && state.departed.isEmpty
+  }
+
+  /// How long a node waits for a better address than one of a container bridge or a VPN.
+  private static let patience = Duration.seconds(30)
+
+  /// Returns the settings once this machine has the address that they need. Meanwhile the log and
+  /// the service manager get the reason for waiting.
+  /// - Throws: `Failure` with exit code 2 that names the problem.
+  package func resolvedOnceAvailable(recorded: NodeFile?, logger: Logger) async throws -> Settings {
+    let start = ContinuousClock.now
+    var reported: String?
+    while true {
+      do {
+        let waitsForBetter = ContinuousClock.now - start <= Self.patience
+        return try locating { try resolved(recorded: recorded, takesVirtual: !waitsForBetter) }
+      } catch let missing as MissingAddress {
+        if reported != missing.description { logger.warning("waiting for the network: \(missing)") }
+        reported = missing.description
+        // Without this, the service manager would end a start that takes too long.
+        ServiceNotification.send(
+          "STATUS=waiting for the network: \(missing)\nEXTEND_TIMEOUT_USEC=30000000")
+        try await Task.sleep(for: .milliseconds(250))
+      }
+    }
+  }
+}

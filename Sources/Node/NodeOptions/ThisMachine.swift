@@ -1,0 +1,130 @@
+// Reads this machine's name and addresses from the operating system.
+
+import Glibc
+package import Membership
+import NIOCore
+import NodeFiles
+
+/// An address of one of this machine's network interfaces.
+package struct MachineAddress: Hashable, Sendable {
+  package var host: Host
+  /// The name of the interface, like `eth0`.
+  var interface: String
+  /// Whether the default route of this address family leaves from this address.
+  var isDefault = false
+  /// Whether the kernel replaces the address within days, like private IPv6 addresses (RFC 8981).
+  var isTemporary = false
+
+  /// Whether the interface belongs to containers, virtual machines or a VPN. Other nodes reach such
+  /// an address only through that network, if at all.
+  package var isVirtual: Bool {
+    let prefixes = [
+      "docker", "podman", "virbr", "lxcbr", "lxdbr", "cni", "cali", "cilium", "flannel", "kube",
+      "vxlan", "tun", "tap", "wg", "tailscale", "zt", "nebula",
+    ]
+    // Docker names a network's bridge `br-` and twelve hex digits.
+    let isDockerBridge =
+      interface.hasPrefix("br-") && interface.count == 15
+      && interface.dropFirst(3).allSatisfy(\.isHexDigit)
+    return isDockerBridge || prefixes.contains { interface.hasPrefix($0) }
+  }
+
+  /// Returns the address by which other nodes most likely reach this machine; nil if all are
+  /// loopback. It prefers real interfaces, then the one with the default route, then IPv4.
+  package static func best(of addresses: [MachineAddress]) -> MachineAddress? {
+    func family(_ address: MachineAddress) -> Family {
+      if case .ipv6 = address.host { return Family(interface: address.interface, isIPv6: true) }
+      return Family(interface: address.interface, isIPv6: false)
+    }
+    let routed = Set(addresses.filter(\.isDefault).map(family))
+    func rank(_ address: MachineAddress) -> Int {
+      let family = family(address)
+      return (address.isVirtual ? 8 : 0) + (routed.contains(family) ? 0 : 4)
+        + (family.isIPv6 ? 2 : 0) + (address.isDefault ? 0 : 1)
+    }
+    return addresses.filter { !$0.host.isLoopback && !$0.isTemporary }.min { rank($0) < rank($1) }
+  }
+
+  /// The addresses of one family on one interface.
+  private struct Family: Hashable {
+    var interface: String
+    var isIPv6: Bool
+  }
+}
+
+/// This machine's name and addresses.
+package enum ThisMachine {
+  static func hostName() -> String {
+    var buffer = [CChar](repeating: 0, count: 256)
+    gethostname(&buffer, 255)
+    return String(
+      decoding: buffer.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
+  }
+
+  /// Returns the addresses that programs can bind, with loopback but without link-local ones.
+  package static func addresses() -> [MachineAddress] {
+    let flags = flagsOfIPv6()
+    let defaults = [defaultAddress(AF_INET), defaultAddress(AF_INET6)].compactMap { $0 }
+    var out: [MachineAddress] = []
+    for device in (try? System.enumerateDevices()) ?? [] {
+      guard let text = device.address?.ipAddress, let host = try? Host(parsing: text),
+        host.unreachableReason == nil, !out.contains(where: { $0.host == host })
+      else { continue }
+      let flags = flags[host] ?? 0
+      // IFA_F_DADFAILED and IFA_F_TENTATIVE: no program can bind it.
+      if flags & (0x08 | 0x40) != 0 { continue }
+      out.append(
+        MachineAddress(
+          host: host, interface: device.name, isDefault: defaults.contains(host),
+          // IFA_F_TEMPORARY and IFA_F_DEPRECATED.
+          isTemporary: flags & (0x01 | 0x20) != 0))
+    }
+    return out
+  }
+
+  /// Reads the flags of IPv6 addresses from the kernel's table. Its columns are address, index,
+  /// prefix, scope, flags (all in hex) and interface.
+  private static func flagsOfIPv6() -> [Host: Int] {
+    let file = "/proc/net/if_inet6"
+    let table = (try? DataDirectory("/proc/net").read(file)) ?? nil
+    var out: [Host: Int] = [:]
+    for line in String(decoding: table ?? [], as: UTF8.self).split(separator: "\n") {
+      let words = line.split(separator: " ")
+      guard words.count == 6, words[0].utf8.count == 32,
+        let high = UInt64(words[0].prefix(16), radix: 16),
+        let low = UInt64(words[0].suffix(16), radix: 16)
+      else { continue }
+      out[.ipv6(high: high, low: low)] = Int(words[4], radix: 16)
+    }
+    return out
+  }
+
+  /// Returns the source address of a family's default route, without sending anything.
+  private static func defaultAddress(_ family: Int32) -> Host? {
+    // An address for documentation (RFC 5737, RFC 3849). Connecting a datagram socket only looks up
+    // the route.
+    let text = family == AF_INET ? "192.0.2.1" : "2001:db8::1"
+    guard let target = try? SocketAddress(ipAddress: text, port: 9) else { return nil }
+    let descriptor = socket(family, Int32(SOCK_DGRAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
+    guard descriptor >= 0 else { return nil }
+    defer { close(descriptor) }
+    guard target.withSockAddr({ connect(descriptor, $0, socklen_t($1)) }) == 0 else { return nil }
+    var source = sockaddr_storage()
+    var size = socklen_t(MemoryLayout<sockaddr_storage>.size)
+    let found = withUnsafeMutablePointer(to: &source) { pointer in
+      pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+        getsockname(descriptor, $0, &size) == 0
+      }
+    }
+    guard found else { return nil }
+    let host = withUnsafeBytes(of: &source) { bytes -> Host in
+      guard family == AF_INET6 else {
+        return .ipv4(UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: 4, as: UInt32.self)))
+      }
+      return .ipv6(
+        high: UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: 8, as: UInt64.self)),
+        low: UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: 16, as: UInt64.self)))
+    }
+    return host.isUnspecified ? nil : host
+  }
+}

@@ -1,0 +1,167 @@
+// Restores a backup into a data directory without a node. The new cluster succeeds the old one, as
+// `Seeding` describes. The node exists once its last file is written; until then the command can
+// be repeated, and no agent starts.
+
+import Agent
+import AgentAPI
+import Certificates
+import DatastoreCopy
+import FoundationEssentials
+import Membership
+package import NodeFiles
+package import NodeOptions
+import Platform
+
+extension CheckedBackup {
+  /// Creates the first node of the restored cluster.
+  /// - Parameters:
+  ///   - given: the options of the command line.
+  ///   - force: whether nodes of the old control plane may still run.
+  /// - Returns: the new node.
+  /// - Throws: `Failure` with exit code 3 if something that exists would be lost.
+  package func restore(
+    _ given: AgentOptions, force: Bool, report: (String) -> Void
+  ) async throws -> NodeFile {
+    let directory = DataDirectory(given.dataDirectory)
+    try directory.requireReadable()
+    try requireNoNode(in: directory)
+    if !force { try await requireLostCluster() }
+    try directory.prepare()
+    let lock = try AgentLock(directory, to: "restore into")
+    // An agent may have run until now.
+    try requireNoNode(in: directory)
+    let unpacked = DataDirectory(directory.unfinishedRestore + "/unpacked")
+    var isUnfinished = directory.exists(directory.unfinishedRestore)
+    try directory.removeTree(unpacked.path)
+    defer { try? directory.removeTree(isUnfinished ? unpacked.path : directory.unfinishedRestore) }
+    let history = SavedFile(name: BackupPart.history, isExecutable: false)
+    try unpack(files + (hasHistory ? [history] : []), into: unpacked)
+    let settings = try given.restoring(manifest.node, unpacked: unpacked, report: report)
+    let moves = try places(from: unpacked, in: directory, report: report)
+    reportSize(report)
+    // Nothing refuses the restore from here on. If it fails, the operator has to repeat it.
+    isUnfinished = true
+    let restored = RestoredContent(
+      history: hasHistory ? "\(unpacked.path)/\(history.name)" : nil,
+      signer: try? NodeIdentity.load(from: unpacked.identity),
+      release: manifest.kubernetes.flatMap { KubernetesRelease($0) },
+      hasDatastore: manifest.hasDatastore,
+      objects: try unpackObjects(into: unpacked).map { file in { try file.load($0) } },
+      moves: moves)
+    let node = try await Seeding.restore(
+      restored, settings, holding: lock, reason: "restored from the backup of \(manifest.time)")
+    isUnfinished = false
+    reportOldAddresses(in: directory, besides: node.address, report)
+    if let release = directory.inheritedRelease {
+      report(
+        "note: the objects are those of Kubernetes \(release). As in an upgrade, muster starts "
+          + "only 1.\(release.minor) or 1.\(release.minor + 1) with them")
+    }
+    return node
+  }
+
+  /// Warns if the objects do not fit. They are loaded all the same: only a cluster that runs can
+  /// raise its limit.
+  private func reportSize(_ report: (String) -> Void) {
+    let limit = (hasHistory ? manifest.datastoreLimit : nil) ?? Policy().datastoreLimitBytes
+    guard let excess = SizeExcess(size: objects.countedSize, limit: limit) else { return }
+    report(
+      "warning: \(excess.finding). All are restored, but it takes no writes until you "
+        + (excess.command.map { "raise the limit, once the agent runs: \($0)" }
+          ?? "delete some and compact: see the manual's page Datastore"))
+  }
+
+  /// Names the flags and hooks that have the address of a lost control-plane node.
+  private func reportOldAddresses(
+    in directory: DataDirectory, besides own: String, _ report: (String) -> Void
+  ) {
+    let hosts = manifest.controlPlane.compactMap { Address($0.address)?.host.description }
+    let lost = Set(hosts + [manifest.node.address]).subtracting([own]).sorted()
+    for name in files.map(\.name) where name.hasPrefix("args/") || name.hasPrefix("hooks.d/") {
+      let path = "\(directory.path)/\(name)"
+      guard path != directory.provider, let bytes = try? directory.read(path) else { continue }
+      let named = lost.filter { String(decoding: bytes, as: UTF8.self).names(address: $0) }
+      guard !named.isEmpty else { continue }
+      report(
+        "warning: \(path) still names \(joinedList(named, "and")). Correct it before the agent "
+          + "starts")
+    }
+  }
+
+  private func requireNoNode(in directory: DataDirectory) throws(Failure) {
+    let signs = [directory.nodeFile, directory.log, directory.newIdentity + "/node.json"]
+    guard signs.contains(where: directory.hasContent) else { return }
+    if directory.exists(directory.unfinishedRestore), directory.exists(signs[2]) {
+      throw Failure(
+        "an earlier restore into \(directory.path) lacks only its last step, and nothing was "
+          + "changed. Start the agent, which finishes it", .dangerous)
+    }
+    let cluster = manifest.node.cluster
+    let why =
+      switch try? NodeFile.load(directory) {
+      case nil: "\(directory.path) has the files of a node"
+      case let node? where node.cluster == cluster:
+        "the backup is older than what \(node.name) has of the same cluster in \(directory.path)"
+      case let node? where (try? Succession.load(directory))?.proof.source == cluster:
+        "cluster \(cluster) already goes on in \(directory.path), as cluster \(node.cluster)"
+      case let node?:
+        "the backup is of another cluster than \(node.name) in \(directory.path) (\(node.cluster))"
+      }
+    throw Failure(
+      "\(why), and nothing was changed. To give that node up, stop its agent, move its files "
+        + "aside and restore again:\n  \(directory.commandToMoveAside(directory.path).command)",
+      .dangerous)
+  }
+
+  private func requireLostCluster() async throws(Failure) {
+    let names = await Seeding.answeringNodes(among: manifest.controlPlane)
+    guard !names.isEmpty else { return }
+    throw Failure(
+      "the backup is older than what still runs on \(joinedList(names, "and")), and nothing was "
+        + "changed. Look at muster status there; to go back to the backup all the same, stop "
+        + "muster there, or add --force", .dangerous)
+  }
+
+  private func unpack(_ files: [SavedFile], into folder: DataDirectory) throws {
+    try folder.makeFolder(folder.path)
+    for saved in files {
+      let path = "\(folder.path)/\(saved.name)"
+      try folder.makeFolder(FileSystem.parent(of: path))
+      let file = try NewFile(path, isExecutable: saved.isExecutable)
+      try reader.read(saved.name) { try file.write($0) }
+      try file.finish()
+    }
+  }
+
+  /// Returns nil if there are no objects to begin with, so that clients are refused.
+  private func unpackObjects(into folder: DataDirectory) throws -> ExportedFile? {
+    guard objects.count > 0 || objects.losses.isEmpty else { return nil }
+    let file = try ReadableFile(unnamedIn: folder)
+    try reader.read(BackupPart.objects) { try file.append($0) }
+    return ExportedFile(objects, in: file)
+  }
+
+  /// Returns where the unpacked files belong. None replaces a file that is there.
+  private func places(
+    from unpacked: DataDirectory, in directory: DataDirectory, report: (String) -> Void
+  ) throws(Failure) -> [(from: String, to: String)] {
+    var moves: [(from: String, to: String)] = []
+    for name in files.map(\.name) where !name.hasPrefix("identity/") {
+      let (source, place) = ("\(unpacked.path)/\(name)", "\(directory.path)/\(name)")
+      guard directory.exists(place) else {
+        moves.append((source, place))
+        continue
+      }
+      if FileManager.default.contentsEqual(atPath: source, andPath: place) { continue }
+      guard !name.hasPrefix("kubernetes/") else {
+        throw Failure(
+          "\(place) is of another cluster than the backup, and nothing was changed. Move "
+            + "\(directory.kubernetes) aside, and restore again", .dangerous)
+      }
+      let aside = "\(directory.archive)/restored/\(name)"
+      report("note: \(place) stays as it is; that of the backup is in \(aside)")
+      moves.append((source, aside))
+    }
+    return moves
+  }
+}

@@ -1,0 +1,115 @@
+// Checks of the Kubernetes that muster runs, and of what it needs beside muster.
+
+import AgentAPI
+import Membership
+import NIOCore
+import NIOPosix
+import NodeFiles
+import Projections
+
+/// What the doctor knows about the Kubernetes that muster runs on this node.
+struct ComponentFacts: Sendable {
+  var answer: ComponentsAnswer
+  var hasRuntime = true
+  var hasConntrack = true
+
+  var runtime: String { answer.runtime ?? "/run/containerd/containerd.sock" }
+
+  /// Returns nil if the agent does not answer, or runs no Kubernetes.
+  static func gather(_ directory: DataDirectory) async -> ComponentFacts? {
+    guard
+      let answer: ComponentsAnswer = try? await LocalClient(directory).call(
+        "GET", "/v1/kubernetes", timeout: .milliseconds(2500))
+    else { return nil }
+    var facts = ComponentFacts(answer: answer)
+    let bootstrap = ClientBootstrap(group: .singletonMultiThreadedEventLoopGroup)
+    let runtime = try? await bootstrap.connectTimeout(.seconds(1))
+      .connect(unixDomainSocketPath: facts.runtime).get()
+    try? await runtime?.close()
+    facts.hasRuntime = runtime != nil
+    facts.hasConntrack = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin"]
+      .contains { directory.exists($0 + "/conntrack") }
+    return facts
+  }
+}
+
+extension DoctorCheck {
+  private static let flannel =
+    "https://github.com/flannel-io/flannel/releases/latest/download/kube-flannel.yml"
+
+  static let components = [
+    componentCheck("K8S-04", "Kubernetes components") { facts, found in
+      let next = facts.muster("kubernetes status")
+      let alerts = found.answer.alerts(on: facts.node.value?.name ?? "this node")
+      guard alerts.isEmpty else {
+        return .fail(alerts.map(\.text).joined(separator: "\n  "), next: next)
+      }
+      let open = found.answer.components.filter { $0.state != .ready }.map(\.name)
+      return open.isEmpty
+        ? .pass("all of Kubernetes \(found.answer.version ?? "") are ready")
+        : .warn("not ready yet: \(joinedList(open, "and"))", next: next)
+    },
+    componentCheck("K8S-05", "container runtime") { _, found in
+      found.hasRuntime
+        ? .pass(found.runtime)
+        : .fail(
+          "none answers at \(found.runtime), so no pod runs here",
+          fix: "systemctl start containerd || apt-get install containerd")
+    },
+    componentCheck("K8S-06", "network plugin") { facts, _ in
+      guard let own = facts.ownNode else { return .skip("the agent reports no status") }
+      guard let reason = own.reason else { return .pass("the kubelet reports a ready network") }
+      guard NodeRow.isLackOfNetwork(reason) else { return .skip("the Node is not Ready") }
+      return .warn(
+        "this Node stays NotReady: \(reason). Install a plugin once, on a control-plane node",
+        fix: facts.muster("kubectl apply -f \(flannel)"))
+    },
+    componentCheck("K8S-07", "cluster DNS") { facts, found in
+      guard let hasDNS = found.answer.hasDNS else { return .skip("no API server answers") }
+      guard let address = found.answer.dnsAddress else {
+        return .warn(
+          "there is none, so pods cannot resolve names",
+          fix: facts.muster("kubectl apply -f /usr/share/doc/muster/examples/dns.yaml"))
+      }
+      return hasDNS
+        ? .pass("\(address) answers")
+        : .warn(
+          "no answer from \(address), so pods here cannot resolve names",
+          next: facts.muster("kubectl -n kube-system get pods -l k8s-app=kube-dns -o wide"))
+    },
+    componentCheck("K8S-08", "this node in Kubernetes") { facts, _ in
+      guard let own = facts.ownNode else { return .skip("the agent reports no status") }
+      guard let reason = own.reason else { return .pass("its Node is Ready") }
+      if NodeRow.isLackOfNetwork(reason) { return .skip("it waits for a network plugin") }
+      return .fail("it is not Ready: \(reason)", next: facts.muster("status"))
+    },
+    componentCheck("K8S-09", "conntrack") { _, found in
+      guard found.answer.components.contains(where: { $0.name == "kube-proxy" }) else {
+        return .skip("muster runs no kube-proxy here")
+      }
+      return found.hasConntrack
+        ? .pass("installed")
+        : .warn(
+          "it is missing, so pods here keep their connections to an API server that fails",
+          fix: "apt-get install conntrack")
+    },
+  ]
+
+  private static func componentCheck(
+    _ id: String, _ title: String,
+    _ evaluate: @escaping @Sendable (DoctorFacts, ComponentFacts) -> Verdict
+  ) -> DoctorCheck {
+    DoctorCheck(id, title) { facts in
+      facts.components.map { evaluate(facts, $0) } ?? .skip("no agent runs Kubernetes here")
+    }
+  }
+}
+
+extension DoctorFacts {
+  /// This node as `muster status` shows it; nil unless that knows of its Node.
+  fileprivate var ownNode: ReportedStatus.Node? {
+    agentStatus?.nodes.first {
+      $0.name == node.value?.name && ($0.status == "Ready" || $0.reason != nil)
+    }
+  }
+}

@@ -1,0 +1,171 @@
+// Checks of the agent's process and of a worker's proxy.
+
+import AgentAPI
+import Membership
+import NodeOptions
+import WorkerProxy
+
+extension DoctorCheck {
+  static let system = [
+    DoctorCheck("SYS-01", "agent") { facts in
+      if let skip = facts.noAccessVerdict { return skip }
+      if let agent = facts.agent { return .pass("it runs (pid \(agent.pid))") }
+      return .fail("it does not run", fix: facts.startCommand)
+    },
+    DoctorCheck("SYS-02", "open files") { facts in
+      guard let agent = facts.agent else { return .skip("the agent does not run") }
+      guard let limit = agent.openFileLimit else { return .skip("its limits cannot be read") }
+      // Each proxied connection needs three; links to other nodes need some, too.
+      return limit >= 4096
+        ? .pass("\(limit) allowed")
+        : .warn(
+          "\(limit) allowed, too few for a proxy or a large cluster",
+          next: agent.unit.map {
+            "systemctl edit \($0)  # [Service] LimitNOFILE=65536, then restart it"
+          } ?? "ulimit -Hn  # raise it to 65536 where the agent is started, then restart it")
+    },
+    DoctorCheck("SYS-03", "service manager") { facts in
+      guard facts.hasServiceManager else { return .skip("no systemd here") }
+      if let agent = facts.agent {
+        return agent.unit.map { .pass("the agent runs as \($0)") }
+          ?? unmanaged(facts)
+      }
+      return facts.hasUnitFile
+        ? .warn("muster.service is installed, but no agent runs", fix: facts.startCommand)
+        : .skip("there is no muster.service")
+    },
+    DoctorCheck("SYS-04", "the agent's program") { facts in
+      guard let agent = facts.agent else { return .skip("the agent does not run") }
+      return agent.isProgramReplaced
+        ? .warn(
+          "it was replaced, but the agent still runs the old version",
+          fix: facts.restartCommand)
+        : .pass("muster \(Version.program)")
+    },
+    DoctorCheck("SYS-05", "versions of the cluster") { facts in
+      if let skip = facts.noStateVerdict { return skip }
+      // A MicroK8s worker does not run muster.
+      let nodes = facts.state?.nodes.filter { $0.isActive && !$0.record.isKeyless } ?? []
+      let versions = nodes.map { ($0.name, $0.record.reported.release) }
+      let others = versions.filter { $0.1 != Version.program }
+      guard let first = others.first else { return .pass("all have \(Version.program)") }
+      return .warn(
+        "\(first.0) has \(first.1), this program is \(Version.program)"
+          + (others.count > 1 ? ", and \(others.count - 1) more differ" : ""),
+        next: facts.muster("nodes"))
+    },
+    DoctorCheck("SYS-06", "permissions") { facts in
+      guard let folder = facts.file("") else { return .skip("there is no data dir") }
+      if facts.accessProblem != nil, !facts.isHung {
+        return .warn(
+          "uid \(facts.user) cannot read the data dir, so most checks were skipped",
+          fix: "sudo \(facts.muster("doctor"))")
+      }
+      if let agent = facts.agent, agent.owner != folder.owner {
+        return .fail(
+          "the agent runs as uid \(agent.owner), but the data dir belongs to uid \(folder.owner)",
+          fix: "chown -R \(agent.owner) \(facts.path())")
+      }
+      return .pass("uid \(facts.user)")
+    },
+  ]
+
+  private static func unmanaged(_ facts: DoctorFacts) -> Verdict {
+    let finding =
+      "the agent was not started by systemd, so it will not start when the machine does"
+    return facts.hasUnitFile
+      ? .warn(finding, fix: facts.afterStop("systemctl enable --now muster"))
+      : .warn(
+        finding + "; the package has a muster.service", next: "apt install ./muster_*.deb")
+  }
+
+  static let proxy = [
+    DoctorCheck("PRX-01", "provider.yaml") { facts in
+      if let skip = facts.noAccessVerdict { return skip }
+      guard facts.isWorker else { return .skip("not a worker") }
+      switch facts.provider {
+      case .value(let servers): return .pass("\(servers.count) API servers")
+      case .absent:
+        return .fail(
+          "it is missing; the agent writes it when it starts", fix: facts.startOrRestartCommand)
+      case .unusable(let reason), .unreadable(let reason):
+        let finding = "\(reason); the agent keeps using the last valid list"
+        return facts.isPinned
+          ? .fail(finding, next: "${EDITOR:-vi} \(facts.path("args/traefik/provider.yaml"))")
+          : .fail(finding, fix: facts.startOrRestartCommand)
+      }
+    },
+    DoctorCheck("PRX-02", "API servers of provider.yaml") { facts in
+      if let skip = facts.noAccessVerdict { return skip }
+      guard facts.isWorker else { return .skip("not a worker") }
+      guard let listed = facts.provider.value else { return .skip("it cannot be read") }
+      if facts.isPinned { return pinned(facts, listed) }
+      guard let worker = facts.worker.value else { return .skip("no list was ever received") }
+      let known = Set(worker.list.addresses)
+      let unwatched = worker.list.servers.compactMap(\.unwatched)
+      return Set(listed.map(\.description)).subtracting(unwatched) == known
+        ? .pass("as of index \(worker.list.index)")
+        : .warn(
+          "it lists \(listed.map(\.description).joined(separator: " ")), but the control plane has"
+            + " \(known.sorted().joined(separator: " ")) at index \(worker.list.index); the agent"
+            + " corrects this at each refresh and when it starts", fix: facts.startOrRestartCommand)
+    },
+    DoctorCheck("PRX-03", "args/apiserver-proxy") { facts in
+      if let skip = facts.noAccessVerdict { return skip }
+      guard facts.isWorker else { return .skip("not a worker") }
+      switch facts.proxyArguments {
+      case .value(let arguments) where !arguments.unknownFlags.isEmpty:
+        return .warn(
+          arguments.unknownFlags.joined(separator: "; "),
+          next: "${EDITOR:-vi} \(facts.path("args/apiserver-proxy"))")
+      case .value(let arguments) where arguments.refreshInterval == 0:
+        return .pass("--refresh-interval 0: you maintain provider.yaml, the agent does not")
+      case .value(let arguments): return .pass("refreshed every \(arguments.refreshInterval) s")
+      case .absent: return .pass("not there, so defaults apply")
+      case .unusable(let reason), .unreadable(let reason):
+        return .fail(reason, next: "${EDITOR:-vi} \(facts.path("args/apiserver-proxy"))")
+      }
+    },
+    DoctorCheck("PRX-04", "worker.json") { facts in
+      if let skip = facts.noAccessVerdict { return skip }
+      guard facts.isWorker else { return .skip("not a worker") }
+      switch facts.worker {
+      case .value(let worker):
+        return .pass("\(worker.list.servers.count) control-plane nodes as of \(worker.list.index)")
+      case .absent:
+        return .fail(
+          "it is missing; the agent rebuilds it when it starts", fix: facts.startOrRestartCommand)
+      case .unusable(let reason), .unreadable(let reason):
+        return .fail(
+          "\(reason); the agent rebuilds it when it starts", fix: facts.startOrRestartCommand)
+      }
+    },
+  ]
+
+  /// Checks a list that the operator maintains. It may name servers outside the cluster, such as a
+  /// load balancer. A server is gone if it does not answer and is not one of the cluster's.
+  private static func pinned(_ facts: DoctorFacts, _ listed: [Address]) -> Verdict {
+    let known = facts.worker.value?.list
+    let servers = Set(known?.addresses ?? [])
+    let gone = facts.apiservers.filter { $0.problem != nil && !servers.contains($0.address) }
+    let next = "${EDITOR:-vi} \(facts.path("args/traefik/provider.yaml"))"
+    let lacking = servers.subtracting(listed.map(\.description)).sorted()
+    let additions = "\(lacking.joined(separator: " ")), which the control plane has at index "
+    guard !gone.isEmpty else {
+      // A list without any of the cluster's servers names a load balancer: it lacks nothing.
+      guard !lacking.isEmpty, lacking.count < servers.count else {
+        return .pass("pinned (--refresh-interval 0): you maintain it")
+      }
+      return .warn(
+        "it is pinned (--refresh-interval 0), and lacks \(additions)\(known?.index ?? 0)",
+        next: next)
+    }
+    let isAll = gone.count == facts.apiservers.count
+    let finding =
+      "it is pinned (--refresh-interval 0), and \(gone.count) of the \(facts.apiservers.count)"
+      + " that it lists \(gone.count == 1 ? "is" : "are") gone: "
+      + gone.map(\.address).joined(separator: " ")
+      + (lacking.isEmpty ? "" : "; it lacks \(additions)\(known?.index ?? 0)")
+    return isAll ? .fail(finding, next: next) : .warn(finding, next: next)
+  }
+}

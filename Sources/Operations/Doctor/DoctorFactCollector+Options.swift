@@ -1,0 +1,44 @@
+// Finds out whether the agent would start with `agent.yaml` as it is now.
+
+import AgentAPI
+import FoundationEssentials
+import NodeFiles
+import NodeOptions
+
+extension DoctorFactCollector {
+  /// Returns the options of the running agent; nil if it does not answer.
+  func runningOptions() async -> OptionsReport? {
+    try? await LocalClient(directory).call("GET", "/v1/node/options", timeout: .milliseconds(2500))
+  }
+
+  /// Reads the options as an agent would that is started from this shell.
+  func readOptions(_ facts: inout DoctorFacts) {
+    let environment = ProcessInfo.processInfo.environment.filter { !$0.value.isEmpty }
+    var given = AgentOptions()
+    (given.dataDirectory, given.config) = (directory.path, environment["MUSTER_CONFIG"])
+    facts.optionsFile = given.config
+    do {
+      try given.fill(environment: { environment[$0] })
+      let options = try given.merged()
+      facts.hasProxy = !(options.hasNoProxy ?? false)
+      (facts.options, facts.unknownOptions) = (options, options.warnings)
+    } catch {
+      facts.optionsProblem = "\(error)"
+    }
+  }
+
+  /// Checks the options. A running agent decides, because only it knows its flags.
+  func checkOptions(_ facts: inout DoctorFacts, running: OptionsReport?) {
+    if let running {
+      (facts.optionsProblem, facts.unknownOptions) = (running.refusal, running.warnings)
+      facts.optionsFile = running.file == directory.configFile ? nil : running.file
+      return
+    }
+    let state = facts.state
+    do {
+      try facts.options?.check(recorded: facts.node.value) { state }
+    } catch {
+      facts.optionsProblem = "\(error)"
+    }
+  }
+}

@@ -1,0 +1,383 @@
+// Gathers the facts for the doctor. It changes nothing: it takes no lock, binds no port, signals no
+// process, and sends no request to other nodes that counts as contact with this node. Each step has
+// a timeout, and all together take at most five seconds. If a disk or the network hangs, the other
+// checks still run.
+
+import AgentAPI
+import Certificates
+import EventLog
+import Glibc
+import History
+import Hooks
+import Membership
+import NIOCore
+import NIOHTTP1
+import NIOPosix
+package import NodeFiles
+import NodeOptions
+import Platform
+import Transport
+import WorkerProxy
+
+extension Diagnosis {
+  /// Examines the node in a data dir, whether its agent runs or not.
+  /// - Parameter id: the id of the only check to run; nil for all checks.
+  package static func examine(_ directory: DataDirectory, only id: String? = nil) async -> Diagnosis
+  {
+    Diagnosis(await DoctorFactCollector(directory: directory).facts(), only: id)
+  }
+}
+
+/// Gathers `DoctorFacts` about the node in a data dir.
+struct DoctorFactCollector: Sendable {
+  let directory: DataDirectory
+
+  func facts() async -> DoctorFacts {
+    guard var facts = await TimeLimit.runBlocking(.seconds(3), { gatherLocalFacts() })
+    else {
+      var facts = DoctorFacts(directory: directory.path, user: geteuid(), now: .now)
+      facts.files = [.init(path: "", kind: .folder, mode: 0o700, owner: geteuid(), size: 0)]
+      facts.accessProblem = "the data dir does not respond: its disk may hang"
+      facts.isHung = true
+      return facts
+    }
+    guard facts.accessProblem == nil, facts.file("")?.kind == .folder else { return facts }
+    facts.listeners = DoctorProcesses.listeners(withProcessesOf: [])
+    let hasSocket = facts.file("agent.sock") != nil
+    async let status = hasSocket ? self.agentStatus() : (nil, nil)
+    async let components = hasSocket ? ComponentFacts.gather(directory) : nil
+    async let hasProxy = hasSocket ? self.hasProxy() : nil
+    async let options = hasSocket ? self.runningOptions() : nil
+    async let backup: BackupStatus? = try? LocalClient(directory).call(
+      "GET", "/v1/backup", timeout: .milliseconds(2500))
+    if facts.isControlPlane {
+      (facts.log, facts.state) =
+        await TimeLimit.runBlocking(.milliseconds(1500)) { readLog() }
+        ?? (.unreadable("it could not be read in time"), nil)
+      if facts.agent == nil {
+        facts.datastoreDamage =
+          await TimeLimit.runBlocking(.milliseconds(1500)) {
+            (try? LogExamination.datastoreDamage(of: directory, isWhole: false)) ?? nil
+          } ?? nil
+      }
+    }
+    let localFacts = facts
+    async let portHolders = localFacts.agent == nil ? listeners(on: localFacts.ports) : nil
+    async let apiservers = localFacts.isWorker ? apiservers(localFacts) : []
+    facts.peers = await peers(localFacts)
+    facts.apiservers = await apiservers
+    facts.listeners = await portHolders ?? facts.listeners
+    facts.components = await components
+    (facts.agentStatus, facts.socketAnswers) = await status
+    facts.hasProxy = await hasProxy ?? facts.hasProxy
+    checkOptions(&facts, running: await options)
+    facts.backup = await backup
+    return facts
+  }
+
+  /// Returns the listeners with the processes that hold `ports`; nil if that takes too long.
+  private func listeners(on ports: [Int]) async -> [DoctorFacts.ListeningPort]? {
+    await TimeLimit.runBlocking(.seconds(2)) { DoctorProcesses.listeners(withProcessesOf: ports) }
+  }
+
+  private func gatherLocalFacts() -> DoctorFacts {
+    var facts = DoctorFacts(directory: directory.path, user: geteuid(), now: .now)
+    facts.filesystem = DoctorFiles.filesystem(directory.path)
+    facts.ownDisks = directory.disks.dropFirst().compactMap { folder in
+      DoctorFiles.filesystem(folder).map { (folder, $0) }
+    }
+    facts.hasServiceManager = directory.exists("/run/systemd/system")
+    let unit = ["/etc", "/usr/local/lib", "/usr/lib", "/lib"].lazy
+      .compactMap { ProcFiles.text("\($0)/systemd/system/muster.service") }.first
+    facts.hasUnitFile =
+      unit.map { directory.path == DataDirectory.defaultPath || $0.contains(directory.path) }
+      ?? false
+    facts.isClockSynchronized =
+      directory.exists("/run/systemd/timesync")
+      ? directory.exists("/run/systemd/timesync/synchronized") : nil
+    facts.addresses = ThisMachine.addresses().map(\.host)
+    guard let own = DoctorFiles.file(directory.path, named: "") else {
+      if errno == EACCES { facts.accessProblem = "a parent folder cannot be accessed" }
+      return facts
+    }
+    facts.files = [own]
+    guard own.kind == .folder else { return facts }
+    guard access(directory.path, R_OK | X_OK) == 0 else {
+      facts.accessProblem = "only uid \(own.owner) can read the data dir"
+      return facts
+    }
+    facts.files += DoctorFiles.tree(directory.path)
+    facts.archiveBytes = facts.files.filter { $0.path.hasPrefix("archive/") }
+      .reduce(0) { $0 + $1.size }
+    facts.files.removeAll { $0.path.hasPrefix("archive/") && $0.path.count { $0 == "/" } > 1 }
+    facts.agent = DoctorProcesses.agent(holding: directory.lock)
+    readFiles(&facts)
+    return facts
+  }
+
+  // MARK: Files
+
+  private func readFiles(_ facts: inout DoctorFacts) {
+    readOptions(&facts)
+    facts.node = readResult { try NodeFile.load(directory) }
+    facts.knowsOtherNodes = (try? IntroductionLetter.load(directory))?.members.isEmpty == false
+    facts.foreignLogDescription = facts.node.value.flatMap {
+      directory.foreignLogDescription(for: $0)
+    }
+    if directory.exists(directory.identity + "/node.key")
+      || directory.exists(directory.identity + "/node.crt")
+    {
+      facts.identity = readResult {
+        Digest(bytes: try NodeIdentity.load(from: directory.identity).keyDigest)
+      }
+    }
+    facts.worker = readResult { try WorkerState.load(directory) }
+    facts.proxyArguments = readResult {
+      directory.exists(directory.proxyArguments) ? try ProxyArguments.load(directory) : nil
+    }
+    facts.provider = readResult {
+      try directory.read(directory.provider).map {
+        try ProviderReader.addresses($0, file: directory.provider)
+      }
+    }
+    if facts.node.value != nil { facts.kubernetes = DoctorFiles.kubernetes(directory) }
+    if HookFolder.exists(directory) { facts.hooks = HookFolder(directory) }
+    facts.hookLedger = readResult { try HookLedger.load(directory) }
+    for role in NodeRole.allCases {
+      do {
+        _ = try JoinBundle(for: role, directory)
+      } catch {
+        facts.bundleProblems.append((error as? APIError)?.error ?? "\(error)")
+      }
+    }
+  }
+
+  /// Returns the value that `read` returns, `.absent` for nil, and `.broken` for an error.
+  private func readResult<Value>(_ read: () throws -> Value?) -> ReadResult<Value> {
+    do {
+      return try read().map { .value($0) } ?? .absent
+    } catch {
+      return .unusable("\(error)")
+    }
+  }
+
+  /// Reads the log. Damage can end the process that reads it, so another process tries it first.
+  private func readLog() -> (ReadResult<DoctorFacts.LogFacts>, Cluster?) {
+    guard directory.hasContent(directory.log) else { return (.absent, nil) }
+    do {
+      let examination = try LogExamination.run(directory.log, isWhole: false)
+      if let damage = examination.damage { return (.unusable(damage), nil) }
+      let log = try LogReading.open(directory.log)
+      defer { log.close() }
+      let space = try log.space()
+      let found = DoctorFacts.LogFacts(
+        last: log.lastIndex, lost: examination.metadata?.lostThrough ?? 0, used: space.used,
+        fileSize: space.fileSize, mapSize: space.mapSize, fill: space.fill)
+      let history = History(LogSource(log, name: directory.path))
+      return (.value(found), try? history.state(at: history.head))
+    } catch let error as LogError where error.kind == .damaged || error.kind == .foreign {
+      return (.unusable("\(error)"), nil)
+    } catch let failure as Failure where failure.exitCode == .damaged {
+      return (.unusable("\(failure)"), nil)
+    } catch {
+      return (.unreadable("\(error)"), nil)
+    }
+  }
+
+  // MARK: The agent and other nodes
+
+  private func agentStatus() async -> (DoctorFacts.ReportedStatus?, Bool?) {
+    do {
+      return (
+        try await LocalClient(directory).call(
+          "GET", "/v1/status?format=json", timeout: .milliseconds(2500)), true
+      )
+    } catch is APIError {
+      return (nil, true)
+    } catch {
+      return (nil, false)
+    }
+  }
+
+  /// Returns whether the agent has a proxy to the API servers; nil if it does not answer.
+  private func hasProxy() async -> Bool? {
+    let version: [String: String]? = try? await LocalClient(directory).call(
+      "GET", "/version", timeout: .milliseconds(2500))
+    return version?["proxy"].map { $0 == "on" }
+  }
+
+  private struct ContactTarget: Sendable {
+    var name: String
+    var cluster: Address
+    var datastore: Address?
+    var key: Digest
+  }
+
+  private func targets(_ facts: DoctorFacts) -> [ContactTarget] {
+    let own = facts.node.value?.nodeID
+    if let state = facts.state, state.isFormed {
+      return state.controlPlane.filter { $0.id != own }.map {
+        ContactTarget(
+          name: $0.name, cluster: $0.record.endpoints.cluster,
+          datastore: $0.record.endpoints.datastore, key: $0.record.key)
+      }
+    }
+    if facts.isControlPlane {
+      // The log has not arrived yet, but the answer to the join has the other nodes' addresses.
+      let letter = try? IntroductionLetter.load(directory)
+      return (letter?.members ?? []).compactMap { MemberDirectory.Entry($0) }.map {
+        ContactTarget(name: $0.name, cluster: $0.cluster, datastore: $0.datastore, key: $0.key)
+      }
+    }
+    return (facts.worker.value?.list.servers ?? []).compactMap { server in
+      guard let address = Address(server.cluster), let key = Digest(server.key) else { return nil }
+      return ContactTarget(name: server.name, cluster: address, datastore: nil, key: key)
+    }
+  }
+
+  private func peers(_ facts: DoctorFacts) async -> [DoctorFacts.Peer] {
+    let targets = targets(facts)
+    guard !targets.isEmpty, let identity = try? NodeIdentity.load(from: directory.identity) else {
+      return []
+    }
+    let client = ClusterClient(identity: identity, group: MultiThreadedEventLoopGroup.singleton)
+    let isWorker = facts.isWorker
+    let own = ownTarget(facts)
+    let peers = await withTaskGroup(of: (Int, DoctorFacts.Peer).self) { group in
+      for (position, target) in targets.enumerated() {
+        group.addTask {
+          (position, await contact(target, client, asWorker: isWorker, own: own))
+        }
+      }
+      var found: [(Int, DoctorFacts.Peer)] = []
+      for await peer in group { found.append(peer) }
+      return found.sorted { $0.0 < $1.0 }.map(\.1)
+    }
+    await client.shutdown()
+    return peers
+  }
+
+  /// Returns where other nodes should reach this node; nil for a worker, or if no agent runs.
+  private func ownTarget(_ facts: DoctorFacts) -> ReachRequest.Target? {
+    guard let node = facts.node.value, node.role == .controlPlane, facts.agent != nil,
+      let key = facts.identity.value
+    else { return nil }
+    if let record = facts.member?.record { return ReachRequest.Target(record) }
+    let host = (try? Host(parsing: node.address))?.bracketed ?? node.address
+    return ReachRequest.Target(
+      name: node.name, key: key.description,
+      addresses: [node.clusterPort, node.datastorePort].map { "\(host):\($0)" })
+  }
+
+  private func contact(
+    _ target: ContactTarget, _ client: ClusterClient, asWorker: Bool, own: ReachRequest.Target?
+  ) async -> DoctorFacts.Peer {
+    async let datastoreProblem = datastoreProblem(target)
+    async let returnPathProblem = returnPathProblem(own, target, client)
+    var peer = DoctorFacts.Peer(
+      name: target.name, cluster: target.cluster.description,
+      datastore: target.datastore?.description)
+    let path = asWorker ? "/v1/self" : "/v1/log/replica"
+    let answer = await TimeLimit.run(.milliseconds(2000)) {
+      await self.ask(path, of: target, client)
+    }
+    switch answer {
+    case nil: peer.problem = "\(target.cluster) did not answer in time"
+    case .problem(let problem): peer.problem = problem
+    case .departed(let text): peer.departure = text
+    case .answer(let bytes, let pending, let asked, let answered):
+      peer.pending = pending
+      if asWorker, let answer = try? JSON.decode(SelfAnswer.self, bytes) {
+        peer.departure = answer.departure.map { "\($0.how) at index \($0.index) by \($0.actor)" }
+        peer.alerts = answer.alerts ?? []
+      } else if let answer = try? JSON.decode(ReplicaAnswer.self, bytes) {
+        peer.version = answer.version
+        peer.applied = answer.applied
+        peer.alerts = answer.alerts ?? []
+        peer.clockError = (answered - asked + 1) / 2
+        peer.clockOffset = answer.clock.map { $0 - asked - peer.clockError }
+      }
+    }
+    peer.datastoreProblem = await datastoreProblem
+    peer.returnPathProblem = await returnPathProblem
+    return peer
+  }
+
+  /// Returns why a control-plane node cannot connect to this one; nil if it can or does not answer.
+  private func returnPathProblem(
+    _ own: ReachRequest.Target?, _ target: ContactTarget, _ client: ClusterClient
+  ) async -> String? {
+    guard let own, let body = try? JSON.encode(ReachRequest(targets: [own])) else { return nil }
+    let answer = await TimeLimit.run(.milliseconds(3000)) {
+      let bytes = try? await client.call(
+        .POST, "/v1/reach", at: target.cluster, key: target.key, body: body,
+        timeout: .milliseconds(2800))
+      return bytes.flatMap { try? JSON.decode(ReachAnswer.self, $0) }
+    }
+    return (answer ?? nil)?.problems.values.first
+  }
+
+  private enum PeerAnswer: Sendable {
+    case answer([UInt8], pending: String?, asked: Int64, answered: Int64)
+    case departed(String)
+    case problem(String)
+  }
+
+  private func ask(_ path: String, of target: ContactTarget, _ client: ClusterClient) async
+    -> PeerAnswer
+  {
+    // The client then knows the node's certificate, so the next request can measure its clock.
+    let own = try? await client.call(
+      .GET, "/v1/self", at: target.cluster, key: target.key, timeout: .milliseconds(1500))
+    let asked = Timestamp.now.milliseconds
+    do {
+      let bytes = try await client.call(
+        .GET, path, at: target.cluster, key: target.key, timeout: .milliseconds(1500))
+      let pending = own.flatMap { try? JSON.decode(SelfAnswer.self, $0) }?.pending
+      return .answer(
+        bytes, pending: pending, asked: asked, answered: Timestamp.now.milliseconds)
+    } catch let error as APIError where error.code == "departed" {
+      return .departed(error.error)
+    } catch let error as APIError {
+      return .problem(error.error)
+    } catch {
+      return .problem("\(error)")
+    }
+  }
+
+  private func datastoreProblem(_ target: ContactTarget) async -> String? {
+    guard let address = target.datastore else { return nil }
+    do {
+      let certificate = try await PinnedProbe.fetchCertificate(
+        HostPort(address.host.description, Int(address.port)), expectedFingerprint: nil,
+        timeout: .milliseconds(1000))
+      let key = try NodeIdentity.keyDigest(ofCertificate: certificate)
+      return key == target.key.bytes ? nil : "\(address) has another key than in the log"
+    } catch {
+      return "\(ClusterClient.failure(of: error, address))"
+    }
+  }
+
+  private func apiservers(_ facts: DoctorFacts) async -> [(address: String, problem: String?)] {
+    let listed =
+      facts.provider.value ?? facts.worker.value?.list.addresses.compactMap { Address($0) } ?? []
+    return await withTaskGroup(of: (Int, String?).self) { group in
+      for (position, address) in listed.enumerated() {
+        group.addTask {
+          do {
+            let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+              .connectTimeout(.seconds(1))
+              .connect(host: address.host.description, port: Int(address.port)).get()
+            channel.close(promise: nil)
+            return (position, nil)
+          } catch {
+            return (position, "\(ClusterClient.failure(of: error, address))")
+          }
+        }
+      }
+      var problems: [Int: String] = [:]
+      for await (position, problem) in group { problems[position] = problem }
+      return listed.enumerated().map { ($0.element.description, problems[$0.offset]) }
+    }
+  }
+}

@@ -1,0 +1,17 @@
+import Glibc
+
+/// The space of the file system that holds a path, in bytes.
+package struct DiskSpace: Sendable {
+  package var size: Int
+  /// What is left for programs without special rights.
+  package var free: Int
+
+  /// Returns nil if it is unknown.
+  package init?(at path: String) {
+    var status = statvfs()
+    guard statvfs(path, &status) == 0 else { return nil }
+    func bytes(_ blocks: UInt) -> Int { Int(clamping: blocks &* status.f_frsize) }
+    size = bytes(status.f_blocks)
+    free = bytes(status.f_bavail)
+  }
+}

@@ -1,0 +1,47 @@
+// What /proc tells about processes and their locks.
+
+import Glibc
+
+/// Reads files under /proc.
+package enum ProcFiles {
+  /// Returns the content of a file under /proc. The size of such a file is unknown before reading.
+  package static func text(_ path: String) -> String? {
+    let descriptor = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC)
+    guard descriptor >= 0 else { return nil }
+    defer { close(descriptor) }
+    return FileSystem.read(descriptor, limit: 16 << 20).map { String(decoding: $0, as: UTF8.self) }
+  }
+
+  /// Returns when a process started, in ticks since boot; nil if it has ended. This tells it from a
+  /// later process with the same id.
+  package static func startTime(of pid: Int32) -> UInt64? {
+    // The format is `41 (name) S ...`. The name may contain any character, including brackets.
+    guard let text = text("/proc/\(pid)/stat"),
+      let fields = text.lastIndex(of: ")").map({
+        text[text.index(after: $0)...].split(separator: " ")
+      }),
+      fields.count > 19, fields[0] != "Z"
+    else { return nil }
+    return UInt64(fields[19])
+  }
+
+  /// Returns the process that holds the lock file of a data directory; nil if none does.
+  package static func process(holding path: String) -> Int32? {
+    guard let info = FileStatus(path), let locks = text("/proc/locks") else { return nil }
+    return holder(ofInode: info.inode, in: locks)
+  }
+
+  /// Returns the process that holds a lock on the file. Lines of `locks` look like
+  /// `1: FLOCK  ADVISORY  WRITE 4711 08:01:1234567 0 EOF` (proc(5)); an arrow marks a process that
+  /// still waits for the lock.
+  static func holder(ofInode inode: UInt64, in locks: String) -> Int32? {
+    for line in locks.split(separator: "\n") {
+      let words = line.split(separator: " ")
+      guard words.count >= 6, words[1] == "FLOCK", let pid = Int32(words[4]), pid > 0,
+        words[5].split(separator: ":").last == "\(inode)"
+      else { continue }
+      return pid
+    }
+    return nil
+  }
+}

@@ -1,0 +1,75 @@
+// The simulator's command line: many seeds, or one with its trace. Only this file reads a real
+// clock.
+
+import Glibc
+import Simulator
+
+func usage(_ problem: String?) -> Never {
+  if let problem { print("muster-sim: \(problem)") }
+  print(
+    """
+    usage: muster-sim --seeds A..B     runs seeds A to B (default: 1..100)
+           muster-sim --seeds A..      runs seeds from A on until it is stopped
+           muster-sim --seed N --trace runs one seed and prints its trace
+           muster-sim --scenarios      lists the scripted scenarios
+           muster-sim --scenario NAME  runs one scenario and prints its trace
+           muster-sim --core NODES BATCH PROPOSALS  measures the consensus core alone
+    Each seed simulates one cluster: faults and requests for some time, then recovery.
+      --seconds S, --millis MS  simulated time of faults and requests (default: 30 s)
+      --minutes M               starts no further seed after M minutes of real time
+      --objects                 runs each node's datastore too, with clients and faulty files
+      --violent                 simulates clusters in which leaders fail all the time
+      --without A,B             turns off features and kinds of faults
+      --absence P               P percent of the recoveries start without a minority of the voters
+      --nodes N, --workers N    the numbers of nodes that the clients try to reach
+      --requests N              the largest number of requests
+      --plant NAME              adds a known bug, to test that it is found
+      --shrink                  looks for the smallest run that fails as a failing seed does
+      --digests                 prints a digest of each run instead of the summary, which depends
+                                on the machine
+    Exits with 0 if all invariants held, 1 if one was violated, 2 if the arguments are wrong.
+    """)
+  exit(problem == nil ? 0 : 2)
+}
+
+func seconds(since start: ContinuousClock.Instant) -> Double {
+  let (whole, rest) = (ContinuousClock.now - start).components
+  return Double(whole) + Double(rest) / 1e18
+}
+
+let words = Array(CommandLine.arguments.dropFirst())
+if let request = ScenarioRequest(words) { exit(request.run()) }
+if runCoreBenchmark(words[...]) { exit(0) }
+let arguments = Arguments(words)
+let start = ContinuousClock.now
+var total = Statistics()
+var failures = 0
+var seed = arguments.first
+while arguments.end.map({ seed < $0 }) ?? (seed < .max) {
+  if let budget = arguments.budget, seconds(since: start) > budget { break }
+  let options = arguments.options(seed)
+  let world = World.run(options, trace: arguments.trace ? { print($0) } : nil)
+  total.add(world.statistics)
+  if arguments.digests { print("\(seed) \(String(world.fingerprint, radix: 16))") }
+  if let violation = world.violation {
+    failures += 1
+    print("seed \(seed): failed after \(world.now / millisecond) ms: \(violation)")
+    let drawn = arguments.seededOptions(seed)
+    print("  replay: \(options.command(from: drawn, shape: arguments.shape))")
+    if arguments.shrinks {
+      var shrinker = Shrinker(options, violation)
+      shrinker.shrink()
+      print("  smallest failing run of \(shrinker.attempts): \(shrinker.violation)")
+      print("  replay: \(shrinker.options.command(from: drawn, shape: arguments.shape))")
+    }
+  }
+  // An endless run prints its progress.
+  if arguments.end == nil, total.seeds % 100 == 0 {
+    print(total.summary(wall: seconds(since: start)))
+  }
+  fflush(nil)
+  seed += 1
+}
+if !arguments.digests { print(total.summary(wall: seconds(since: start))) }
+if failures > 0 { print("\(failures) seeds failed") }
+exit(failures == 0 ? 0 : 1)

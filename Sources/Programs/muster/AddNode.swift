@@ -1,0 +1,70 @@
+import AgentAPI
+import ArgumentParser
+import NodeOptions
+
+struct AddNode: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "add-node",
+    abstract: "Create an invitation and print the command to type on the node that joins.",
+    discussion: """
+      One invitation holds two secrets: the first admits a control-plane node or a worker, the \
+      second, in the line with --worker, a worker only. Secrets are shown here and never again.
+
+      Examples:
+
+        muster add-node
+        muster add-node --uses 2 --token-ttl 10m
+        muster add-node --worker --uses 0 --format short
+      """)
+
+  enum Format: String, ExpressibleByArgument, CaseIterable {
+    case pretty, short, token
+    case tokenCheck = "token-check"
+    case json, yaml
+  }
+
+  @OptionGroup var agent: LocalAgent
+  @OptionGroup var patience: TimeoutOption
+  @Option(
+    name: [.customLong("token-ttl"), .customShort("l")],
+    help: ArgumentHelp("How long it is valid. Like 90s, 5m or 1h30m.", valueName: "duration"),
+    transform: { try DurationText.seconds($0) })
+  var lifetime: Int64 = 3600
+  @Option(help: ArgumentHelp("How many nodes it admits; 0 for any number.", valueName: "n"))
+  var uses: UInt32 = 1
+  @Flag(help: "Admit a worker only.")
+  var worker = false
+  @Flag(help: "Admit a control-plane node only.")
+  var controlPlane = false
+  @Option(
+    name: [.long, .customShort("t")],
+    help: ArgumentHelp(
+      "Use this secret instead of a random one: 32 hex digits.", valueName: "hex32"),
+    transform: { try JoinString.token($0) })
+  var token: String?
+  @Option(name: formatNames(), help: "How to print it.")
+  var format = Format.pretty
+
+  func validate() throws {
+    if worker, controlPlane {
+      throw ValidationError("--worker and --control-plane exclude each other")
+    }
+  }
+
+  func run() async throws {
+    let request = InvitationRequest(
+      command: LocalClient.newCommandID(), uses: uses, ttlSeconds: lifetime,
+      role: worker ? "worker" : controlPlane ? "control-plane" : nil, token: token)
+    let invitation: Invitation = try await agent.client.append(
+      "/v1/tokens", body: request, timeout: patience.duration)
+    let text = InvitationText(invitation)
+    switch format {
+    case .pretty: Terminal.out(text.pretty)
+    case .short: Terminal.out(text.short)
+    case .token: Terminal.out(text.token + "\n")
+    case .tokenCheck: Terminal.out("\(text.token)/\(invitation.check)\n")
+    case .json: Terminal.out(text.json)
+    case .yaml: Terminal.out(text.yaml)
+    }
+  }
+}

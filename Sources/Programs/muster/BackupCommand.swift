@@ -1,0 +1,110 @@
+import Agent
+import AgentAPI
+import ArgumentParser
+import Backup
+import DatastoreCopy
+import Glibc
+import Membership
+import NodeFiles
+import Platform
+
+struct BackupCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "backup",
+    abstract: "Write the whole cluster into one encrypted file.",
+    discussion: """
+      The file has the members and their history, the objects of Kubernetes, its CA and keys, and \
+      this node's configuration. muster restore brings the cluster back from it. Run it on any \
+      control-plane node, while the cluster goes on. The file is read back before it counts.
+
+      If no leader confirms that this node has every change, the command saves what the node has, \
+      and exits with 8.
+
+      Keep the passphrase or key on another machine: without it, nobody can read the backup.
+
+      Examples:
+
+        muster backup cluster.backup
+        muster backup /mnt/backups --keep 12 --key-file backup.key
+      """)
+
+  @OptionGroup var agent: LocalAgent
+  @Argument(
+    help: ArgumentHelp(
+      "The file to create, or a folder to create one in; - for standard output.",
+      valueName: "target"), completion: .file())
+  var target: String
+  @Option(
+    help: ArgumentHelp(
+      "Then delete this node's older backups in the folder, so that this many stay.",
+      valueName: "count"))
+  var keep: Int?
+  @OptionGroup var secret: BackupSecretOptions
+
+  func validate() throws {
+    if let keep, keep < 1 { throw ValidationError("--keep takes 1 or more") }
+    if target.isEmpty || target == "-" && isatty(STDOUT_FILENO) == 1 {
+      throw ValidationError("name a file or a folder for the backup")
+    }
+  }
+
+  func run() async throws {
+    let (isFolder, disk) = try checkTarget()
+    let backup = try await ClusterBackup(
+      of: agent.directory, report: { Terminal.note(escapedForDisplay($0)) }, objects: findObjects)
+    let secret = try secret.read(agent.directory, isNew: true)
+    let folder = BackupFolder(
+      target, cluster: backup.node.cluster, node: backup.node.name, at: .now,
+      isComplete: backup.doubt == nil)
+    let (notice, objects) = try await backup.write(
+      to: isFolder ? folder.newPath : target, secret: secret)
+    disk?.remember()
+    Terminal.note(
+      "backed up cluster \(notice.cluster) to \(escapedForDisplay(notice.destination)): "
+        + "\(counted(Int(notice.index), "event")), "
+        + "\(counted(objects?.content.records ?? 0, "object")), keys and configuration")
+    if let keep { try folder.prune(keeping: keep) }
+    if let doubt = backup.doubt {
+      _ = try? await agent.client.raw(
+        "POST", "/v1/backup/incomplete", body: IncompleteBackup(reason: doubt),
+        timeout: .seconds(20))
+      throw Failure(
+        "the backup may lack the latest changes: \(doubt)\nIt can be restored, but does not count "
+          + "as the newest one. For a node on which to take another, see: muster status",
+        .incomplete)
+    }
+    do {
+      _ = try await agent.client.raw("POST", "/v1/backup", body: notice, timeout: .seconds(20))
+    } catch {
+      let why = error is NotRunning ? "no agent runs here" : "\(error)"
+      Terminal.note("note: the backup is complete, but has no event in the log: \(why)")
+    }
+  }
+
+  /// Returns the export of the objects, and why it may not be current.
+  private func findObjects(
+    isAlone: Bool
+  ) async throws -> (export: ClusterBackup.ObjectExport?, doubt: String?) {
+    guard !(await StoredObjects.areAwaited(in: agent.directory)) else {
+      return (nil, "the datastore waits for its objects")
+    }
+    let source = try await agent.objectSource()
+    let export: ClusterBackup.ObjectExport = { try await agent.export(source, to: $0) }
+    guard case .files(let reason) = source, !isAlone else { return (export, nil) }
+    return (export, reason.rawValue)
+  }
+
+  /// Returns whether the target is a folder, and its disk. No folder is created: its disk may not
+  /// be mounted.
+  private func checkTarget() throws(Failure) -> (isFolder: Bool, disk: BackupDisk?) {
+    let isFolder = target != "-" && LocalAgent.exists(target + "/.")
+    let folder = isFolder || keep != nil ? target : FileSystem.parent(of: target)
+    guard LocalAgent.exists(folder + "/.") else {
+      throw Failure(
+        "there is no folder \(escapedForDisplay(folder)) for the backup. Create it, or mount its "
+          + "disk")
+    }
+    if !isFolder { try NewFile.requireUnused(target) }
+    return (isFolder, target == "-" ? nil : try BackupDisk(of: folder, for: agent.directory))
+  }
+}

@@ -1,0 +1,38 @@
+import AgentAPI
+import ArgumentParser
+import NodeFiles
+import Platform
+
+struct Config: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "config",
+    abstract: "Print this node's kubeconfig; config show: its options.",
+    discussion: """
+      On a control-plane node it holds the administrator's certificate and key and can be used \
+      anywhere: keep it secret. On a worker it uses the worker's proxy and the node's own key, so \
+      it works only on that machine.
+
+      Examples:
+
+        muster config > kubeconfig
+        muster config show
+      """, subcommands: [ConfigShow.self])
+
+  @OptionGroup var agent: LocalAgent
+
+  func run() throws {
+    let directory = agent.directory
+    guard let bytes = try directory.read(directory.kubeconfig) else {
+      throw try Self.missing(directory)
+    }
+    Terminal.out(String(decoding: bytes, as: UTF8.self))
+  }
+
+  /// Returns the error for a missing kubeconfig.
+  static func missing(_ directory: DataDirectory) throws -> any Error {
+    guard directory.exists(directory.socket) else { return NotRunning(directory: directory) }
+    return Failure(
+      "this node has no kubeconfig: \(directory.kubeconfig) is missing; the agent writes it when "
+        + "it starts, on a worker if the control plane has a Kubernetes CA of muster's")
+  }
+}

@@ -1,0 +1,81 @@
+// Before a command changes the cluster, it shows the effects. If availability would be lost, a
+// person has ten seconds to notice that this is the wrong machine.
+
+import AgentAPI
+import ArgumentParser
+import Glibc
+import Membership
+import Platform
+import Projections
+
+struct ConfirmationOptions: ParsableArguments {
+  @Flag(
+    name: [.long, .customShort("y")],
+    help: "Skip the countdown before a change that costs availability.")
+  var yes = false
+  @Flag(help: "Only show what would happen.")
+  var dryRun = false
+
+  /// Shows the effects of a command on standard error; prints nothing if they are unknown.
+  ///
+  /// The countdown runs only if standard error is a terminal, where somebody can read it. A script
+  /// started from a terminal goes on after ten seconds without any input.
+  /// - Parameters:
+  ///   - verb: the change, as in `muster what-if`.
+  ///   - target: what it changes; nil for this node.
+  ///   - force: for `leave` and `remove-node`, whether it is forced.
+  ///   - subject: what Ctrl-C preserves; nil for the target.
+  ///   - warning: a danger that the effects do not show. It starts the countdown, too.
+  /// - Returns: whether the command should go on; false after a dry run.
+  /// - Throws: in a dry run, why the effects are unknown, or the exit code of `muster what-if`.
+  func shouldProceed(
+    _ verb: String, _ target: String?, force: Bool? = nil, keeping subject: String? = nil,
+    warning: String? = nil, _ agent: LocalAgent
+  ) async throws -> Bool {
+    if let warning { Terminal.note("warning: \(warning)") }
+    if dryRun {
+      try await Self.printPreview(verb, target, force: force, agent)
+      return false
+    }
+    guard let preview = try? await Self.preview(verb, target, force, agent, timeout: .seconds(5))
+    else { return true }
+    for line in preview.text.split(separator: "\n") { Terminal.note(String(line)) }
+    if preview.costsAvailability || warning != nil, !yes, isatty(STDERR_FILENO) == 1 {
+      try await Self.countDown(keeping: subject ?? preview.subject)
+    }
+    return true
+  }
+
+  /// Prints the effects for a dry run.
+  /// - Throws: why they are unknown, or the exit code of `muster what-if`.
+  static func printPreview(
+    _ verb: String, _ target: String?, force: Bool? = nil, _ agent: LocalAgent
+  ) async throws {
+    let preview = try await preview(verb, target, force, agent, timeout: .seconds(30))
+    Terminal.out(preview.text)
+    if preview.exitCode != .success { throw ExitCode(preview.exitCode) }
+  }
+
+  private static func preview(
+    _ verb: String, _ target: String?, _ force: Bool?, _ agent: LocalAgent, timeout: Duration
+  ) async throws -> Preview {
+    let query =
+      (target.map { "&node=\(percentEncoded($0))" } ?? "")
+      + (force.map { "&force=\($0 ? 1 : 0)" } ?? "")
+    let answer = try await agent.client.raw(
+      "GET", "/v1/what-if?suppose=\(verb)\(query)&format=json", timeout: timeout)
+    return (try? JSON.decode(Preview.self, answer))
+      ?? Preview(text: String(decoding: answer, as: UTF8.self), subject: target ?? "this node")
+  }
+
+  /// Ctrl-C ends this process, and a script around it, before anything was requested.
+  private static func countDown(keeping subject: String) async throws {
+    let warning = "This costs availability. Ctrl-C keeps \(subject); --yes does not wait."
+    Terminal.note(Terminal.coloured(warning, .yellow, on: STDERR_FILENO))
+    for left in (1...10).reversed() {
+      Terminal.showStatus("going on in \(left) s")
+      try await ContinuousClock().sleep(for: .seconds(1))
+    }
+    Terminal.showStatus("")
+  }
+}

@@ -1,0 +1,98 @@
+import AgentAPI
+import ArgumentParser
+import FoundationEssentials
+import NodeFiles
+import Platform
+
+struct DatastoreCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "datastore",
+    abstract: "Look at the Kubernetes datastore, back it up, and move another one into it.",
+    discussion: """
+      It keeps the objects of Kubernetes, in place of etcd. Every control-plane node serves it \
+      with etcd's API: on the socket datastore.sock in its data directory, and over the network \
+      with --datastore-api of muster agent. It begins with the first client, and its members \
+      follow the cluster.
+      """,
+    subcommands: [
+      ShowDatastore.self, DatastoreCredentials.self, ExportDatastore.self, ImportDatastore.self,
+      CopyDatastore.self,
+    ])
+
+  struct ShowDatastore: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "status",
+      abstract: "Show whether the datastore runs, how full it is, and who lags.",
+      discussion: """
+        LAG is the number of log entries that a node lacks; the leader knows it. Exits 0 whenever \
+        the agent answers.
+
+        Examples:
+
+          muster datastore status -o json
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @OptionGroup var output: OutputOptions
+
+    func run() async throws {
+      let bytes = try await agent.client.raw(
+        "GET", "/v1/datastore?format=\(output.format.rawValue)")
+      Terminal.out(String(decoding: bytes, as: UTF8.self))
+    }
+  }
+
+  struct DatastoreCredentials: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "credentials",
+      abstract: "Write a certificate for clients of the datastore over the network.",
+      discussion: """
+        Creates ca.crt, client.crt and client.key, and prints the options of kube-apiserver that \
+        use them. Keep the key secret: with it, a client can read and change every object. Clients \
+        on this machine can use the socket datastore.sock, which needs no certificate.
+
+        Examples:
+
+          muster datastore credentials datastore-client
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @Argument(
+      help: ArgumentHelp("The folder for the three files.", valueName: "folder"),
+      completion: .directory)
+    var folder: String
+
+    func run() async throws {
+      try agent.directory.requireReadable()
+      let credentials = try KubernetesFiles(agent.directory).datastoreCredentials()
+      let folder = DataDirectory(
+        self.folder.hasPrefix("/")
+          ? self.folder : "\(FileManager.default.currentDirectoryPath)/\(self.folder)")
+      let files = [
+        ("ca.crt", credentials.authority, 0o644), ("client.crt", credentials.certificate, 0o644),
+        ("client.key", credentials.key, 0o600),
+      ]
+      for (name, _, _) in files where folder.exists("\(folder.path)/\(name)") {
+        throw Failure("cannot write \(folder.path)/\(name): it exists already; name another folder")
+      }
+      for (name, text, mode) in files {
+        try folder.write(Array(text.utf8), to: "\(folder.path)/\(name)", mode: UInt32(mode))
+      }
+      let answer: DatastoreAnswer? = try? await agent.client.call("GET", "/v1/datastore?own=1")
+      let urls = (answer?.urls ?? []).filter { $0.hasPrefix("https://") }
+      Terminal.out(
+        """
+        --etcd-servers=\(urls.isEmpty ? "https://ADDRESS:2379" : urls.joined(separator: ","))
+        --etcd-cafile=\(folder.path)/ca.crt
+        --etcd-certfile=\(folder.path)/client.crt
+        --etcd-keyfile=\(folder.path)/client.key
+
+        """)
+      if urls.isEmpty {
+        Terminal.note(
+          "note: no agent serves the datastore over the network here. On each control-plane node: "
+            + "muster agent --datastore-api ADDRESS:2379")
+      }
+    }
+  }
+}

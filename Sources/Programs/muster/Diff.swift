@@ -1,0 +1,77 @@
+import Agent
+import ArgumentParser
+import History
+import Membership
+import Platform
+
+struct Diff: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "diff",
+    abstract: "Compare two moments, or two histories.",
+    discussion: """
+      Each side is a moment (\(Selector.forms)), or the path of another node's data directory or \
+      of an exported file, which stands for its last event. Two histories are also compared by \
+      their hashes, all of them recomputed, to find where they fork. Moments are of this node's \
+      history, or of --file.
+
+      Examples:
+
+        muster diff -15m HEAD
+        muster diff 12 40 --exit-code
+        muster diff /var/lib/muster backup.muster
+      """)
+
+  @OptionGroup var origin: HistoryOrigin
+  @OptionGroup var output: OutputOptions
+  @Argument(help: ArgumentHelp("The first side.", valueName: "a"), completion: .file())
+  var one: String
+  @Argument(
+    help: ArgumentHelp("The other side (default: HEAD).", valueName: "b"), completion: .file())
+  var other = "HEAD"
+  @Flag(help: "Exit with 1 if they differ.")
+  var exitCode = false
+
+  func run() async throws {
+    let difference: HistoryDifference
+    switch (Self.isPath(one), Self.isPath(other)) {
+    case (false, false):
+      let reader = try await origin.open()
+      difference = try HistoryDifference(
+        reader.history, reader.index(Selector(typed: one)), reader.index(Selector(typed: other)),
+        option: origin.optionText)
+    case (true, true):
+      let (a, b) = (try await whole(one), try await whole(other))
+      difference = try HistoryDifference(
+        a.history, a.history.head, b.history, b.history.head,
+        options: (optionText(one), optionText(other)))
+    case (false, true):
+      let (a, b) = (try await whole(origin.file), try await whole(other))
+      difference = try HistoryDifference(
+        a.history, a.index(Selector(typed: one)), b.history, b.history.head,
+        options: (origin.optionText, optionText(other)))
+    case (true, false):
+      let (a, b) = (try await whole(one), try await whole(origin.file))
+      difference = try HistoryDifference(
+        a.history, a.history.head, b.history, b.index(Selector(typed: other)),
+        options: (optionText(one), origin.optionText))
+    }
+    output.print(difference.text, difference.document)
+    if exitCode, !difference.isEmpty { throw ExitCode(.failed) }
+  }
+
+  /// Returns whether an argument is a path rather than a moment.
+  private static func isPath(_ text: String) -> Bool {
+    text.contains("/") || ((try? Selector(text)) == nil && LocalAgent.exists(text))
+  }
+
+  /// The option with which another command reads the history at a path.
+  private func optionText(_ path: String) -> String { " --file \(shellQuoted(path))" }
+
+  /// Opens a history and recomputes every hash: hashes that are only read from disk prove nothing
+  /// about the events beside them.
+  private func whole(_ path: String?) async throws -> HistoryReader {
+    let reader = try await HistoryReader.open(origin.agent.directory, file: path, precheck: .full)
+    if let cut = reader.truncation { throw cut }
+    return reader
+  }
+}

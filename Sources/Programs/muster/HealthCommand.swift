@@ -1,0 +1,107 @@
+import Agent
+import AgentAPI
+import ArgumentParser
+import Membership
+import NodeOptions
+import Platform
+import Projections
+
+struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
+  static let configuration = CommandConfiguration(
+    commandName: "health",
+    abstract: "Check that the cluster is healthy, one condition after another.",
+    discussion: """
+      Checks, in this order, that the agent answers, the datastore works on all nodes, a leader is \
+      known, all voters are in contact, every control-plane node is up to date, all have one \
+      history, no member runs twice and no other cluster continues this one's history, roles are \
+      at their target, clocks agree, there is disk space, no node is suspected, and workers have \
+      the current endpoints. Exits 0 if all of this holds, else 1; with --wait it waits for each, \
+      and exits 7 after --timeout.
+
+      Examples:
+
+        muster health
+        muster health --wait --timeout 2m
+      """)
+
+  @OptionGroup var agent: LocalAgent
+  @OptionGroup var output: OutputOptions
+  @Flag(name: [.long, .customShort("w")], help: "Wait until all of it holds.")
+  var wait = false
+  @Option(
+    name: [.long, .customShort("t")],
+    help: ArgumentHelp("How long --wait may take; then exit code 7.", valueName: "duration"),
+    transform: { try DurationText.seconds($0) })
+  var timeout: Int64 = 60
+
+  func run() async throws {
+    let clock = ContinuousClock()
+    let end = clock.now.advanced(by: .seconds(timeout))
+    var report = HealthPrinter(isSpoken: output.format == .pretty)
+    while true {
+      let answer = try await currentHealth()
+      let isLast = !wait || answer.healthy || clock.now >= end
+      report.show(answer, isLast: isLast)
+      guard isLast else {
+        try await clock.sleep(for: .milliseconds(300))
+        continue
+      }
+      if output.format != .pretty {
+        Terminal.out(try answer.rendered(yaml: output.format == .yaml))
+      }
+      if answer.healthy { return }
+      guard wait else { throw ExitCode.failure }
+      let pending = answer.health.assertions.filter { !$0.holds }.map(\.what)
+      throw Failure("timed out waiting for \(pending.joined(separator: "; for "))", .timedOut)
+    }
+  }
+
+  /// Returns the present health. An agent that is not running or still starting is an answer too.
+  private func currentHealth() async throws -> HealthAnswer {
+    do {
+      return try await agent.client.call("GET", "/v1/health", timeout: .seconds(15))
+    } catch let error as NotRunning {
+      return .noAgent("\(error)")
+    } catch let error as APIError where wait && error.exitCode.mayPass {
+      return .noAgent(error.error)
+    } catch let failure as Failure where wait && failure.exitCode == .timedOut {
+      return .noAgent("it did not answer within 15 s")
+    }
+  }
+
+  /// Prints each line once, when its condition holds. On a terminal it also shows the condition
+  /// being waited for, as it changes.
+  private struct HealthPrinter {
+    let isSpoken: Bool
+    private let screen = Terminal.screen
+    private var printed = 0
+    private var isOpen = false
+
+    init(isSpoken: Bool) { self.isSpoken = isSpoken }
+
+    mutating func show(_ answer: HealthAnswer, isLast: Bool) {
+      guard isSpoken else { return }
+      let lines = answer.health.assertions
+      erase()
+      while printed < lines.count, isLast || lines[printed].holds {
+        Terminal.out(lines[printed].line(on: screen) + "\n")
+        printed += 1
+      }
+      if isLast {
+        return Terminal.out(
+          screen.marked(answer.health.verdict, answer.healthy ? .good : .failed) + "\n")
+      }
+      // A condition that held before may fail now.
+      if let open = lines.first(where: { !$0.holds }), let width = screen.width {
+        // Only one row of the terminal can be erased.
+        Terminal.out(open.progressLine.shortened(to: width - 1))
+        isOpen = true
+      }
+    }
+
+    private mutating func erase() {
+      if isOpen { Terminal.out("\r\u{1b}[2K") }
+      isOpen = false
+    }
+  }
+}

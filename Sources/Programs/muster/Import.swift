@@ -1,0 +1,85 @@
+import Agent
+import ArgumentParser
+import Membership
+import NodeOptions
+
+struct Import: AsyncParsableCommand, TakesAgentOptions {
+  static let configuration = CommandConfiguration(
+    commandName: "import",
+    abstract: "Create a log from an exported file, to read it or to start a new cluster.",
+    discussion: """
+      With a folder: makes a copy to read with --file FOLDER. No agent runs on it, and an existing \
+      folder is not touched.
+
+      With --seed: replaces a cluster that has no node left. The new cluster has the old one's \
+      whole history, and this node as its only member, with the name and address that the options \
+      give (as for muster agent). The old cluster's nodes and invitations become invalid. A \
+      control-plane node of it that still runs somewhere cannot mix with the new cluster; it is \
+      told, and joins like any other after muster leave --local. FILE may also be a dead node's \
+      data directory: then the new node takes over its name and its Kubernetes CA, and the old \
+      cluster's workers move to the new cluster by themselves (so rehearse this where they cannot \
+      be reached). The data directory must be new, or belong to a node that was always alone in \
+      its cluster. Then start the agent.
+
+      Examples:
+
+        muster import cluster.muster old-history
+        muster import /var/lib/muster.old --seed
+      """)
+
+  static let definitions = OptionDefinition.node
+
+  @OptionGroup var agent: LocalAgent
+  @Argument(help: ArgumentHelp("What muster export wrote.", valueName: "file"), completion: .file())
+  var file: String
+  @Argument(
+    help: ArgumentHelp("The folder to create; none with --seed.", valueName: "folder"),
+    completion: .directory)
+  var folder: String?
+  @Flag(help: "Start a new cluster in the data directory.")
+  var seed = false
+  @Option(help: ArgumentHelp("Why, for the event that records it.", valueName: "text"))
+  var reason: String?
+  @OptionGroup var optionsFile: ConfigFileOption
+  @OptionGroup var node: AgentFlags<Self>
+
+  func validate() throws {
+    if seed == (folder != nil) {
+      throw ValidationError("give a folder to create, or --seed to start a new cluster")
+    }
+    if !seed, node.given != AgentOptions() || optionsFile.config != nil || reason != nil {
+      throw ValidationError("--reason and the options about the node need --seed")
+    }
+  }
+
+  func run() async throws {
+    if let folder {
+      let count = try HistoryReader.restore(file: file, to: folder)
+      return Terminal.out(
+        "imported \(count) events into \(folder); look at them with --file \(folder)\n")
+    }
+    let options = try optionsFile.options(agent, flags: node.given)
+    let result = try await Seeding(options, from: file).createCluster(
+      reason: reason ?? "", report: Terminal.note)
+    if result.uncommitted > 0 {
+      Terminal.note(
+        "note: \(result.uncommitted) more events in that log are not known to be committed, and "
+          + "were left out")
+    }
+    if !result.answeringNodes.isEmpty {
+      let names = joinedList(result.answeringNodes, "and")
+      let run = result.answeringNodes.count == 1 ? "runs" : "run"
+      Terminal.note(
+        "warning: \(names) of cluster \(result.source) still \(run): once the agent starts here, "
+          + "two clusters go on from one history. Keep one of them: stop \(names), "
+          + "or do not start this one")
+    }
+    Terminal.out(
+      """
+      Cluster \(result.cluster) begins with \(result.node), and with the history of cluster \
+      \(result.source) up to index \(result.index) (\(result.time)).
+      Start it: muster agent --data-dir \(agent.path)
+
+      """)
+  }
+}

@@ -1,0 +1,102 @@
+import AgentAPI
+import ArgumentParser
+import Glibc
+import Membership
+import NodeOptions
+import Platform
+
+struct Join: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "join",
+    abstract: "Join this node to the cluster that printed the connection string.",
+    discussion: """
+      Take the string from muster add-node on a node of that cluster. The log of this node's own \
+      single-node cluster is archived. If a join is interrupted after the cluster admitted this \
+      node, the agent finishes it; the same command attaches to it.
+
+      Examples:
+
+        muster join 10.0.0.1:25000/TOKEN/CHECK
+        muster join 10.0.0.1:25000/TOKEN/CHECK --worker
+        muster join 10.0.0.1:25000/TOKEN/CHECK --replace n3
+      """)
+
+  @OptionGroup var agent: LocalAgent
+  @Argument(
+    help: ArgumentHelp(
+      "HOST:PORT/TOKEN/CHECK, or - to read it from standard input, where no other user sees it.",
+      valueName: "connection"))
+  var connection: [String] = []
+  @Flag(help: "Join as a worker, which runs no control plane.")
+  var worker = false
+  @Flag(help: "Join as an arbiter, which votes and runs no Kubernetes.")
+  var arbiter = false
+  @Option(
+    help: ArgumentHelp(
+      "Replace that member, which has left or is unreachable, by this rebuilt machine.",
+      valueName: "node"), completion: .nodes)
+  var replace: String?
+  @Option(
+    help: ArgumentHelp("Join under another name than this node has now.", valueName: "name"))
+  var name: String?
+  @Flag(help: "Only check whether it would be admitted.")
+  var dryRun = false
+  @Flag(
+    help: """
+      Join although this node's datastore has objects or clients. The objects stay in the archived \
+      log, where no client finds them.
+      """)
+  var force = false
+  @Flag(help: "End a join that is under way or timed out, unless the cluster admitted the node.")
+  var cancel = false
+  @Option(
+    help: ArgumentHelp("How long to try; then exit code 7. Like 90s or 5m.", valueName: "duration"),
+    transform: { try DurationText.seconds($0) })
+  var timeout: Int64 = 60
+
+  func validate() throws {
+    if connection.isEmpty, !cancel {
+      throw ValidationError("Missing expected argument '<connection>'")
+    }
+  }
+
+  func run() async throws {
+    let text = connection == ["-"] ? try Self.read() : connection.joined(separator: " ")
+    let string = cancel ? "" : try JoinString(parsing: text).text
+    var body = LocalJoin(
+      connection: string, worker: worker || JoinString.isForWorker(text), dryRun: dryRun,
+      replaces: replace, name: name, cancel: cancel, force: force, timeoutSeconds: Double(timeout))
+    if arbiter {
+      guard !body.worker else {
+        throw ValidationError("--arbiter and --worker exclude one another")
+      }
+      body.arbiter = true
+    }
+    try await ProgressStream.follow(
+      "/v1/node/join", body, of: agent.client, timeout: timeout,
+      lost: "the agent ended while the node was joining. It goes on by itself when it runs again "
+        + "(see muster status) if the cluster admitted this node; the same join attaches to it",
+      interrupted: dryRun
+        ? "nothing was changed"
+        : "the agent goes on joining for up to \(timeout) s. The same join attaches "
+          + "to it, muster join --cancel ends it, and muster status tells what this node is")
+  }
+
+  /// Reads lines until they contain a complete string, which may span several lines. On a terminal,
+  /// a line that cannot begin one is an error at once.
+  private static func read() throws -> String {
+    var text = ""
+    while let line = readLine() {
+      text += line + "\n"
+      if (try? JoinString(parsing: text)) != nil { break }
+      if isatty(STDIN_FILENO) == 1 {
+        guard text.contains("/") else { break }
+        Terminal.note("the string is not complete yet: paste the rest, or end with Ctrl-C")
+      }
+    }
+    guard !text.isEmpty else {
+      throw Failure("standard input has no connection string", .usage)
+    }
+    return text
+  }
+}

@@ -1,0 +1,201 @@
+import Agent
+import AgentAPI
+import ArgumentParser
+import Components
+import NodeFiles
+import Platform
+
+struct KubernetesCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "kubernetes",
+    abstract: "Look at the Kubernetes that muster runs on this node, restart or upgrade it.",
+    discussion: """
+      muster runs Kubernetes if its agent has the option --kubernetes. The components go on while \
+      the agent restarts.
+
+      Examples:
+
+        muster kubernetes status
+        muster kubernetes upgrade --from /opt/kubernetes/1.35
+      """,
+    subcommands: [
+      ShowComponents.self, ShowCertificates.self, Restart.self, Stop.self, Start.self, Upgrade.self,
+      RotateCA.self,
+    ])
+
+  private static func request(_ change: ComponentsChange, of agent: LocalAgent) async throws {
+    try await ProgressStream.follow(
+      "/v1/node/kubernetes", change, of: agent.client, timeout: 600,
+      lost: "the agent ended meanwhile. When it runs again, repeat the command",
+      interrupted: "the agent goes on with it; see: muster kubernetes status")
+  }
+
+  struct ShowComponents: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "status",
+      abstract: "Show each component, and the last lines of one that fails.",
+      discussion: """
+        Exits 0 whenever the agent answers.
+
+        Examples:
+
+          muster kubernetes status -o json
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @OptionGroup var output: OutputOptions
+
+    func run() async throws {
+      let answer: ComponentsAnswer = try await agent.client.call("GET", "/v1/kubernetes")
+      Terminal.out(
+        try Rendering.text(answer, pretty: answer.pretty, format: output.format.rawValue))
+    }
+  }
+
+  struct ShowCertificates: ParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "certificates",
+      abstract: "Show when this node's certificates expire, and when they are renewed.",
+      discussion: """
+        Works without the agent. JSON and YAML have subjects and names, too.
+
+        Examples:
+
+          muster kubernetes certificates
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @OptionGroup var output: OutputOptions
+
+    func run() throws {
+      let list = try CertificateList(in: agent.directory)
+      Terminal.out(try Rendering.text(list, pretty: list.pretty, format: output.format.rawValue))
+    }
+  }
+
+  struct Restart: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "restart",
+      abstract: "Restart components with the flags in DATA_DIR/args/COMPONENT.",
+      discussion: """
+        Waits until they are ready. One that does not come up gets its earlier flags back, and the \
+        command exits 1.
+
+        Examples:
+
+          muster kubernetes restart kube-apiserver
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @Argument(
+      help: ArgumentHelp("Which ones (default: all).", valueName: "component"),
+      completion: .list(Component.allCases.map(\.rawValue)))
+    var components: [String] = []
+
+    func run() async throws { try await request(.restart(components: components), of: agent) }
+  }
+
+  struct Stop: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "stop", abstract: "Stop this node's components until muster kubernetes start.",
+      discussion: """
+        Pods go on, and the node keeps its vote. Works without the agent, too.
+
+        Examples:
+
+          muster kubernetes stop
+        """)
+
+    @OptionGroup var agent: LocalAgent
+
+    func run() async throws {
+      do {
+        try await request(.stop, of: agent)
+      } catch let error as NotRunning {
+        guard agent.directory.exists(agent.directory.components) else { throw error }
+        let lock = try AgentLock(agent.directory, to: "stop Kubernetes in", orElse: "try again")
+        defer { lock.release() }
+        try await Supervisor.stop(agent.directory)
+        Terminal.out("Kubernetes is stopped; pods go on. To start it: muster kubernetes start\n")
+      }
+    }
+  }
+
+  struct Start: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "start",
+      abstract: "Start this node's components, and wait until they are ready.",
+      discussion: """
+        Needed only after muster kubernetes stop. Exits 1 if a component fails.
+
+        Examples:
+
+          muster kubernetes start
+        """)
+
+    @OptionGroup var agent: LocalAgent
+
+    func run() async throws { try await request(.start, of: agent) }
+  }
+
+  struct Upgrade: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "upgrade", abstract: "Run another release of Kubernetes on this node.",
+      discussion: """
+        Run it on node after node, the workers last. It is refused (exit code 6) if Kubernetes's \
+        version skew policy forbids the release. If a component does not come up, the earlier \
+        programs run again.
+
+        Examples:
+
+          muster kubernetes upgrade --from /opt/kubernetes/1.35
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @Option(
+      help: ArgumentHelp("The folder with the programs. It must stay.", valueName: "folder"),
+      completion: .directory)
+    var from: String
+
+    func run() async throws {
+      try await request(
+        .upgrade(folder: DataDirectory.absolute(DataDirectory(from).path)), of: agent)
+    }
+  }
+
+  struct RotateCA: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "rotate-ca",
+      abstract: "Replace the Kubernetes CA and the keys derived from it, on all nodes.",
+      discussion: """
+        The API servers restart one after another. Both authorities are trusted until you run the \
+        command again with --finish, so old kubeconfigs and tokens work meanwhile. If it is \
+        interrupted, the same command continues.
+
+        Examples:
+
+          muster kubernetes rotate-ca
+          muster kubernetes rotate-ca --finish
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @Flag(help: "Retire the previous CA: nothing that it signed is accepted any more.")
+    var finish = false
+    @Flag(help: "With --finish: although some workers cannot fetch the new CA.")
+    var force = false
+    @Option(help: ArgumentHelp("Why; it is recorded with the events.", valueName: "text"))
+    var reason = ""
+
+    func validate() throws {
+      if force, !finish { throw ValidationError("--force needs --finish") }
+    }
+
+    func run() async throws {
+      try await ProgressStream.follow(
+        "/v1/node/rotate-ca", LocalRotation(finish: finish, force: force, reason: reason),
+        of: agent.client, timeout: 3600,
+        lost: "the agent ended meanwhile. When it runs again, repeat the command",
+        interrupted: "the agent goes on with it; see: muster events --type kubernetes-ca.rotated")
+    }
+  }
+}

@@ -1,0 +1,75 @@
+import Agent
+import AgentAPI
+import ArgumentParser
+import NodeFiles
+import NodeOptions
+
+struct Leave: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "leave",
+    abstract: "Take this node out of its cluster; it goes on as a fresh cluster of its own.",
+    discussion: """
+      Refused (exit code 3) if the other nodes could not stay available, and without --force while \
+      an API server on this machine uses the datastore. A node that was removed by others runs \
+      this to become a fresh cluster. The old cluster's log and objects stay in archive/. After \
+      --local, so does the Kubernetes CA.
+
+      Examples:
+
+        muster leave --dry-run
+        muster leave
+      """)
+
+  @OptionGroup var agent: LocalAgent
+  @Flag(
+    help: "Leave without asking the cluster, when it cannot be reached or has no quorum.")
+  var local = false
+  @Option(
+    help: ArgumentHelp("How long to try; then exit code 7. Like 90s or 5m.", valueName: "duration"),
+    transform: { try DurationText.seconds($0) })
+  var timeout: Int64 = 60
+
+  @Flag(help: "Leave although an API server on this machine uses the datastore. It loses it.")
+  var force = false
+  @Flag(help: "Cancel a leave that is under way or timed out, unless the cluster has recorded it.")
+  var cancel = false
+  @OptionGroup var confirmation: ConfirmationOptions
+
+  func validate() throws {
+    if local, cancel { throw ValidationError("--local and --cancel exclude one another") }
+    if cancel, confirmation.dryRun {
+      throw ValidationError("--cancel and --dry-run exclude one another")
+    }
+  }
+
+  func run() async throws {
+    if local, let message = try OfflineLeave.prepare(agent.directory, dryRun: confirmation.dryRun) {
+      return print(message)
+    }
+    // The others are not asked: to them it looks as if this node failed.
+    if !cancel {
+      let verb = local ? "fail" : "leave"
+      let warning = local ? await lastNodeWarning() : nil
+      guard try await confirmation.shouldProceed(verb, nil, force: force, warning: warning, agent)
+      else { return }
+    }
+    try await ProgressStream.follow(
+      "/v1/node/leave",
+      LocalLeave(local: local, cancel: cancel, force: force, timeoutSeconds: Double(timeout)),
+      of: agent.client, timeout: timeout,
+      lost: "the agent ended while the node was leaving. It goes on by itself when it runs again "
+        + "(see muster status) if the cluster took it in; else this node stays a member",
+      interrupted: "the agent goes on leaving for up to \(timeout) s. muster leave --cancel ends "
+        + "it; muster status tells what this node is")
+  }
+
+  /// Returns a warning if this is a control-plane node without a leader.
+  private func lastNodeWarning() async -> String? {
+    guard let file = try? NodeFile.load(agent.directory), file.role == .controlPlane,
+      await LocalClient(agent.directory).hasLeader() == false
+    else { return nil }
+    return "\(file.name) has no leader. If it is the last control-plane node, the cluster ends "
+      + "with it, and only archive/ keeps its objects and the key of its CA. To keep the cluster "
+      + "instead: muster recover\(agent.directory.option)"
+  }
+}

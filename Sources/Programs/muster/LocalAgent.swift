@@ -1,0 +1,39 @@
+// Options that many commands share.
+
+import AgentAPI
+import ArgumentParser
+import NodeFiles
+import NodeOptions
+
+/// Selects one of this machine's agents.
+struct LocalAgent: ParsableArguments {
+  @Option(
+    name: .customLong("data-dir"),
+    help: ArgumentHelp(
+      "The node's data directory, which selects its agent (MUSTER_DATA_DIR).",
+      valueName: "dir"), completion: .directory)
+  var path = Self.defaultPath
+
+  static let defaultPath = environment("MUSTER_DATA_DIR") ?? DataDirectory.defaultPath
+
+  var directory: DataDirectory { DataDirectory(path) }
+  var client: LocalClient { LocalClient(directory) { Terminal.note($0) } }
+
+  /// Returns whether anything exists at `path`.
+  static func exists(_ path: String) -> Bool { DataDirectory(path).exists(path) }
+}
+
+/// How long a command that changes the cluster waits for a leader and for the commit.
+struct TimeoutOption: ParsableArguments {
+  @Option(
+    help: ArgumentHelp("How long to try; then exit code 7. Like 90s or 5m.", valueName: "duration"),
+    transform: { try DurationText.seconds($0) })
+  var timeout: Int64 = 10
+
+  var duration: Duration { .seconds(timeout) }
+}
+
+/// `--format` and `-o` are one option.
+func formatNames() -> NameSpecification {
+  [.customLong("format"), .customShort("o"), .customLong("output")]
+}

@@ -1,0 +1,96 @@
+import AgentAPI
+import ArgumentParser
+import NodeOptions
+
+struct Maintenance: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "maintenance",
+    abstract: "Announce that a node will be away for a while, or that it is back.",
+    discussion: """
+      A node in maintenance does not lead, and lends its vote to another control-plane node that \
+      is in contact and caught up, if there is one. Afterwards it gets the vote back.
+      """,
+    subcommands: [Enter.self, Exit.self])
+
+  struct Enter: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "enter",
+      abstract: "Take leadership and vote from a node before it is switched off.",
+      discussion: """
+        Examples:
+
+          muster maintenance enter n2 --for 30m --reason "new disk"
+          muster maintenance enter n2 --dry-run
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @OptionGroup var patience: TimeoutOption
+    @Argument(
+      help: ArgumentHelp("The node's name or one of its addresses.", valueName: "node"),
+      completion: .nodes)
+    var node: String
+    @Option(
+      name: .customLong("for"),
+      help: ArgumentHelp("How long maintenance lasts, like 30m.", valueName: "duration"),
+      transform: { try DurationText.seconds($0) })
+    var seconds: Int64?
+    @Option(help: ArgumentHelp("Why, for the log.", valueName: "text"))
+    var reason = ""
+    @Flag(help: "Only show the effects of its absence.")
+    var dryRun = false
+
+    func run() async throws {
+      if dryRun { return try await ConfirmationOptions.printPreview("reboot", node, agent) }
+      try await submit(
+        MaintenanceRequest(
+          command: LocalClient.newCommandID(), target: node, enter: true, seconds: seconds,
+          reason: reason), agent, patience)
+    }
+  }
+
+  struct Exit: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "exit",
+      abstract: "End a node's maintenance and return its vote.",
+      discussion: """
+        Examples:
+
+          muster maintenance exit n2
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @OptionGroup var patience: TimeoutOption
+    @Argument(
+      help: ArgumentHelp("The node's name or one of its addresses.", valueName: "node"),
+      completion: .nodes)
+    var node: String
+    @Option(help: ArgumentHelp("Why, for the log.", valueName: "text"))
+    var reason = ""
+
+    func run() async throws {
+      try await submit(
+        MaintenanceRequest(
+          command: LocalClient.newCommandID(), target: node, enter: false, seconds: nil,
+          reason: reason), agent, patience)
+    }
+  }
+
+  private static func submit(
+    _ request: MaintenanceRequest, _ agent: LocalAgent, _ patience: TimeoutOption
+  ) async throws {
+    let notice = Task {
+      try await Task.sleep(for: .milliseconds(500))
+      Terminal.note(
+        request.enter
+          ? "waiting a few seconds for another node to lead and to vote in its place"
+          : "waiting a few seconds until it has its vote back")
+    }
+    defer { notice.cancel() }
+    let appended: Appended = try await agent.client.append(
+      "/v1/nodes/maintenance", body: request, timeout: patience.duration)
+    Terminal.out(
+      "\(request.target) is \(request.enter ? "" : "not ")in maintenance"
+        + "\(request.enter ? "" : " any more") (index \(appended.last)).\n")
+    for note in appended.notes ?? [] { Terminal.out(note + "\n") }
+  }
+}

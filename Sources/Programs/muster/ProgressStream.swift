@@ -1,0 +1,48 @@
+// Follows a change that the agent makes to this node: its progress, its output, and how it ended.
+
+import AgentAPI
+import Membership
+import Platform
+
+enum ProgressStream {
+  /// Requests the change and prints its progress until it ends.
+  /// - Parameters:
+  ///   - timeout: how many seconds the agent may take.
+  ///   - lost: the message if the agent ends before it reports how the change ended.
+  ///   - interrupted: the message if this command is ended (Ctrl-C, SIGTERM, a closed terminal)
+  ///     while the agent goes on; the exit code is 7 too.
+  /// - Throws: `APIError` as the agent reports it; `Failure` with exit code 7 if the agent ends
+  ///   first.
+  static func follow(
+    _ path: String, _ body: any Encodable & Sendable, of client: LocalClient, timeout: Int64,
+    lost: String, interrupted: String
+  ) async throws {
+    let interruption = await InterruptSignals()
+    let interruptionTask = Task {
+      guard await interruption.waitForSignal() else { return }
+      Terminal.exit(with: Failure("interrupted: \(interrupted)", .timedOut), warns: false)
+    }
+    let waitingNotice = client.startDelayReport()
+    defer {
+      interruptionTask.cancel()
+      waitingNotice.cancel()
+    }
+    var hasStarted = false
+    var end: ProgressLine?
+    do {
+      try await client.stream("POST", path, body: body, timeout: .seconds(timeout + 30)) { bytes in
+        let line = try JSON.decode(ProgressLine.self, bytes)
+        hasStarted = true
+        if let progress = line.progress { Terminal.note(progress) }
+        if let output = line.output {
+          Terminal.out(output.hasSuffix("\n") ? output : output + "\n")
+        }
+        if line.done == true || line.failed != nil { end = line }
+      }
+    } catch let error as NotRunning {
+      guard hasStarted else { throw error }
+    }
+    if let failed = end?.failed { throw failed }
+    guard end?.done == true else { throw Failure("timed out: \(lost)", .timedOut) }
+  }
+}

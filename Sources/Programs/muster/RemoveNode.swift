@@ -1,0 +1,46 @@
+import AgentAPI
+import ArgumentParser
+
+struct RemoveNode: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "remove-node",
+    abstract: "Remove a node that left, or that is gone.",
+    discussion: """
+      A node that left or has been unreachable for 30 s needs no --force; one that is alive should \
+      run muster leave itself. A node without which the quorum would be lost is not removed even \
+      with --force.
+
+      Examples:
+
+        muster remove-node n3
+        muster remove-node n3 --force --reason "disk died"
+      """)
+
+  @OptionGroup var agent: LocalAgent
+  @OptionGroup var patience: TimeoutOption
+  @Argument(
+    help: ArgumentHelp("The node's name or one of its addresses.", valueName: "node"),
+    completion: .nodes)
+  var node: String
+  @Flag(help: "Remove it although it is alive; needs --reason.")
+  var force = false
+  @Option(help: ArgumentHelp("Why, for the log.", valueName: "text"))
+  var reason = ""
+  @OptionGroup var confirmation: ConfirmationOptions
+
+  func run() async throws {
+    // A forced removal without a reason is refused anyway, so no effects are shown.
+    if !force || !reason.isEmpty || confirmation.dryRun {
+      guard try await confirmation.shouldProceed("remove", node, force: force, agent) else {
+        return
+      }
+    }
+    let request = RemovalRequest(
+      command: LocalClient.newCommandID(), target: node, force: force, reason: reason)
+    let appended: Appended = try await agent.client.append(
+      "/v1/nodes/remove", body: request, timeout: patience.duration)
+    Terminal.out("\(node) was removed at index \(appended.last).\n")
+    let notes = appended.notes ?? ["Workloads on \(node) run until the machine is stopped."]
+    for note in notes { Terminal.out(note + "\n") }
+  }
+}

@@ -1,0 +1,63 @@
+import ArgumentParser
+import Backup
+import Membership
+import NodeFiles
+import NodeOptions
+import Platform
+
+struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
+  static let configuration = CommandConfiguration(
+    commandName: "restore",
+    abstract: "Bring a lost cluster back from a backup, on one new machine.",
+    discussion: """
+      Run it before the agent's first start. This machine becomes the only member, with the \
+      history, objects, keys and configuration in the backup. It gets the old node's name, and its \
+      address if the machine has it. Old kubeconfigs stay valid. Workers come back by themselves, \
+      so rehearse this where they cannot be reached.
+
+      Examples:
+
+        muster restore cluster.backup --key-file backup.key
+        muster restore cluster.backup --dry-run
+      """)
+
+  static let definitions = OptionDefinition.node
+
+  @OptionGroup var agent: LocalAgent
+  @Argument(help: ArgumentHelp("What muster backup wrote.", valueName: "file"), completion: .file())
+  var file: String
+  @OptionGroup var secret: BackupSecretOptions
+  @Flag(help: "Only check the backup, and say what it has.")
+  var dryRun = false
+  @Flag(help: "Restore what is intact in a damaged backup.")
+  var acceptLoss = false
+  @Flag(help: "Restore although control-plane nodes of the old cluster still run.")
+  var force = false
+  @OptionGroup var optionsFile: ConfigFileOption
+  @OptionGroup var node: AgentFlags<Self>
+
+  func run() async throws {
+    let options = try optionsFile.options(agent, flags: node.given)
+    func report(_ line: String) { Terminal.note(escapedForDisplay(line)) }
+    let backup = try CheckedBackup(file, report: report) {
+      try secret.read(agent.directory, isNew: false)
+    }
+    let losses = backup.losses
+    Terminal.out(backup.summary + "\n" + losses.map { "Lost: \($0)\n" }.joined())
+    guard losses.isEmpty || acceptLoss else {
+      throw Failure(
+        "\(file) is damaged, and nothing was changed. Use another backup, or add --accept-loss to "
+          + "restore the rest", .damaged)
+    }
+    if dryRun { return }
+    let first = try await backup.restore(options, force: force, report: report)
+    let option = agent.directory.option
+    Terminal.out(
+      """
+      It is restored as cluster \(first.cluster), with \(first.name) (\(first.address)) as its \
+      only member.
+      Start it: \(option.isEmpty ? "systemctl enable --now muster" : "muster agent\(option)")
+
+      """)
+  }
+}

@@ -1,0 +1,168 @@
+import Agent
+import AgentAPI
+import ArgumentParser
+import Glibc
+import Membership
+import NodeOptions
+import Platform
+import Projections
+
+struct Status: AsyncParsableCommand, ReportsFaultTolerance {
+  static let configuration = CommandConfiguration(
+    commandName: "status",
+    abstract: "Show whether the cluster is highly available, and what it can lose.",
+    discussion: """
+      Answers even without a leader, and says how old the answer is. high-availability is yes if \
+      there are at least three voters and one more of them may fail now. Exits 0 whenever the \
+      agent answers. To restart node after node, run it with --wait-available on each before the \
+      next one.
+
+      Examples:
+
+        muster status
+        muster status --wait-available --timeout 2m
+        muster status --at -15m
+      """)
+
+  enum Format: String, ExpressibleByArgument, CaseIterable {
+    case pretty, yaml, json, short
+  }
+
+  @OptionGroup var origin: HistoryOrigin
+  @OptionGroup var moment: AtOption
+  @Option(name: formatNames(), help: "How to print it.")
+  var format = Format.pretty
+  @Flag(name: [.long, .customShort("w")], help: "Wait until a leader confirms the state.")
+  var waitReady = false
+  @Flag(help: "Wait until all voters and the datastore are well, so that a node may be restarted.")
+  var waitAvailable = false
+  @Option(
+    name: [.long, .customShort("t")],
+    help: ArgumentHelp(
+      "How long to wait: --wait-ready (0, the default: for ever), --wait-available (5m; 0: for"
+        + " ever), --consistent (10s).",
+      valueName: "duration"),
+    transform: { try DurationText.seconds($0, allowingZero: true) })
+  var timeout: Int64?
+  @Flag(help: "Fail rather than answer without the leader's confirmation.")
+  var consistent = false
+
+  private var agent: LocalAgent { origin.agent }
+
+  func validate() throws {
+    if isHistorical, waitReady || waitAvailable || consistent {
+      throw ValidationError(
+        "--at and --file exclude --wait-ready, --wait-available and --consistent")
+    }
+  }
+
+  private var isHistorical: Bool { moment.at != nil || origin.file != nil }
+
+  func run() async throws {
+    if isHistorical {
+      let reader = try await origin.open()
+      return Terminal.out(
+        try await reader.status(
+          moment.state(reader), at: moment.at, format: format.rawValue, on: Terminal.screen))
+    }
+    if waitAvailable { try await waitUntilAvailable() }
+    do {
+      show(waitReady ? try await answerWhenReady() : try await answer("", timeout: .seconds(30)))
+    } catch let error as NotRunning {
+      show(notRunning(error))
+      throw ExitCode.failure
+    }
+  }
+
+  /// Prints an answer. On a terminal the first line is red if it reports an outage.
+  private func show(_ text: String) {
+    let end = text.firstIndex(of: "\n") ?? text.endIndex
+    guard isInteractive, !text.hasPrefix("muster is running") else { return Terminal.out(text) }
+    Terminal.out(
+      Terminal.coloured(String(text[..<end]), .red, on: STDOUT_FILENO) + String(text[end...]))
+  }
+
+  /// Whether a person reads the output.
+  private var isInteractive: Bool {
+    isatty(STDOUT_FILENO) == 1 && (format == .pretty || format == .short)
+  }
+
+  private func answer(_ more: String, timeout: Duration) async throws -> String {
+    let limit = self.timeout.flatMap { $0 == 0 ? nil : $0 } ?? 10
+    let path =
+      "/v1/status?format=\(format.rawValue)\(consistent ? "&consistent=1&timeout=\(limit)" : "")"
+      + (isInteractive ? "&outage=1" + Terminal.screen.query : "")
+    let bytes = try await agent.client.raw(
+      "GET", path + more, timeout: timeout + .seconds(consistent ? limit : 0))
+    return String(decoding: bytes, as: UTF8.self)
+  }
+
+  /// Retries until an agent is ready to answer or the time is over.
+  private func answerWhenReady() async throws -> String {
+    let clock = ContinuousClock()
+    let end = timeout.flatMap { $0 == 0 ? nil : clock.now.advanced(by: .seconds($0)) }
+    while true {
+      let left = end.map { max(clock.now.duration(to: $0), .seconds(1)) } ?? .seconds(60)
+      do {
+        let wait = left.components.seconds
+        return try await answer("&wait=\(wait)", timeout: .seconds(wait + 10))
+      } catch {
+        let mayPass = error is NotRunning || (error as? APIError)?.exitCode == .timedOut
+        guard mayPass, end.map({ clock.now < $0 }) ?? true else {
+          guard error is NotRunning, end != nil else { throw error }
+          throw Failure("timed out: \(error)", .timedOut)
+        }
+      }
+      try await clock.sleep(for: .milliseconds(100))
+    }
+  }
+
+  /// Waits until nothing prevents the restart of another node.
+  private func waitUntilAvailable() async throws {
+    let clock = ContinuousClock()
+    let seconds = timeout ?? 300
+    let end = clock.now.advanced(by: .seconds(seconds))
+    var lastReported = ""
+    while let obstacle = try await availabilityObstacle() {
+      if obstacle != lastReported { Terminal.note("waiting: \(obstacle)") }
+      lastReported = obstacle
+      guard seconds == 0 || clock.now < end else {
+        throw Failure(
+          "timed out: \(obstacle). Restart no other node until that has ended (see: muster status)",
+          .timedOut)
+      }
+      try await clock.sleep(for: .milliseconds(300))
+    }
+  }
+
+  /// Returns what prevents it now; an agent that is not running or still starting does too.
+  private func availabilityObstacle() async throws -> String? {
+    do {
+      let answer: AvailabilityAnswer = try await agent.client.call(
+        "GET", "/v1/status?format=json", timeout: .seconds(10))
+      if let obstacle = answer.obstacle { return obstacle }
+      do {
+        let components: ComponentsAnswer = try await agent.client.call(
+          "GET", "/v1/kubernetes?brief=1", timeout: .seconds(10))
+        return components.apiserverObstacle
+      } catch let error as APIError where error.exitCode != .timedOut {
+        // The agent runs no Kubernetes.
+        return nil
+      }
+    } catch is NotRunning {
+      return "muster is not running"
+    } catch let error as APIError where error.exitCode.mayPass {
+      return error.error
+    } catch let error as Failure where error.exitCode == .timedOut {
+      return "the agent does not answer in time"
+    }
+  }
+
+  private func notRunning(_ error: NotRunning) -> String {
+    switch format {
+    case .pretty, .short: "\(error)\n"
+    case .yaml: "schemaVersion: 1\nmuster:\n  running: False\n"
+    case .json: "{\n  \"running\" : false,\n  \"schemaVersion\" : 1\n}\n"
+    }
+  }
+}

@@ -1,0 +1,48 @@
+import Agent
+import ArgumentParser
+import History
+import Membership
+import NodeFiles
+import Platform
+import Projections
+
+struct Timeline: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "timeline",
+    abstract: "Draw history as a page for any browser, which loads nothing from the network.",
+    discussion: """
+      Examples:
+
+        muster timeline history.html
+        muster timeline incident.html --range 100..200
+      """)
+
+  @OptionGroup var origin: HistoryOrigin
+  @Argument(
+    help: ArgumentHelp(
+      "The file to create (default: standard output, unless that is a terminal).",
+      valueName: "target"),
+    completion: .file())
+  var target: String?
+  @Option(
+    help: ArgumentHelp("Only these events, like 100..200 (at most 5,000).", valueName: "range"),
+    transform: { try SelectorRange(typed: $0) })
+  var range: SelectorRange?
+
+  func run() async throws {
+    if target == nil, Terminal.screen.isTerminal {
+      throw Failure(
+        "the timeline is a page for a browser, so it needs a file:\n"
+          + "  muster timeline history.html\(origin.optionText)\n"
+          + "For this terminal:\n  muster events --graph\(origin.optionText)", .usage)
+    }
+    let reader = try await origin.open()
+    let history = reader.history
+    let (low, high) = try reader.indexes(range)
+    guard low <= high else { throw HistoryQueryError("no event lies in that range") }
+    let file = try NewFile(target ?? "-")
+    let page = try TimelinePage(history, low...high, option: origin.optionText)
+    try file.write(Array(page.html.utf8))
+    try file.finish()
+  }
+}

@@ -1,0 +1,62 @@
+import Agent
+import AgentAPI
+import ArgumentParser
+import Platform
+
+struct TokenCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "token", abstract: "List and revoke invitations.",
+    subcommands: [ListTokens.self, RevokeToken.self])
+
+  struct ListTokens: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "list", abstract: "List invitations, without their secrets.",
+      discussion: """
+        Examples:
+
+          muster token list -o json
+        """)
+
+    enum Format: String, ExpressibleByArgument, CaseIterable {
+      case pretty, json, yaml
+    }
+
+    @OptionGroup var origin: HistoryOrigin
+    @OptionGroup var moment: AtOption
+    @Option(name: formatNames(), help: "How to print them.")
+    var format = Format.pretty
+
+    func run() async throws {
+      if moment.at != nil || origin.file != nil {
+        let reader = try await origin.open()
+        return Terminal.out(try reader.tokens(moment.state(reader), format: format.rawValue))
+      }
+      let bytes = try await origin.agent.client.raw("GET", "/v1/tokens?format=\(format.rawValue)")
+      Terminal.out(String(decoding: bytes, as: UTF8.self))
+    }
+  }
+
+  struct RevokeToken: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "revoke", abstract: "Revoke an invitation: it admits nobody any more.",
+      discussion: """
+        Examples:
+
+          muster token revoke 3f9a1c07be
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @OptionGroup var patience: TimeoutOption
+    @Argument(
+      help: ArgumentHelp("The invitation's id, as token list shows it.", valueName: "id"),
+      completion: .invitations)
+    var id: String
+
+    func run() async throws {
+      let appended: Appended = try await agent.client.append(
+        "/v1/tokens/\(percentEncoded(id))/revoke", query: "&command=\(LocalClient.newCommandID())",
+        timeout: patience.duration)
+      Terminal.out("token \(id) was revoked at index \(appended.last).\n")
+    }
+  }
+}

@@ -1,0 +1,115 @@
+import Agent
+import AgentAPI
+import ArgumentParser
+import History
+import Membership
+import NodeFiles
+
+struct Verify: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "verify",
+    abstract: "Check that no byte of history changed and that all of it is consistent.",
+    discussion: """
+      With --cluster the agent also asks every control-plane node to recompute all hashes of its \
+      own log, and compares their hashes at the lowest index that all have. It names the nodes \
+      whose log is damaged or differs, and those whose objects of Kubernetes differ from the \
+      leader's. Exit code 65 if something is wrong.
+
+      Examples:
+
+        muster verify --cluster
+        muster verify --file cluster.muster
+      """)
+
+  @OptionGroup var origin: HistoryOrigin
+  @OptionGroup var output: OutputOptions
+  @Flag(help: "Compare all replicas too.")
+  var cluster = false
+
+  func validate() throws {
+    if cluster, origin.file != nil {
+      throw ValidationError("--cluster asks living nodes, and a file has none: leave one out")
+    }
+  }
+
+  func run() async throws {
+    let reader = try await origin.open(first: .quick)
+    var examination = HistoryVerification(
+      reader.history, log: reader.log, damage: reader.damage, option: origin.optionText)
+    for damage in HistoryReader.exportDamages {
+      examination.add(
+        HistoryVerification.CheckResult(name: "file", isGood: false, words: damage.text))
+    }
+    if let owner = reader.foreignLogDescription {
+      examination.add(
+        HistoryVerification.CheckResult(name: "whose", isGood: false, words: owner))
+    }
+    if reader.position != nil {
+      let live: DigestsAnswer? = try? await origin.agent.client.call(
+        "GET", "/v1/log/digests", timeout: .seconds(10))
+      if let live { examination.add(try compareViews(reader, live, examination.state)) }
+    }
+    if cluster {
+      let answer: ReplicasAnswer = try await origin.agent.client.call(
+        "GET", "/v1/log/replicas?verify=true", timeout: .seconds(140))
+      examination.add(answer.comparison.historyCheck)
+      if let check = answer.comparison.viewsCheck { examination.add(check) }
+      if let check = answer.comparison.chainsCheck { examination.add(check) }
+      let datastore: DatastoreAnswer? = try? await origin.agent.client.call("GET", "/v1/datastore")
+      if let datastore, datastore.state != .absent { examination.add(compareObjects(datastore)) }
+    }
+    output.print(examination.text, examination.document)
+    if !examination.isGood { throw ExitCode(.damaged) }
+  }
+
+  /// Reports the comparison that the datastore's members make every second.
+  private func compareObjects(_ answer: DatastoreAnswer) -> HistoryVerification.CheckResult {
+    func names(_ isSame: Bool?) -> [String] {
+      answer.members.filter { $0.sameObjects == isSame }.map(\.name)
+    }
+    if let problem = answer.failure ?? answer.misplacedFile.map({ "\($0) is not the open file" }) {
+      return HistoryVerification.CheckResult(
+        name: "objects", isGood: false,
+        words: "\(escapedForDisplay(problem)); see: muster recover\(origin.agent.directory.option)")
+    }
+    guard !answer.members.isEmpty else {
+      return HistoryVerification.CheckResult(
+        name: "objects", isGood: nil, words: "not compared: the datastore starts")
+    }
+    let different = answer.differsFrom ?? names(false)
+    let groups = [
+      ("different on", different), ("the same on", names(true)), ("not compared on", names(nil)),
+    ]
+    return HistoryVerification.CheckResult(
+      name: "objects", isGood: different.isEmpty ? (names(nil).isEmpty ? true : nil) : false,
+      words: groups.filter { !$1.isEmpty }.map { "\($0) \($1.joined(separator: " "))" }
+        .joined(separator: "; "))
+  }
+
+  /// Compares the agent's views with the events.
+  /// - Parameter folded: the state computed from the first event on; a stored state may be as wrong
+  ///   as the agent's.
+  private func compareViews(
+    _ reader: HistoryReader, _ live: DigestsAnswer, _ folded: Cluster?
+  ) throws -> HistoryVerification.CheckResult {
+    guard live.isComparable else {
+      return HistoryVerification.CheckResult(
+        name: "views", isGood: nil,
+        words: "not compared: the agent is of another version; restart it, or use its program")
+    }
+    let history = reader.refreshed(applied: max(reader.history.head, live.index))
+    var state: Cluster
+    if let folded, folded.lastIndex <= live.index {
+      state = folded
+      try history.fold(&state, through: live.index)
+    } else {
+      state = try history.state(at: live.index)
+    }
+    let names = ProjectionDigests(state).differences(from: live.digests)
+    return HistoryVerification.CheckResult(
+      name: "views", isGood: names.isEmpty,
+      words: names.isEmpty
+        ? "the agent's views at index \(live.index) are what its events make"
+        : "the agent's views at index \(live.index) differ: \(names.joined(separator: ", "))")
+  }
+}

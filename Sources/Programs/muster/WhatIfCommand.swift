@@ -1,0 +1,50 @@
+import Agent
+import ArgumentParser
+import History
+import Membership
+
+struct WhatIfCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "what-if",
+    abstract: "Show what a change would lead to, without making it.",
+    discussion: """
+      Name one change: remove NODE, leave NODE, promote NODE, demote NODE, fail NODE,NODE, reboot \
+      NODE, join 2 voters, join 3 workers, lose-zone DOMAIN, policy voters 1. The answer follows \
+      the same rules as the cluster. Exit code 3 if the quorum or the last copy of the log is or \
+      would be lost.
+
+      Examples:
+
+        muster what-if remove n2
+        muster what-if fail n1,n3
+        muster what-if join 2 voters
+      """)
+
+  @OptionGroup var origin: HistoryOrigin
+  @OptionGroup var moment: AtOption
+  @OptionGroup var output: OutputOptions
+  @Argument(
+    help: ArgumentHelp("The change to simulate.", valueName: "change"), completion: .changes)
+  var words: [String]
+
+  func run() async throws {
+    let reader = try await origin.open()
+    let finding = try await Self.simulate(try WhatIfChange(words), reader, at: moment)
+    output.print(finding.text, finding.document)
+    if finding.exitCode != .success { throw ExitCode(finding.exitCode) }
+  }
+
+  /// Simulates a change on what the running agent observes, or on what is recorded for a chosen
+  /// moment.
+  static func simulate(
+    _ change: WhatIfChange, _ reader: HistoryReader, at moment: AtOption?
+  ) async throws -> WhatIf {
+    let state = try moment?.state(reader) ?? reader.history.state(at: reader.history.head)
+    if moment?.at == nil, let observed = await reader.reachability() {
+      return try WhatIf(
+        change, on: state, unreachable: observed.unreachable, unhealthy: observed.uncounted,
+        inContact: observed.seen, basis: "as \(observed.by) sees it at index \(state.lastIndex)")
+    }
+    return try WhatIf(change, on: state, basis: "as recorded at index \(state.lastIndex)")
+  }
+}

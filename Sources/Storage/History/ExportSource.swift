@@ -1,0 +1,206 @@
+// Reads an exported file in place. The whole file is checked when it is opened; of a damaged one,
+// only the part that can be proven is read (`ExportRepair`).
+
+package import EventLog
+package import Membership
+package import Raft
+
+/// The history in an exported file.
+package struct ExportSource: HistorySource {
+  package let header: ExportHeader
+  package let name: String
+  /// What is wrong with the file; nil if it is intact.
+  package let damage: ExportDamage?
+  private let file: FileBytes
+  /// The offset of every 256th entry, and the chain hash before it.
+  private let seekPoints: [SeekPoint]
+  private static let spacing: UInt64 = 256
+
+  private typealias SeekPoint = (offset: Int, hash: ChainHash)
+
+  package var cluster: ClusterID { header.cluster }
+  package var node: NodeID { header.node }
+  package var firstIndex: UInt64 { header.first }
+  package var lastIndex: UInt64 { header.last }
+  package var redaction: String? { header.redaction }
+
+  /// Opens a file and checks every hash, every index and the end. If the file is damaged, `damage`
+  /// is set and the history is the part that can be proven.
+  /// - Throws: `HistoryQueryError` (65) if nothing can be proven.
+  package init(path: String) throws {
+    let file: FileBytes
+    do throws(LogError) {
+      file = try FileBytes(path: path)
+    } catch {
+      throw HistoryQueryError("cannot read \(path): \(Self.explanation(error))", .failed)
+    }
+    try self.init(file)
+  }
+
+  private static func explanation(_ fault: LogError) -> String {
+    switch fault.code {
+    case 2: "there is no such file"
+    case 13: "permission denied"
+    default: fault.text
+    }
+  }
+
+  /// Opens the bytes of a file.
+  package init(_ bytes: [UInt8], name: String) throws {
+    try self.init(FileBytes(bytes, name: name))
+  }
+
+  private init(_ file: FileBytes) throws {
+    do {
+      try self.init(whole: file, damage: nil)
+    } catch let error as HistoryQueryError where error.exitCode == .damaged {
+      guard ExportRepair.isExport(try file.read(at: 0, size: 64)),
+        let repaired = ExportRepair.repair(try file.read(at: 0, size: file.count), name: file.name)
+      else { throw error }
+      try self.init(
+        whole: FileBytes(repaired.bytes, name: file.name), damage: repaired.damage)
+    }
+  }
+
+  private init(whole file: FileBytes, damage: ExportDamage?) throws {
+    name = file.name
+    self.file = file
+    self.damage = damage
+    let headerEnd = try Self.headerEnd(file)
+    let text = String(decoding: try file.read(at: 0, size: headerEnd), as: UTF8.self)
+    guard let header = ExportHeader(lines: text.split(separator: "\n")), header.text == text
+    else {
+      throw HistoryQueryError("\(name) is damaged: its header is unreadable", .damaged)
+    }
+    self.header = header
+    var marks: [SeekPoint] = []
+    var iterator = EntryIterator(file, SeekPoint(headerEnd, header.baseHash), header.first)
+    while iterator.next <= header.last {
+      if (iterator.next - header.first).isMultiple(of: Self.spacing) {
+        marks.append((iterator.offset, iterator.hash))
+      }
+      _ = try iterator.step()
+    }
+    self.seekPoints = marks
+    let end =
+      ExportFraming.bigEndian(ExportFraming.end) + ExportFraming.seal(header.text, iterator.hash)
+    guard try file.read(at: iterator.offset, size: end.count + 1) == end else {
+      throw HistoryQueryError(
+        "\(name) is damaged: its header or its end was changed. Export it again", .damaged)
+    }
+  }
+
+  private static func headerEnd(_ file: FileBytes) throws -> Int {
+    let head = try file.read(at: 0, size: 4096)
+    guard head.starts(with: Array((ExportHeader.magic + "\n").utf8)) else {
+      if isRewritten(head) {
+        throw HistoryQueryError(
+          "\(file.name) was damaged by a text editor or by copying it as text; copy the "
+            + "original file from muster export again, as binary", .damaged)
+      }
+      if head.starts(with: Array("muster-history ".utf8)) {
+        throw HistoryQueryError(
+          "\(file.name) was written by a newer version of muster", .damaged)
+      }
+      if head.dropFirst(257).starts(with: Array("ustar".utf8)) {
+        throw HistoryQueryError(
+          "\(file.name) is a support archive. The exported history is inside: tar xf "
+            + "\(file.name), then --file muster-support/history.muster", .damaged)
+      }
+      throw HistoryQueryError(
+        "\(file.name) is not an exported history; muster export writes one", .damaged)
+    }
+    let newline = UInt8(ascii: "\n")
+    for end in head.indices.dropFirst() where head[end] == newline && head[end - 1] == newline {
+      return end + 1
+    }
+    throw HistoryQueryError("\(file.name) is damaged: its header does not end", .damaged)
+  }
+
+  /// Whether the first line is intact except for an encoding or line end that an editor changed.
+  private static func isRewritten(_ head: [UInt8]) -> Bool {
+    let text = head.prefix(64).filter { $0 != 0 && $0 != 13 && $0 < 128 }
+    return text.starts(with: Array((ExportHeader.magic + "\n").utf8))
+  }
+
+  /// Reads one entry after the other and proves each, even after opening: the file may have
+  /// changed.
+  private struct EntryIterator {
+    private let file: FileBytes
+    private(set) var offset: Int
+    private(set) var hash: ChainHash
+    /// The index of the next entry.
+    private(set) var next: UInt64
+    private var piece: [UInt8] = []
+    private var start = 0
+
+    init(_ file: FileBytes, _ mark: SeekPoint, _ next: UInt64) {
+      self.file = file
+      (offset, hash) = mark
+      self.next = next
+    }
+
+    mutating func step() throws -> Entry {
+      guard let head = try take(12) else { throw damageError("the file ends there") }
+      let size = head.prefix(4).reduce(0) { $0 << 8 | Int($1) }
+      let index = head.dropFirst(4).reduce(0) { $0 << 8 | UInt64($1) }
+      guard index == next, let value = try take(size, after: 12) else {
+        throw damageError("the file ends or was changed there")
+      }
+      do throws(EntryLayout.CorruptEntry) {
+        let (entry, proven) = try EntryLayout.whole.decode(
+          Array(value).span, at: index, after: hash)
+        (hash, next, offset) = (proven, next + 1, offset + 12 + size)
+        return entry
+      } catch {
+        throw damageError(error.text)
+      }
+    }
+
+    /// Returns `size` bytes, `after` bytes behind `offset`; nil if the file is shorter.
+    private mutating func take(_ size: Int, after: Int = 0) throws -> ArraySlice<UInt8>? {
+      let from = offset + after
+      guard size <= file.count - from else { return nil }
+      if from < start || from + size > start + piece.count {
+        (piece, start) = (try file.read(at: from, size: max(size, 1 << 18)), from)
+      }
+      guard from - start + size <= piece.count else { return nil }
+      return piece[from - start..<from - start + size]
+    }
+
+    private func damageError(_ why: String) -> HistoryQueryError {
+      HistoryQueryError(
+        "\(file.name) is damaged at index \(next): \(why). Export it again", .damaged)
+    }
+  }
+
+  package func forEach(
+    from first: UInt64, through last: UInt64, _ body: (Entry, ChainHash) throws -> Bool
+  ) throws {
+    guard first >= firstIndex, first <= min(last, lastIndex) else { return }
+    var iterator = iterator(to: first)
+    while iterator.next <= min(last, lastIndex) {
+      let entry = try iterator.step()
+      if entry.index >= first, try !body(entry, iterator.hash) { return }
+    }
+  }
+
+  package func chainHash(at index: UInt64) throws -> ChainHash? {
+    guard index + 1 >= firstIndex, index <= lastIndex else { return nil }
+    if index + 1 == firstIndex { return header.baseHash }
+    var iterator = iterator(to: index)
+    while iterator.next <= index { _ = try iterator.step() }
+    return iterator.hash
+  }
+
+  /// Returns an iterator that begins at or before an index.
+  private func iterator(to index: UInt64) -> EntryIterator {
+    let mark = (index - firstIndex) / Self.spacing
+    return EntryIterator(file, seekPoints[Int(mark)], firstIndex + mark * Self.spacing)
+  }
+
+  package var baseTerm: UInt64 { header.baseTerm }
+  package func storedStateIndex(atOrBefore index: UInt64) throws -> UInt64? { nil }
+  package func checkpoint(atOrBefore index: UInt64) throws -> Cluster? { nil }
+  package func newestState() throws -> Cluster? { nil }
+}

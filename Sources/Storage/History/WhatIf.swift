@@ -1,0 +1,289 @@
+// Predicts the result of a change. Commands and failures are simulated on a copy of the state, with
+// the functions that the cluster itself uses: `decide` accepts or refuses, `RolePolicy` moves
+// roles, `FaultTolerance` says how many nodes may fail. Nothing is written.
+
+package import Membership
+import Projections
+
+/// A change to simulate.
+package enum WhatIfChange: Hashable, Sendable {
+  /// Removes a node as an operator would: one that is alive leaves.
+  case remove(String)
+  /// `remove-node` as it was typed, and the node on which it runs.
+  case removeNode(String, forced: Bool, by: NodeID? = nil)
+  case leave(String)
+  case promote(String)
+  case demote(String)
+  case fail([String])
+  /// The nodes fail and come back.
+  case reboot([String])
+  case join(count: Int, role: NodeRole)
+  case loseZone(String)
+  /// Changes settings of the cluster.
+  case policy(PolicyChanged)
+
+  /// Parses words like `remove n2`, `fail n1,n3`, `join 2 voters`, `lose-zone a`.
+  package init(_ words: [String]) throws(HistoryQueryError) {
+    let names = words.dropFirst().flatMap { $0.split(separator: ",").map(String.init) }
+    switch (words.first, names.count) {
+    case ("remove", 1), ("remove-node", 1): self = .remove(names[0])
+    case ("leave", 1): self = .leave(names[0])
+    case ("promote", 1): self = .promote(names[0])
+    case ("demote", 1): self = .demote(names[0])
+    case ("fail", 1...): self = .fail(names)
+    case ("reboot", 1...): self = .reboot(names)
+    case ("lose-zone", 1): self = .loseZone(names[0])
+    case ("policy", 2):
+      guard let change = PolicyChanged(names[0], names[1]) else { throw Self.usageError }
+      self = .policy(change)
+    case ("join", 1), ("join", 2):
+      let count = names.count == 2 ? Int(names[0]) : 1
+      let word = names[names.count - 1]
+      let isWorker = ["worker", "workers"].contains(word)
+      guard let count, (1...100).contains(count),
+        isWorker
+          || ["voter", "voters", "control-plane", "node", "nodes"].contains(word)
+      else { throw Self.usageError }
+      self = .join(count: count, role: isWorker ? .worker : .controlPlane)
+    default: throw Self.usageError
+    }
+  }
+
+  private static var usageError: HistoryQueryError {
+    HistoryQueryError(
+      "the change must be one of: remove NODE, leave NODE, promote NODE, demote NODE, "
+        + "fail NODE,NODE, reboot NODE, join 2 voters, join 3 workers, lose-zone DOMAIN, "
+        + "policy voters 1")
+  }
+}
+
+/// The predicted result of a change.
+package struct WhatIf: Sendable {
+  /// The cluster at one moment of the simulation.
+  package struct ClusterSummary: Sendable {
+    package var isHighlyAvailable: Bool
+    package var canLose: Int
+    package var quorumHeld: Bool
+    package var sentence: String
+    package var voters: [String]
+    package var standbys: [String]
+    package var endpoints: [String]
+  }
+  package var changeText: String
+  /// The source of the information: `as seen from n1`, `as recorded at index 7`.
+  package var basis: String
+  package var before: ClusterSummary
+  /// While the nodes that reboot are away.
+  package var meanwhile: ClusterSummary?
+  package var after: ClusterSummary
+  /// The events and other steps that would follow, in order.
+  package var steps: [String]
+  /// The refusals that a command would get.
+  package var refusals: [Refusal]
+  package var leaderMoves: String?
+
+  package var losesQuorum: Bool {
+    (before.quorumHeld && !(after.quorumHeld && meanwhile?.quorumHeld != false))
+      || refusals.contains { $0.preventsLoss }
+  }
+  /// Whether the change costs high availability, the quorum or the last API server. Losing the
+  /// third voter counts too: with three in contact, the cluster is highly available again.
+  package var costsAvailability: Bool {
+    before.isHighlyAvailable && !after.isHighlyAvailable
+      || !removesLostNode && before.voters.count >= 3 && after.voters.count < 3
+      || before.quorumHeld && !after.quorumHeld
+      || !before.endpoints.isEmpty && after.endpoints.isEmpty
+  }
+  /// Whether the change removes a node that is lost: without force, one that is alive is not
+  /// removed.
+  private var removesLostNode = false
+  /// The command's exit code; 3 also if the quorum was lost before.
+  package var exitCode: ExitStatus {
+    losesQuorum || !after.quorumHeld ? .dangerous : refusals.last?.exitCode ?? .success
+  }
+
+  /// - Parameters:
+  ///   - unreachable: the names of unreachable nodes, besides those that the log suspects.
+  ///   - uncounted: the names of voters that are not healthy now, reachable or not.
+  ///   - alive: the names of nodes that count as alive although they are unreachable.
+  ///   - seen: the names of nodes in contact, even if the log suspects them.
+  ///   - basis: the source of this information.
+  package init(
+    _ change: WhatIfChange, on cluster: Cluster, unreachable: Set<String> = [],
+    unhealthy: Set<String> = [], alive: Set<String> = [], inContact: Set<String> = [], basis: String
+  ) throws(HistoryQueryError) {
+    var simulation = WhatIfSimulation(
+      cluster, unreachable: unreachable, unhealthy: unhealthy, alive: alive, inContact: inContact)
+    before = simulation.summary
+    self.basis = basis
+    changeText = change.words
+    if case .removeNode(_, forced: false, _) = change { removesLostNode = true }
+    try Self.simulate(change, on: cluster, &simulation, &meanwhile)
+    simulation.settle()
+    after = simulation.summary
+    steps = simulation.steps
+    refusals = simulation.refusals
+    leaderMoves = simulation.leaderMoves
+  }
+
+  private static func simulate(
+    _ change: WhatIfChange, on cluster: Cluster, _ simulation: inout WhatIfSimulation,
+    _ meanwhile: inout ClusterSummary?
+  ) throws(HistoryQueryError) {
+    switch change {
+    case .remove(let name): simulation.remove(try cluster.nodeNamed(name))
+    case .removeNode(let name, let forced, let by):
+      simulation.remove(try cluster.nodeNamed(name), forced: forced, by: by)
+    case .leave(let name): simulation.depart(try cluster.nodeNamed(name).id)
+    case .promote(let name): simulation.promote(try cluster.nodeNamed(name))
+    case .demote(let name): simulation.demote(try cluster.nodeNamed(name))
+    case .fail(let names):
+      simulation.lose(try cluster.nodesNamed(names))
+    case .reboot(let names):
+      let members = try cluster.nodesNamed(names)
+      simulation.lose(members)
+      simulation.settle()
+      meanwhile = simulation.summary
+      simulation.restore(members)
+    case .loseZone(let zone):
+      let members = cluster.nodes.filter { $0.isActive && $0.record.failureDomain == zone }
+      guard !members.isEmpty else {
+        let zones = Set(cluster.nodes.map(\.record.failureDomain)).sorted()
+        throw HistoryQueryError(
+          "no node is in the failure domain \(quoted(zone)); there are: "
+            + zones.joined(separator: " "))
+      }
+      simulation.lose(members)
+    case .join(let count, let role): simulation.join(count, role)
+    case .policy(let change): simulation.change(change)
+    }
+  }
+
+  package var text: String {
+    func line(_ scene: ClusterSummary) -> String {
+      "\(scene.isHighlyAvailable ? "yes" : "no") · \(scene.sentence)"
+    }
+    var text = "what if \(changeText)? (\(basis); nothing is changed)\n"
+    text += "  high-availability now:   \(line(before))\n"
+    if let meanwhile { text += "  high-availability during: \(line(meanwhile))\n" }
+    text += "  high-availability after: \(line(after))\n"
+    for refusal in refusals { text += "  REFUSED: \(refusal.message)\n" }
+    if let leaderMoves { text += "  \(leaderMoves)\n" }
+    for step in steps { text += "  - \(step)\n" }
+    if before.endpoints != after.endpoints {
+      text += "  provider.yaml: \(Self.list(before.endpoints)) → \(Self.list(after.endpoints))\n"
+    } else {
+      text += "  provider.yaml: unchanged\n"
+    }
+    if !before.quorumHeld {
+      text += "  The quorum is lost already"
+      text += after.quorumHeld ? ".\n" : ": nothing can be decided until enough voters are back.\n"
+    } else if losesQuorum {
+      let isBack = after.quorumHeld && meanwhile?.quorumHeld == false
+      text += "  This would cost the quorum\(isBack ? " while it lasts" : " or the last copy").\n"
+    }
+    return text
+  }
+
+  private static func list(_ values: [String]) -> String {
+    values.isEmpty ? "none" : values.joined(separator: " ")
+  }
+
+  package var document: Document {
+    func scene(_ scene: ClusterSummary) -> Document {
+      .object([
+        ("highAvailability", .bool(scene.isHighlyAvailable)), ("canLose", .number(scene.canLose)),
+        ("quorumHeld", .bool(scene.quorumHeld)), ("summary", .text(scene.sentence)),
+        ("voters", .texts(scene.voters)), ("standbys", .texts(scene.standbys)),
+        ("endpoints", .texts(scene.endpoints)),
+      ])
+    }
+    return .answer([
+      ("supposed", .text(changeText)), ("basis", .text(basis)), ("before", scene(before)),
+      ("meanwhile", meanwhile.map(scene) ?? .null), ("after", scene(after)),
+      ("steps", .texts(steps)), ("leader", .text(leaderMoves)),
+      (
+        "refusals",
+        .list(
+          refusals.map {
+            .object([("code", .text($0.code)), ("message", .text($0.message))])
+          })
+      ),
+      ("losesQuorum", .bool(losesQuorum)),
+    ])
+  }
+}
+
+extension WhatIfChange {
+  var words: String {
+    switch self {
+    case .remove(let name), .removeNode(let name, false, _): "\(name) is removed"
+    case .removeNode(let name, true, _): "\(name) is removed by force"
+    case .leave(let name): "\(name) leaves"
+    case .promote(let name): "\(name) becomes a control-plane node"
+    case .demote(let name): "\(name) becomes a worker"
+    case .fail(let names):
+      "\(Membership.joinedList(names, "and")) \(names.count == 1 ? "fails" : "fail")"
+    case .reboot(let names):
+      "\(Membership.joinedList(names, "and")) \(names.count == 1 ? "is" : "are") away and "
+        + (names.count == 1 ? "comes back" : "come back")
+    case .join(let count, let role): "\(counted(count, "\(role.name) node")) join"
+    case .loseZone(let zone): "the failure domain \(zone) is lost"
+    case .policy(let change): "the policy says \(change.words)"
+    }
+  }
+}
+
+extension PolicyChanged {
+  /// Creates a change of one setting as `muster policy` names it, with times in milliseconds; nil
+  /// if the name or the value is invalid.
+  fileprivate init?(_ setting: String, _ value: String) {
+    self.init()
+    switch (setting, UInt32(value), value) {
+    case ("voters", let count?, _): voters = count
+    case ("standbys", let count?, _): standbys = count
+    case ("suspect-after", let time?, _): suspectAfter = time
+    case ("recover-after", let time?, _): recoverAfter = time
+    case ("datastore-limit", _, _):
+      guard let size = SizeText.mebibytes(value) else { return nil }
+      datastoreLimit = size
+    case ("spread", _, "on"): spread = true
+    case ("spread", _, "off"): spread = false
+    default: return nil
+    }
+  }
+
+  fileprivate var words: String {
+    [
+      voters.map { "voters \($0)" }, standbys.map { "standbys \($0)" },
+      suspectAfter.map { "suspect-after \($0) ms" }, recoverAfter.map { "recover-after \($0) ms" },
+      spread.map { "spread \($0 ? "on" : "off")" },
+      datastoreLimit.map { "datastore-limit \(SizeText.of(mebibytes: $0))" },
+    ].compactMap { $0 }.joined(separator: ", ")
+  }
+}
+
+extension Refusal {
+  /// Whether the refused command would cost the quorum or the last copy of the log.
+  fileprivate var preventsLoss: Bool {
+    switch self {
+    case .quorumLoss, .lastControlPlane, .noSuccessor: true
+    default: false
+    }
+  }
+}
+
+extension Cluster {
+  fileprivate func nodesNamed(_ names: [String]) throws(HistoryQueryError) -> [Member] {
+    var members: [Member] = []
+    for name in names { members.append(try nodeNamed(name)) }
+    return members
+  }
+
+  fileprivate func nodeNamed(_ name: String) throws(HistoryQueryError) -> Member {
+    if let member = node(matching: name) { return member }
+    throw HistoryQueryError(
+      "the cluster has no node \(quoted(name)); there are: "
+        + abbreviatedList(nodes.map(\.name), near: name), .refused)
+  }
+}

@@ -1,0 +1,214 @@
+// The promises to users of earlier releases: the program opens their data directories, backups and
+// exports, and their scripts find every command, option, key, route, metric, variable and file that
+// they rely on.
+
+import Foundation
+import Testing
+
+extension Program {
+  @Suite("Earlier releases")
+  struct ReleaseTests {
+    private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
+      .deletingLastPathComponent()
+      .deletingLastPathComponent().deletingLastPathComponent()
+    private static let fixtures = root.appending(path: "Fixtures/releases")
+    /// The releases that `tools/record-release` recorded.
+    static let releases =
+      ((try? FileManager.default.contentsOfDirectory(atPath: fixtures.path)) ?? [])
+      .filter { !$0.hasSuffix(".txt") }.sorted()
+    /// The releases that have a datastore, arbiters and backups.
+    static let releasesWithDatastore = releases.filter { $0 != "0.1.0" }
+
+    /// The addresses that `tools/record-release` gives to the nodes.
+    private static let addresses = [
+      "n1": "127.60.0.1", "n2": "127.60.0.2", "n3": "127.60.0.3", "n4": "127.60.0.4",
+      "n5": "127.60.0.5", "w1": "127.60.0.6",
+    ]
+
+    @Test(
+      "A release's cluster starts whole and highly available, and keeps its interface",
+      arguments: releases)
+    func recordedCluster(release: String) async throws {
+      try await withSandbox { sandbox in
+        let folder = Self.fixtures.appending(path: release)
+        for (name, address) in Self.addresses.sorted(by: { $0.key < $1.key }) {
+          let archive = folder.appending(path: "\(name).tar.gz").path
+          let tar = try await Tool(
+            "tar", ["-xzpf", archive, "-C", sandbox.folder.path], sandbox.folder
+          ).result()
+          try #require(tar.code == 0, "\(tar)")
+          try sandbox.addNode(name, (address, [])).launch()
+        }
+        let nodes = Dictionary(uniqueKeysWithValues: sandbox.nodes.map { ($0.name, $0) })
+        let node = try #require(nodes["n1"])
+        try await eventually("all nodes of release \(release) are there") {
+          guard try await node.run("status", "--wait-ready", "--timeout", "1s").code == 0 else {
+            return false
+          }
+          let status = try await node.status()
+          return status.highAvailability && status.nodes.count == Self.addresses.count
+            && status.nodes.allSatisfy { $0.status.hasPrefix("Ready") }
+        }
+        try await checkState(node, nodes)
+        try await checkInterface(release, sandbox, nodes)
+        guard Self.releasesWithDatastore.contains(release) else { return }
+        try await checkArbiter(nodes)
+        try await checkDatastore(try Recording(folder), nodes)
+      }
+    }
+
+    @Test("A release's backup restores its objects and history", arguments: releasesWithDatastore)
+    func backup(release: String) async throws {
+      let recording = try Recording(Self.fixtures.appending(path: release))
+      try await withSandbox { sandbox in
+        let node = sandbox.addNode("n1")
+        let key = try String(contentsOfFile: recording.path("backup.key"), encoding: .utf8)
+        try await node.succeed(
+          "restore", recording.path("cluster.backup"), "--key-file", "-", "--address", node.address,
+          input: key)
+        try await node.start()
+        let restored = try await node.objects()
+        #expect(restored.objects == recording.objects && restored.revision > recording.revision)
+        // The event of the backup is not in the backup.
+        let taken = try #require(recording.events.firstIndex { $0.type == "backup.taken" })
+        let events = try await node.events()
+        #expect(events.map(\.hash).starts(with: recording.events[..<taken].map(\.hash)))
+        try await node.succeed("verify")
+      }
+    }
+
+    @Test("A release's exports are read and imported whole", arguments: releasesWithDatastore)
+    func exports(release: String) async throws {
+      let recording = try Recording(Self.fixtures.appending(path: release))
+      try await withSandbox { sandbox in
+        let (node, history) = (sandbox.addNode("m1"), recording.path("history.muster"))
+        let hashes = recording.events.map(\.hash)
+        try await node.succeed("verify", "--file", history)
+        let read = try await node.succeed("events", "--file", history, "-o", "json")
+        #expect(try Recording.events(in: read).map(\.hash) == hashes)
+
+        try await node.succeed(
+          "import", history, "--seed", "--name", node.name, "--address", node.address)
+        try await node.start()
+        let imported = try await node.events().prefix { $0.type != "cluster.imported" }
+        #expect(imported.map(\.hash) == hashes)
+        try await node.succeed("datastore", "import", recording.path("objects.export"))
+        let loaded = try await node.objects()
+        #expect(loaded.objects == recording.objects && loaded.revision >= recording.revision)
+      }
+    }
+
+    /// Checks that n3 is still an arbiter: it votes, and is no API server.
+    private func checkArbiter(_ nodes: [String: Node]) async throws {
+      let (node, arbiter) = (try #require(nodes["n1"]), try #require(nodes["n3"]))
+      #expect(try await node.status().masters.contains("\(arbiter.address):19001"))
+      #expect(try await arbiter.run("kubernetes", "status").err.contains("n3 is an arbiter"))
+      let servers = try await node.succeed("provider")
+      #expect(servers.contains("\(node.address):") && !servers.contains("\(arbiter.address):"))
+    }
+
+    /// Checks that every control-plane node has the recorded objects, and gets a new one.
+    private func checkDatastore(_ recording: Recording, _ nodes: [String: Node]) async throws {
+      let controlPlane = try ["n1", "n2", "n3", "n4"].map { try #require(nodes[$0]) }
+      for node in controlPlane {
+        let stored = try await node.objects()
+        #expect(stored.objects == recording.objects, "on \(node.name)")
+        #expect(stored.revision == recording.revision, "on \(node.name)")
+      }
+      try await controlPlane[1].putObject("/written", "after the upgrade")
+      for node in controlPlane {
+        let last = try await node.objects().objects.last
+        #expect(last?.key == Data("/written".utf8), "on \(node.name)")
+        #expect(last?.modRevision == recording.revision + 1, "on \(node.name)")
+      }
+    }
+
+    /// Checks what `tools/record-release` did to the cluster.
+    private func checkState(_ node: Node, _ nodes: [String: Node]) async throws {
+      let status = try await node.status()
+      #expect(status.masters.count == 3 && status.nodes.count == Self.addresses.count)
+      let roles = Dictionary(uniqueKeysWithValues: status.nodes.map { ($0.name, $0.role) })
+      #expect(roles["n4"] == "control-plane" && roles["n5"] == "worker" && roles["w1"] == "worker")
+      #expect(status.nodes.first { $0.name == "n4" }?.state == "maintenance")
+      let policy = try await node.succeed("policy")
+      #expect(policy.contains("20s"), "\(policy)")
+      let tokens = try await node.succeed("token", "list")
+      #expect(tokens.contains("active"), "\(tokens)")
+      try await node.succeed("verify", "--cluster")
+      try await node.succeed("maintenance", "exit", "n4")
+      let (worker, demoted) = (try #require(nodes["w1"]), try #require(nodes["n5"]))
+      #expect(try await worker.succeed("nodes").contains("n5"))
+      #expect(try await demoted.succeed("nodes").contains("w1"))
+    }
+
+    private func checkInterface(
+      _ release: String, _ sandbox: Sandbox, _ nodes: [String: Node]
+    ) async throws {
+      let interface = try await PublicInterface(of: nodes, source: Self.root)
+      let promised = Self.fixtures.appending(path: release).appending(path: "interface.txt")
+      let added = Self.fixtures.appending(path: "additions.txt")
+      if ProcessInfo.processInfo.environment["RECORD_INTERFACE"] == release {
+        try (interface.sorted.joined(separator: "\n") + "\n").write(
+          to: promised, atomically: true, encoding: .utf8)
+      }
+      let released = Set(try Self.lines(promised))
+      let missing = released.subtracting(interface.lines).sorted()
+      #expect(missing.isEmpty, "scripts written for release \(release) rely on these")
+      // This release's cluster also shows what later releases added. conditional.txt has the names
+      // that a release shows only with options or after events that its cluster lacks.
+      let allReleased = try Self.releases.flatMap { release in
+        ["interface.txt", "conditional.txt"].map {
+          Self.fixtures.appending(path: "\(release)/\($0)")
+        }
+      }.filter { FileManager.default.fileExists(atPath: $0.path) }.flatMap(Self.lines)
+      let new = interface.lines.subtracting(allReleased)
+      if ProcessInfo.processInfo.environment["UPDATE_GOLDEN"] != nil {
+        let all = new.union((try? Self.lines(added)) ?? []).subtracting(allReleased).sorted()
+        try all.map { $0 + "\n" }.joined().write(to: added, atomically: true, encoding: .utf8)
+      }
+      let unknown = new.subtracting(try Self.lines(added)).sorted()
+      #expect(
+        unknown.isEmpty,
+        "add these to \(added.lastPathComponent), if they may stay for good (UPDATE_GOLDEN=1)")
+    }
+
+    private static func lines(_ file: URL) throws -> [String] {
+      try String(contentsOf: file, encoding: .utf8).split(separator: "\n").map(String.init)
+    }
+  }
+}
+
+/// A release's own account of its recorded cluster.
+private struct Recording {
+  /// What `etcdctl get --write-out json` prints.
+  private struct RangeAnswer: Decodable {
+    struct Header: Decodable { var revision: UInt64 }
+    var header: Header
+    var kvs: [StoredObject]
+  }
+
+  private let folder: URL
+  let objects: [StoredObject]
+  let revision: UInt64
+  /// The events of the exported history.
+  let events: [EventAnswer]
+
+  init(_ folder: URL) throws {
+    self.folder = folder
+    let decoder = JSONDecoder()
+    decoder.keyDecodingStrategy = .convertFromSnakeCase
+    let answer = try decoder.decode(
+      RangeAnswer.self, from: Data(contentsOf: folder.appending(path: "objects.json")))
+    (objects, revision) = (answer.kvs, answer.header.revision)
+    events = try Self.events(
+      in: String(contentsOf: folder.appending(path: "history.jsonl"), encoding: .utf8))
+  }
+
+  func path(_ file: String) -> String { folder.appending(path: file).path }
+
+  static func events(in lines: String) throws -> [EventAnswer] {
+    try lines.split(separator: "\n").map {
+      try JSONDecoder().decode(EventAnswer.self, from: Data($0.utf8))
+    }
+  }
+}

@@ -1,0 +1,79 @@
+/// The targets as `Package.swift` lists them, and the exceptions to the rules. A commit that needs
+/// more must change a table, where reviewers see it.
+enum Architecture {
+  struct Target {
+    let layer: String
+    let name: String
+    let uses: Set<String>
+  }
+
+  /// The targets of Sources/, in the order of the manifest.
+  static let targets: [Target] = {
+    let manifest = PackageFiles.file("Package.swift")?.lines.map(\.text).joined() ?? ""
+    return manifest.matches(of: /"Sources\/(\w+)\/([\w-]+)"(?:,\s*\[([^\]]*)\])?/).map { match in
+      let uses = (match.3 ?? "").matches(of: /"([^"]+)"/).map { String($0.1) }
+      return Target(layer: String(match.1), name: String(match.2), uses: Set(uses))
+    }
+  }()
+
+  /// The layers that have no I/O, so that they import no module of the system.
+  static let pureLayers: Set<String> = ["Core", "Simulation"]
+
+  static let allowedImports: [String: Set<String>] = Dictionary(
+    uniqueKeysWithValues: targets.map { target in
+      // Schema needs Foundation only for `Data`, which generated code uses.
+      let isPure = pureLayers.contains(target.layer) && target.name != "Schema"
+      let system = isPure ? [] : ["Dispatch", "Foundation", "FoundationEssentials", "Glibc"]
+      return (target.name, target.uses.union(system + ["Synchronization"]))
+    })
+
+  /// Modules that only one file may import.
+  static let onlyImporters = ["Agent": "Sources/Programs/muster/AgentCommand.swift"]
+
+  /// The targets that may read clocks and random numbers; the others get them from their callers.
+  /// The two programs only measure how long a person waits.
+  static let impureTargets: Set<String> = [
+    "Platform", "NodeFiles", "NodeOptions", "AgentAPI", "WorkerProxy", "Hooks", "Components",
+    "NodeRuntime",
+    "NodeCommands", "AgentServer", "Agent", "Doctor", "Backup", "Simulator", "muster", "muster-sim",
+  ]
+
+  /// The targets that other packages can use. Only they have public declarations.
+  static let libraries: Set<String> = ["Raft"]
+
+  /// The targets that wrap C libraries, and the modules that they wrap.
+  static let wrappers: [String: String] = ["LMDB": "CLMDB", "YAML": "CYAML"]
+
+  /// The other files that may use pointers, and why they must.
+  static let pointerFiles: [String: String] = [
+    "Sources/Storage/EventLog/ChainHash.swift": "hashes millions of entries without copying them",
+    "Sources/Storage/EventLog/LogWriter.swift": "starts a thread: pthread_create takes a pointer",
+    "Sources/Core/Datastore/Bytes.swift": "compares and copies keys and values in one piece",
+    "Sources/Storage/DatastoreStorage/Checksum.swift": "checks megabytes, eight bytes at a time",
+    "Sources/Storage/DatastoreStorage/RecordFolders.swift":
+      "files need system calls, which take pointers",
+    "Sources/Storage/DatastoreStorage/RequestLog+Restore.swift":
+      "files need system calls, which take pointers",
+    "Sources/Platform/Platform/ServiceNotification.swift": "sockaddr_un has no other initialiser",
+    "Sources/Network/Certificates/KubernetesAuthority+Derived.swift":
+      "a key's bytes are only lent through a pointer",
+    "Sources/Platform/Platform/FileSystem.swift": "write(2) takes a pointer",
+    "Sources/Network/Proxy/Socket.swift": "the proxy's system calls take pointers",
+    "Sources/Network/Proxy/ProxyReactor+Bytes.swift":
+      "bytes between two sockets pass through one buffer, without a copy to an array",
+    "Sources/Network/Proxy/ProxyReactor+Sessions.swift": "uses that buffer for the first bytes",
+    "Sources/Network/Proxy/ProxySession.swift": "keeps the bytes that a socket did not accept",
+    "Sources/Platform/Platform/LogOutput.swift":
+      "writes a line to standard error in one system call",
+    "Sources/Agent/Agent/Daemon/Daemon+AddressChange.swift":
+      "passes a program's arguments as pointers",
+    "Sources/Node/NodeOptions/ThisMachine.swift": "asks a socket for the default route's address",
+    "Sources/Agent/Agent/HTTP/PendingConnections.swift":
+      "only a pointer leads to the descriptor of a connection",
+    "Sources/Node/NodeFiles/DataDirectory.swift":
+      "locks and durable files need system calls, which take pointers",
+  ]
+
+  /// The files that may have 500 lines instead of 400, and why they are not split.
+  static let longFiles: [String: String] = [:]
+}

@@ -1,0 +1,195 @@
+// The rules for source files. Each is a function that returns a file's violations.
+
+/// A line that violates a rule.
+struct RuleViolation: CustomStringConvertible {
+  let path: String
+  let line: Int
+  let message: String
+
+  init(_ file: SourceFile, _ line: Int, _ rule: String) {
+    path = file.path
+    self.line = line
+    self.message = rule
+  }
+
+  var description: String { "\(path):\(line): \(message)" }
+}
+
+enum SourceRules {
+  static func imports(_ file: SourceFile) -> [RuleViolation] {
+    let modules = file.lines.compactMap { line in
+      importedModule(line.code).map { (line: line.number, module: $0) }
+    }
+    guard let target = file.target else {
+      return modules.filter { Architecture.wrappers.values.contains($0.module) }.map {
+        RuleViolation(file, $0.line, "only its wrapper imports \($0.module)")
+      }
+    }
+    guard let allowed = Architecture.allowedImports[target] else {
+      return [RuleViolation(file, 1, "the target \(target) is not in Package.swift")]
+    }
+    return modules.filter { !allowed.contains($0.module) }.map {
+      RuleViolation(file, $0.line, "\(target) may not import \($0.module)")
+    }
+  }
+
+  private static func importedModule(_ code: String) -> String? {
+    guard code.contains("import ") else { return nil }
+    var words = code.split(separator: " ")[...]
+    let modifiers: Set<Substring> = [
+      "package", "public", "internal", "fileprivate", "private", "@preconcurrency",
+    ]
+    while let word = words.first, modifiers.contains(word) || word.hasPrefix("@") {
+      words.removeFirst()
+    }
+    guard words.popFirst() == "import" else { return nil }
+    let kinds: Set<Substring> = ["struct", "class", "enum", "protocol", "func", "var", "typealias"]
+    if let kind = words.first, kinds.contains(kind) { words.removeFirst() }
+    return words.first.map { String($0.prefix { $0 != "." }) }
+  }
+
+  static func clocksAndRandomness(_ file: SourceFile) -> [RuleViolation] {
+    guard let target = file.target, !Architecture.impureTargets.contains(target) else { return [] }
+    let sources = [
+      "Date()", "Date.now", "ContinuousClock", "SuspendingClock", "DispatchTime", "NIODeadline.now",
+      "clock_gettime", "gettimeofday", "SystemRandomNumberGenerator", "UUID()", "getrandom",
+      "arc4random",
+    ]
+    // These use the system's random numbers unless a generator is passed.
+    let draws = [".random(", ".randomElement(", ".shuffled(", ".shuffle("]
+    return file.lines.flatMap { line in
+      (sources.filter { line.code.contains($0) }
+        + draws.filter { line.code.contains($0) && !line.code.contains("using:") })
+        .map { RuleViolation(file, line.number, "\($0): pass time and randomness to \(target)") }
+    }
+  }
+
+  static func escapes(_ file: SourceFile) -> [RuleViolation] {
+    let escapes = [
+      "@unchecked Sendable", "nonisolated(unsafe)", "try!", "as!", "fatalError(", "Task.detached",
+    ]
+    return file.lines.flatMap { line in
+      escapes.filter { contains(line.code, word: $0) && line.comment.count < 8 }
+        .map {
+          RuleViolation(file, line.number, "\($0) needs a comment with the reason on its line")
+        }
+    }
+  }
+
+  static func pointers(_ file: SourceFile) -> [RuleViolation] {
+    guard let target = file.target, Architecture.wrappers[target] == nil,
+      Architecture.pointerFiles[file.path] == nil
+    else {
+      return []
+    }
+    return file.lines.filter {
+      ["Unsafe", "unsafe", "OpaquePointer", "Unmanaged", "withExtendedLifetime"]
+        .contains(where: $0.code.contains) && !$0.code.contains("nonisolated(unsafe)")
+    }.map {
+      RuleViolation(
+        file, $0.number,
+        "only \(Architecture.wrappers.keys.sorted()) and Architecture.pointerFiles may use pointers"
+      )
+    }
+  }
+
+  static func access(_ file: SourceFile) -> [RuleViolation] {
+    guard let target = file.target, !Architecture.libraries.contains(target) else { return [] }
+    return file.lines.filter { line in
+      let words = line.code.split(separator: " ")
+      return words.contains("public") || words.starts(with: ["open", "class"])
+    }.map {
+      RuleViolation(file, $0.number, "targets share declarations by package access, not public")
+    }
+  }
+
+  static func lengths(_ file: SourceFile) -> [RuleViolation] {
+    var findings = file.lines.filter { $0.text.count > 100 }.map {
+      RuleViolation(file, $0.number, "\($0.text.count) columns, 100 is the limit")
+    }
+    let limit = Architecture.longFiles[file.path] == nil ? 400 : 500
+    if file.lines.count > limit {
+      findings.append(
+        RuleViolation(file, limit + 1, "\(file.lines.count) lines, \(limit) is the limit"))
+    }
+    findings += functions(in: file).filter { $0.count > 70 }.map {
+      RuleViolation(file, $0.lowerBound, "a function of \($0.count) lines, 70 is the limit")
+    }
+    return findings
+  }
+
+  /// Returns the line numbers of each function that has a body.
+  static func functions(in file: SourceFile) -> [ClosedRange<Int>] {
+    file.lines.indices.compactMap { start in
+      let words = file.lines[start].code.split { !$0.isLetter && $0 != "." && $0 != "?" }
+      guard words.contains(where: { ["func", "init", "init?", "deinit"].contains($0) }) else {
+        return nil
+      }
+      return end(of: start, in: file.lines).map { file.lines[start].number...$0 }
+    }
+  }
+
+  /// Returns the last line of the function declared at `start`; nil if it has no body.
+  private static func end(of start: Int, in lines: [SourceFile.Line]) -> Int? {
+    var (parentheses, braces) = (0, 0)
+    for line in lines[start...] {
+      let code = line.code.drop { $0 == " " }
+      if line.number > lines[start].number, parentheses == 0, braces == 0,
+        !["->", "where", "throws", "async", "{"].contains(where: code.hasPrefix)
+      {
+        return nil  // The next declaration begins, so this is a protocol requirement.
+      }
+      for character in code {
+        switch character {
+        case "(" where braces == 0: parentheses += 1
+        case ")" where braces == 0: parentheses -= 1
+        case "{" where parentheses == 0: braces += 1
+        case "}" where parentheses == 0:
+          braces -= 1
+          // A negative count closes the protocol of which this is the last requirement.
+          if braces <= 0 { return braces == 0 ? line.number : nil }
+        default: break
+        }
+      }
+    }
+    return nil
+  }
+
+  static func names(_ file: SourceFile) -> [RuleViolation] {
+    let kinds: Set<Substring> = ["struct", "class", "enum", "actor", "protocol", "typealias"]
+    let empty = ["Manager", "Helper", "Helpers", "Util", "Utils", "Utility", "Utilities", "Impl"]
+    return file.lines.flatMap { line in
+      let words = line.code.split { !$0.isLetter && !$0.isNumber && $0 != "_" }
+      return zip(words, words.dropFirst())
+        .filter { kinds.contains($0) && !Set(empty).isDisjoint(with: parts(of: $1)) }
+        .map { RuleViolation(file, line.number, "\($1): choose a name that says what it does") }
+    }
+  }
+
+  static func leftovers(_ file: SourceFile) -> [RuleViolation] {
+    // Concatenated, so that this file does not violate the rule.
+    let marks = ["TO" + "DO", "FIX" + "ME", "XX" + "X"]
+    return file.lines.flatMap { line in
+      marks.filter { contains(line.text, word: $0) }
+        .map { RuleViolation(file, line.number, "\($0): finish it, or leave it out") }
+    }
+  }
+
+  /// Splits a name in camel case: `NodeManager` becomes `Node` and `Manager`.
+  private static func parts(of name: Substring) -> [String] {
+    name.reduce(into: [String]()) { parts, character in
+      if character.isUppercase || parts.isEmpty { parts.append("") }
+      parts[parts.count - 1].append(character)
+    }
+  }
+
+  /// Returns whether `text` contains `word` as a whole word.
+  private static func contains(_ text: String, word: String) -> Bool {
+    guard text.contains(word) else { return false }
+    return text.ranges(of: word).contains { range in
+      let before = text[..<range.lowerBound].last
+      let after = text[range.upperBound...].first
+      return before?.isLetter != true && (word.last?.isLetter == false || after?.isLetter != true)
+    }
+  }
+}

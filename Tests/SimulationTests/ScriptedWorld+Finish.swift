@@ -1,9 +1,0 @@
-import Simulator
-import Testing
-
-extension ScriptedWorld {
-  /// Ends all faults, and expects that no invariant was or is broken.
-  func finish() {
-    #expect(throws: Never.self) { try healAndSettle() }
-  }
-}

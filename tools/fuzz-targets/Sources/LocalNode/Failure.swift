@@ -1,1 +1,0 @@
-../../../../Sources/LocalNode/Failure.swift
