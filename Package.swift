@@ -60,44 +60,68 @@ func tests(_ path: String, _ uses: [String] = [], exclude: [String] = []) -> Tar
 }
 
 let layers: [Target] = [
-  // Core: values and rules, without I/O, clocks or randomness.
+  // MARK: Core: values and rules, without I/O, clocks or randomness.
+
+  // Orders opaque payloads. Never knows a clock, a disk or a socket. A library for other packages,
+  // so its public declarations follow semantic versioning.
   library("Sources/Core/Raft"),
+  // The rules: `Cluster.decide` and `evolve`, `RolePolicy`, `FaultTolerance`. Never knows Raft or
+  // views.
   library("Sources/Core/Membership", ["HashTreeCollections"]),
+  // Views of a state, like `HighAvailability`. Never knows a log.
   library("Sources/Core/Projections", ["Membership"]),
+  // Values to bytes and back. Never knows the rules.
   library("Sources/Core/Schema", ["Membership", "Raft", "SwiftProtobuf"], exclude: ["Protos"]),
+  // The objects of Kubernetes as a `Store`. Never knows Raft or a disk, only `DurableRecords`.
   library("Sources/Core/Datastore"),
+  // A node as a value (`Replica`, `DatastoreReplica`), the same in production and in the simulator.
   library(
     "Sources/Core/Replication",
     ["Datastore", "Membership", "Projections", "Raft", "Schema", "DequeModule"]),
+  // Histograms, and pages for Prometheus. Never knows what is measured.
   library("Sources/Core/Monitoring"),
 
-  // Platform: the operating system, and C libraries made safe.
+  // MARK: Platform: the operating system, and C libraries made safe.
+
+  // System calls and instructions that Swift lacks.
   .target(name: "CLinux", path: "Sources/Platform/CLinux"),
   .systemLibrary(name: "CLMDB", path: "Sources/Platform/CLMDB", providers: [.apt(["liblmdb-dev"])]),
   .systemLibrary(name: "CYAML", path: "Sources/Platform/CYAML", providers: [.apt(["libyaml-dev"])]),
+  // Never knows what the bytes mean.
   library("Sources/Platform/LMDB", ["CLMDB"]),
+  // Files that people edit. Yams would bring 45 MB of ICU.
   library("Sources/Platform/YAML", ["CYAML"]),
+  // Files, processes, clocks, random numbers, `Failure`, and services.
   library(
     "Sources/Platform/Platform",
     ["CLinux", "Membership", "Logging", "NIOCore", "NIOPosix", "UnixSignals"]),
 
-  // Storage: logs and records on disk, and questions about them.
+  // MARK: Storage: logs and records on disk, and questions about them.
+
+  // Entries, votes, hashes and checkpoints. Never knows what a payload means.
   library("Sources/Storage/EventLog", ["LMDB", "Platform", "Raft", "Crypto"]),
+  // `RequestLog` and `RecordStore`. Never knows what a request does.
   library(
     "Sources/Storage/DatastoreStorage",
     ["CLinux", "Datastore", "LMDB", "Platform", "Raft", "DequeModule"]),
+  // Answers about any moment of a `HistorySource`. Never has a clock or a rule of its own.
   library(
     "Sources/Storage/History",
     ["EventLog", "Membership", "Projections", "Raft", "Schema", "Crypto"],
     embed: ["Page/timeline.html", "Page/timeline.css", "Page/timeline.js"]),
 
-  // Network: keys, TLS, links between nodes, a TCP proxy and etcd's API.
+  // MARK: Network: keys, TLS, links between nodes, a TCP proxy and etcd's API.
+
+  // A node's key, and the Kubernetes CA.
   library("Sources/Network/Certificates", ["Platform", "Crypto", "SwiftASN1", "X509"]),
+  // TLS with pinned keys, and `PeerLinks`. Never knows Raft or Membership.
   library(
     "Sources/Network/Transport",
     ["Certificates", "Crypto", "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS"]),
+  // `TCPProxy`, on epoll.
   library(
     "Sources/Network/Proxy", ["CLinux", "Transport", "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS"]),
+  // etcd's gRPC calls and HTTP pages. Never knows Raft, only an `EtcdBackend`.
   library(
     "Sources/Network/EtcdAPI",
     [
@@ -105,32 +129,47 @@ let layers: [Target] = [
       "NIOSSL",
     ]),
 
-  // Node: what the agent and the commands know of a node.
+  // MARK: Node: what the agent and the commands know of a node.
+
+  // The data directory. Never knows a running replica.
   library(
     "Sources/Node/NodeFiles",
     [
       "CLinux", "Certificates", "DatastoreStorage", "EventLog", "Membership", "Platform", "Raft",
-      "Transport", "HummingbirdTLS", "NIOCore", "NIOSSL",
+      "Transport", "HummingbirdTLS", "NIOCore",
     ]),
+  // Flags, environment and agent.yaml, as `Settings`.
   library(
     "Sources/Node/NodeOptions",
     [
-      "EventLog", "History", "LMDB", "Membership", "NodeFiles", "Platform", "Projections", "YAML",
+      "EventLog", "History", "Membership", "NodeFiles", "Platform", "Projections", "YAML",
       "Logging", "NIOCore",
     ]),
+  // The routes (`API`), their types, and the clients.
   library(
     "Sources/Node/AgentAPI",
     [
       "Certificates", "EventLog", "History", "Membership", "NodeFiles", "NodeOptions", "Platform",
-      "Projections", "Schema", "Transport", "YAML", "AsyncHTTPClient", "NIOCore",
+      "Projections", "Schema", "Transport", "YAML", "AsyncHTTPClient", "Crypto", "NIOCore",
       "NIOFoundationEssentialsCompat", "NIOHTTP1",
     ]),
+  // What commands print, from a live state or from history.
+  library(
+    "Sources/Node/Reports",
+    [
+      "AgentAPI", "EventLog", "History", "Membership", "NodeFiles", "Platform", "Projections",
+      "Schema",
+    ]),
+  // Runs a `DatastoreReplica` with its threads and files. Never knows the membership, only a
+  // `DatastoreHost`.
   library(
     "Sources/Node/DatastoreNode",
     [
       "Datastore", "DatastoreStorage", "EtcdAPI", "Monitoring", "Raft", "Replication", "Logging",
       "NIOCore", "NIOPosix",
     ]),
+  // An operator's programs, and files for joining nodes. Never knows the agent, only a
+  // `HookLogSource`.
   library(
     "Sources/Node/Hooks",
     [
@@ -138,7 +177,9 @@ let layers: [Target] = [
       "Platform", "Projections", "Crypto", "Logging", "NIOPosix",
     ]),
 
-  // Kubernetes: running it, reaching it, and looking like it.
+  // MARK: Kubernetes: running it, reaching it, and looking like it.
+
+  // A worker's list of API servers, and provider.yaml. Never knows the log.
   library(
     "Sources/Kubernetes/WorkerProxy",
     [
@@ -146,6 +187,8 @@ let layers: [Target] = [
       "Transport", "YAML", "AsyncHTTPClient", "Logging", "NIOCore", "NIOFoundationEssentialsCompat",
       "NIOHTTP1", "NIOPosix", "NIOSSL", "UnixSignals",
     ]),
+  // Runs the programs of Kubernetes (`Supervisor`), and keeps its Nodes in line with the members.
+  // Never knows the log or the datastore, only a `ComponentHost`.
   library(
     "Sources/Kubernetes/Components",
     [
@@ -153,58 +196,114 @@ let layers: [Target] = [
       "Projections", "Proxy", "Transport", "YAML", "AsyncHTTPClient", "Crypto", "Logging",
       "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
     ]),
+  // Shows a state as objects of Kubernetes. Never knows a connection.
   library("Sources/Kubernetes/KubernetesAPI", ["History", "Membership", "Projections"]),
+  // The messages of MicroK8s's client. Never knows who may join.
   library("Sources/Kubernetes/MicroK8s", ["History", "Membership"]),
 
-  // Agent: the process that runs a node.
+  // MARK: Agent: the process that runs a node.
+
+  // `NodeChange`, its plans and their runner; repair and restore of a stopped node.
+  library(
+    "Sources/Agent/NodeChanges",
+    [
+      "AgentAPI", "Certificates", "Datastore", "DatastoreNode", "EventLog", "History", "Hooks",
+      "Membership", "NodeFiles", "NodeOptions", "Platform", "Projections", "Raft", "Replication",
+      "Reports", "Schema", "WorkerProxy", "Crypto", "Logging", "NIOPosix",
+    ]),
+  // A running `ControlPlane` or `WorkerNode`, and `RunningNode`, which says which it is.
+  library(
+    "Sources/Agent/NodeRuntime",
+    [
+      "AgentAPI", "Certificates", "Components", "Datastore", "DatastoreNode", "DatastoreStorage",
+      "EtcdAPI", "EventLog", "History", "Hooks", "Membership", "Monitoring", "NodeChanges",
+      "NodeFiles", "NodeOptions", "Platform", "Projections", "Proxy", "Raft", "Replication",
+      "Reports", "Schema", "Transport", "WorkerProxy", "Logging", "NIOCore", "NIOPosix", "NIOSSL",
+    ]),
+  // One type for each command, like `Leaving`. Never decides who should vote: it asks the rules.
+  library(
+    "Sources/Agent/NodeCommands",
+    [
+      "AgentAPI", "Certificates", "Components", "DatastoreNode", "EventLog", "History", "Hooks",
+      "Membership", "MicroK8s", "Monitoring", "NodeChanges", "NodeFiles", "NodeOptions",
+      "NodeRuntime", "Platform", "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema",
+      "Transport", "WorkerProxy", "Logging", "NIOCore", "NIOPosix",
+    ]),
+  // The handlers of the routes, and the read-only Kubernetes API.
+  library(
+    "Sources/Agent/AgentServer",
+    [
+      "AgentAPI", "Certificates", "Components", "DatastoreNode", "EventLog", "History", "Hooks",
+      "KubernetesAPI", "Membership", "MicroK8s", "Monitoring", "NodeCommands", "NodeFiles",
+      "NodeOptions", "NodeRuntime", "Platform", "Projections", "Proxy", "Replication", "Reports",
+      "Schema", "Transport", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore",
+      "HummingbirdTLS", "Logging", "NIOCore", "NIOHTTP1", "NIOHTTPTypes", "NIOPosix", "NIOSSL",
+      "ServiceLifecycle",
+    ]),
+  // The jobs in the background, and `Services`, which lists them.
+  library(
+    "Sources/Agent/NodeServices",
+    [
+      "AgentAPI", "Certificates", "Components", "Datastore", "EtcdAPI", "Hooks", "Membership",
+      "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "Platform", "Projections", "Proxy",
+      "Replication", "Schema", "Transport", "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore",
+      "NIOHTTP1", "NIOPosix", "NIOSSL",
+    ]),
+  // Options, signals and wiring. Only `muster agent` imports it.
   library(
     "Sources/Agent/Agent",
     [
-      "AgentAPI", "Certificates", "Components", "Datastore", "DatastoreNode", "DatastoreStorage",
-      "EtcdAPI", "EventLog", "History", "Hooks", "KubernetesAPI", "Membership", "MicroK8s",
-      "Monitoring", "NodeFiles", "NodeOptions", "Platform", "Projections", "Proxy", "Raft",
-      "Replication", "Schema", "Transport", "WorkerProxy", "YAML", "AsyncHTTPClient", "Crypto",
-      "HTTPTypes", "Hummingbird", "HummingbirdCore", "HummingbirdTLS", "Logging", "NIOCore",
-      "NIOFoundationEssentialsCompat", "NIOHTTP1", "NIOHTTPTypes", "NIOPosix", "NIOSSL",
-      "ServiceLifecycle", "UnixSignals",
+      "AgentAPI", "AgentServer", "Certificates", "Components", "EventLog", "History", "Hooks",
+      "Membership", "NodeChanges", "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime",
+      "NodeServices", "Platform", "WorkerProxy", "Logging", "UnixSignals",
     ]),
 
-  // Operations: what operators do beside the agent.
+  // MARK: Operations: what operators do beside the agent.
+
+  // Exports, loads and moves objects. A client like others, so it never knows the log or the disk.
   library(
     "Sources/Operations/DatastoreCopy",
     [
       "Datastore", "EtcdAPI", "Membership", "NodeFiles", "Platform", "Transport", "Crypto",
       "NIOSSL",
     ]),
+  // The exports and a node's files in one encrypted file. Never runs in the agent.
   library(
     "Sources/Operations/Backup",
     [
-      "Agent", "AgentAPI", "Certificates", "DatastoreCopy", "EventLog", "History", "Membership",
-      "NodeFiles", "NodeOptions", "Platform", "Crypto", "CryptoExtras",
+      "AgentAPI", "Certificates", "DatastoreCopy", "EventLog", "History", "Membership",
+      "NodeChanges", "NodeFiles", "NodeOptions", "Platform", "Reports", "Crypto", "CryptoExtras",
     ]),
+  // Gathers facts, changes nothing, and evaluates pure checks.
   library(
     "Sources/Operations/Doctor",
     [
       "AgentAPI", "Certificates", "EventLog", "History", "Hooks", "Membership", "NodeFiles",
       "NodeOptions", "Platform", "Projections", "Transport", "WorkerProxy", "YAML", "NIOCore",
-      "NIOHTTP1", "NIOPosix",
+      "NIOPosix",
     ]),
 
-  // Simulation: whole clusters as values, with faults drawn from a seed.
+  // MARK: Simulation: whole clusters as values, with faults drawn from a seed.
+
+  // Judges what clients saw.
   library("Sources/Simulation/Linearizability"),
+  // Runs replicas in a `World`, and checks `Invariants` after each step.
   library(
     "Sources/Simulation/Simulator",
     ["Datastore", "Linearizability", "Membership", "Projections", "Raft", "Replication", "Schema"]),
+  // Worlds that follow a script.
   library(
     "Sources/Simulation/Scenarios", ["Membership", "Raft", "Replication", "Schema", "Simulator"]),
 
-  // Programs: words in, words out.
+  // MARK: Programs: words in, words out.
+
+  // One file for each subcommand. Never knows a rule, and decides nothing.
   program(
     "Sources/Programs/muster",
     [
       "Agent", "AgentAPI", "Backup", "Components", "DatastoreCopy", "Doctor", "History",
-      "Membership", "NodeFiles", "NodeOptions", "Platform", "Projections", "WorkerProxy",
-      "ArgumentParser",
+      "Membership", "NodeChanges", "NodeFiles", "NodeOptions", "Platform", "Projections", "Reports",
+      "WorkerProxy", "ArgumentParser",
     ]),
   program("Sources/Programs/muster-sim", ["Raft", "Scenarios", "Simulator"]),
   // Without package access, it sees Raft as other packages do.
@@ -250,18 +349,37 @@ let laws: [Target] = [
     "Tests/Network/TransportTests",
     ["Certificates", "Platform", "Proxy", "Transport", "NIOCore", "NIOPosix", "NIOSSL", "X509"]),
   tests(
+    "Tests/Node/NodeTests",
+    [
+      "AgentAPI", "Certificates", "History", "Hooks", "Membership", "NodeFiles", "NodeOptions",
+      "Platform", "Schema",
+    ]),
+  tests(
+    "Tests/Kubernetes/KubernetesTests",
+    [
+      "AgentAPI", "Certificates", "History", "KubernetesAPI", "Membership", "MicroK8s",
+      "NodeCommands", "NodeFiles", "Platform", "Projections", "Proxy", "Transport", "WorkerProxy",
+      "NIOSSL",
+    ]),
+  tests(
     "Tests/Agent/AgentTests",
     [
-      "Agent", "AgentAPI", "Certificates", "Components", "Doctor", "EventLog", "History", "Hooks",
-      "KubernetesAPI", "Membership", "MicroK8s", "NodeFiles", "NodeOptions", "Platform",
-      "Projections", "Proxy", "Raft", "Replication", "Schema", "Transport", "WorkerProxy",
-      "Logging", "NIOSSL",
+      "AgentAPI", "AgentServer", "Certificates", "EventLog", "History", "Hooks", "Membership",
+      "NodeChanges", "NodeFiles", "NodeOptions", "NodeRuntime", "NodeServices", "Platform",
+      "Projections", "Raft", "Replication", "Reports", "Schema", "WorkerProxy", "Logging",
     ]),
   tests(
     "Tests/Operations/BackupTests",
     [
-      "Agent", "AgentAPI", "Backup", "Certificates", "Datastore", "DatastoreCopy", "Membership",
-      "NodeFiles", "NodeOptions", "Platform", "Projections", "Raft", "Crypto",
+      "AgentAPI", "Backup", "Certificates", "Datastore", "DatastoreCopy", "Membership",
+      "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "Platform", "Projections", "Raft",
+      "Crypto",
+    ]),
+  tests(
+    "Tests/Operations/DoctorTests",
+    [
+      "AgentAPI", "Certificates", "Components", "Doctor", "Hooks", "Membership", "NodeFiles",
+      "NodeOptions", "Platform", "Projections", "Reports", "WorkerProxy",
     ]),
   tests("Tests/Simulation/DatastoreTests", ["Datastore", "Raft", "Replication", "Simulator"]),
   tests(

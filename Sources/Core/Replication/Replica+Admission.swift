@@ -27,8 +27,7 @@ extension Replica {
     }
     if current.leads, tail == nil {
       foldTail()
-      roleReconciler.begin(
-        at: now.monotonic, after: raft.lastIndex, nodes: cluster.nodes.map(\.id))
+      roleReconciler.begin(at: now.monotonic, after: raft.lastIndex, nodes: cluster.nodes.map(\.id))
     }
     restartReads()
     for caller in requests.forwarded.values.sorted() {

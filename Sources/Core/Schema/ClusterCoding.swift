@@ -4,68 +4,17 @@
 
 package import Membership
 
-extension Cluster {
-  /// The version of the format. Raise it whenever the bytes or the meaning of an event change:
-  /// checkpoints of other versions are not used.
-  private static let checkpointVersion: UInt64 = 9
+/// The version of the format. Raise it whenever the bytes or the meaning of an event change:
+/// checkpoints of other versions are not used.
+private let checkpointVersion: UInt64 = 9
 
+extension Cluster {
   /// Returns the state without its commands. Reading it takes about a tenth of the time that
   /// replaying its events takes.
   /// - Parameter expectedSize: the bytes to reserve.
   package func packed(expectedSize: Int = 0) -> PackedState {
     var out = PackedWriter(capacity: expectedSize)
-    out.beginRecord()
-    out.put(Self.checkpointVersion)
-    out.putFixed(id.rawValue)
-    out.put(incarnation)
-    out.put(formed)
-    out.put(leader) { $0.putFixed($1.rawValue) }
-    out.put(term)
-    out.put(joint) { out, joint in
-      out.put(joint.outgoing) { $0.putFixed($1.rawValue) }
-      out.put(joint.attribution)
-      out.put(joint.index)
-    }
-    out.put(departure) { out, departure in
-      out.putFixed(departure.node.rawValue)
-      out.put(UInt64(departure.kind.rawValue))
-      out.put(departure.forced)
-      out.put(departure.attribution)
-      out.put(departure.index)
-      out.put(departure.settled)
-    }
-    out.put(UInt64(policy.voters))
-    out.put(UInt64(policy.standbys))
-    out.put(policy.suspectAfter) { $0.put(UInt64($1)) }
-    out.put(policy.recoverAfter) { $0.put(UInt64($1)) }
-    out.put(policy.spread)
-    out.put(UInt64(policy.datastoreLimit))
-    out.put(policyIndex)
-    out.put(datastore) { out, datastore in
-      out.put(datastore.index)
-      out.put(datastore.voters) { $0.putFixed($1.rawValue) }
-    }
-    out.put(lastBackup) { $0.put($1) }
-    out.put(recovery) { out, recovery in
-      out.put(recovery.incarnation)
-      out.put(recovery.index)
-    }
-    out.put(rotation) { out, rotation in
-      out.put(UInt64(rotation.stage.rawValue))
-      out.put(rotation.certificate)
-      out.put(rotation.previous)
-      out.put(rotation.expires)
-    }
-    out.put(UInt64(eventFormat))
-    out.put(lastIndex)
-    out.put(lastTime)
-    out.put(endpointIndex)
-    out.putRecords(nodes) { $0.put($1) }
-    out.putRecords(departed) { $0.put($1) }
-    out.put(tokenCount)
-    forEachToken { token in out.putRecord { $0.put(token) } }
-    out.beginRecord()
-    out.putCertificates(nodes)
+    out.put(self)
     return PackedState(index: lastIndex, bytes: out.finish(), starts: out.starts)
   }
 
@@ -80,57 +29,64 @@ extension Cluster {
     out.put(recentCommands.forgottenUntil) { $0.put($1) }
     return out.finish()
   }
-
-  /// Reads a packed state to its last byte.
-  /// - Parameters:
-  ///   - commands: whether to remember the commands that follow the state.
-  ///   - allowsCommands: whether commands may follow the state.
-  init(_ input: inout PackedReader, commands: Bool, allowsCommands: Bool) throws(MalformedData) {
-    guard try input.number() == Self.checkpointVersion else {
-      throw .invalid("Checkpoint", why: "is of another version")
-    }
-    try self.init(versioned: &input, commands: commands)
-    guard input.isAtEnd || allowsCommands && !commands else {
-      throw input.invalid("has bytes after its end")
-    }
-  }
-
-  private init(versioned input: inout PackedReader, commands: Bool) throws(MalformedData) {
-    let id = ClusterID(try input.fixed())
-    let incarnation = try input.number()
-    let formed = try input.time()
-    let leader = try input.flag() ? NodeID(try input.fixed()) : nil
-    let term = try input.number()
-    let joint = try input.flag() ? try input.joint() : nil
-    let departure = try input.flag() ? try input.departure() : nil
-    let policy = try input.policy()
-    let policyIndex = try input.number()
-    let datastore = try input.flag() ? try input.datastore() : nil
-    let lastBackup = try input.flag() ? try input.time() : nil
-    let recovery = try input.flag() ? try input.recovery() : nil
-    let rotation = try input.flag() ? try input.rotation() : nil
-    let eventFormat = try input.eventFormat()
-    let lastIndex = try input.number()
-    let lastTime = try input.time()
-    let endpointIndex = try input.number()
-    var nodes: [Member] = []
-    for place in try input.records() { nodes.append(try input.record(place)) }
-    let (departed, tokens) = (try input.records(), try input.records())
-    try input.certificates(&nodes)
-    let sessions = commands ? try input.sessions() : RecentCommands(isEnabled: false)
-    self.init(
-      id: id, incarnation: incarnation, formed: formed, nodes: nodes,
-      departed: commands ? try input.records(departed) : [],
-      tokens: commands ? try input.records(tokens) : [], leader: leader, term: term, joint: joint,
-      departure: departure, policy: policy, policyIndex: policyIndex, datastore: datastore,
-      lastBackup: lastBackup, recovery: recovery, rotation: rotation, eventFormat: eventFormat,
-      lastIndex: lastIndex, lastTime: lastTime, endpointIndex: endpointIndex,
-      recentCommands: sessions,
-      unread: commands ? nil : (input.unread(departed), input.unread(tokens)))
-  }
 }
 
 extension PackedWriter {
+  fileprivate mutating func put(_ cluster: Cluster) {
+    beginRecord()
+    put(checkpointVersion)
+    putFixed(cluster.id.rawValue)
+    put(cluster.incarnation)
+    put(cluster.formed)
+    put(cluster.leader) { $0.putFixed($1.rawValue) }
+    put(cluster.term)
+    put(cluster.joint) { out, joint in
+      out.put(joint.outgoing) { $0.putFixed($1.rawValue) }
+      out.put(joint.attribution)
+      out.put(joint.index)
+    }
+    put(cluster.departure) { out, departure in
+      out.putFixed(departure.node.rawValue)
+      out.put(UInt64(departure.kind.rawValue))
+      out.put(departure.forced)
+      out.put(departure.attribution)
+      out.put(departure.index)
+      out.put(departure.settled)
+    }
+    put(UInt64(cluster.policy.voters))
+    put(UInt64(cluster.policy.standbys))
+    put(cluster.policy.suspectAfter) { $0.put(UInt64($1)) }
+    put(cluster.policy.recoverAfter) { $0.put(UInt64($1)) }
+    put(cluster.policy.spread)
+    put(UInt64(cluster.policy.datastoreLimit))
+    put(cluster.policyIndex)
+    put(cluster.datastore) { out, datastore in
+      out.put(datastore.index)
+      out.put(datastore.voters) { $0.putFixed($1.rawValue) }
+    }
+    put(cluster.lastBackup) { $0.put($1) }
+    put(cluster.recovery) { out, recovery in
+      out.put(recovery.incarnation)
+      out.put(recovery.index)
+    }
+    put(cluster.rotation) { out, rotation in
+      out.put(UInt64(rotation.stage.rawValue))
+      out.put(rotation.certificate)
+      out.put(rotation.previous)
+      out.put(rotation.expires)
+    }
+    put(UInt64(cluster.eventFormat))
+    put(cluster.lastIndex)
+    put(cluster.lastTime)
+    put(cluster.endpointIndex)
+    putRecords(cluster.nodes) { $0.put($1) }
+    putRecords(cluster.departed) { $0.put($1) }
+    put(cluster.tokenCount)
+    cluster.forEachToken { token in putRecord { $0.put(token) } }
+    beginRecord()
+    putCertificates(cluster.nodes)
+  }
+
   fileprivate mutating func put(_ id: CommandID) {
     putFixed(id.high)
     putFixed(id.low)
@@ -238,5 +194,56 @@ extension PackedWriter {
       out.put(revocation.time)
       out.put(revocation.actor)
     }
+  }
+}
+
+extension PackedReader {
+  /// Reads a packed state to its last byte.
+  /// - Parameters:
+  ///   - commands: whether to remember the commands that follow the state.
+  ///   - allowsCommands: whether commands may follow the state.
+  mutating func cluster(commands: Bool, allowsCommands: Bool) throws(MalformedData) -> Cluster {
+    guard try number() == checkpointVersion else {
+      throw .invalid("Checkpoint", why: "is of another version")
+    }
+    let cluster = try versionedCluster(commands: commands)
+    guard isAtEnd || allowsCommands && !commands else {
+      throw invalid("has bytes after its end")
+    }
+    return cluster
+  }
+
+  private mutating func versionedCluster(commands: Bool) throws(MalformedData) -> Cluster {
+    let id = ClusterID(try fixed())
+    let incarnation = try number()
+    let formed = try time()
+    let leader = try flag() ? NodeID(try fixed()) : nil
+    let term = try number()
+    let joint = try flag() ? try self.joint() : nil
+    let departure = try flag() ? try self.departure() : nil
+    let policy = try self.policy()
+    let policyIndex = try number()
+    let datastore = try flag() ? try self.datastore() : nil
+    let lastBackup = try flag() ? try time() : nil
+    let recovery = try flag() ? try self.recovery() : nil
+    let rotation = try flag() ? try self.rotation() : nil
+    let eventFormat = try self.eventFormat()
+    let lastIndex = try number()
+    let lastTime = try time()
+    let endpointIndex = try number()
+    var nodes: [Member] = []
+    for place in try records() { nodes.append(try record(place)) }
+    let (departed, tokens) = (try records(), try records())
+    try certificates(&nodes)
+    let sessions = commands ? try self.sessions() : RecentCommands(isEnabled: false)
+    return Cluster(
+      id: id, incarnation: incarnation, formed: formed, nodes: nodes,
+      departed: commands ? try records(departed) : [],
+      tokens: commands ? try records(tokens) : [], leader: leader, term: term, joint: joint,
+      departure: departure, policy: policy, policyIndex: policyIndex, datastore: datastore,
+      lastBackup: lastBackup, recovery: recovery, rotation: rotation, eventFormat: eventFormat,
+      lastIndex: lastIndex, lastTime: lastTime, endpointIndex: endpointIndex,
+      recentCommands: sessions,
+      unread: commands ? nil : (unread(departed), unread(tokens)))
   }
 }

@@ -138,7 +138,7 @@ package enum StoredState {
       throw .invalid("Checkpoint", why: "has no commands")
     }
     var input = PackedReader(opened.bytes, opened.place, "Checkpoint")
-    return try Cluster(&input, commands: commands, allowsCommands: opened.kind == Kind.newest)
+    return try input.cluster(commands: commands, allowsCommands: opened.kind == Kind.newest)
   }
 
   /// Returns whether the stored bytes are that state. This is much faster than `read`.

@@ -58,8 +58,7 @@ extension Supervisor {
 
   private func requireStarted() throws {
     guard records.isStopped else { return }
-    throw Failure(
-      "Kubernetes is stopped on \(node.name); run: muster kubernetes start", .dangerous)
+    throw Failure("Kubernetes is stopped on \(node.name); run: muster kubernetes start", .dangerous)
   }
 
   private func restart(_ names: [String], _ report: ProgressHandler) async throws -> String {

@@ -53,8 +53,7 @@ package struct MicroK8sRefusal: Error, Equatable {
         "this machine connects from \(source), where other nodes could not reach it. Join from "
           + "another address of this machine")
     default:
-      return MicroK8sRefusal(
-        500, (code.hasPrefix("token-") ? "invalid token: " : "") + message)
+      return MicroK8sRefusal(500, (code.hasPrefix("token-") ? "invalid token: " : "") + message)
     }
   }
 

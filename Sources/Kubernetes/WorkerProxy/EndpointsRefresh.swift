@@ -30,9 +30,7 @@ struct EndpointsRefresh {
   ///   - kubeconfig: read again for each refresh, since credentials are renewed.
   ///   - provider: the file to keep up to date.
   ///   - interval: seconds between refreshes, at least 1.
-  init(
-    kubeconfig: String, provider: String, interval: Int64, http: HTTPClient, logger: Logger
-  ) {
+  init(kubeconfig: String, provider: String, interval: Int64, http: HTTPClient, logger: Logger) {
     self.kubeconfig = kubeconfig
     self.provider = provider
     self.interval = interval

@@ -43,8 +43,7 @@ package struct StandaloneProxy: Sendable {
     let logger = try LogOutput.logger(level: logLevel, format: logFormat)
     let traefik = try traefikConfig.map { try TraefikConfig.read($0) }
     guard let file = provider ?? traefik?.provider else {
-      throw Failure(
-        "no file with the API servers is given; name it with --provider FILE", .usage)
+      throw Failure("no file with the API servers is given; name it with --provider FILE", .usage)
     }
     if let refreshInterval, refreshInterval > 0, kubeconfig == nil {
       throw Failure(

@@ -247,8 +247,7 @@ final class ProxyReactor {
   }
 
   private func makeTimeout(_ time: TimeAmount, _ session: ProxySession) -> Timeout {
-    Timeout(
-      at: now + UInt64(time.nanoseconds), slot: session.slot, serial: session.serverSerial)
+    Timeout(at: now + UInt64(time.nanoseconds), slot: session.slot, serial: session.serverSerial)
   }
 
   private func handleTimeouts() {

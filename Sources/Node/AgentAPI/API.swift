@@ -1,262 +1,123 @@
-// JSON types of the cluster API and the admin socket. Their keys are stable from the first release
-// on: fields may be added, but never renamed.
+// Every route of an agent: its method, path and types, and who may call it. Servers and clients
+// know routes only from here, and the server checks the access before a handler runs.
 
-package import Membership
-package import NodeFiles
-import Platform
+import NIOHTTP1
+package import NodeOptions
 package import Projections
 
-/// A refusal or a failure.
-package struct APIError: Codable, Error, Sendable, CustomStringConvertible {
-  /// What was requested, why it failed and what to do next.
-  package var error: String
-  /// A stable identifier for scripts.
-  package var code: String
-  /// The exit code of the command line.
-  package var exitCode: ExitStatus
+/// The routes of the admin socket and the cluster port.
+package enum API {
+  package typealias Get<Answer: Codable & Sendable> = Route<Nothing, Answer>
 
-  package init(_ error: String, code: String, _ exitCode: ExitStatus) {
-    self.error = error
-    self.code = code
-    self.exitCode = exitCode
-  }
+  // MARK: The agent
 
-  /// Describes any error for a client.
-  package init(describing error: any Error) {
-    switch error {
-    case let error as APIError: self = error
-    case let refusal as Refusal: self.init(refusal.message, code: refusal.code, refusal.exitCode)
-    case let failure as Failure: self.init(failure.message, code: "failed", failure.exitCode)
-    default: self.init("\(error)", code: "failed", .failed)
-    }
-  }
+  package static let live = Get<String>(.GET, "/livez", .anyone)
+  package static let ready = Get<String>(.GET, "/readyz", .anyone)
+  package static let healthy = Get<String>(.GET, "/healthz", .anyone)
+  package static let version = Get<[String: String]>(.GET, "/version", .anyone)
+  package static let metrics = Get<String>(.GET, "/metrics", .controlPlane)
+  package static let options = Get<OptionsReport>(.GET, "/v1/node/options", .local)
+  package static let waiting = Get<String>(.GET, "/v1/node/waiting", .local)
 
-  package var description: String { error }
+  // MARK: The cluster's state
+
+  package static let status = Get<String>(.GET, "/v1/status", .member)
+  package static let nodes = Get<String>(.GET, "/v1/nodes", .member)
+  package static let health = Get<HealthAnswer>(.GET, "/v1/health", .member)
+  package static let endpoints = Get<EndpointsAnswer>(.GET, "/v1/endpoints", .member)
+  package static let whatIf = Get<Preview>(.GET, "/v1/what-if", .member)
+  package static let policy = Get<PolicySettings>(.GET, "/v1/policy", .member)
+  package static let tokens = Get<String>(.GET, "/v1/tokens", .controlPlane)
+  package static let datastore = Get<DatastoreAnswer>(.GET, "/v1/datastore", .member)
+
+  // MARK: Its history
+
+  package static let events = Get<String>(.GET, "/v1/events", .controlPlane)
+  package static let log = Get<LogPosition>(.GET, "/v1/log", .controlPlane)
+  package static let digests = Get<DigestsAnswer>(.GET, "/v1/log/digests", .controlPlane)
+  package static let replica = Get<ReplicaAnswer>(.GET, "/v1/log/replica", .controlPlane)
+  package static let replicas = Get<ReplicasAnswer>(.GET, "/v1/log/replicas", .controlPlane)
+  package static let pageLink = Route<Nothing, PageLink>(.POST, "/v1/ui/link", .local)
+  /// Takes a link's secret from anyone, and shows the page to a `reader`.
+  package static let page = Get<String>(.GET, "/ui", .anyone)
+  package static let pageEvents = Get<String>(.GET, "/ui/events", .reader)
+
+  // MARK: Commands for the cluster
+
+  package static let invite = Route<InvitationRequest, Invitation>(
+    .POST, "/v1/tokens", .controlPlane)
+  package static let revoke = Route<Nothing, Appended>(
+    .POST, "/v1/tokens/:id/revoke", .controlPlane)
+  package static let remove = Route<RemovalRequest, Appended>(
+    .POST, "/v1/nodes/remove", .controlPlane)
+  package static let maintenance = Route<MaintenanceRequest, Appended>(
+    .POST, "/v1/nodes/maintenance", .controlPlane)
+  package static let changePolicy = Route<PolicySettings, Appended>(
+    .POST, "/v1/policy", .controlPlane)
+  /// A request and its outcome in Protobuf. A worker may only send commands about itself.
+  package static let commands = Route<[UInt8], [UInt8]>(.POST, "/v1/commands", .member)
+  package static let forecast = Route<[UInt8], Forecast>(.POST, "/v1/forecast", .controlPlane)
+
+  // MARK: Commands for this node
+
+  package static let join = Route<LocalJoin, ProgressLine>(.POST, "/v1/node/join", .local)
+  package static let leave = Route<LocalLeave, ProgressLine>(.POST, "/v1/node/leave", .local)
+  package static let changeRole = Route<LocalRoleChange, ProgressLine>(
+    .POST, "/v1/node/role", .local)
+  package static let recoveryPlan = Get<RecoveryAnswer>(.GET, "/v1/node/recovery", .local)
+  package static let recover = Route<LocalRecovery, ProgressLine>(
+    .POST, "/v1/node/recovery", .local)
+  package static let rejoin = Route<LocalRejoin, ProgressLine>(.POST, "/v1/node/rejoin", .local)
+  package static let acceptLoss = Route<Nothing, String>(.POST, "/v1/node/accept-loss", .local)
+  package static let replaceDatastore = Route<Nothing, DatastoreAnswer>(
+    .POST, "/v1/datastore/replace", .local)
+  package static let backup = Get<BackupStatus>(.GET, "/v1/backup", .local)
+  package static let recordBackup = Route<BackupNotice, Appended>(.POST, "/v1/backup", .local)
+  package static let recordIncompleteBackup = Route<IncompleteBackup, Nothing>(
+    .POST, "/v1/backup/incomplete", .local)
+  package static let components = Get<ComponentsAnswer>(.GET, "/v1/kubernetes", .local)
+  package static let changeComponents = Route<ComponentsChange, ProgressLine>(
+    .POST, "/v1/node/kubernetes", .local)
+  package static let rotateAuthority = Route<LocalRotation, ProgressLine>(
+    .POST, "/v1/node/rotate-ca", .local)
+
+  // MARK: Membership, between nodes
+
+  package static let admit = Route<JoinRequest, JoinAnswer>(.POST, "/v1/join", .newcomer)
+  package static let standing = Get<SelfAnswer>(.GET, "/v1/self", .anyKey)
+  package static let membership = Get<JoinAnswer>(.GET, "/v1/membership", .anyKey)
+  package static let succession = Route<SuccessionNotice, SuccessionAnswer>(
+    .POST, "/v1/succession", .anyKey)
+  package static let role = Get<RoleAnswer>(.GET, "/v1/role", .peer)
+  package static let reach = Route<ReachRequest, ReachAnswer>(.POST, "/v1/reach", .peer)
+  package static let arbiter = Route<Nothing, Nothing>(.POST, "/v1/arbiter", .peer, on: .cluster)
+  package static let holdings = Get<Holdings>(.GET, "/v1/recovery", .anyKey, on: .cluster)
+  package static let promise = Route<Nothing, Nothing>(
+    .POST, "/v1/recovery/promise", .peer, on: .cluster)
+  package static let inviteLostNode = Route<Nothing, String>(
+    .POST, "/v1/recovery/invitation", .anyKey, on: .cluster)
+
+  // MARK: Kubernetes, between nodes
+
+  package static let certificate = Route<Nothing, String>(
+    .POST, "/v1/kubernetes/certificates/:kind", .member, on: .cluster)
+  package static let skew = Get<String>(.GET, "/v1/kubernetes/skew", .member, on: .cluster)
+  package static let alerts = Route<[Alert], Nothing>(
+    .POST, "/v1/kubernetes/alerts", .member, on: .cluster)
+  package static let withdraw = Route<Nothing, Nothing>(
+    .POST, "/v1/kubernetes/withdraw", .peer, on: .cluster)
+  package static let authority = Get<AuthorityAnswer>(
+    .GET, "/v1/kubernetes/authority", .member, on: .cluster)
+  package static let adoptAuthority = Route<Nothing, Nothing>(
+    .POST, "/v1/kubernetes/authority", .controlPlane, on: .cluster)
+
+  // MARK: MicroK8s's client, which has no key: the secret of an invitation admits it
+
+  package static let microK8sHealth = Get<String>(.GET, "/health", .anyone, on: .cluster)
+  package static let microK8sJoin = Route<[UInt8], String>(
+    .POST, "/cluster/api/v2.0/join", .anyone, on: .cluster)
+  package static let microK8sOldJoin = Route<[UInt8], String>(
+    .POST, "/cluster/api/v1.0/join", .anyone, on: .cluster)
+  package static let microK8sSign = Route<[UInt8], String>(
+    .POST, "/cluster/api/v1.0/sign-cert", .anyone, on: .cluster)
 }
-
-extension Error {
-  /// The exit code of a command that ends with this error.
-  package var exitStatus: ExitStatus { APIError(describing: self).exitCode }
-}
-
-/// `POST /v1/tokens`: creates an invitation.
-package struct InvitationRequest: Codable, Equatable, Sendable {
-  /// A new command id for each invitation: 32 hex digits.
-  package var command: String
-  /// How often the invitation can be used; 0 for any number.
-  package var uses: UInt32
-  /// Seconds until it expires.
-  package var ttlSeconds: Int64
-  /// `worker`, `control-plane` or nil for both.
-  package var role: String?
-  /// The first secret if the operator chose it: 32 lower-case hex digits.
-  package var token: String?
-
-  package init(command: String, uses: UInt32, ttlSeconds: Int64, role: String?, token: String?) {
-    self.command = command
-    self.uses = uses
-    self.ttlSeconds = ttlSeconds
-    self.role = role
-    self.token = token
-  }
-}
-
-/// The answer to `InvitationRequest`, the only place where secrets are shown.
-package struct Invitation: Codable, Sendable {
-  package var id: String
-  package var index: UInt64
-  /// Admits a control-plane node or, with `--worker`, a worker; nil for a worker's invitation.
-  package var token: String?
-  /// Admits a worker only; nil for a control-plane invitation.
-  package var workerToken: String?
-  /// The first 32 hex digits of the SHA-256 of the cluster port's certificate.
-  package var check: String
-  /// `HOST:PORT` of the cluster API, the default address first.
-  package var addresses: [String]
-  package var uses: UInt32
-  /// RFC 3339.
-  package var expires: String?
-
-  package init(
-    id: String, index: UInt64, token: String? = nil, workerToken: String? = nil, check: String,
-    addresses: [String], uses: UInt32, expires: String? = nil
-  ) {
-    self.id = id
-    self.index = index
-    self.token = token
-    self.workerToken = workerToken
-    self.check = check
-    self.addresses = addresses
-    self.uses = uses
-    self.expires = expires
-  }
-}
-
-/// `POST /v1/nodes/remove`.
-package struct RemovalRequest: Codable, Sendable {
-  package var command: String
-  package var target: String
-  package var force: Bool
-  package var reason: String
-
-  package init(command: String, target: String, force: Bool, reason: String) {
-    self.command = command
-    self.target = target
-    self.force = force
-    self.reason = reason
-  }
-}
-
-/// `POST /v1/nodes/maintenance`.
-package struct MaintenanceRequest: Codable, Sendable {
-  package var command: String
-  /// A name, an id or an address.
-  package var target: String
-  /// Whether maintenance starts; otherwise it ends.
-  package var enter: Bool
-  /// The duration; nil if open-ended.
-  package var seconds: Int64?
-  package var reason: String
-
-  package init(command: String, target: String, enter: Bool, seconds: Int64?, reason: String) {
-    self.command = command
-    self.target = target
-    self.enter = enter
-    self.seconds = seconds
-    self.reason = reason
-  }
-}
-
-/// `GET /v1/policy` and `POST /v1/policy`. In a request, nil means unchanged.
-package struct PolicySettings: Codable, Sendable, Equatable {
-  package var schemaVersion: Int? = 1
-  /// The id of the change; nil in an answer.
-  package var command: String?
-  package var voters: UInt32?
-  package var standbys: UInt32?
-  package var suspectAfterMilliseconds: UInt32?
-  package var recoverAfterMilliseconds: UInt32?
-  package var spread: Bool?
-  package var datastoreLimitMebibytes: UInt32?
-  package var reason: String?
-
-  package init(command: String? = nil, reason: String? = nil) {
-    self.command = command
-    self.reason = reason
-  }
-}
-
-/// The answer to a command that appended events: their first and last index.
-package struct Appended: Codable, Sendable {
-  package var first: UInt64
-  package var last: UInt64
-  /// Further notes for the operator.
-  package var notes: [String]?
-
-  package init(first: UInt64, last: UInt64, notes: [String]? = nil) {
-    self.first = first
-    self.last = last
-    self.notes = notes
-  }
-}
-
-/// `POST /v1/node/join` on the local socket.
-package struct LocalJoin: Codable, Sendable {
-  package var connection: String
-  package var worker: Bool
-  /// Whether to join as an arbiter; nil from earlier versions.
-  package var arbiter: Bool?
-  package var dryRun: Bool
-  /// As in `JoinRequest`.
-  package var replaces: String?
-  /// The name to join under; nil for the current one.
-  package var name: String?
-  /// Cancels an unfinished join; nil from earlier versions.
-  package var cancel: Bool?
-  /// Whether to join although this node's datastore has keys; nil from earlier versions.
-  package var force: Bool?
-  package var timeoutSeconds: Double
-
-  package init(
-    connection: String, worker: Bool, dryRun: Bool, replaces: String?, name: String? = nil,
-    cancel: Bool = false, force: Bool = false, timeoutSeconds: Double
-  ) {
-    self.force = force
-    self.connection = connection
-    self.worker = worker
-    self.dryRun = dryRun
-    self.replaces = replaces
-    self.name = name
-    self.cancel = cancel
-    self.timeoutSeconds = timeoutSeconds
-  }
-}
-
-/// `POST /v1/node/leave` on the local socket.
-package struct LocalLeave: Codable, Sendable {
-  package var local: Bool
-  /// Cancels an unfinished leave; nil from earlier versions.
-  package var cancel: Bool?
-  /// Whether to leave although clients use this node's datastore; nil from earlier versions.
-  package var force: Bool?
-  package var timeoutSeconds: Double
-
-  package init(local: Bool, cancel: Bool = false, force: Bool = false, timeoutSeconds: Double) {
-    self.local = local
-    self.cancel = cancel
-    self.force = force
-    self.timeoutSeconds = timeoutSeconds
-  }
-}
-
-/// One line of the answer to a join or a leave. The last line has either `done` or `failed`.
-package struct ProgressLine: Codable, Sendable {
-  /// A phase and its result, for standard error.
-  package var progress: String?
-  /// Text for standard output.
-  package var output: String?
-  package var done: Bool?
-  package var failed: APIError?
-
-  package init(
-    progress: String? = nil, output: String? = nil, done: Bool? = nil, failed: APIError? = nil
-  ) {
-    self.progress = progress
-    self.output = output
-    self.done = done
-    self.failed = failed
-  }
-}
-
-/// `GET /v1/self`: what the answering node knows about the owner of a key.
-package struct SelfAnswer: Codable, Sendable {
-  /// `member`, `departed` or `unknown`.
-  package var standing: String
-  package var cluster: String
-  package var departure: NodeFile.DepartureRecord?
-  /// The index of the event that made it a worker; nil for other nodes.
-  package var workerSince: UInt64?
-  /// The last control plane that the answering node knew.
-  package var endpoints: EndpointsAnswer?
-  /// A description of the answering node's unfinished join or leave. Sent to members only.
-  package var pending: String?
-  /// Alerts that are not in the log; nil from earlier versions.
-  package var alerts: [Alert]?
-
-  package init(
-    standing: String, cluster: String, departure: NodeFile.DepartureRecord? = nil,
-    workerSince: UInt64? = nil, endpoints: EndpointsAnswer? = nil, pending: String? = nil,
-    alerts: [Alert]? = nil
-  ) {
-    self.standing = standing
-    self.cluster = cluster
-    self.departure = departure
-    self.workerSince = workerSince
-    self.endpoints = endpoints
-    self.pending = pending
-    self.alerts = alerts
-  }
-}
-
-/// Receives lines of progress.
-package typealias ProgressHandler = @Sendable (ProgressLine) -> Void

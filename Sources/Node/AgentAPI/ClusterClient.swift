@@ -10,14 +10,63 @@ import FoundationEssentials
 package import Membership
 package import NIOCore
 import NIOFoundationEssentialsCompat
-package import NIOHTTP1
+import NIOHTTP1
 package import Platform
 import Synchronization
 import Transport
 
-package final class ClusterClient: Sendable {
-  package typealias Method = HTTPMethod
+/// Another node's cluster port, and the key that it must prove there.
+package struct NodeAddress: Sendable {
+  package var name: String
+  package var address: Address
+  package var key: Digest
 
+  package init(_ name: String, at address: Address, key: Digest) {
+    self.name = name
+    self.address = address
+    self.key = key
+  }
+
+  package init(_ member: Member) {
+    self.init(member.name, at: member.record.endpoints.cluster, key: member.record.key)
+  }
+  package init(_ entry: MemberDirectory.Entry) {
+    self.init(entry.name, at: entry.cluster, key: entry.key)
+  }
+
+  package init?(_ server: EndpointsAnswer.ListedServer) {
+    guard let address = Address(server.cluster), let key = Digest(server.key) else { return nil }
+    self.init(server.name, at: address, key: key)
+  }
+
+  /// Returns it with the host that `--peer` gives for its name, if any.
+  package func preferring(_ hosts: [String: Host]) -> NodeAddress {
+    NodeAddress(
+      name, at: hosts[name].flatMap { Address(host: $0, port: address.port) } ?? address, key: key)
+  }
+}
+
+/// Sends requests to other nodes.
+package protocol NodeCaller: Sendable {
+  /// Returns the bytes of the answer.
+  /// - Throws: `APIError` if the node refuses; `Failure` if its key differs (`identity`), the
+  ///   connection fails (`unreachable`), or after `timeout` (`timedOut`).
+  func send(_ route: Route<some Any, some Any>, to node: NodeAddress, timeout: Duration)
+    async throws -> [UInt8]
+}
+
+extension NodeCaller {
+  /// Sends a request and decodes the answer.
+  @discardableResult
+  package func call<Answer>(
+    _ route: Route<some Any, Answer>, at node: NodeAddress, timeout: Duration
+  ) async throws -> Answer {
+    try route.decode(try await send(route, to: node, timeout: timeout), as: Answer.self)
+  }
+}
+
+/// The `NodeCaller` of a real node.
+package final class ClusterClient: NodeCaller {
   private let identity: NodeIdentity
   private let group: any EventLoopGroup
   private let http: HTTPClient
@@ -27,8 +76,7 @@ package final class ClusterClient: Sendable {
   package init(identity: NodeIdentity, group: any EventLoopGroup) {
     self.identity = identity
     self.group = group
-    http = HTTPClient(
-      eventLoopGroupProvider: .shared(group), configuration: Self.configuration)
+    http = HTTPClient(eventLoopGroupProvider: .shared(group), configuration: Self.configuration)
   }
 
   /// The configuration for requests to other machines.
@@ -44,34 +92,28 @@ package final class ClusterClient: Sendable {
 
   package func shutdown() async { try? await http.shutdown() }
 
-  /// Sends a request to the node with this key.
-  /// - Throws: `APIError` if the node refuses; `Failure` with exit code 4 if the key differs, 5 if
-  ///   the connection fails, and 7 after `timeout`.
-  package func call(
-    _ method: HTTPMethod, _ path: String, at address: Address, key: Digest, body: [UInt8] = [],
-    timeout: Duration
-  ) async throws -> [UInt8] {
-    let certificate = try await certificate(of: address, key: key)
+  package func send(_ route: Route<some Any, some Any>, to node: NodeAddress, timeout: Duration)
+    async throws -> [UInt8]
+  {
+    let certificate = try await certificate(of: node.address, key: node.key)
     do {
-      return try await call(
-        method, path, at: address, certificate: certificate, body: body, timeout: timeout)
+      return try await send(route, to: node.address, certificate: certificate, timeout: timeout)
     } catch let failure as Failure where failure.exitCode == .identity {
-      verified.withLock { $0[key] = nil }
+      verified.withLock { $0[node.key] = nil }
       throw failure
     }
   }
 
   /// Sends a request to the server with exactly this certificate.
-  package func call(
-    _ method: HTTPMethod, _ path: String, at address: Address, certificate: [UInt8],
-    body: [UInt8] = [], contentType: String = "application/json", timeout: Duration
+  package func send(
+    _ route: Route<some Any, some Any>, to address: Address, certificate: [UInt8], timeout: Duration
   ) async throws -> [UInt8] {
-    var request = HTTPClientRequest(url: "https://\(address)\(path)")
-    request.method = method
+    var request = HTTPClientRequest(url: "https://\(address)\(route.target)")
+    request.method = route.method
     request.tlsConfiguration = try TLSSettings.pinnedClient(
       identity: identity, serverCertificateDER: certificate)
-    if !body.isEmpty {
-      request.headers.add(name: "content-type", value: contentType)
+    if case let body = try route.encodedBody(), !body.isEmpty {
+      request.headers.add(name: "content-type", value: "application/json")
       request.body = .bytes(ByteBuffer(bytes: body))
     }
     let response: HTTPClientResponse
@@ -117,8 +159,7 @@ package final class ClusterClient: Sendable {
       throw Self.failure(of: error, address)
     }
     guard (try? NodeIdentity.keyDigest(ofCertificate: der)) == key.bytes else {
-      throw Failure(
-        "the node at \(address) has another key than expected", .identity)
+      throw Failure("the node at \(address) has another key than expected", .identity)
     }
     return der
   }

@@ -1,6 +1,7 @@
 // JSON types with which a node joins a cluster, and learns where its servers are. Their keys are as
 // stable as those of the cluster API.
 
+import Crypto
 package import Membership
 import NodeFiles
 
@@ -206,4 +207,19 @@ extension NodeFile {
     guard let incarnation = recovery?.incarnation else { return }
     promisedIncarnation = max(promisedIncarnation ?? 0, incarnation)
   }
+}
+
+extension Membership.Digest {
+  /// Creates the digest that the log and node.json have in place of a secret.
+  package init(secret: String) {
+    guard let digest = Self(bytes: Array(SHA256.hash(data: Array(secret.utf8)))) else {
+      preconditionFailure("a SHA-256 value has 32 bytes")
+    }
+    self = digest
+  }
+}
+
+extension JoinString {
+  /// What node.json remembers of the string, so that repeating the join succeeds.
+  package var digest: String { Membership.Digest(secret: address + "/" + token).description }
 }

@@ -44,8 +44,7 @@ package struct JoinString: Sendable, Equatable {
       throw Failure(
         "cannot join: the identity of \(parts[0]) cannot be verified, because the CHECK of the "
           + "connection string has \(digits.utf8.count) digits and 32 to 64 are needed; take the "
-          + "whole string that add-node prints",
-        .identity)
+          + "whole string that add-node prints", .identity)
     }
     check = digits
   }
@@ -111,8 +110,7 @@ package struct JoinString: Sendable, Equatable {
   private static func invalid(_ why: String) -> Failure {
     Failure(
       "cannot read the connection string: \(why); it is HOST:PORT/TOKEN/CHECK as add-node "
-        + "prints it",
-      .usage)
+        + "prints it", .usage)
   }
 
   package var address: String { "\(host.bracketed):\(port)" }

@@ -3,7 +3,7 @@
 import AsyncHTTPClient
 import FoundationEssentials
 import Glibc
-import Membership
+package import Membership
 import NIOCore
 import NIOFoundationEssentialsCompat
 import NIOHTTP1
@@ -62,33 +62,38 @@ package struct LocalClient: Sendable {
     self.reportDelay = reportDelay
   }
 
-  /// Returns a new command id. A retried command keeps its id.
-  package static func newCommandID() -> String {
-    CommandID(at: .now, random: (Random.number(), Random.number())).description
-  }
-
   /// Sends a request and decodes the answer.
   /// - Throws: `APIError` if the agent refuses, `NotRunning`, or `Failure` if access to the socket
   ///   is denied or the request times out.
-  package func call<Answer: Decodable>(
-    _ method: String = "GET", _ path: String, body: (any Encodable & Sendable)? = nil,
-    timeout: Duration = .seconds(30), as type: Answer.Type = Answer.self
-  ) async throws -> Answer {
-    let bytes = try await raw(method, path, body: body, timeout: timeout)
-    return try JSON.decode(type, bytes)
+  @discardableResult
+  package func call<Answer>(_ route: Route<some Any, Answer>, timeout: Duration = .seconds(30))
+    async throws -> Answer
+  {
+    try await call(route, as: Answer.self, timeout: timeout)
+  }
+
+  /// Does the same for another form of the answer, such as its text.
+  package func call<Form: Decodable>(
+    _ route: Route<some Any, some Any>, as type: Form.Type, timeout: Duration = .seconds(30)
+  ) async throws -> Form {
+    let response = try await execute(route, timeout: timeout)
+    let body: ByteBuffer
+    do {
+      body = try await response.body.collect(upTo: 64 << 20)
+    } catch is NIOTooManyBytesError {
+      throw Failure("the agent's answer is larger than 64 MiB")
+    } catch {
+      throw notRunning
+    }
+    return try route.decode(Array(buffer: body), as: type)
   }
 
   /// Sends a command that appends events. Retries temporary failures with the same body, and
   /// therefore the same command id.
-  /// - Parameters:
-  ///   - path: the path without a query. The remaining time is added as `timeout`, followed by
-  ///     `query`.
-  ///   - timeout: how long to retry.
   /// - Throws: the errors of `call`; after `timeout`, the last one.
-  package func append<Answer: Decodable>(
-    _ path: String, query: String = "", body: (any Encodable & Sendable)? = nil,
-    timeout: Duration, as type: Answer.Type = Answer.self
-  ) async throws -> Answer {
+  package func append<Answer>(_ route: Route<some Any, Answer>, timeout: Duration) async throws
+    -> Answer
+  {
     let clock = ContinuousClock()
     let end = clock.now.advanced(by: timeout)
     let delayReport = startDelayReport()
@@ -97,8 +102,7 @@ package struct LocalClient: Sendable {
       let left = max(clock.now.duration(to: end), .milliseconds(100))
       do {
         let seconds = Double(left.nanoseconds / 1_000_000) / 1000
-        return try await call(
-          "POST", "\(path)?timeout=\(seconds)\(query)", body: body, timeout: left + .seconds(5))
+        return try await call(route.query("timeout=\(seconds)"), timeout: left + .seconds(5))
       } catch let error as APIError where error.exitCode.mayPass {
         guard clock.now.advanced(by: .milliseconds(200)) < end else { throw error }
         try await clock.sleep(for: .milliseconds(200))
@@ -112,23 +116,8 @@ package struct LocalClient: Sendable {
     Task { [report = reportDelay] in
       guard let report else { return }
       try await Task.sleep(for: .seconds(2))
-      let words = String(decoding: try await raw("GET", "/v1/node/waiting"), as: UTF8.self)
+      let words = try await call(API.waiting)
       if !words.isEmpty, !Task.isCancelled { report(words) }
-    }
-  }
-
-  /// Sends a request and returns the body of the answer.
-  package func raw(
-    _ method: String = "GET", _ path: String, body: (any Encodable & Sendable)? = nil,
-    timeout: Duration = .seconds(30)
-  ) async throws -> [UInt8] {
-    let response = try await execute(method, path, body: body, timeout: timeout)
-    do {
-      return Array(buffer: try await response.body.collect(upTo: 64 << 20))
-    } catch is NIOTooManyBytesError {
-      throw Failure("the agent's answer is larger than 64 MiB")
-    } catch {
-      throw notRunning
     }
   }
 
@@ -136,10 +125,9 @@ package struct LocalClient: Sendable {
   /// limits the wait for the start of the answer.
   /// - Throws: the errors of `call` and of `line`; `NotRunning` if the agent ends meanwhile.
   package func stream(
-    _ method: String, _ path: String, body: (any Encodable & Sendable)? = nil,
-    timeout: Duration, line: ([UInt8]) async throws -> Void
+    _ route: Route<some Any, ProgressLine>, timeout: Duration, line: ([UInt8]) async throws -> Void
   ) async throws {
-    let response = try await execute(method, path, body: body, timeout: timeout)
+    let response = try await execute(route, timeout: timeout)
     var buffer: [UInt8] = []
     var chunks = response.body.makeAsyncIterator()
     while true {
@@ -160,16 +148,17 @@ package struct LocalClient: Sendable {
   }
 
   private func execute(
-    _ method: String, _ path: String, body: (any Encodable & Sendable)?, timeout: Duration
+    _ route: Route<some Any, some Any>, timeout: Duration
   ) async throws -> HTTPClientResponse {
     try checkSocket()
-    var request = HTTPClientRequest(url: "http+unix://\(percentEncoded(directory.socket))\(path)")
-    request.method = .init(rawValue: method)
+    var request = HTTPClientRequest(
+      url: "http+unix://\(percentEncoded(directory.socket))\(route.target)")
+    request.method = route.method
     request.headers.add(name: "muster-user", value: Self.user)
     request.headers.add(name: "muster-warn", value: "1")
-    if let body {
+    if case let body = try route.encodedBody(), !body.isEmpty {
       request.headers.add(name: "content-type", value: "application/json")
-      request.body = .bytes(ByteBuffer(bytes: try JSON.encode(body)))
+      request.body = .bytes(ByteBuffer(bytes: body))
     }
     let response: HTTPClientResponse
     do {
@@ -212,5 +201,12 @@ package struct LocalClient: Sendable {
       return String(cString: name)
     }
     return "uid\(getuid())"
+  }
+}
+
+extension CommandID {
+  /// Returns a new id from the current time and random bits.
+  package static func generate() -> CommandID {
+    CommandID(at: .now, random: (Random.number(), Random.number()))
   }
 }

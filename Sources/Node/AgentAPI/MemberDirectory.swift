@@ -42,8 +42,7 @@ package struct MemberDirectory: Sendable {
 
   package init(cluster: ClusterID) {
     self.cluster = cluster
-    endpoints = EndpointsAnswer(
-      cluster: cluster.description, incarnation: 0, index: 0, servers: [])
+    endpoints = EndpointsAnswer(cluster: cluster.description, incarnation: 0, index: 0, servers: [])
   }
 
   /// Returns the directory for a newer state, without introductions that the log has caught up
@@ -173,8 +172,7 @@ extension EndpointsAnswer {
         return ListedServer(
           node: member.id.description, name: member.name, apiserver: isServing ? apiserver : nil,
           unwatched: isUnwatched ? apiserver : nil,
-          cluster: member.record.endpoints.cluster.description,
-          key: member.record.key.description)
+          cluster: member.record.endpoints.cluster.description, key: member.record.key.description)
       })
     rotation = state.rotation.map(RotationNotice.init)
   }

@@ -28,3 +28,13 @@ package struct Preview: Codable, Sendable {
     exitCode = finding.exitCode
   }
 }
+
+/// The answer to `POST /v1/forecast`.
+package struct Forecast: Codable, Sendable {
+  /// Nil if the request would be accepted.
+  package var refusal: APIError?
+
+  package init(_ result: Result<Decision, Refusal>) {
+    if case .failure(let refusal) = result { self.refusal = APIError(describing: refusal) }
+  }
+}

@@ -94,3 +94,34 @@ package struct RotationNotice: Codable, Equatable, Sendable {
     retired = rotation.stage == .finished ? rotation.previous.description : nil
   }
 }
+
+// What `muster recover` and `muster repair` ask an agent that has no leader.
+extension LocalClient {
+  /// Returns why the running nodes cannot elect a leader and what to do; nil if nothing prevents
+  /// it.
+  /// - Throws: the errors of `call`.
+  package func stalledElection() async throws -> (reason: String, remedy: String)? {
+    struct Answer: Decodable {
+      var standstill: String?
+      var next: String?
+    }
+    let answer = try await call(
+      API.status.query("format=json"), as: Answer.self, timeout: .seconds(10))
+    return answer.standstill.map { ($0, answer.next ?? "") }
+  }
+
+  /// Lets the running nodes continue with the newest log among them.
+  /// - Returns: a sentence that names the new leader.
+  /// - Throws: `APIError` if no loss needs to be accepted, or if the nodes elect no leader.
+  package func acceptLoss() async throws -> String {
+    try await call(API.acceptLoss)
+  }
+
+  /// Returns whether the agent's status names a leader; nil if it gives no status.
+  package func hasLeader() async -> Bool? {
+    struct Answer: Decodable { var leader: String? }
+    let status = try? await call(
+      API.status.query("format=json"), as: Answer.self, timeout: .seconds(10))
+    return status.map { $0.leader != nil }
+  }
+}

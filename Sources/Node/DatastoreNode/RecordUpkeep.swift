@@ -2,7 +2,6 @@
 // unreadable, and shrinks the file. Both can take minutes, so they go in turns with the flushes.
 // Otherwise new records would pile up in memory.
 
-import Datastore
 import DatastoreStorage
 
 /// The work on the records' file that is under way. It goes to their thread and comes back.

@@ -145,9 +145,7 @@ package struct HookProcess: Sendable {
     let signal = status & 0x7f
     // A run with an unknown end counts as failed.
     let end: Termination = reaped < 0 || signal != 0 ? .signal(signal) : .exit(status >> 8 & 0xff)
-    return HookResult(
-      end: ended?.end ?? end,
-      output: tail.bytes)
+    return HookResult(end: ended?.end ?? end, output: tail.bytes)
   }
 
   /// Collects the end of the output.

@@ -66,9 +66,7 @@ package struct HookContext: Sendable {
     let document = Document.object([
       ("schemaVersion", .number(1)), ("hook", .text(hook.rawValue)),
       ("observed", .bool(hook.isObserved)), ("cluster", .text(cluster)),
-      (
-        "node", .object([("id", .text(id)), ("name", .text(name)), ("role", .text(role))])
-      ),
+      ("node", .object([("id", .text(id)), ("name", .text(name)), ("role", .text(role))])),
       ("about", .list(about.map(\.document))),
       ("aboutSelf", .bool(about.contains { $0.id == id })),
       ("index", index.map { .number($0) } ?? .null), ("event", event ?? .null),
@@ -196,8 +194,7 @@ extension HookContext {
     ).document
     let (old, new) = (view(before), view(after))
     return found.map { hook, about in
-      trigger(
-        hook, index: recorded.index, about: about, event: line, before: old, after: new)
+      trigger(hook, index: recorded.index, about: about, event: line, before: old, after: new)
     }
   }
 

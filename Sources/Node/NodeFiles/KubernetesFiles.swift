@@ -7,7 +7,6 @@ import FoundationEssentials
 package import HummingbirdTLS
 package import Membership
 import NIOCore
-import NIOSSL
 package import Platform
 import Transport
 
@@ -65,8 +64,7 @@ package struct KubernetesFiles {
   package func storeInNewIdentity(_ authority: KubernetesAuthority) throws(Failure) {
     for (name, text) in [("ca.key", authority.privateKeyPEM), ("ca.crt", authority.certificatePEM)]
     {
-      try directory.write(
-        Array(text.utf8), to: directory.newIdentity + "/kubernetes-\(name)")
+      try directory.write(Array(text.utf8), to: directory.newIdentity + "/kubernetes-\(name)")
     }
   }
 

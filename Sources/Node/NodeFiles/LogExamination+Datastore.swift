@@ -34,9 +34,7 @@ extension LogExamination {
   /// Examines a folder with a datastore, or with a copy of its records, in another process.
   /// - Returns: what is damaged; nil if nothing is.
   /// - Throws: `Failure` if the files cannot be examined, as without permission.
-  package static func datastoreDamage(
-    in folder: String, isWhole: Bool
-  ) throws(Failure) -> String? {
+  package static func datastoreDamage(in folder: String, isWhole: Bool) throws(Failure) -> String? {
     let (output, status) = try runChild(
       ["muster", "examine-log", folder, "--datastore"] + (isWhole ? ["--whole"] : []))
     var examination = LogExamination()

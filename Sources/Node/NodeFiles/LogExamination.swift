@@ -150,9 +150,7 @@ package struct LogExamination: Equatable, Sendable {
   }
 
   /// Runs this program as a child. Returns its output and its exit status as of `waitpid`.
-  static func runChild(
-    _ arguments: [String]
-  ) throws(Failure) -> (output: String, status: Int32) {
+  static func runChild(_ arguments: [String]) throws(Failure) -> (output: String, status: Int32) {
     var descriptors: [Int32] = [-1, -1]
     guard pipe(&descriptors) == 0 else { throw .system("make", "a pipe") }
     for descriptor in descriptors { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }

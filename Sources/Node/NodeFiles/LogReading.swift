@@ -37,9 +37,7 @@ package enum LogReading {
 
   /// Reports such a signal from now on as damage of this log. For commands only: an agent lets
   /// another process examine the log first.
-  package static func reportDamage(
-    of path: String, advice: String = LogError.adviceOnDamage
-  ) {
+  package static func reportDamage(of path: String, advice: String = LogError.adviceOnDamage) {
     clinux_exit_on_damage(
       "error: cannot read \(path): data.mdb is damaged, and reading it ended this command by a "
         + "signal. \(advice)\n")

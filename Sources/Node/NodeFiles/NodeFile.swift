@@ -1,6 +1,7 @@
 // The cluster and the role of this node. Renaming this file into place switches the node to
 // another cluster.
 
+import EventLog
 import FoundationEssentials
 package import Membership
 package import Platform
@@ -122,11 +123,6 @@ package struct NodeFile: Codable, Sendable, Equatable {
     }
     return file
   }
-
-  package func save(_ directory: DataDirectory, into folder: String? = nil) throws(Failure) {
-    try directory.write(
-      try JSON.encode(self), to: (folder ?? directory.identity) + "/node.json")
-  }
 }
 
 extension DataDirectory {
@@ -158,7 +154,18 @@ extension NodeFile.DepartureRecord {
       case .clusterSuperseded: "left behind"
       case .lostInRecovery: Self.byRecovery
       }
-    self.init(
-      index: gone.index, actor: gone.actor, how: how, time: gone.time.rfc3339)
+    self.init(index: gone.index, actor: gone.actor, how: how, time: gone.time.rfc3339)
+  }
+}
+
+extension DataDirectory {
+  /// Returns a description of the log's owner if that is another node; nil if it is this node or
+  /// unknown.
+  package func foreignLogDescription(for file: NodeFile) -> String? {
+    guard let owner = try? EventLog.identity(of: log) else { return nil }
+    let (cluster, node) = (ClusterID(owner.cluster), NodeID(owner.node))
+    guard cluster != file.clusterID || node != file.nodeID else { return nil }
+    return "the log in \(log) belongs to node \(node) of cluster \(cluster), but this is node "
+      + "\(file.node) of cluster \(file.cluster)"
   }
 }

@@ -1,12 +1,11 @@
 // The commands that change this node's cluster, while they have no outcome.
 
-import Platform
+package import Platform
 
 /// A command that changes this node's cluster. A file stores it until it has an outcome.
 package enum PendingIntent: String, CaseIterable, Sendable {
   case join, leave
 
-  /// The name passed to `Daemon.beginChange`.
   package var noun: String { "a \(rawValue)" }
 
   package func path(_ directory: DataDirectory) -> String {
@@ -21,10 +20,9 @@ package struct CommandDeadline: Codable, Sendable, Equatable {
   /// The deadline in nanoseconds of the monotonic clock.
   private var end: UInt64
 
-  /// - Parameter end: a time of `MonotonicClock.now()`.
-  package init(_ end: UInt64) {
+  package init(_ deadline: Deadline) {
     boot = Self.boot
-    self.end = end
+    end = deadline.end
   }
 
   /// The remaining seconds; nil if the deadline has passed.

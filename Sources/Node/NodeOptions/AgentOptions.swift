@@ -163,8 +163,7 @@ package struct AgentOptions: Equatable, Sendable {
     for text in peers {
       let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
       guard parts.count == 2, !parts[0].isEmpty else {
-        throw Failure(
-          "--peer \(quoted(text)): a name and an address, like n2=10.0.0.2", .usage)
+        throw Failure("--peer \(quoted(text)): a name and an address, like n2=10.0.0.2", .usage)
       }
       out[parts[0].lowercased()] = try Self.host(String(parts[1]), "--peer")
     }
@@ -175,8 +174,7 @@ package struct AgentOptions: Equatable, Sendable {
     let seconds = try Self.seconds(
       hookTimeout, "--hook-timeout", default: OptionDefault.hookTimeout)
     guard seconds <= 86_400 else {
-      throw Failure(
-        "--hook-timeout \(hookTimeout ?? ""): a hook may take a day at most", .usage)
+      throw Failure("--hook-timeout \(hookTimeout ?? ""): a hook may take a day at most", .usage)
     }
     return seconds
   }
@@ -199,8 +197,7 @@ package struct AgentOptions: Equatable, Sendable {
       try NodeName.validate(name)
     } catch {
       throw Failure(
-        "the node name \(quoted(name)) cannot be used: \(error); give another with --name",
-        .usage)
+        "the node name \(quoted(name)) cannot be used: \(error); give another with --name", .usage)
     }
     return name
   }

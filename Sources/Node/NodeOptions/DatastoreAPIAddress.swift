@@ -27,8 +27,7 @@ package struct DatastoreAPIAddress: Hashable, Sendable, CustomStringConvertible 
       throw Failure(
         "--datastore-api \(quoted(text)): without TLS, every machine that reaches this address "
           + "could read all secrets of Kubernetes. Leave out http:// to serve clients with a "
-          + "certificate",
-        .usage)
+          + "certificate", .usage)
     }
     (host, port, self.isPlain) = (address.host, Int(address.port), isPlain)
   }

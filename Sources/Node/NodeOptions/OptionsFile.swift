@@ -3,10 +3,9 @@
 // `doctor` report it.
 
 import History
-import LMDB
-import Membership
+package import Membership
 package import Platform
-import YAML
+package import YAML
 
 extension AgentOptions {
   private static let names = OptionDefinition.all.map(\.name).sorted()
@@ -108,5 +107,12 @@ extension AgentOptions {
       }
       throw failure
     }
+  }
+}
+
+extension Failure {
+  /// Creates a failure for an unusable file, with the line of the error.
+  package init(_ file: String, _ error: TextError, _ exitCode: ExitStatus = .damaged) {
+    self.init("\(file)\(error)", exitCode)
   }
 }

@@ -1,6 +1,5 @@
 // The passphrase or key that protects backups, and the key of one file that is derived from it.
 
-import Crypto
 import CryptoExtras
 import DatastoreCopy
 import Membership

@@ -2,12 +2,12 @@
 // `Seeding` describes. The node exists once its last file is written; until then the command can
 // be repeated, and no agent starts.
 
-import Agent
 import AgentAPI
 import Certificates
 import DatastoreCopy
 import FoundationEssentials
 import Membership
+import NodeChanges
 package import NodeFiles
 package import NodeOptions
 import Platform

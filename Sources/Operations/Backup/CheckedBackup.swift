@@ -1,5 +1,6 @@
 // What can be restored from a backup, and what is lost.
 
+import AgentAPI
 import DatastoreCopy
 import Membership
 import NodeFiles

@@ -1,7 +1,6 @@
 // Takes a backup on a control-plane node. Everything but the objects of Kubernetes is small and
 // hard to do without, so it is written twice: before the objects and after them.
 
-import Agent
 package import AgentAPI
 package import DatastoreCopy
 import EventLog
@@ -9,6 +8,7 @@ import History
 import Membership
 package import NodeFiles
 import Platform
+import Reports
 
 /// A backup that is about to be written.
 package struct ClusterBackup {
@@ -48,7 +48,7 @@ package struct ClusterBackup {
       throw Failure(
         "\(node.name) does not have the log of its cluster yet. See: muster status", .timedOut)
     }
-    let status: BackupStatus? = try? await LocalClient(directory).call("GET", "/v1/backup")
+    let status = try? await LocalClient(directory).call(API.backup)
     self.reader = reader
     files = try SavedFile.all(in: directory, options: status?.optionsFile, report: report)
     let isAlone = state.controlPlane.allSatisfy { $0.id == node.nodeID }
@@ -72,8 +72,8 @@ package struct ClusterBackup {
 
   /// Waits until this node has all committed events. Returns false if no leader confirms that.
   private static func confirmEvents(_ directory: DataDirectory) async -> Bool {
-    let path = "/v1/status?format=short&consistent=1&timeout=10"
-    return (try? await LocalClient(directory).raw("GET", path)) != nil
+    let route = API.status.query("format=short&consistent=1&timeout=10")
+    return (try? await LocalClient(directory).call(route)) != nil
   }
 
   /// Writes the backup. A file gets its name only when it is complete, durable and read back.
@@ -92,8 +92,7 @@ package struct ClusterBackup {
     if let export, !export.damage.isEmpty || !export.damagedKeys.isEmpty {
       throw Failure(
         "no backup was taken: the datastore's files on this node are damaged. Take it on another "
-          + "control-plane node, or save what is intact: muster datastore export FILE",
-        .damaged)
+          + "control-plane node, or save what is intact: muster datastore export FILE", .damaged)
     }
     try await writeAllButObjects(writer)
     if path != "-" {

@@ -74,9 +74,7 @@ package struct DatastoreExport: Sendable {
   /// About so many bytes are written at once, in whole pieces. A damaged backup loses whole pages.
   private static let pageSize = 32 << 10
 
-  private mutating func begin(
-    at revision: Revision, _ write: ([UInt8]) throws -> Void
-  ) throws {
+  private mutating func begin(at revision: Revision, _ write: ([UInt8]) throws -> Void) throws {
     self.revision = revision
     try add(
       ExportFormat.firstLine + ExportFormat.piece(.start, ExportFormat.bytes(revision)), write)

@@ -109,8 +109,7 @@ package struct DatastoreImport {
       throw Failure(
         "\(target.name) differs from the copy: it has \(content.records) keys instead of "
           + "\(file.index.content.records), or other values. Run the same command again "
-          + "with --force",
-        .damaged)
+          + "with --force", .damaged)
     }
   }
 }

@@ -18,8 +18,8 @@ struct ComponentFacts: Sendable {
   /// Returns nil if the agent does not answer, or runs no Kubernetes.
   static func gather(_ directory: DataDirectory) async -> ComponentFacts? {
     guard
-      let answer: ComponentsAnswer = try? await LocalClient(directory).call(
-        "GET", "/v1/kubernetes", timeout: .milliseconds(2500))
+      let answer = try? await LocalClient(directory).call(
+        API.components, timeout: .milliseconds(2500))
     else { return nil }
     var facts = ComponentFacts(answer: answer)
     let bootstrap = ClientBootstrap(group: .singletonMultiThreadedEventLoopGroup)

@@ -84,8 +84,7 @@ extension DoctorCheck {
           "\(system.type): on a network or user-space file system the log can be lost or read"
             + " wrongly; use a local disk", next: next)
       case "tmpfs", "ramfs":
-        return .warn(
-          "\(system.type): all data is lost when the machine restarts", next: next)
+        return .warn("\(system.type): all data is lost when the machine restarts", next: next)
       default: return .pass(system.type)
       }
     },

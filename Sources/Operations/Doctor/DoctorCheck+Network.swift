@@ -52,9 +52,7 @@ extension DoctorCheck {
       let closed = ports.filter { facts.listener(on: $0) == nil }
       return closed.isEmpty
         ? .pass("the agent listens on \(list(ports))")
-        : .fail(
-          "the agent runs, but does not listen on \(list(closed))",
-          fix: facts.restartCommand)
+        : .fail("the agent runs, but does not listen on \(list(closed))", fix: facts.restartCommand)
     },
     DoctorCheck("NET-04", "other nodes' cluster API") { facts in
       connectionVerdict(facts, "cluster API") { ($0.cluster, $0.problem) }

@@ -38,8 +38,7 @@ extension DoctorCheck {
       guard let agent = facts.agent else { return .skip("the agent does not run") }
       return agent.isProgramReplaced
         ? .warn(
-          "it was replaced, but the agent still runs the old version",
-          fix: facts.restartCommand)
+          "it was replaced, but the agent still runs the old version", fix: facts.restartCommand)
         : .pass("muster \(Version.program)")
     },
     DoctorCheck("SYS-05", "versions of the cluster") { facts in
@@ -75,8 +74,7 @@ extension DoctorCheck {
       "the agent was not started by systemd, so it will not start when the machine does"
     return facts.hasUnitFile
       ? .warn(finding, fix: facts.afterStop("systemctl enable --now muster"))
-      : .warn(
-        finding + "; the package has a muster.service", next: "apt install ./muster_*.deb")
+      : .warn(finding + "; the package has a muster.service", next: "apt install ./muster_*.deb")
   }
 
   static let proxy = [

@@ -8,7 +8,7 @@ import NodeOptions
 extension DoctorFactCollector {
   /// Returns the options of the running agent; nil if it does not answer.
   func runningOptions() async -> OptionsReport? {
-    try? await LocalClient(directory).call("GET", "/v1/node/options", timeout: .milliseconds(2500))
+    try? await LocalClient(directory).call(API.options, timeout: .milliseconds(2500))
   }
 
   /// Reads the options as an agent would that is started from this shell.

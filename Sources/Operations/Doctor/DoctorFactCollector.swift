@@ -11,7 +11,6 @@ import History
 import Hooks
 import Membership
 import NIOCore
-import NIOHTTP1
 import NIOPosix
 package import NodeFiles
 import NodeOptions
@@ -49,7 +48,7 @@ struct DoctorFactCollector: Sendable {
     async let hasProxy = hasSocket ? self.hasProxy() : nil
     async let options = hasSocket ? self.runningOptions() : nil
     async let backup: BackupStatus? = try? LocalClient(directory).call(
-      "GET", "/v1/backup", timeout: .milliseconds(2500))
+      API.backup, timeout: .milliseconds(2500))
     if facts.isControlPlane {
       (facts.log, facts.state) =
         await TimeLimit.runBlocking(.milliseconds(1500)) { readLog() }
@@ -190,7 +189,8 @@ struct DoctorFactCollector: Sendable {
     do {
       return (
         try await LocalClient(directory).call(
-          "GET", "/v1/status?format=json", timeout: .milliseconds(2500)), true
+          API.status.query("format=json"), as: DoctorFacts.ReportedStatus.self,
+          timeout: .milliseconds(2500)), true
       )
     } catch is APIError {
       return (nil, true)
@@ -201,8 +201,7 @@ struct DoctorFactCollector: Sendable {
 
   /// Returns whether the agent has a proxy to the API servers; nil if it does not answer.
   private func hasProxy() async -> Bool? {
-    let version: [String: String]? = try? await LocalClient(directory).call(
-      "GET", "/version", timeout: .milliseconds(2500))
+    let version = try? await LocalClient(directory).call(API.version, timeout: .milliseconds(2500))
     return version?["proxy"].map { $0 == "on" }
   }
 
@@ -211,6 +210,8 @@ struct DoctorFactCollector: Sendable {
     var cluster: Address
     var datastore: Address?
     var key: Digest
+
+    var address: NodeAddress { NodeAddress(name, at: cluster, key: key) }
   }
 
   private func targets(_ facts: DoctorFacts) -> [ContactTarget] {
@@ -277,9 +278,9 @@ struct DoctorFactCollector: Sendable {
     var peer = DoctorFacts.Peer(
       name: target.name, cluster: target.cluster.description,
       datastore: target.datastore?.description)
-    let path = asWorker ? "/v1/self" : "/v1/log/replica"
     let answer = await TimeLimit.run(.milliseconds(2000)) {
-      await self.ask(path, of: target, client)
+      await asWorker
+        ? self.ask(API.standing, of: target, client) : self.ask(API.replica, of: target, client)
     }
     switch answer {
     case nil: peer.problem = "\(target.cluster) did not answer in time"
@@ -307,12 +308,10 @@ struct DoctorFactCollector: Sendable {
   private func returnPathProblem(
     _ own: ReachRequest.Target?, _ target: ContactTarget, _ client: ClusterClient
   ) async -> String? {
-    guard let own, let body = try? JSON.encode(ReachRequest(targets: [own])) else { return nil }
+    guard let own else { return nil }
     let answer = await TimeLimit.run(.milliseconds(3000)) {
-      let bytes = try? await client.call(
-        .POST, "/v1/reach", at: target.cluster, key: target.key, body: body,
-        timeout: .milliseconds(2800))
-      return bytes.flatMap { try? JSON.decode(ReachAnswer.self, $0) }
+      try? await client.call(
+        API.reach(ReachRequest(targets: [own])), at: target.address, timeout: .milliseconds(2800))
     }
     return (answer ?? nil)?.problems.values.first
   }
@@ -323,19 +322,17 @@ struct DoctorFactCollector: Sendable {
     case problem(String)
   }
 
-  private func ask(_ path: String, of target: ContactTarget, _ client: ClusterClient) async
+  private func ask(_ route: API.Get<some Any>, of target: ContactTarget, _ client: ClusterClient)
+    async
     -> PeerAnswer
   {
     // The client then knows the node's certificate, so the next request can measure its clock.
-    let own = try? await client.call(
-      .GET, "/v1/self", at: target.cluster, key: target.key, timeout: .milliseconds(1500))
+    let own = try? await client.call(API.standing, at: target.address, timeout: .milliseconds(1500))
     let asked = Timestamp.now.milliseconds
     do {
-      let bytes = try await client.call(
-        .GET, path, at: target.cluster, key: target.key, timeout: .milliseconds(1500))
-      let pending = own.flatMap { try? JSON.decode(SelfAnswer.self, $0) }?.pending
+      let bytes = try await client.send(route, to: target.address, timeout: .milliseconds(1500))
       return .answer(
-        bytes, pending: pending, asked: asked, answered: Timestamp.now.milliseconds)
+        bytes, pending: own?.pending, asked: asked, answered: Timestamp.now.milliseconds)
     } catch let error as APIError where error.code == "departed" {
       return .departed(error.error)
     } catch let error as APIError {

@@ -56,11 +56,6 @@ struct LineHandler: LogHandler {
   var logLevel = Logger.Level.info
   var metadata: Logger.Metadata = [:]
 
-  init(isJSON: Bool, isForJournal: Bool) {
-    self.isJSON = isJSON
-    self.isForJournal = isForJournal
-  }
-
   subscript(metadataKey key: String) -> Logger.Metadata.Value? {
     get { metadata[key] }
     set { metadata[key] = newValue }

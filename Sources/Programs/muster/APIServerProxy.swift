@@ -1,3 +1,4 @@
+import AgentAPI
 import ArgumentParser
 import NodeOptions
 import WorkerProxy
@@ -43,8 +44,7 @@ struct APIServerProxy: AsyncParsableCommand, TakesAgentOptions {
     help: ArgumentHelp(
       "How servers are checked: none, connect, tls or readyz (default).", valueName: "kind"))
   var check: String?
-  @Option(
-    help: ArgumentHelp("Seconds for a server to accept (default: 1).", valueName: "seconds"))
+  @Option(help: ArgumentHelp("Seconds for a server to accept (default: 1).", valueName: "seconds"))
   var connectTimeout: Double?
   @Option(
     help: ArgumentHelp(

@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import Membership
 import NodeOptions
 
 struct AddNode: AsyncParsableCommand {
@@ -53,10 +54,9 @@ struct AddNode: AsyncParsableCommand {
 
   func run() async throws {
     let request = InvitationRequest(
-      command: LocalClient.newCommandID(), uses: uses, ttlSeconds: lifetime,
+      command: CommandID.generate().description, uses: uses, ttlSeconds: lifetime,
       role: worker ? "worker" : controlPlane ? "control-plane" : nil, token: token)
-    let invitation: Invitation = try await agent.client.append(
-      "/v1/tokens", body: request, timeout: patience.duration)
+    let invitation = try await agent.client.append(API.invite(request), timeout: patience.duration)
     let text = InvitationText(invitation)
     switch format {
     case .pretty: Terminal.out(text.pretty)

@@ -1,10 +1,10 @@
-import Agent
 import AgentAPI
 import ArgumentParser
 import Backup
 import DatastoreCopy
 import Glibc
 import Membership
+import NodeChanges
 import NodeFiles
 import Platform
 
@@ -65,16 +65,15 @@ struct BackupCommand: AsyncParsableCommand {
         + "\(counted(objects?.content.records ?? 0, "object")), keys and configuration")
     if let keep { try folder.prune(keeping: keep) }
     if let doubt = backup.doubt {
-      _ = try? await agent.client.raw(
-        "POST", "/v1/backup/incomplete", body: IncompleteBackup(reason: doubt),
-        timeout: .seconds(20))
+      _ = try? await agent.client.call(
+        API.recordIncompleteBackup(IncompleteBackup(reason: doubt)), timeout: .seconds(20))
       throw Failure(
         "the backup may lack the latest changes: \(doubt)\nIt can be restored, but does not count "
           + "as the newest one. For a node on which to take another, see: muster status",
         .incomplete)
     }
     do {
-      _ = try await agent.client.raw("POST", "/v1/backup", body: notice, timeout: .seconds(20))
+      _ = try await agent.client.call(API.recordBackup(notice), timeout: .seconds(20))
     } catch {
       let why = error is NotRunning ? "no agent runs here" : "\(error)"
       Terminal.note("note: the backup is complete, but has no event in the log: \(why)")

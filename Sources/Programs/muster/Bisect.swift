@@ -1,8 +1,8 @@
-import Agent
 import ArgumentParser
 import History
 import Membership
 import Platform
+import Reports
 
 struct Bisect: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -53,8 +53,7 @@ struct Bisect: AsyncParsableCommand {
       history, low...high, condition: expect ?? run ?? "", scan: scan
     ) { cluster in
       if let expectation { return expectation.holds(cluster) ? .holds : .fails }
-      switch try Script.run(
-        run ?? "", at: cluster.lastIndex, input: Facts(cluster).document.json)
+      switch try Script.run(run ?? "", at: cluster.lastIndex, input: Facts(cluster).document.json)
       {
       case 0: return .holds
       case 125: return .skip

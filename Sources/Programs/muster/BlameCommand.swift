@@ -1,6 +1,6 @@
-import Agent
 import ArgumentParser
 import History
+import Reports
 
 struct BlameCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -25,8 +25,7 @@ struct BlameCommand: AsyncParsableCommand {
     let reader = try await origin.open()
     let history = reader.history
     let index = try moment.index(reader)
-    let lines = try Blame.lines(
-      history, at: index, path: path, effects: output.format != .pretty)
+    let lines = try Blame.lines(history, at: index, path: path, effects: output.format != .pretty)
     output.print(Blame.text(lines), Blame.document(lines))
   }
 }

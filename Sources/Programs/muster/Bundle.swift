@@ -1,10 +1,10 @@
-import Agent
 import ArgumentParser
 import History
 import Membership
 import NodeFiles
 import NodeOptions
 import Platform
+import Reports
 
 struct Bundle: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -45,17 +45,18 @@ private struct TypedLine {
     var tokens: [Item]?
   }
 
-  func nodes() async -> [String] { await list("nodes")?.nodes?.compactMap(\.name) ?? [] }
+  func nodes() async -> [String] { await list(API.nodes)?.nodes?.compactMap(\.name) ?? [] }
 
   func invitations() async -> [String] {
-    await list("tokens")?.tokens?.filter { $0.state == "active" }.map(\.id) ?? []
+    await list(API.tokens)?.tokens?.filter { $0.state == "active" }.map(\.id) ?? []
   }
 
-  private func list(_ route: String) async -> Listing? {
+  private func list(_ route: API.Get<String>) async -> Listing? {
     // Shells pass `--data-dir=DIR` as one word or as three.
     let words = before.flatMap { $0.split(separator: "=", maxSplits: 1) }
     let typed = words.drop { $0 != "--data-dir" }.dropFirst().first.map(String.init)
     let client = LocalClient(DataDirectory(typed ?? LocalAgent.defaultPath))
-    return try? await client.call("GET", "/v1/\(route)?format=json", timeout: .seconds(3))
+    return try? await client.call(
+      route.query("format=json"), as: Listing.self, timeout: .seconds(3))
   }
 }

@@ -33,7 +33,7 @@ struct ConfigShow: AsyncParsableCommand {
   private func report() async throws -> OptionsReport {
     if file.config == nil {
       do {
-        return try await agent.client.call("GET", "/v1/node/options")
+        return try await agent.client.call(API.options)
       } catch is NotRunning {
         Terminal.note("note: no agent runs, so its flags and its environment are not known")
       }

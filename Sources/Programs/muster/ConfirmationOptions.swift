@@ -62,8 +62,8 @@ struct ConfirmationOptions: ParsableArguments {
     let query =
       (target.map { "&node=\(percentEncoded($0))" } ?? "")
       + (force.map { "&force=\($0 ? 1 : 0)" } ?? "")
-    let answer = try await agent.client.raw(
-      "GET", "/v1/what-if?suppose=\(verb)\(query)&format=json", timeout: timeout)
+    let answer = try await agent.client.call(
+      API.whatIf.query("suppose=\(verb)\(query)&format=json"), as: [UInt8].self, timeout: timeout)
     return (try? JSON.decode(Preview.self, answer))
       ?? Preview(text: String(decoding: answer, as: UTF8.self), subject: target ?? "this node")
   }

@@ -36,9 +36,9 @@ struct DatastoreCommand: AsyncParsableCommand {
     @OptionGroup var output: OutputOptions
 
     func run() async throws {
-      let bytes = try await agent.client.raw(
-        "GET", "/v1/datastore?format=\(output.format.rawValue)")
-      Terminal.out(String(decoding: bytes, as: UTF8.self))
+      Terminal.out(
+        try await agent.client.call(
+          API.datastore.query("format=\(output.format.rawValue)"), as: String.self))
     }
   }
 
@@ -78,7 +78,7 @@ struct DatastoreCommand: AsyncParsableCommand {
       for (name, text, mode) in files {
         try folder.write(Array(text.utf8), to: "\(folder.path)/\(name)", mode: UInt32(mode))
       }
-      let answer: DatastoreAnswer? = try? await agent.client.call("GET", "/v1/datastore?own=1")
+      let answer = try? await agent.client.call(API.datastore.query("own=1"))
       let urls = (answer?.urls ?? []).filter { $0.hasPrefix("https://") }
       Terminal.out(
         """

@@ -1,11 +1,11 @@
 // Commands that move all objects: into a file, out of one, and from another datastore.
 
-import Agent
 import AgentAPI
 import ArgumentParser
 import DatastoreCopy
 import Glibc
 import Membership
+import NodeChanges
 import NodeFiles
 import Platform
 
@@ -41,8 +41,7 @@ struct ExportDatastore: AsyncParsableCommand {
       "exported \(counted(export.content.records, "key")) at revision \(export.revision)"
         + (target == "-" ? "" : " to \(escapedForDisplay(target))"))
     if case .files = source {
-      Terminal.note(
-        "note: this is the newest revision on this node. Later changes may be missing")
+      Terminal.note("note: this is the newest revision on this node. Later changes may be missing")
     }
     for line in export.damage { Terminal.note("warning: \(escapedForDisplay(line))") }
     if !export.damagedKeys.isEmpty {
@@ -153,7 +152,7 @@ struct CopyDatastore: AsyncParsableCommand {
     let address = ServerAddress(from, authority: cacert, certificate: cert, key: key)
     let source = try await RemoteDatastore.connect(to: address)
     let target = try await agent.datastore(taking: 0, replacing: force)
-    let own: DatastoreAnswer = try await agent.client.call("GET", "/v1/datastore?own=1")
+    let own = try await agent.client.call(API.datastore.query("own=1"))
     Terminal.note("reading \(from)")
     let copied = try await DatastoreMigration.run(
       from: source, to: target, keepingIn: agent.directory, limit: own.limitBytes ?? .max,
@@ -212,7 +211,7 @@ extension LocalAgent {
       if attempt > 0 { try await Task.sleep(for: .milliseconds(500)) }
       let answer: DatastoreAnswer
       do {
-        answer = try await client.call("GET", "/v1/datastore?own=1")
+        answer = try await client.call(API.datastore.query("own=1"))
       } catch let error as NotRunning {
         guard directory.hasContent(directory.datastore) else { throw error }
         return .files(.noAgent)
@@ -242,12 +241,12 @@ extension LocalAgent {
   fileprivate func datastore(
     taking size: Int? = nil, replacing replacesKeys: Bool = false
   ) async throws -> RemoteDatastore {
-    var answer: DatastoreAnswer = try await client.call("GET", "/v1/datastore?own=1")
+    var answer: DatastoreAnswer = try await client.call(API.datastore.query("own=1"))
     if let excess = SizeExcess(size: size ?? 0, limit: answer.limitBytes ?? .max) {
       throw excess.failure
     }
     if answer.disk == .damaged, size != nil, replacesKeys {
-      answer = try await client.call("POST", "/v1/datastore/replace")
+      answer = try await client.call(API.replaceDatastore)
     }
     if answer.state == .failed {
       throw Failure(

@@ -1,8 +1,8 @@
-import Agent
 import ArgumentParser
 import History
 import Membership
 import Platform
+import Reports
 
 struct Diff: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

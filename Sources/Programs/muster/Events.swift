@@ -1,9 +1,9 @@
-import Agent
 import AgentAPI
 import ArgumentParser
 import History
 import Membership
 import NodeFiles
+import Reports
 
 struct Events: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -142,8 +142,8 @@ struct Events: AsyncParsableCommand {
     while true {
       var applied: UInt64?
       do {
-        let position: LogPosition = try await client.call(
-          "GET", "/v1/log?after=\(last)&wait=30", timeout: .seconds(40))
+        let position = try await client.call(
+          API.log.query("after=\(last)&wait=30"), timeout: .seconds(40))
         guard position.cluster == reader.history.source.cluster.description else {
           Terminal.note(
             "this node is in another cluster now (\(position.cluster)); the history of "

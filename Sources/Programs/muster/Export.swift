@@ -1,7 +1,7 @@
-import Agent
 import ArgumentParser
 import History
 import NodeFiles
+import Reports
 
 struct Export: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,4 +1,3 @@
-import Agent
 import AgentAPI
 import ArgumentParser
 import Membership
@@ -59,7 +58,7 @@ struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
   /// Returns the present health. An agent that is not running or still starting is an answer too.
   private func currentHealth() async throws -> HealthAnswer {
     do {
-      return try await agent.client.call("GET", "/v1/health", timeout: .seconds(15))
+      return try await agent.client.call(API.health, timeout: .seconds(15))
     } catch let error as NotRunning {
       return .noAgent("\(error)")
     } catch let error as APIError where wait && error.exitCode.mayPass {

@@ -1,11 +1,11 @@
 // Options shared by the commands that read history: which history, and how to print the result.
 
-import Agent
 import ArgumentParser
 import History
 import Membership
 import NodeFiles
 import Platform
+import Reports
 
 /// Which history to read.
 struct HistoryOrigin: ParsableArguments {

@@ -1,7 +1,8 @@
-import Agent
 import ArgumentParser
 import Membership
+import NodeChanges
 import NodeOptions
+import Reports
 
 struct Import: AsyncParsableCommand, TakesAgentOptions {
   static let configuration = CommandConfiguration(

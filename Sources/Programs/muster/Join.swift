@@ -36,8 +36,7 @@ struct Join: AsyncParsableCommand {
       "Replace that member, which has left or is unreachable, by this rebuilt machine.",
       valueName: "node"), completion: .nodes)
   var replace: String?
-  @Option(
-    help: ArgumentHelp("Join under another name than this node has now.", valueName: "name"))
+  @Option(help: ArgumentHelp("Join under another name than this node has now.", valueName: "name"))
   var name: String?
   @Flag(help: "Only check whether it would be admitted.")
   var dryRun = false
@@ -73,7 +72,7 @@ struct Join: AsyncParsableCommand {
       body.arbiter = true
     }
     try await ProgressStream.follow(
-      "/v1/node/join", body, of: agent.client, timeout: timeout,
+      API.join(body), of: agent.client, timeout: timeout,
       lost: "the agent ended while the node was joining. It goes on by itself when it runs again "
         + "(see muster status) if the cluster admitted this node; the same join attaches to it",
       interrupted: dryRun

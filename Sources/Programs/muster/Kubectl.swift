@@ -34,8 +34,7 @@ struct Kubectl: AsyncParsableCommand {
         "kubectl is not installed (it is not in PATH); without it only this is answered: "
           + "muster kubectl get nodes [-o wide]")
     }
-    let bytes = try await LocalClient(directory).raw("GET", "/v1/nodes?format=\(format)")
-    Terminal.out(String(decoding: bytes, as: UTF8.self))
+    Terminal.out(try await LocalClient(directory).call(API.nodes.query("format=\(format)")))
   }
 
   /// Replaces this process with kubectl; returns only by throwing.

@@ -1,9 +1,9 @@
-import Agent
 import AgentAPI
 import ArgumentParser
 import Components
 import NodeFiles
 import Platform
+import Reports
 
 struct KubernetesCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -25,7 +25,7 @@ struct KubernetesCommand: AsyncParsableCommand {
 
   private static func request(_ change: ComponentsChange, of agent: LocalAgent) async throws {
     try await ProgressStream.follow(
-      "/v1/node/kubernetes", change, of: agent.client, timeout: 600,
+      API.changeComponents(change), of: agent.client, timeout: 600,
       lost: "the agent ended meanwhile. When it runs again, repeat the command",
       interrupted: "the agent goes on with it; see: muster kubernetes status")
   }
@@ -46,7 +46,7 @@ struct KubernetesCommand: AsyncParsableCommand {
     @OptionGroup var output: OutputOptions
 
     func run() async throws {
-      let answer: ComponentsAnswer = try await agent.client.call("GET", "/v1/kubernetes")
+      let answer = try await agent.client.call(API.components)
       Terminal.out(
         try Rendering.text(answer, pretty: answer.pretty, format: output.format.rawValue))
     }
@@ -192,7 +192,7 @@ struct KubernetesCommand: AsyncParsableCommand {
 
     func run() async throws {
       try await ProgressStream.follow(
-        "/v1/node/rotate-ca", LocalRotation(finish: finish, force: force, reason: reason),
+        API.rotateAuthority(LocalRotation(finish: finish, force: force, reason: reason)),
         of: agent.client, timeout: 3600,
         lost: "the agent ended meanwhile. When it runs again, repeat the command",
         interrupted: "the agent goes on with it; see: muster events --type kubernetes-ca.rotated")

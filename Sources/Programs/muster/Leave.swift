@@ -1,6 +1,6 @@
-import Agent
 import AgentAPI
 import ArgumentParser
+import NodeChanges
 import NodeFiles
 import NodeOptions
 
@@ -21,8 +21,7 @@ struct Leave: AsyncParsableCommand {
       """)
 
   @OptionGroup var agent: LocalAgent
-  @Flag(
-    help: "Leave without asking the cluster, when it cannot be reached or has no quorum.")
+  @Flag(help: "Leave without asking the cluster, when it cannot be reached or has no quorum.")
   var local = false
   @Option(
     help: ArgumentHelp("How long to try; then exit code 7. Like 90s or 5m.", valueName: "duration"),
@@ -54,8 +53,8 @@ struct Leave: AsyncParsableCommand {
       else { return }
     }
     try await ProgressStream.follow(
-      "/v1/node/leave",
-      LocalLeave(local: local, cancel: cancel, force: force, timeoutSeconds: Double(timeout)),
+      API.leave(
+        LocalLeave(local: local, cancel: cancel, force: force, timeoutSeconds: Double(timeout))),
       of: agent.client, timeout: timeout,
       lost: "the agent ended while the node was leaving. It goes on by itself when it runs again "
         + "(see muster status) if the cluster took it in; else this node stays a member",

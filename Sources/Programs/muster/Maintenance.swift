@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import Membership
 import NodeOptions
 
 struct Maintenance: AsyncParsableCommand {
@@ -43,7 +44,7 @@ struct Maintenance: AsyncParsableCommand {
       if dryRun { return try await ConfirmationOptions.printPreview("reboot", node, agent) }
       try await submit(
         MaintenanceRequest(
-          command: LocalClient.newCommandID(), target: node, enter: true, seconds: seconds,
+          command: CommandID.generate().description, target: node, enter: true, seconds: seconds,
           reason: reason), agent, patience)
     }
   }
@@ -70,7 +71,7 @@ struct Maintenance: AsyncParsableCommand {
     func run() async throws {
       try await submit(
         MaintenanceRequest(
-          command: LocalClient.newCommandID(), target: node, enter: false, seconds: nil,
+          command: CommandID.generate().description, target: node, enter: false, seconds: nil,
           reason: reason), agent, patience)
     }
   }
@@ -86,8 +87,8 @@ struct Maintenance: AsyncParsableCommand {
           : "waiting a few seconds until it has its vote back")
     }
     defer { notice.cancel() }
-    let appended: Appended = try await agent.client.append(
-      "/v1/nodes/maintenance", body: request, timeout: patience.duration)
+    let appended = try await agent.client.append(
+      API.maintenance(request), timeout: patience.duration)
     Terminal.out(
       "\(request.target) is \(request.enter ? "" : "not ")in maintenance"
         + "\(request.enter ? "" : " any more") (index \(appended.last)).\n")

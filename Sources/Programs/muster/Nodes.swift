@@ -1,7 +1,7 @@
-import Agent
 import AgentAPI
 import ArgumentParser
 import Projections
+import Reports
 
 struct Nodes: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -56,9 +56,7 @@ struct Nodes: AsyncParsableCommand {
     let name = format == .pretty ? "table" : format.rawValue
     // Rows that come later must match the header, so no column is fitted.
     let screen = watch ? Screen.pipe : Terminal.screen
-    return String(
-      decoding: try await origin.agent.client.raw("GET", "/v1/nodes?format=\(name)\(screen.query)"),
-      as: UTF8.self)
+    return try await origin.agent.client.call(API.nodes.query("format=\(name)\(screen.query)"))
   }
 
   /// Returns each row, with the cells that do not change with time alone: name, status, roles,

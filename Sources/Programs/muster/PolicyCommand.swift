@@ -28,8 +28,8 @@ struct PolicyCommand: AsyncParsableCommand {
     var format = Format.pretty
 
     func run() async throws {
-      let bytes = try await agent.client.raw("GET", "/v1/policy?format=\(format.rawValue)")
-      Terminal.out(String(decoding: bytes, as: UTF8.self))
+      Terminal.out(
+        try await agent.client.call(API.policy.query("format=\(format.rawValue)"), as: String.self))
     }
   }
 
@@ -69,7 +69,7 @@ struct PolicyCommand: AsyncParsableCommand {
     @OptionGroup var confirmation: ConfirmationOptions
 
     func run() async throws {
-      var change = PolicySettings(command: LocalClient.newCommandID(), reason: reason)
+      var change = PolicySettings(command: CommandID.generate().description, reason: reason)
       switch setting {
       case .voters: change.voters = try number()
       case .standbys: change.standbys = try number()
@@ -95,8 +95,8 @@ struct PolicyCommand: AsyncParsableCommand {
         try await confirmation.shouldProceed(
           "policy", target, keeping: "the policy", warning: warning, agent)
       else { return }
-      let appended: Appended = try await agent.client.append(
-        "/v1/policy", body: change, timeout: patience.duration)
+      let appended = try await agent.client.append(
+        API.changePolicy(change), timeout: patience.duration)
       if let size = change.datastoreLimitMebibytes { try await requireLimit(size) }
       Terminal.out("\(setting.rawValue) is \(value) since index \(appended.last).\n")
     }
@@ -104,7 +104,7 @@ struct PolicyCommand: AsyncParsableCommand {
     /// Returns nil unless the datastore is larger than a new limit.
     private func warning(about limit: UInt32?) async -> String? {
       guard let limit,
-        let own: DatastoreAnswer = try? await agent.client.call("GET", "/v1/datastore?own=1"),
+        let own = try? await agent.client.call(API.datastore.query("own=1")),
         let used = own.usedBytes, used > Int(limit) << 20
       else { return nil }
       return "the datastore has \(used >> 20) MiB, so with this limit it takes no writes"
@@ -112,7 +112,7 @@ struct PolicyCommand: AsyncParsableCommand {
 
     /// An agent or a leader of release 0.2.0 drops the setting, and reports success.
     private func requireLimit(_ size: UInt32) async throws {
-      let policy: PolicySettings = try await agent.client.call("GET", "/v1/policy?format=json")
+      let policy = try await agent.client.call(API.policy.query("format=json"))
       guard policy.datastoreLimitMebibytes != size else { return }
       throw Failure(
         "the limit is not \(value) on this node. The agents of all control-plane nodes must run "

@@ -14,7 +14,7 @@ enum ProgressStream {
   /// - Throws: `APIError` as the agent reports it; `Failure` with exit code 7 if the agent ends
   ///   first.
   static func follow(
-    _ path: String, _ body: any Encodable & Sendable, of client: LocalClient, timeout: Int64,
+    _ route: Route<some Any, ProgressLine>, of client: LocalClient, timeout: Int64,
     lost: String, interrupted: String
   ) async throws {
     let interruption = await InterruptSignals()
@@ -30,7 +30,7 @@ enum ProgressStream {
     var hasStarted = false
     var end: ProgressLine?
     do {
-      try await client.stream("POST", path, body: body, timeout: .seconds(timeout + 30)) { bytes in
+      try await client.stream(route, timeout: .seconds(timeout + 30)) { bytes in
         let line = try JSON.decode(ProgressLine.self, bytes)
         hasStarted = true
         if let progress = line.progress { Terminal.note(progress) }

@@ -1,5 +1,5 @@
-import Agent
 import ArgumentParser
+import Reports
 
 struct ProviderCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

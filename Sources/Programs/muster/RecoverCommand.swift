@@ -1,8 +1,9 @@
-import Agent
 import AgentAPI
 import ArgumentParser
+import NodeChanges
 import Platform
 import Projections
+import Reports
 
 struct RecoverCommand: AsyncParsableCommand, ReportsFaultTolerance {
   static let configuration = CommandConfiguration(
@@ -43,7 +44,7 @@ struct RecoverCommand: AsyncParsableCommand, ReportsFaultTolerance {
     let client = LocalClient(agent.directory)
     let plan: RecoveryAnswer
     do {
-      plan = try await client.call("GET", "/v1/node/recovery", timeout: .seconds(120))
+      plan = try await client.call(API.recoveryPlan, timeout: .seconds(120))
     } catch {
       let guide = RecoveryGuide(try await RecoveryFacts.gather(agent.directory, after: error))
       try show(RecoveryAnswer(obstacle: "\(error)", guide: guide))
@@ -60,8 +61,8 @@ struct RecoverCommand: AsyncParsableCommand, ReportsFaultTolerance {
       }
     }
     try await ProgressStream.follow(
-      "/v1/node/recovery",
-      LocalRecovery(nodes: plan.nodes, acceptsLoss: acceptLoss, reason: reason), of: client,
+      API.recover(LocalRecovery(nodes: plan.nodes, acceptsLoss: acceptLoss, reason: reason)),
+      of: client,
       timeout: 3600,
       lost:
         "the agent ended meanwhile. Start it; if muster status then names no leader, run muster "

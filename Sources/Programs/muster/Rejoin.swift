@@ -26,8 +26,8 @@ struct Rejoin: AsyncParsableCommand {
 
   func run() async throws {
     try await ProgressStream.follow(
-      "/v1/node/rejoin", LocalRejoin(force: force, timeoutSeconds: Double(timeout)),
-      of: agent.client, timeout: timeout + 60,
+      API.rejoin(LocalRejoin(force: force, timeoutSeconds: Double(timeout))), of: agent.client,
+      timeout: timeout + 60,
       lost: "the agent ended meanwhile. Start it; muster status then tells what this node is",
       interrupted: "the agent goes on with it; see: muster status")
   }

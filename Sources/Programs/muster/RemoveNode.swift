@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import Membership
 
 struct RemoveNode: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -36,9 +37,8 @@ struct RemoveNode: AsyncParsableCommand {
       }
     }
     let request = RemovalRequest(
-      command: LocalClient.newCommandID(), target: node, force: force, reason: reason)
-    let appended: Appended = try await agent.client.append(
-      "/v1/nodes/remove", body: request, timeout: patience.duration)
+      command: CommandID.generate().description, target: node, force: force, reason: reason)
+    let appended = try await agent.client.append(API.remove(request), timeout: patience.duration)
     Terminal.out("\(node) was removed at index \(appended.last).\n")
     let notes = appended.notes ?? ["Workloads on \(node) run until the machine is stopped."]
     for note in notes { Terminal.out(note + "\n") }

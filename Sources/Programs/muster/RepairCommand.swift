@@ -1,6 +1,7 @@
-import Agent
+import AgentAPI
 import ArgumentParser
 import Membership
+import NodeChanges
 import Platform
 
 struct RepairCommand: AsyncParsableCommand {

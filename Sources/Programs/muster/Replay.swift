@@ -1,8 +1,8 @@
-import Agent
 import AgentAPI
 import ArgumentParser
 import History
 import Membership
+import Reports
 
 struct Replay: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -52,8 +52,7 @@ struct Replay: AsyncParsableCommand {
 
   private func digests(_ reader: HistoryReader) async -> DigestsAnswer? {
     guard reader.position != nil else { return nil }
-    let live: DigestsAnswer? = try? await origin.agent.client.call(
-      "GET", "/v1/log/digests", timeout: .seconds(10))
+    let live = try? await origin.agent.client.call(API.digests, timeout: .seconds(10))
     return live?.isComparable == true ? live : nil
   }
 }

@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import Membership
 import NodeOptions
 
 struct RoleCommand: AsyncParsableCommand {
@@ -47,10 +48,10 @@ struct RoleCommand: AsyncParsableCommand {
     let verb = role == .worker ? "demote" : role == .arbiter ? "arbiter" : "promote"
     guard try await confirmation.shouldProceed(verb, node, agent) else { return }
     let body = LocalRoleChange(
-      command: LocalClient.newCommandID(), target: node, role: role.rawValue, reason: reason,
+      command: CommandID.generate().description, target: node, role: role.rawValue, reason: reason,
       timeoutSeconds: Double(timeout))
     try await ProgressStream.follow(
-      "/v1/node/role", body, of: agent.client, timeout: timeout,
+      API.changeRole(body), of: agent.client, timeout: timeout,
       lost:
         "the agent ended before the node served in its new role. If the change was recorded, it "
         + "goes on by itself (see muster status), and the same command again is safe",

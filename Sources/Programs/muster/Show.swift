@@ -1,6 +1,6 @@
-import Agent
 import ArgumentParser
 import History
+import Reports
 
 struct Show: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

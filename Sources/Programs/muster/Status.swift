@@ -1,4 +1,3 @@
-import Agent
 import AgentAPI
 import ArgumentParser
 import Glibc
@@ -6,6 +5,7 @@ import Membership
 import NodeOptions
 import Platform
 import Projections
+import Reports
 
 struct Status: AsyncParsableCommand, ReportsFaultTolerance {
   static let configuration = CommandConfiguration(
@@ -89,12 +89,11 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
 
   private func answer(_ more: String, timeout: Duration) async throws -> String {
     let limit = self.timeout.flatMap { $0 == 0 ? nil : $0 } ?? 10
-    let path =
-      "/v1/status?format=\(format.rawValue)\(consistent ? "&consistent=1&timeout=\(limit)" : "")"
+    let query =
+      "format=\(format.rawValue)\(consistent ? "&consistent=1&timeout=\(limit)" : "")"
       + (isInteractive ? "&outage=1" + Terminal.screen.query : "")
-    let bytes = try await agent.client.raw(
-      "GET", path + more, timeout: timeout + .seconds(consistent ? limit : 0))
-    return String(decoding: bytes, as: UTF8.self)
+    return try await agent.client.call(
+      API.status.query(query + more), timeout: timeout + .seconds(consistent ? limit : 0))
   }
 
   /// Retries until an agent is ready to answer or the time is over.
@@ -138,12 +137,12 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
   /// Returns what prevents it now; an agent that is not running or still starting does too.
   private func availabilityObstacle() async throws -> String? {
     do {
-      let answer: AvailabilityAnswer = try await agent.client.call(
-        "GET", "/v1/status?format=json", timeout: .seconds(10))
+      let answer = try await agent.client.call(
+        API.status.query("format=json"), as: AvailabilityAnswer.self, timeout: .seconds(10))
       if let obstacle = answer.obstacle { return obstacle }
       do {
-        let components: ComponentsAnswer = try await agent.client.call(
-          "GET", "/v1/kubernetes?brief=1", timeout: .seconds(10))
+        let components = try await agent.client.call(
+          API.components.query("brief=1"), timeout: .seconds(10))
         return components.apiserverObstacle
       } catch let error as APIError where error.exitCode != .timedOut {
         // The agent runs no Kubernetes.

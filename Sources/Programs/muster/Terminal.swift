@@ -1,6 +1,5 @@
 // Standard output, standard error, and how a command ends.
 
-import Agent
 import AgentAPI
 import ArgumentParser
 import Glibc
@@ -9,6 +8,7 @@ import Membership
 import NodeFiles
 import Platform
 import Projections
+import Reports
 
 enum Terminal {
   /// Ignores SIGPIPE: a reader that goes away is noticed at the next write.

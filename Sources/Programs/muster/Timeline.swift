@@ -1,10 +1,10 @@
-import Agent
 import ArgumentParser
 import History
 import Membership
 import NodeFiles
 import Platform
 import Projections
+import Reports
 
 struct Timeline: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,7 +1,7 @@
-import Agent
 import AgentAPI
 import ArgumentParser
-import Platform
+import Membership
+import Reports
 
 struct TokenCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -31,8 +31,8 @@ struct TokenCommand: AsyncParsableCommand {
         let reader = try await origin.open()
         return Terminal.out(try reader.tokens(moment.state(reader), format: format.rawValue))
       }
-      let bytes = try await origin.agent.client.raw("GET", "/v1/tokens?format=\(format.rawValue)")
-      Terminal.out(String(decoding: bytes, as: UTF8.self))
+      Terminal.out(
+        try await origin.agent.client.call(API.tokens.query("format=\(format.rawValue)")))
     }
   }
 
@@ -54,8 +54,7 @@ struct TokenCommand: AsyncParsableCommand {
 
     func run() async throws {
       let appended: Appended = try await agent.client.append(
-        "/v1/tokens/\(percentEncoded(id))/revoke", query: "&command=\(LocalClient.newCommandID())",
-        timeout: patience.duration)
+        API.revoke.of(id).query("command=\(CommandID.generate())"), timeout: patience.duration)
       Terminal.out("token \(id) was revoked at index \(appended.last).\n")
     }
   }

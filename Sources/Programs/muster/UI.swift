@@ -1,4 +1,3 @@
-import Agent
 import AgentAPI
 import ArgumentParser
 
@@ -15,7 +14,7 @@ struct UI: AsyncParsableCommand {
   @OptionGroup var agent: LocalAgent
 
   func run() async throws {
-    let link: PageLink = try await agent.client.call("POST", "/v1/ui/link")
+    let link = try await agent.client.call(API.pageLink)
     Terminal.out(link.url + "\n")
     Terminal.note(
       """

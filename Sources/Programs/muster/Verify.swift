@@ -1,9 +1,9 @@
-import Agent
 import AgentAPI
 import ArgumentParser
 import History
 import Membership
 import NodeFiles
+import Reports
 
 struct Verify: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -41,21 +41,19 @@ struct Verify: AsyncParsableCommand {
         HistoryVerification.CheckResult(name: "file", isGood: false, words: damage.text))
     }
     if let owner = reader.foreignLogDescription {
-      examination.add(
-        HistoryVerification.CheckResult(name: "whose", isGood: false, words: owner))
+      examination.add(HistoryVerification.CheckResult(name: "whose", isGood: false, words: owner))
     }
     if reader.position != nil {
-      let live: DigestsAnswer? = try? await origin.agent.client.call(
-        "GET", "/v1/log/digests", timeout: .seconds(10))
+      let live = try? await origin.agent.client.call(API.digests, timeout: .seconds(10))
       if let live { examination.add(try compareViews(reader, live, examination.state)) }
     }
     if cluster {
-      let answer: ReplicasAnswer = try await origin.agent.client.call(
-        "GET", "/v1/log/replicas?verify=true", timeout: .seconds(140))
+      let answer = try await origin.agent.client.call(
+        API.replicas.query("verify=true"), timeout: .seconds(140))
       examination.add(answer.comparison.historyCheck)
       if let check = answer.comparison.viewsCheck { examination.add(check) }
       if let check = answer.comparison.chainsCheck { examination.add(check) }
-      let datastore: DatastoreAnswer? = try? await origin.agent.client.call("GET", "/v1/datastore")
+      let datastore = try? await origin.agent.client.call(API.datastore)
       if let datastore, datastore.state != .absent { examination.add(compareObjects(datastore)) }
     }
     output.print(examination.text, examination.document)

@@ -1,7 +1,7 @@
-import Agent
 import ArgumentParser
 import History
 import Membership
+import Reports
 
 struct WhatIfCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,8 +1,6 @@
 // Those of scenarios 52 to 61 that need whole nodes.
 
 import Membership
-import Raft
-import Replication
 import Simulator
 
 enum DiskScenarios {

@@ -38,8 +38,7 @@ enum RestoredScenarios {
       }
       func append(_ term: Term, commit: Index) -> Message.Body {
         let entries = [Entry(index: 1, term: term)]
-        return .append(
-          .init(previousIndex: 0, previousTerm: 0, commit: commit, entries: entries))
+        return .append(.init(previousIndex: 0, previousTerm: 0, commit: commit, entries: entries))
       }
       try hear(2, 1, append(1, commit: 0))
       try hear(3, 2, .heartbeat(.init(commit: 0)))

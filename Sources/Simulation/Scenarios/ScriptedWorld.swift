@@ -1,7 +1,6 @@
 // Scripted worlds.
 
 package import Membership
-import Replication
 package import Simulator
 
 /// A world without random faults, with a leader, and short methods for scenarios and tests.

@@ -171,9 +171,7 @@ package struct Workload {
         record.endpoints.cluster = other.record.endpoints.cluster
       }
       let replaced = options.upkeep ? drawReplaced(active) : nil
-      return (
-        .join(.init(node: record, secret: invitation.secret, replaces: replaced)), nil
-      )
+      return (.join(.init(node: record, secret: invitation.secret, replaces: replaced)), nil)
     case ..<82:
       return drawRefresh(active)
     case ..<85:

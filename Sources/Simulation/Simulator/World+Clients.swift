@@ -172,9 +172,7 @@ extension World {
     schedule(.attempt(number), after: workload.dice.spread(5 * millisecond, second))
   }
 
-  func readAnswered(
-    _ caller: Caller, confirmed: Bool, by node: SimulatedNode
-  ) throws(Violation) {
+  func readAnswered(_ caller: Caller, confirmed: Bool, by node: SimulatedNode) throws(Violation) {
     guard case .read(let known, let begun) = try removeCall(caller, at: node) else {
       throw Violation(.oneAnswer, "\(node.name) answers a request as if it were a read")
     }

@@ -50,8 +50,7 @@ extension World {
   func crashForAWhile(_ node: SimulatedNode) throws(Violation) {
     try crash(node)
     let downtime = options.downtime
-    schedule(
-      .start(node.index), after: faultDice.spread(downtime.lowerBound, downtime.upperBound))
+    schedule(.start(node.index), after: faultDice.spread(downtime.lowerBound, downtime.upperBound))
   }
 
   /// Isolates this node, alone or with the leader and all nodes without a vote, splits the nodes at
@@ -108,7 +107,7 @@ extension World {
     guard members.count >= 4, truth.isControlPlaneMember(victim.id),
       members.allSatisfy({ $0.isUp && $0.running?.replica.cluster.lastIndex == truth.lastIndex }),
       truth.joint == nil, truth.departure == nil, truth.voters.count == 3,
-      !workload.isDeparting(at: now), areObjectsSettled,
+      !workload.isDeparting(at: now), ObjectFaults(world: self).areObjectsSettled,
       !truth.nodes.contains(where: { workload.lostNodes.contains($0.id) }),
       members.allSatisfy({ $0.lostUpTo == nil && $0.running?.raft.abstains == false })
     else { return }
@@ -139,9 +138,7 @@ extension World {
 
   /// Restores an old state of a disk or damages its log, if other nodes have everything that is
   /// committed and all earlier losses are known.
-  private func damageDiskIfTolerable(
-    _ victim: SimulatedNode, _ kind: FaultKind
-  ) throws(Violation) {
+  private func damageDiskIfTolerable(_ victim: SimulatedNode, _ kind: FaultKind) throws(Violation) {
     let truth = invariants.truth
     guard !isCatchingUp() || options.restoresMoreDisks && kind == .restoredDisk && areLossesKnown,
       victim.diskBeforeLoss == nil
@@ -160,7 +157,8 @@ extension World {
       members.allSatisfy({ $0.seen.changes.allSatisfy { $0 <= truth.lastIndex } })
     else { return }
     statistics.faults[kind.rawValue] += 1
-    let restoreObjects = kind == .restoredDisk ? objectsToRestore(of: victim) : nil
+    let restoreObjects =
+      kind == .restoredDisk ? ObjectFaults(world: self).objectsToRestore(of: victim) : nil
     try crash(victim)
     restoreObjects?()
     let whole = victim.disk.synced

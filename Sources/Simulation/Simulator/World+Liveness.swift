@@ -7,69 +7,20 @@ import Replication
 
 extension World {
   /// Runs a whole world: faults, their end, recovery, and one more request.
-  package static func run(
-    _ options: WorldOptions, trace: ((String) -> Void)? = nil
-  ) -> World {
+  package static func run(_ options: WorldOptions, trace: ((String) -> Void)? = nil) -> World {
     let world = World(options, trace: trace)
     world.run(for: options.duration)
     world.run(for: 30 * second) { !$0.faultsPause }
-    let absent = world.chooseAbsentNodes()
+    let absence = Absence(world: world)
+    let absent = absence.chooseAbsentNodes()
     world.heal(without: absent)
     if !absent.isEmpty {
-      world.checkServiceWithout(absent)
+      absence.checkServiceWithout(absent)
       world.heal()
     }
     world.recover()
     world.statistics.objects = world.objects?.counts ?? [:]
     return world
-  }
-
-  /// Returns a minority of the voters that every node's configuration can do without; empty in most
-  /// worlds.
-  private func chooseAbsentNodes() -> [SimulatedNode] {
-    guard violation == nil, faultDice.chance(percent: options.absenceShare) else { return [] }
-    let present = nodes.filter { !$0.isGone }
-    let views =
-      present.compactMap { $0.running?.raft.configuration ?? (try? $0.disk.fold())?.configuration }
-      + [truth.configuration]
-    var candidates = present
-    // A change that is not committed yet may make an absent node indispensable.
-    guard truth.joint == nil, truth.departure == nil,
-      nodes.allSatisfy({ $0.diskBeforeLoss == nil }),
-      !workload.isDeparting(at: now),
-      present.allSatisfy({ $0.seen.changes.allSatisfy { $0 <= truth.lastIndex } })
-    else { return [] }
-    var absent: [SimulatedNode] = []
-    while !candidates.isEmpty {
-      let one = candidates.remove(at: faultDice.below(candidates.count))
-      let rest = Set(present.map(\.id)).subtracting((absent + [one]).map(\.id))
-      let suffices = views.allSatisfy { view in
-        Quorum.vote(view) { rest.contains(NodeID($0)) } == .won
-      }
-      if suffices, truth.node(one.id)?.datastoreRole == .voter { absent.append(one) }
-    }
-    return absent
-  }
-
-  /// Checks that the other nodes serve requests without the absent ones.
-  private func checkServiceWithout(_ absent: [SimulatedNode]) {
-    guard
-      let member = truth.controlPlane.first(where: { one in
-        !absent.contains { $0.id == one.id }
-      })
-    else { return }
-    let number = ask(
-      .refreshEndpoints(
-        EndpointRefreshed(
-          node: member.id, endpoints: member.record.endpoints,
-          apiserverReady: !member.apiserverReady, version: member.record.versionField)))
-    run(for: recoveryTimeout) { $0.workload.operations[number].state != .open }
-    guard violation == nil, workload.operations[number].state == .open else { return }
-    let terms = nodes.map { $0.running.map { "\($0.raft.role) in \($0.raft.term)" } ?? "down" }
-    violation = Violation(
-      .liveness,
-      "without \(absent.map(\.name)) no request is served, \(recoveryTimeout / second) s after "
-        + "healing: \(terms)")
   }
 
   /// How long recovery may take: two rounds of suspicion and recovery, a removal that waits for the
@@ -105,11 +56,7 @@ extension World {
     statistics.recovery = now - healed
     statistics.longestRecovery = now - healed
     guard let member = truth.controlPlane.first else { return }
-    let number = ask(
-      .refreshEndpoints(
-        EndpointRefreshed(
-          node: member.id, endpoints: member.record.endpoints,
-          apiserverReady: !member.apiserverReady, version: member.record.versionField)))
+    let number = askForChange(of: member)
     // A removed node that does not know it may hold the request until its deadline.
     run(for: 60 * second) { $0.workload.operations[number].state != .open }
     if violation == nil {
@@ -133,6 +80,15 @@ extension World {
         try invariants.checkEqual(node)
       }
     } catch { violation = error }
+  }
+
+  /// Makes a request that any working cluster commits, and returns its number.
+  func askForChange(of member: Member) -> Int {
+    ask(
+      .refreshEndpoints(
+        EndpointRefreshed(
+          node: member.id, endpoints: member.record.endpoints,
+          apiserverReady: !member.apiserverReady, version: member.record.versionField)))
   }
 
   /// Runs until the cluster has settled.
@@ -178,5 +134,59 @@ extension World {
       return "the roles should change: \(wanted)"
     }
     return nil
+  }
+}
+
+/// Keeps a minority of the voters away after the faults, which must not stop the others.
+private struct Absence {
+  let world: World
+  private var truth: Cluster { world.truth }
+
+  /// Returns a minority of the voters that every node's configuration can do without; empty in most
+  /// worlds.
+  func chooseAbsentNodes() -> [SimulatedNode] {
+    guard world.violation == nil, world.faultDice.chance(percent: world.options.absenceShare) else {
+      return []
+    }
+    let present = world.nodes.filter { !$0.isGone }
+    let views =
+      present.compactMap { $0.running?.raft.configuration ?? (try? $0.disk.fold())?.configuration }
+      + [truth.configuration]
+    var candidates = present
+    // A change that is not committed yet may make an absent node indispensable.
+    guard truth.joint == nil, truth.departure == nil,
+      world.nodes.allSatisfy({ $0.diskBeforeLoss == nil }),
+      !world.workload.isDeparting(at: world.now),
+      present.allSatisfy({ $0.seen.changes.allSatisfy { $0 <= truth.lastIndex } })
+    else { return [] }
+    var absent: [SimulatedNode] = []
+    while !candidates.isEmpty {
+      let one = candidates.remove(at: world.faultDice.below(candidates.count))
+      let rest = Set(present.map(\.id)).subtracting((absent + [one]).map(\.id))
+      let suffices = views.allSatisfy { view in
+        Quorum.vote(view) { rest.contains(NodeID($0)) } == .won
+      }
+      if suffices, truth.node(one.id)?.datastoreRole == .voter { absent.append(one) }
+    }
+    return absent
+  }
+
+  /// Checks that the other nodes serve requests without the absent ones.
+  func checkServiceWithout(_ absent: [SimulatedNode]) {
+    guard
+      let member = truth.controlPlane.first(where: { one in
+        !absent.contains { $0.id == one.id }
+      })
+    else { return }
+    let number = world.askForChange(of: member)
+    world.run(for: world.recoveryTimeout) { $0.workload.operations[number].state != .open }
+    guard world.violation == nil, world.workload.operations[number].state == .open else { return }
+    let terms = world.nodes.map {
+      $0.running.map { "\($0.raft.role) in \($0.raft.term)" } ?? "down"
+    }
+    world.violation = Violation(
+      .liveness,
+      "without \(absent.map(\.name)) no request is served, \(world.recoveryTimeout / second) s after "
+        + "healing: \(terms)")
   }
 }

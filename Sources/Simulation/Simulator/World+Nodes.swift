@@ -94,8 +94,7 @@ extension World {
       cluster.datastore != nil
     else { return }
     let members = cluster.controlPlane.map(\.id.rawValue)
-    post(
-      .datastore(DatastoreProgress(rolesIndex: cluster.lastIndex, caughtUp: members)), to: node)
+    post(.datastore(DatastoreProgress(rolesIndex: cluster.lastIndex, caughtUp: members)), to: node)
   }
 
   /// Ends a node's process. A write in progress is either complete or lost.

@@ -17,8 +17,8 @@ extension World {
     self.objects = objects
     if let trace { objects.trace = { trace("datastore \($0)") } }
     objects.after(objects.dice.time(upTo: 5 * second)) { [unowned self] in ask(.foundDatastore) }
-    scheduleObjectFault()
-    if options.seed % 3 == 0 { scheduleDisaster() }
+    ObjectFaults(world: self).schedule()
+    if options.seed % 3 == 0 { Disasters(world: self).schedule() }
     watchAvailability()
   }
 

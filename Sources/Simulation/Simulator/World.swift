@@ -37,8 +37,10 @@ package final class World {
   package var workload: Workload
   /// The nodes' datastores; nil in a world without objects.
   var objects: DatastoreWorld?
-  var backup: BackupContent?
+  var backup: Disasters.BackupContent?
   var faultsPauseUntil: UInt64 = 0
+  /// Whether other faults and new changes of the membership wait.
+  var faultsPause: Bool { now < faultsPauseUntil }
   var faultDice: SplitMix64
   var networkDice: SplitMix64
   /// Whether there are still faults and new requests.

@@ -31,9 +31,7 @@ package struct LogError: Error, Equatable, Sendable, CustomStringConvertible {
   /// What is wrong, in one phrase.
   package let text: String
 
-  package init(
-    _ kind: Kind, operation: String, subject: String, code: Int32 = 0, text: String
-  ) {
+  package init(_ kind: Kind, operation: String, subject: String, code: Int32 = 0, text: String) {
     self.kind = kind
     self.operation = operation
     self.subject = subject

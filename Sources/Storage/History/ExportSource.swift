@@ -57,8 +57,7 @@ package struct ExportSource: HistorySource {
       guard ExportRepair.isExport(try file.read(at: 0, size: 64)),
         let repaired = ExportRepair.repair(try file.read(at: 0, size: file.count), name: file.name)
       else { throw error }
-      try self.init(
-        whole: FileBytes(repaired.bytes, name: file.name), damage: repaired.damage)
+      try self.init(whole: FileBytes(repaired.bytes, name: file.name), damage: repaired.damage)
     }
   }
 
@@ -99,8 +98,7 @@ package struct ExportSource: HistorySource {
             + "original file from muster export again, as binary", .damaged)
       }
       if head.starts(with: Array("muster-history ".utf8)) {
-        throw HistoryQueryError(
-          "\(file.name) was written by a newer version of muster", .damaged)
+        throw HistoryQueryError("\(file.name) was written by a newer version of muster", .damaged)
       }
       if head.dropFirst(257).starts(with: Array("ustar".utf8)) {
         throw HistoryQueryError(

@@ -216,8 +216,7 @@ package struct History: Sendable {
   package static func apply(_ recorded: RecordedEvent, to state: inout Cluster) throws(HistoryError)
   {
     if let problem = state.evolve(recorded) {
-      throw HistoryError(
-        index: problem.index, text: problem.description, isContradiction: true)
+      throw HistoryError(index: problem.index, text: problem.description, isContradiction: true)
     }
   }
 

@@ -185,9 +185,7 @@ package struct Fork: Sendable {
   /// - Parameter options: the option with which a command reads each history, with a leading space.
   /// - Throws: `HistoryQueryError` if they belong to different clusters, share no index, or only
   ///   one is redacted, which changes its hashes.
-  package init(
-    _ a: History, _ b: History, options: (String, String) = ("", "")
-  ) throws {
+  package init(_ a: History, _ b: History, options: (String, String) = ("", "")) throws {
     names = (a.source.name, b.source.name)
     heads = (a.head, b.head)
     first = max(a.first, b.first)
@@ -226,9 +224,7 @@ package struct Fork: Sendable {
       if try same(middle) { low = middle } else { high = middle }
     }
     commonIndex = low
-    branches = (
-      try Branch(a, after: low, options.0), try Branch(b, after: low, options.1)
-    )
+    branches = (try Branch(a, after: low, options.0), try Branch(b, after: low, options.1))
   }
 
   package var text: String {

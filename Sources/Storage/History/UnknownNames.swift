@@ -2,18 +2,19 @@
 
 import Membership
 
-extension Cluster {
-  /// Returns the error for a node that never existed.
-  func unknownNode(_ name: String) -> HistoryQueryError {
-    let here = nodes.map(\.name)
-    let gone = Set(departed.map(\.name)).subtracting(here).sorted()
-    return HistoryQueryError(
-      "the log knows no node \(quoted(name)) up to index \(lastIndex); there are: "
+extension HistoryQueryError {
+  /// Creates the error for a node that never existed.
+  init(unknownNode name: String, in state: Cluster) {
+    let here = state.nodes.map(\.name)
+    let gone = Set(state.departed.map(\.name)).subtracting(here).sorted()
+    self.init(
+      "the log knows no node \(quoted(name)) up to index \(state.lastIndex); there are: "
         + abbreviatedList(here, near: name)
-        + (gone.isEmpty ? "" : "; departed: \(abbreviatedList(gone, near: name))"),
-      .refused)
+        + (gone.isEmpty ? "" : "; departed: \(abbreviatedList(gone, near: name))"), .refused)
   }
+}
 
+extension Cluster {
   /// Whether a current or departed node has this name or id.
   package func knows(_ name: String) -> Bool {
     let text = name.lowercased()
@@ -34,7 +35,7 @@ extension History {
     guard let node = filter.node else { return }
     if try knowsState(at: head) {
       let state = try state(at: head)
-      if !state.knows(node) { throw state.unknownNode(node) }
+      if !state.knows(node) { throw HistoryQueryError(unknownNode: node, in: state) }
     } else if NodeID(node) == nil {
       throw HistoryQueryError(
         "no node's name is known: \(unknownStateReason), or ask by id, which -o json prints",

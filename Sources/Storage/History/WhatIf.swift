@@ -131,16 +131,16 @@ package struct WhatIf: Sendable {
     _ meanwhile: inout ClusterSummary?
   ) throws(HistoryQueryError) {
     switch change {
-    case .remove(let name): simulation.remove(try cluster.nodeNamed(name))
+    case .remove(let name): simulation.remove(try nodeNamed(name, in: cluster))
     case .removeNode(let name, let forced, let by):
-      simulation.remove(try cluster.nodeNamed(name), forced: forced, by: by)
-    case .leave(let name): simulation.depart(try cluster.nodeNamed(name).id)
-    case .promote(let name): simulation.promote(try cluster.nodeNamed(name))
-    case .demote(let name): simulation.demote(try cluster.nodeNamed(name))
+      simulation.remove(try nodeNamed(name, in: cluster), forced: forced, by: by)
+    case .leave(let name): simulation.depart(try nodeNamed(name, in: cluster).id)
+    case .promote(let name): simulation.promote(try nodeNamed(name, in: cluster))
+    case .demote(let name): simulation.demote(try nodeNamed(name, in: cluster))
     case .fail(let names):
-      simulation.lose(try cluster.nodesNamed(names))
+      simulation.lose(try nodesNamed(names, in: cluster))
     case .reboot(let names):
-      let members = try cluster.nodesNamed(names)
+      let members = try nodesNamed(names, in: cluster)
       simulation.lose(members)
       simulation.settle()
       meanwhile = simulation.summary
@@ -273,17 +273,14 @@ extension Refusal {
   }
 }
 
-extension Cluster {
-  fileprivate func nodesNamed(_ names: [String]) throws(HistoryQueryError) -> [Member] {
-    var members: [Member] = []
-    for name in names { members.append(try nodeNamed(name)) }
-    return members
-  }
+private func nodesNamed(_ names: [String], in state: Cluster) throws(HistoryQueryError) -> [Member]
+{
+  try names.map { name throws(HistoryQueryError) in try nodeNamed(name, in: state) }
+}
 
-  fileprivate func nodeNamed(_ name: String) throws(HistoryQueryError) -> Member {
-    if let member = node(matching: name) { return member }
-    throw HistoryQueryError(
-      "the cluster has no node \(quoted(name)); there are: "
-        + abbreviatedList(nodes.map(\.name), near: name), .refused)
-  }
+private func nodeNamed(_ name: String, in state: Cluster) throws(HistoryQueryError) -> Member {
+  if let member = state.node(matching: name) { return member }
+  throw HistoryQueryError(
+    "the cluster has no node \(quoted(name)); there are: "
+      + abbreviatedList(state.nodes.map(\.name), near: name), .refused)
 }

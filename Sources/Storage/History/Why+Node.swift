@@ -7,7 +7,7 @@ extension Why {
     let member = state.node(named: name) ?? NodeID(name).flatMap { state.node($0) }
     let gone = state.departed.last { $0.matches(name) }
     guard let id = member?.id ?? gone?.node else {
-      var unknown = state.unknownNode(name)
+      var unknown = HistoryQueryError(unknownNode: name, in: state)
       unknown.description +=
         "; or ask for \(joinedList(topics, "or")), or for an invitation by its id: muster token "
         + "list"
@@ -16,8 +16,7 @@ extension Why {
     let story = try milestones(history, state, id)
     let earlier = earlier(state, member?.name ?? gone?.name ?? name, before: id)
     if let member, member.isActive {
-      return Why(
-        verdict: active(state, member) + earlier, chain: try chain(history, story))
+      return Why(verdict: active(state, member) + earlier, chain: try chain(history, story))
     }
     var verdict = ["\(name) is no member"]
     var citations: [(index: UInt64?, words: String)] = [(gone?.index, "\(gone?.name ?? name) went")]

@@ -1,8 +1,8 @@
-import Agent
 import EventLog
 import Foundation
 import History
 import Raft
+import Reports
 import Testing
 
 @Suite("A log created from an export file")

@@ -2,7 +2,7 @@ import Membership
 import Replication
 import Testing
 
-@testable import Agent
+@testable import NodeRuntime
 @testable import Raft
 
 @Suite("Batches for the log's writer")

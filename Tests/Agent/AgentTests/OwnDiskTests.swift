@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import Agent
+@testable import NodeChanges
 @testable import NodeFiles
 @testable import Platform
 
@@ -77,7 +77,7 @@ struct OwnDiskTests {
     var outcomes: Set<[String?]> = []
     for crash in crashes {
       let directory = crash.directory
-      try Formation.recover(directory)
+      try Formation.settle(directory)
       let (log, kept) = (try crash.texts(directory.log), directory.archive + "/log-a")
       outcomes.insert(log)
       #expect(try crash.texts(kept).allSatisfy { $0 == (log[0] == "new" ? "old" : nil) })
@@ -134,7 +134,7 @@ struct OwnDiskTests {
       (directory.logInRepair + "/datastore", directory.datastore),
     ]
     for (source, target) in moves.prefix(steps) { try directory.move(source, to: target) }
-    try Formation.recover(directory)
+    try Formation.settle(directory)
     #expect(try machine.texts(directory.log) == ["new", "new", "old", "old"])
     #expect(!directory.hasUnfinishedChange)
   }

@@ -1,9 +1,9 @@
 import Membership
 import Testing
 
-@testable import Agent
 @testable import NodeFiles
 @testable import NodeOptions
+@testable import NodeRuntime
 
 @Suite("The proxy of a control-plane node")
 struct OwnProxyTests {

@@ -2,7 +2,7 @@ import Logging
 import Synchronization
 import Testing
 
-@testable import Agent
+@testable import AgentServer
 
 @Suite("Pending connections")
 struct PendingConnectionsTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Agent
+@testable import NodeServices
 
 @Suite("Recording an API server's readiness in the log")
 struct ReadinessTests {

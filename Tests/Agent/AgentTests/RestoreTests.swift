@@ -8,7 +8,7 @@ import Raft
 import Schema
 import Testing
 
-@testable import Agent
+@testable import NodeRuntime
 @testable import Platform
 
 @Suite("The state of a starting node")

@@ -6,9 +6,9 @@ import Membership
 import Projections
 import Testing
 
-@testable import Agent
 @testable import AgentAPI
 @testable import Certificates
+@testable import NodeRuntime
 
 @Suite("The proof that a cluster succeeds another one")
 struct SuccessionProofTests {

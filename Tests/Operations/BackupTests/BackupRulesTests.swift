@@ -3,11 +3,12 @@ import Membership
 import Projections
 import Testing
 
-@testable import Agent
 @testable import AgentAPI
 @testable import Backup
 @testable import Certificates
+@testable import NodeCommands
 @testable import NodeOptions
+@testable import NodeRuntime
 @testable import Platform
 
 @Suite struct BackupRulesTests {
@@ -28,10 +29,10 @@ import Testing
     var schedule = try BackupSchedule(parsing: "every 10s, keep 1, to /b")
     let ledger = BackupLedger(scheduled: 5000, folder: "/b")
     let times = [4999, 5000, 14_999, 15_000].map { Timestamp(milliseconds: $0) }
-    let answers = times.map { ledger.isDue(schedule, at: $0) }
+    let answers = times.map { ledger.timeUntilDue(schedule, at: $0) == nil }
     #expect(answers == [true, false, false, true])
     schedule.folder = "/c"
-    #expect(ledger.isDue(schedule, at: times[1]))
+    #expect(ledger.timeUntilDue(schedule, at: times[1]) == nil)
   }
 
   @Test("Only old backups of the same node and cluster are deleted, and never the new one")

@@ -226,7 +226,10 @@ extension Program {
           other = status.filter { $0[4] == "false" }.map { $0[1] }
           let outcome = try await etcdctl.run(["move-leader", other[0]])
           try #require(outcome.code != 0, "\(outcome)")
-          return leader != nil && outcome.err.contains("muster maintenance enter")
+          // It stays only with the leader of the membership.
+          let preferred = try await nodes[0].status().leader
+          return leader != nil && leader?.name == preferred
+            && outcome.err.contains("muster maintenance enter")
         }
         try await checkMetrics(nodes, leader: try #require(leader), followers: other)
       }

@@ -152,11 +152,14 @@ struct PublicInterface {
     for file in FileManager.default.enumerator(atPath: folder.path) ?? .init() {
       guard let path = file as? String, path.hasSuffix(".swift") else { continue }
       let text = try String(contentsOf: folder.appending(path: path), encoding: .utf8)
-      for match in text.matches(of: /route\(router, \.(\w+), "([^"]+)"/) {
-        lines.insert("route \(match.1.uppercased()) \(match.2)")
+      for match in text.matches(of: />\(\s*\.(GET|POST), "([^"]+)"/) {
+        lines.insert("route \(match.1) \(match.2)")
       }
       for match in text.matches(of: /MUSTER_[A-Z0-9_]+/) { lines.insert("environment \(match.0)") }
-      for match in text.matches(of: /exitCode: ([0-9]+)/) { lines.insert("exit-code \(match.1)") }
+      guard path.hasSuffix("/ExitStatus.swift") else { continue }
+      for match in text.matches(of: /case \w+ = ([1-9][0-9]*)/) {
+        lines.insert("exit-code \(match.1)")
+      }
     }
   }
 }

@@ -30,12 +30,39 @@ enum Architecture {
   /// Modules that only one file may import.
   static let onlyImporters = ["Agent": "Sources/Programs/muster/AgentCommand.swift"]
 
+  /// Words that a part of Sources/ must not have, except in some files.
+  struct Confinement {
+    let words: [String]
+    let within: String
+    let except: [String]
+    var looksIntoStrings = false
+    let advice: String
+  }
+
+  static let confinements = [
+    Confinement(
+      words: ["Task {", "Task(", "Task.detached"], within: "Sources/Agent/",
+      except: ["/HTTPServer.swift"],
+      advice: "a task needs an owner: a service, a task group or OwnedTasks"),
+    Confinement(
+      words: ["RunningNode", "SystemClock", "MonotonicClock", "Task.sleep"],
+      within: "Sources/Agent/NodeServices/",
+      except: ["/Services.swift"], advice: "a service gets what it reads, and a clock"),
+    Confinement(
+      words: ["\"/v1/"], within: "Sources/", except: ["/AgentAPI/API.swift"],
+      looksIntoStrings: true,
+      advice: "routes are declared in API.swift"),
+  ]
+
+  /// The most lines of a type with all its extensions, and of a target without generated code.
+  static let (typeLimit, targetLimit) = (1500, 8000)
+
   /// The targets that may read clocks and random numbers; the others get them from their callers.
   /// The two programs only measure how long a person waits.
   static let impureTargets: Set<String> = [
-    "Platform", "NodeFiles", "NodeOptions", "AgentAPI", "WorkerProxy", "Hooks", "Components",
-    "NodeRuntime",
-    "NodeCommands", "AgentServer", "Agent", "Doctor", "Backup", "Simulator", "muster", "muster-sim",
+    "Platform", "NodeOptions", "AgentAPI", "WorkerProxy", "NodeServices", "NodeRuntime",
+    "NodeCommands", "AgentServer", "Backup", "Simulator",
+    "muster", "muster-sim",
   ]
 
   /// The targets that other packages can use. Only they have public declarations.
@@ -65,10 +92,10 @@ enum Architecture {
     "Sources/Network/Proxy/ProxySession.swift": "keeps the bytes that a socket did not accept",
     "Sources/Platform/Platform/LogOutput.swift":
       "writes a line to standard error in one system call",
-    "Sources/Agent/Agent/Daemon/Daemon+AddressChange.swift":
+    "Sources/Agent/Agent/Restart.swift":
       "passes a program's arguments as pointers",
     "Sources/Node/NodeOptions/ThisMachine.swift": "asks a socket for the default route's address",
-    "Sources/Agent/Agent/HTTP/PendingConnections.swift":
+    "Sources/Agent/AgentServer/HTTP/PendingConnections.swift":
       "only a pointer leads to the descriptor of a connection",
     "Sources/Node/NodeFiles/DataDirectory.swift":
       "locks and durable files need system calls, which take pointers",

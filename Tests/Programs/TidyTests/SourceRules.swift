@@ -28,7 +28,10 @@ enum SourceRules {
     guard let allowed = Architecture.allowedImports[target] else {
       return [RuleViolation(file, 1, "the target \(target) is not in Package.swift")]
     }
-    return modules.filter { !allowed.contains($0.module) }.map {
+    return modules.filter {
+      !allowed.contains($0.module)
+        || Architecture.onlyImporters[$0.module] ?? file.path != file.path
+    }.map {
       RuleViolation(file, $0.line, "\(target) may not import \($0.module)")
     }
   }
@@ -62,6 +65,38 @@ enum SourceRules {
         + draws.filter { line.code.contains($0) && !line.code.contains("using:") })
         .map { RuleViolation(file, line.number, "\($0): pass time and randomness to \(target)") }
     }
+  }
+
+  /// Finds words that only some targets or files may have.
+  static func confined(_ file: SourceFile) -> [RuleViolation] {
+    Architecture.confinements.filter { rule in
+      file.path.hasPrefix(rule.within) && !rule.except.contains { file.path.hasSuffix($0) }
+    }.flatMap { rule in
+      file.lines.filter { line in
+        let text =
+          rule.looksIntoStrings ? String(line.text.dropLast(line.comment.count)) : line.code
+        return rule.words.contains {
+          text.contains($0) && ($0.first == "\"" || contains(text, word: $0))
+        }
+      }.map { RuleViolation(file, $0.number, rule.advice) }
+    }
+  }
+
+  /// Returns the lines of each type with all its extensions.
+  static func typeSizes(_ files: [SourceFile]) -> [String: Int] {
+    var sizes: [String: Int] = [:]
+    let start = /(?:@?\w+ )*?(?:struct|class|enum|actor|protocol|extension) (\w+)/
+    for file in files {
+      var current: String?
+      for line in file.lines {
+        if line.code.first?.isLetter == true || line.code.first == "@" {
+          current = line.code.prefixMatch(of: start).map { String($0.1) }
+        }
+        if let current { sizes[current, default: 0] += 1 }
+        if line.code == "}" { current = nil }
+      }
+    }
+    return sizes
   }
 
   static func escapes(_ file: SourceFile) -> [RuleViolation] {

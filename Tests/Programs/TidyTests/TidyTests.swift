@@ -140,6 +140,35 @@ import Testing
     }
   }
 
+  @Test("Tasks have owners, services see only what they read, and routes are declared once")
+  func wordsAreConfined() {
+    let code = """
+      Task { await work() }
+      let node: RunningNode
+      let path = "/v1/status"
+      tasks.addTask { await clock.sleep(pause) }  // "/v1/status"
+      """
+    let planted = SourceFile(path: "Sources/Agent/NodeServices/Planted.swift", text: code)
+    #expect(SourceRules.confined(planted).map(\.line) == [1, 2, 3])
+    for violation in PackageFiles.swiftFiles.flatMap(SourceRules.confined) {
+      Issue.record("\(violation)")
+    }
+  }
+
+  @Test("No type and no target is too large")
+  func sizesAreLimited() {
+    let code = "package final class A {\n  struct B {\n  }\n}\nfunc f() {\n}\nextension A.B {\n}\n"
+    #expect(SourceRules.typeSizes([SourceFile(path: "", text: code)]) == ["A": 6])
+    let files = PackageFiles.swiftFiles.filter { $0.target != nil }
+    for (type, size) in SourceRules.typeSizes(files) {
+      #expect(size <= Architecture.typeLimit, "\(type) has \(size) lines with its extensions")
+    }
+    for (target, files) in Dictionary(grouping: files, by: { $0.target ?? "" }) {
+      let size = files.reduce(0) { $0 + $1.lines.count }
+      #expect(size <= Architecture.targetLimit, "\(target) has \(size) lines")
+    }
+  }
+
   @Test("Two types never share a name")
   func typeNamesAreUnique() {
     var places: [String: [String]] = [:]

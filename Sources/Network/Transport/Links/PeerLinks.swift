@@ -40,8 +40,7 @@ package final class PeerLinks: Sendable {
     onEvent: @escaping @Sendable (LinkEvent) -> Void
   ) throws {
     let loop = group.next()
-    let shared = LinkShared(
-      limits: limits, greeting: greeting, admit: admit, onEvent: onEvent)
+    let shared = LinkShared(limits: limits, greeting: greeting, admit: admit, onEvent: onEvent)
     let tls = try LinkTLS(identity: identity)
     self.loop = loop
     self.shared = shared

@@ -1,0 +1,209 @@
+import AgentServer
+import Components
+import EventLog
+import History
+import Hooks
+import Logging
+import Membership
+import NodeChanges
+import NodeCommands
+import NodeFiles
+import NodeOptions
+import NodeRuntime
+import NodeServices
+import Platform
+import WorkerProxy
+
+/// Starts and stops the role that node.json names, with its services. Changes call it for their
+/// `RoleStep`s.
+final class Roles: RoleHost {
+  private let agent: RunningNode
+  private let notify: NoticeHandler
+  let listeners: Listeners
+  let services: Services
+  private let proxy = ServiceStack()
+  /// What serves Kubernetes and its clients, and starts again with a new CA.
+  private let servers = ServiceStack()
+  private let jobs = ServiceStack()
+  private let besideComponents = ServiceStack()
+
+  init(_ agent: RunningNode) {
+    self.agent = agent
+    let listeners = Listeners(agent)
+    self.listeners = listeners
+    notify = { notice in agent.tasks.start { await Following(agent).follow(notice) } }
+    services = Services(agent, notify: notify) { listeners.isClusterPortOpen }
+    agent.attach(self)
+  }
+
+  func end(_ failure: Failure) { agent.end(.failure(failure)) }
+
+  func perform(_ step: RoleStep) async throws {
+    switch step {
+    case .saveWaitingHooks: await saveWaitingHookTriggers()
+    case .storeHookTrigger(let trigger):
+      if !agent.hooks.hasStored(trigger.hook, cluster: trigger.cluster) {
+        try agent.hooks.add(trigger)
+      }
+    case .stopNode(let keepsKubernetes): await stopNode(keepsKubernetes: keepsKubernetes)
+    case .startNode: try await startNode()
+    case .closeClusterPort: await listeners.closeClusterPort()
+    case .openClusterPort: try await listeners.openClusterPort()
+    case .restartKubernetes:
+      guard case .controlPlane(let node) = agent.mode else { return }
+      await releaseComponents(withdraws: true)
+      await stopComponents()
+      await stopServers()
+      try await agent.reload()
+      agent.setKubernetesRelease(nil)
+      try await startServers(node)
+      await startComponents()
+    case .restartServers:
+      guard case .controlPlane(let node) = agent.mode else { return }
+      await servers.stop()
+      try await startServers(node)
+    case .outdateBackups:
+      await agent.backups.update(of: agent.file.cluster) {
+        ($0.caRetired, $0.scheduled) = (Timestamp.now.milliseconds, nil)
+      }
+    case .announce: agent.announceEndpoints()
+    }
+  }
+
+  // MARK: The node
+
+  func startNode() async throws {
+    try await agent.reload()
+    agent.reportedDeparture.replace(by: nil)
+    // Before the datastore serves: the node may have changed its cluster while no agent ran.
+    await Supervisor.clear(agent.directory, keeping: agent.componentNode)
+    do {
+      if let departure = agent.file.departed {
+        agent.enter(.departed(departure))
+        agent.hooks.start(.ledgerOnly, agent.hookContext)
+      } else if agent.file.role == .worker {
+        let worker = try await WorkerNode.start(agent.context, client: agent.client, notify: notify)
+        agent.enter(.worker(worker))
+        agent.hooks.start(.worker(worker), agent.hookContext)
+        try writeKubeconfig(as: .worker)
+        jobs.start(services.of(worker))
+      } else {
+        let node = try await ControlPlane.start(agent.context, notify: notify)
+        agent.enter(.controlPlane(node))
+        agent.hooks.start(.controlPlane(node), agent.hookContext)
+        await Supervisor.endOrphanedAPIServer(agent.directory, host: ComponentCluster(agent))
+        try await startServers(node)
+        jobs.start(services.of(node))
+      }
+    } catch {
+      await stopNode(keepsKubernetes: true)
+      throw error
+    }
+    await startComponents()
+  }
+
+  func stopNode(keepsKubernetes: Bool) async {
+    await keepsKubernetes ? releaseComponents() : stopComponents()
+    await agent.hooks.stop()
+    let mode = agent.enter(.starting)
+    await stopJobs()
+    switch mode {
+    case .controlPlane(let node): await node.stop()
+    case .worker(let worker): await worker.stop()
+    case .starting, .departed: break
+    }
+  }
+
+  /// Stops all services of the role. Its log and its links stay open.
+  func stopJobs() async {
+    await jobs.stop()
+    await stopServers()
+  }
+
+  /// Stores the waiting hook triggers before this node gives up its log or its server list, so
+  /// that their hooks still run. Repeated calls have no further effect.
+  private func saveWaitingHookTriggers() async {
+    await agent.hooks.stop()
+    let directory = agent.directory
+    do {
+      guard HookFolder.exists(directory), var ledger = try HookLedger.load(directory),
+        ledger.cluster == agent.file.cluster
+      else { return }
+      if let list = ledger.list, let now = try WorkerState.load(directory)?.list {
+        ledger.keep(list, now, agent.hookContext)
+      }
+      if let handled = ledger.handled {
+        if case .controlPlane(let node) = agent.mode {
+          try ledger.keep(
+            node.log, after: handled, through: node.appliedState.appliedIndex, agent.hookContext)
+        } else if directory.hasContent(directory.log) {
+          let log = try EventLog.open(directory: directory.log, mode: .readOnly)
+          defer { log.close() }
+          try ledger.keep(log, after: handled, through: LogSource(log).lastIndex, agent.hookContext)
+        }
+      }
+      try ledger.save(directory)
+    } catch {
+      agent.logger.warning(
+        "hooks: waiting hooks will not run, because they cannot be saved: \(error)")
+    }
+  }
+
+  // MARK: What a control-plane node serves to Kubernetes and its clients
+
+  private func startServers(_ node: ControlPlane) async throws {
+    try writeKubeconfig(as: .controlPlane)
+    let hasOwnAPI = agent.settings.apiserverEndpoint == nil && !agent.settings.isArbiter
+    servers.start([
+      hasOwnAPI ? try await listeners.readOnlyAPI(of: node) : try services.apiServerWatch(node)
+    ])
+    if proxy.isEmpty { proxy.start([await services.proxy(node)]) }
+    servers.start(await services.behindProxy(node))
+  }
+
+  private func stopServers() async {
+    await servers.stop()
+    agent.controlPlaneProxy.replace(by: nil)
+    await proxy.stop()
+  }
+
+  /// The node does not need this file, so a failure such as a full disk is only logged.
+  private func writeKubeconfig(as role: NodeRole) throws {
+    do { try agent.settings.writeKubeconfig(as: role) } catch let failure as Failure {
+      agent.logger.warning("\(failure); this node serves anyway")
+    }
+  }
+
+  // MARK: The components of Kubernetes
+
+  private func startComponents() async {
+    guard let node = agent.componentNode, let folder = agent.settings.kubernetes else { return }
+    let supervisor = Supervisor(
+      node, folder: folder, host: ComponentCluster(agent), group: agent.httpGroup,
+      logger: agent.logger)
+    if let release = await supervisor.release { agent.setKubernetesRelease(release) }
+    await supervisor.begin()
+    besideComponents.start(services.beside(supervisor))
+    agent.supervisor.replace(by: supervisor)
+  }
+
+  /// Stops supervising the components, which go on.
+  /// - Parameter withdraws: whether the API server ends if another one is ready.
+  func releaseComponents(withdraws: Bool = false) async {
+    guard let supervisor = agent.supervisor.replace(by: nil) else { return }
+    await besideComponents.stop()
+    if withdraws, case .controlPlane(let node) = agent.mode {
+      // Agents that stop at the same moment take turns, so that the last API server stays.
+      let turn = await node.cluster().apiServers.firstIndex { $0.id == agent.file.nodeID } ?? 0
+      try? await Task.sleep(for: .milliseconds(500 * min(turn, 6)))
+    }
+    await withdraws ? supervisor.endWithAgent() : supervisor.end()
+  }
+
+  /// Stops the components, before this node changes its cluster or role.
+  private func stopComponents() async {
+    await releaseComponents()
+    await Supervisor.clear(agent.directory, keeping: nil)
+    agent.componentAlerts.replace(by: ComponentAlerts())
+  }
+}

@@ -1,0 +1,185 @@
+// Commands for the cluster and for this node.
+
+import AgentAPI
+import Hummingbird
+import Membership
+import NIOCore
+import NodeCommands
+import NodeFiles
+import NodeRuntime
+import Platform
+import Projections
+import Replication
+import Schema
+
+extension Routes {
+  var clusterCommands: [ServedRoute] {
+    [
+      answer(API.invite) {
+        try await Inviting(agent).invite($0.body, actor: $0.actor, timeout: $0.query.timeout)
+      },
+      answer(API.revoke) { call in
+        guard let id = call.context.parameters.get("id").flatMap({ TokenID($0) }) else {
+          throw Failure("cannot revoke: a token's id has 10 hex digits", .usage)
+        }
+        return try await Submitting(agent).append(
+          .revokeToken(id), id: call.query.command(), actor: call.actor, timeout: call.query.timeout
+        )
+      },
+      answer(API.remove) {
+        try await Submitting(agent).remove($0.body, actor: $0.actor, timeout: $0.query.timeout)
+      },
+      answer(API.changePolicy) { call in
+        let (body, actor) = (try await call.body, try call.actor)
+        guard let id = body.command.flatMap({ CommandID($0) }) else {
+          throw Failure.missingCommandID
+        }
+        let asked = Membership.Request(
+          id: id, command: .changePolicy(body.change), actor: actor, origin: agent.file.nodeID)
+        if let refusal = try await agent.controlPlane("change the cluster").driver.outdated(asked) {
+          throw refusal
+        }
+        return try await Submitting(agent).append(
+          asked.command, id: id, actor: actor, reason: body.reason ?? "",
+          timeout: call.query.timeout)
+      },
+      answer(API.maintenance) { call in
+        let body = try await call.body
+        guard let id = CommandID(body.command) else { throw Failure.missingCommandID }
+        let command: Command =
+          body.enter
+          ? .enterMaintenance(.init(target: body.target, seconds: body.seconds))
+          : .exitMaintenance(body.target)
+        var appended = try await Submitting(agent).append(
+          command, id: id, actor: call.actor, reason: body.reason, timeout: call.query.timeout)
+        appended.notes = try await waitForHandover(after: appended.last, of: body.target)
+        return appended
+      },
+      serve(API.commands) { call in
+        let outcome = await Drain(agent).submitAfterDrain(
+          try await allowedRequest(call), on: try agent.controlPlane("decide"),
+          timeout: call.query.timeout)
+        return Response(
+          status: .ok, headers: [.contentType: "application/x-protobuf"],
+          body: .init(
+            byteBuffer: ByteBuffer(bytes: Frame.answer(id: 0, outcome: outcome).encoded())))
+      },
+      // So `muster join --dry-run` gets the same answer from every control-plane node: only the
+      // leader decides which nodes count as alive.
+      answer(API.forecast) { call in
+        let question = try Membership.Request(decoding: try await call.bytes)
+        guard
+          let result = try await agent.controlPlane("decide").driver.withReplica({
+            $0.forecast(question)
+          })
+        else {
+          throw APIError("this node does not lead", code: "no-leader", .timedOut)
+        }
+        return Forecast(result)
+      },
+    ]
+  }
+
+  var nodeCommands: [ServedRoute] {
+    [
+      progress(API.join) { body, _, report in try await Joining(agent).join(body, report: report) },
+      progress(API.leave) { try await Leaving(agent).leave($0, actor: $1, report: $2) },
+      progress(API.changeRole) {
+        try await RoleChanging(agent).changeRole($0, actor: $1, report: $2)
+      },
+      answer(API.replaceDatastore) { _ in
+        let node = try agent.controlPlane("replace the datastore's files")
+        try await node.datastore.replaceDamagedFiles()
+        return try await DatastoreQueries(agent).datastoreAnswer(node, asksLeader: false)
+      },
+    ]
+  }
+
+  var backups: [ServedRoute] {
+    [
+      answer(API.backup) { _ in
+        guard let status = await agent.backupStatus(try agent.controlPlane("tell of backups"))
+        else { throw APIError("the log has not arrived yet", code: "no-log", .timedOut) }
+        return status
+      },
+      answer(API.recordBackup) {
+        try await Submitting(agent).recordBackup($0.body, actor: $0.actor)
+      },
+      perform(API.recordIncompleteBackup) { call in
+        let doubt = escapedForDisplay(try await call.body.reason)
+        await agent.backups.update(of: agent.file.cluster) {
+          ($0.incomplete, $0.doubt) = (Timestamp.now.milliseconds, doubt)
+        }
+      },
+    ]
+  }
+
+  /// Decodes a request, checks that the client may send it, and makes the client its actor.
+  private func allowedRequest(_ call: Call<[UInt8]>) async throws -> Membership.Request {
+    let bytes = try await call.bytes
+    var request: Membership.Request
+    do { request = try Membership.Request(decoding: bytes) } catch {
+      throw Failure("the body is not a request: \(error)", .usage)
+    }
+    request.actor = try call.actor
+    if case .key = call.client {
+      let member = try call.member
+      guard member.role == .controlPlane || request.command.affectsOnly(member.id) else {
+        throw APIError.forbidden
+      }
+      request.origin = member.id
+    }
+    guard request.command.isClientCommand else { throw APIError.forbidden }
+    return request
+  }
+
+  /// Waits up to 5 s until leadership and vote have moved as maintenance requires. Returns their
+  /// state.
+  private func waitForHandover(after index: UInt64, of target: String) async throws -> [String] {
+    let node = try agent.controlPlane("keep roles")
+    let clock = ContinuousClock()
+    let end = clock.now.advanced(by: .seconds(5))
+    while true {
+      let (cluster, leader) = await node.driver.withReplica { ($0.cluster, $0.leader) }
+      guard let member = cluster.node(matching: target) else { return [] }
+      let handover = VoteHandover(member, cluster, leader: leader)
+      let now = clock.now
+      if cluster.lastIndex >= index, handover.isDone || now >= end { return [handover.sentence] }
+      await node.appliedState.applied.wait(
+        above: cluster.lastIndex, timeout: min(now.duration(to: end), .milliseconds(200)))
+    }
+  }
+}
+
+extension Command {
+  /// Returns whether the command affects only this node.
+  func affectsOnly(_ node: NodeID) -> Bool {
+    switch self {
+    case .leave(let id): id == node
+    case .refreshEndpoints(let refreshed): refreshed.node == node
+    default: false
+    }
+  }
+}
+
+extension PolicySettings {
+  /// Creates the settings that are in force.
+  /// - Parameter damping: the default for both delays, in nanoseconds.
+  init(_ policy: Policy, damping: UInt64) {
+    self.init()
+    let defaultDelay = UInt32(clamping: damping / 1_000_000)
+    voters = UInt32(policy.voters)
+    standbys = UInt32(policy.standbys)
+    suspectAfterMilliseconds = policy.suspectAfter ?? defaultDelay
+    recoverAfterMilliseconds = policy.recoverAfter ?? defaultDelay
+    spread = policy.spread
+    datastoreLimitMebibytes = policy.datastoreLimit
+  }
+
+  fileprivate var change: PolicyChanged {
+    PolicyChanged(
+      voters: voters, standbys: standbys, suspectAfter: suspectAfterMilliseconds,
+      recoverAfter: recoverAfterMilliseconds, spread: spread,
+      datastoreLimit: datastoreLimitMebibytes)
+  }
+}

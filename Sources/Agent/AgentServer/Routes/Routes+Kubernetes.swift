@@ -1,0 +1,84 @@
+// Routes about the Kubernetes that muster runs, and its CA.
+
+import AgentAPI
+import Certificates
+import Components
+import Hummingbird
+import Logging
+import Membership
+import NodeCommands
+import NodeFiles
+import NodeRuntime
+import Platform
+import Replication
+
+extension Routes {
+  var kubernetes: [ServedRoute] {
+    [
+      answer(API.certificate) { call in
+        let member = try call.member
+        guard
+          let kind = call.context.parameters.get("kind").flatMap({ CertificateKind(rawValue: $0) })
+        else { throw HTTPError(.notFound) }
+        let cluster = try await agent.controlPlane("sign").cluster()
+        guard cluster.runsKubernetes, let record = cluster.node(member.id)?.record else {
+          throw Failure("no control-plane node runs with --kubernetes; set it there", .refused)
+        }
+        let authority = try KubernetesFiles(agent.directory).authority()
+        let text = try kind.issue(by: authority, forWorker: record, now: .now)
+        agent.logger.info("signed the certificate \(kind.rawValue) for \(member.name)")
+        return text
+      },
+      answer(API.skew) { call in
+        guard let release = KubernetesRelease(call.query.text("release") ?? "") else {
+          throw Failure("a release like 1.34.3 is expected", .usage)
+        }
+        return try await ComponentCluster(agent).skewViolation(
+          of: release, on: call.member.id, as: call.member.role) ?? ""
+      },
+      perform(API.alerts) { call in
+        let (id, alerts) = (try call.member.id, try await call.body)
+        agent.componentAlerts.withLock { $0.note(alerts, from: id, at: MonotonicClock.now()) }
+      },
+      perform(API.withdraw) { await Drain(agent).setWithdrawn($0.query.flag("on")) },
+      answer(API.authority) { call in
+        let authority = try KubernetesFiles(agent.directory).authority()
+        let key = try call.member.role == .controlPlane ? authority.privateKeyPEM : nil
+        return AuthorityAnswer(certificate: authority.certificatePEM, key: key)
+      },
+      // The change is finished also if the caller goes away.
+      perform(API.adoptAuthority) { _ in
+        try await uncancelled { try await Rotating(agent).adoptRotation() }
+      },
+    ]
+  }
+
+  var componentCommands: [ServedRoute] {
+    let cluster = ComponentCluster(agent)
+    return [
+      answer(API.components) { call in
+        let supervisor = try cluster.requireSupervisor()
+        var answer = await supervisor.answer
+        if call.query.flag("brief") {
+          if case .controlPlane(let node) = agent.mode, let own = agent.file.nodeID {
+            answer.isListed = await node.driver.withReplica { $0.cluster.node(own)?.apiserverReady }
+          }
+        } else if let dns = await TimeLimit.run(
+          .seconds(2), { try? await cluster.askDNS(supervisor) })
+          ?? nil
+        {
+          (answer.dnsAddress, answer.hasDNS) = dns
+        }
+        return answer
+      },
+      progress(
+        API.changeComponents, requiring: { _ = try cluster.requireSupervisor() },
+        { change, _, report in
+          try await cluster.requireSupervisor().change(change, report: report)
+        }),
+      progress(API.rotateAuthority) {
+        try await Rotating(agent).rotateAuthority($0, actor: $1, report: $2)
+      },
+    ]
+  }
+}

@@ -1,0 +1,269 @@
+// Reads of the agent's and the cluster's state. A worker asks a control-plane node for the latter.
+
+import AgentAPI
+import Crypto
+import History
+import Hooks
+import Hummingbird
+import Membership
+import NIOCore
+import NIOHTTP1
+import NodeCommands
+import NodeFiles
+import NodeOptions
+import NodeRuntime
+import Platform
+import Projections
+import Replication
+import Reports
+
+extension Routes {
+  var health: [ServedRoute] {
+    [API.ready, API.healthy].map { route in
+      serve(route) { _ in
+        let reason = agent.unreadiness
+        return AgentResponse.text(
+          reason.map { "not ready: \($0)\n" } ?? "ok\n",
+          status: reason == nil ? .ok : .serviceUnavailable)
+      }
+    } + [
+      answer(API.live) { _ in "ok\n" },
+      answer(API.version) { _ in
+        [
+          "version": Version.program, "eventFormat": "\(Version.eventFormat)",
+          "protocol": "\(Version.protocolNumber)",
+          "apiserver": agent.settings.apiserverEndpoint == nil ? "embedded" : "kubernetes",
+          "proxy": agent.settings.hasProxy ? "on" : "off", "start": agent.startNumber,
+        ]
+      },
+      serve(API.metrics) { _ in await AgentMetrics(agent: agent).response() },
+      answer(API.waiting) { _ in await Reachability(agent).missingLeaderReason ?? "" },
+      answer(API.options) { _ in
+        let state = try? await agent.controlPlane("read the log").cluster()
+        return OptionsReport(running: agent.settings, recorded: agent.file, state: state)
+      },
+    ]
+  }
+
+  /// Returns the only route of the port for metrics, which knows no keys.
+  /// - Parameter token: what clients must send; nil if they need nothing.
+  func plainMetrics(token: String?) -> ServedRoute {
+    // Digests are compared in constant time.
+    let expected = token.map { SHA256.hash(data: Array("Bearer \($0)".utf8)) }
+    return serve(API.Get<String>(.GET, API.metrics.path, .anyone)) { call in
+      let given = call.request.headers[.authorization].map { SHA256.hash(data: Array($0.utf8)) }
+      if expected == nil || given == expected { return await AgentMetrics(agent: agent).response() }
+      let advice = "send the token of this node's file metrics-token: Authorization: Bearer TOKEN\n"
+      return Response(
+        status: .unauthorized, headers: [.wwwAuthenticate: "Bearer"],
+        body: .init(byteBuffer: ByteBuffer(string: advice)))
+    }
+  }
+
+  var state: [ServedRoute] {
+    [
+      answer(API.status) { call in
+        let text = try await status(call.query)
+        try call.check()
+        return text
+      },
+      answer(API.nodes) { try await nodes($0.query) },
+      serve(API.health) { _ in try await clusterHealth() },
+      serve(API.endpoints) { call in
+        if case .key = call.client, case let member = try call.member, member.role == .worker,
+          case .controlPlane(let node) = agent.mode
+        {
+          node.driver.post(.workerContact(member.id))
+          if let index = try call.query.number("after") {
+            node.appliedState.notePoll(member.id, index: index)
+          }
+        }
+        let response = try await endpoints(call.query)
+        try call.check()
+        return response
+      },
+      serve(API.whatIf) { call in
+        let query = call.query
+        let preview = try await Previewing(agent).preview(
+          query.text("suppose") ?? "", of: query.text("node"), force: query.text("force"))
+        return query.text("format") == "json"
+          ? try AgentResponse.json(preview) : AgentResponse.text(preview.text)
+      },
+      serve(API.policy) { call in
+        let node = try agent.controlPlane("read the policy")
+        let settings = await node.driver.withReplica {
+          PolicySettings($0.cluster.policy, damping: $0.options.damping)
+        }
+        return AgentResponse.text(
+          try Rendering.policy(settings, format: call.query.text("format") ?? "json"))
+      },
+      answer(API.tokens) { call in
+        let node = try agent.controlPlane("list tokens")
+        let list = await node.driver.withReplica { TokenList($0.cluster, now: $0.time) }
+        return try await withTaskExecutorPreference(globalConcurrentExecutor) {
+          try Rendering.tokens(list, format: call.query.text("format") ?? "pretty")
+        }
+      },
+      serve(API.datastore) { call in
+        let (node, queries) = (
+          try agent.controlPlane("tell about the datastore"), DatastoreQueries(agent)
+        )
+        let answer = try await queries.datastoreAnswer(node, asksLeader: !call.query.flag("own"))
+        let format = call.query.text("format") ?? "json"
+        let pretty = format == "pretty" ? answer.text(await queries.datastoreCondition(node)) : ""
+        return AgentResponse.text(try Rendering.text(answer, pretty: pretty, format: format))
+      },
+    ]
+  }
+
+  /// Failing hooks, unfinished commands and doubtful options of this node.
+  private var ownProblems: [NodeProblem] {
+    func problem(_ text: String) -> NodeProblem {
+      NodeProblem(name: agent.settings.name, recorded: nil, observed: text)
+    }
+    return agent.hooks.failures.map { problem($0.sentence(now: .now)) }
+      + PendingIntents(agent).intentProblems
+      + agent.settings.options.warnings.map(problem)
+  }
+
+  private func status(_ query: Query) async throws -> String {
+    let format = query.text("format") ?? "pretty"
+    if case .worker(let worker) = agent.mode {
+      let outage = query.flag("outage") ? "&outage=1" : ""
+      let text = try await worker.ask(
+        API.status.query("format=\(format)&here=\(agent.file.node)\(outage)\(query.screen.query)"))
+      guard format == "pretty" else { return text }
+      return text + ownProblems.map { query.screen.wrapped($0.sentence) + "\n" }.joined()
+    }
+    let node = try agent.controlPlane("tell the state")
+    if let seconds = try query.number("wait") {
+      let deadline = Deadline(after: .seconds(min(seconds, 86400)))
+      while await !node.driver.confirm(timeout: .milliseconds(500)) {
+        guard !deadline.hasPassed, !node.appliedState.isClosed else {
+          throw APIError(
+            "timed out: \(agent.unreadiness ?? "no leader confirmed its state in time")",
+            code: "timed-out", .timedOut)
+        }
+      }
+    }
+    let view = try await clusterView(node, consistent: query.flag("consistent"), query)
+    var report = view.report(realAPIServers: agent.settings.apiserverEndpoint != nil)
+    async let condition = DatastoreQueries(agent).datastoreCondition(node)
+    report.problems += ownProblems
+    report.problems += await PendingIntents(agent).remoteIntentProblems
+    report.add(agent.alerts, datastore: await condition)
+    // On a terminal, the outage comes before the lines that programs read.
+    let isVoter = report.nodes.rows.contains { $0.isHere && $0.datastoreRole == .voter }
+    let linked = node.appliedState.links.peers(respondingOnly: isVoter)
+    let outage = query.flag("outage") ? report.outage(linked: linked, now: .now) : nil
+    if let callerID = query.text("here").flatMap({ NodeID($0) }) {
+      report.nodes.markCaller(callerID)
+    }
+    report.backup = await agent.backupStatus(node)?.report
+    let text = try Rendering.status(report, format: format, on: query.screen)
+    return (outage.map { $0 + "\n" } ?? "") + text
+  }
+
+  private func nodes(_ query: Query) async throws -> String {
+    let format = query.text("format") ?? "table"
+    if case .worker(let worker) = agent.mode {
+      return try await worker.ask(API.nodes.query("format=\(format)\(query.screen.query)"))
+    }
+    let node = try agent.controlPlane("list nodes")
+    let view = try await clusterView(node, consistent: query.flag("consistent"), query)
+    return try Rendering.nodes(view.report(realAPIServers: false), format: format, on: query.screen)
+  }
+
+  private func clusterView(_ node: ControlPlane, consistent: Bool, _ query: Query) async throws
+    -> ClusterView
+  {
+    let patience: Duration = consistent ? query.timeout : .milliseconds(250)
+    let view = await ClusterView.current(on: node, timeout: patience)
+    guard !consistent || view.basis == .confirmed else {
+      throw APIError(
+        "timed out: no leader confirmed that this is the latest state; without --consistent this "
+          + "node answers with its own view", code: "timed-out", .timedOut)
+    }
+    guard view.state.isFormed else {
+      throw APIError(
+        "this node has not received the cluster's log yet; wait a moment", code: "no-log",
+        .timedOut)
+    }
+    return view
+  }
+
+  /// Returns the endpoints, at once or when they change (`after`, `wait`).
+  private func endpoints(_ query: Query) async throws -> Response {
+    let node = try agent.controlPlane("tell endpoints")
+    let after = try query.number("after") ?? 0
+    let wait = min(try query.number("wait") ?? 0, 60)
+    guard node.appliedState.timeWithoutLeader < .seconds(5) else {
+      throw APIError(
+        "this node has had no contact to a leader for 5 s; ask another", code: "no-leader",
+        .timedOut)
+    }
+    if after > node.appliedState.endpoints.version,
+      await node.driver.confirm(timeout: .seconds(2))
+    {
+      var answer = try node.appliedState.endpointsAnswer().answer
+      if answer.index < after {
+        answer.isRestored = true
+        return try AgentResponse.json(answer)
+      }
+    }
+    if wait > 0, node.appliedState.endpoints.version <= after {
+      await node.appliedState.endpoints.wait(above: after, timeout: .seconds(Int64(wait)))
+    }
+    let (answer, body) = try node.appliedState.endpointsAnswer()
+    return Response(
+      status: .ok,
+      headers: [
+        .contentType: "application/json", .eTag: "\"\(answer.incarnation)-\(answer.index)\"",
+      ], body: .init(byteBuffer: body))
+  }
+
+  /// Returns the health of the cluster, from this node's view and the answers of its peers.
+  private func clusterHealth() async throws -> Response {
+    if case .worker(let worker) = agent.mode {
+      let text = try await worker.ask(API.health, as: String.self)
+      guard worker.isPinned else { return AgentResponse.text(text) }
+      var answer = try JSON.decode(HealthAnswer.self, Array(text.utf8))
+      answer.note("\(agent.settings.name)'s own list is pinned", at: "workers")
+      return try AgentResponse.json(answer)
+    }
+    let node = try agent.controlPlane("tell its health")
+    async let condition = DatastoreQueries(agent).settledDatastoreCondition(node)
+    let answers = try await replicas(awaitsOneIndex: false)
+    let datastore = await condition
+    let view = await ClusterView.current(on: node, timeout: .milliseconds(1000))
+    var facts = HealthFacts(view, answers)
+    facts.datastore = datastore
+    return try AgentResponse.json(HealthAnswer(Health(facts)))
+  }
+}
+
+extension HealthFacts {
+  init(_ view: ClusterView, _ answers: ReplicasAnswer) {
+    var newest: [NodeID: ReplicaAnswer.WorkerPoll] = [:]
+    for (worker, poll) in answers.replicas.flatMap({ Array($0.answer?.polls ?? [:]) }) {
+      guard let id = NodeID(worker), poll.age < newest[id]?.age ?? .max else { continue }
+      newest[id] = poll
+    }
+    self.init(
+      cluster: view.state, observedHealth: view.observedHealth,
+      isConfirmed: view.basis == .confirmed,
+      replicas: answers.replicas.map { ReplicaFacts($0) }, comparedAt: answers.index,
+      divergent: answers.comparison.outliers, endpointIndexes: newest.mapValues(\.index),
+      alerts: answers.replicas.flatMap { $0.answer?.alerts ?? [] }.distinct)
+  }
+}
+
+extension HealthFacts.ReplicaFacts {
+  init(_ answer: ReplicasAnswer.ReplicaReport) {
+    self.init(name: answer.name, applied: answer.answer?.applied, problem: answer.problem)
+    clockAhead = answer.clockAhead
+    clockError = answer.clockError ?? 0
+    logUsage = answer.answer?.fill
+    diskFree = answer.answer?.diskFree
+  }
+}

@@ -1,0 +1,141 @@
+import AgentAPI
+import Certificates
+import EventLog
+import Hooks
+import Logging
+import Membership
+import NodeFiles
+import NodeOptions
+import Platform
+import WorkerProxy
+
+/// One run of a plan: what each step does, and what steps pass on to later ones.
+struct ChangeRun {
+  let change: NodeChange
+  let runner: ChangeRunner
+  let settings: Settings
+  let host: (any RoleHost)?
+  let report: ProgressHandler
+
+  var archivedLog: String?
+  var keptRevision: UInt64?
+  var datastore = Formation.FirstDatastore.later
+
+  private var directory: DataDirectory { settings.dataDirectory }
+
+  /// node.json as it is going to be.
+  private var next: NodeFile {
+    get throws { try change.applied(to: runner.file, settings) }
+  }
+
+  mutating func take(_ step: ChangeStep, isOptional: Bool = false) async throws {
+    switch step {
+    case .role(let step): try await host?.perform(step)
+    case .log(let text, let metadata): runner.logger.notice("\(text)", metadata: metadata)
+    case .optional(let step):
+      do { try await take(step, isOptional: true) } catch {
+        runner.logger.warning("\(error); this node serves anyway")
+      }
+    case .commit: try commit(into: directory.identity, isOptional)
+    case .commitIdentity: try commit(into: directory.newIdentity, isOptional)
+    case .settle: try Formation.settle(directory)
+    case .remove(let path): try directory.remove(path)
+    case .removeTree(let path): try directory.removeTree(path)
+    case .removeIdentity(let folder): try Formation.removeIdentity(folder, directory)
+    case .removeNewLog: try directory.removeNewLog()
+    case .requireRoomToArchive: try directory.requireRoomToArchive()
+    case .archiveLog(let cluster, let cause, let keepsAuthority):
+      archivedLog = try directory.archiveLog(
+        of: cluster, before: cause, keepsAuthority: keepsAuthority)
+    case .archiveOwnCluster(let cluster, let authority): try archiveOwnCluster(cluster, authority)
+    case .createEmptyLog(let unlessLog):
+      if unlessLog, directory.hasContent(directory.log) { return }
+      try directory.removeTree(directory.newLog)
+      try Formation.createLog(directory, for: try next, events: [])
+    case .createLogLacking(let index):
+      try directory.removeNewLog()
+      let (cluster, node) = try runner.file.identity()
+      try EventLog.create(
+        directory: directory.newLog,
+        identity: LogIdentity(cluster: cluster.rawValue, node: node.rawValue),
+        voteFile: VoteFile(term: 0, vote: 0, commit: index, boot: 0))
+    case .createRecoveredLog(let log): keptRevision = try await log.create(in: directory)
+    case .useNewLog: try directory.move(directory.newLog, to: directory.log)
+    case .noteRevision:
+      guard directory.exists(directory.datastoreMark) else { return }
+      datastore = .awaitsCopy(after: StoredObjects.examinedRevision(in: directory) ?? 0)
+    case .formCluster(let folder):
+      try Formation.form(try next, settings, identity: folder, datastore: datastore)
+    case .fill(let fill): try fill()
+    case .storeMembership(let answer, let withAuthority):
+      if withAuthority, let certificate = answer.kubernetesCA {
+        try KubernetesFiles(directory).store(certificate: certificate, key: answer.kubernetesKey)
+      }
+      try IntroductionLetter(members: answer.members, chain: answer.introductions).save(directory)
+    case .storeBundle(let answer): try storeBundle(from: answer)
+    case .storeWorkerState(let bytes):
+      try directory.write(try bytes(), to: directory.workerState)
+      try ProxyArguments.writeDefaults(directory)
+    case .removeAuthority: try KubernetesFiles(directory).remove()
+    case .replaceAuthority(let new, let archivesRetired):
+      if archivesRetired { try archiveAuthorities(except: new) }
+      try KubernetesFiles(directory).replace(by: new)
+    case .recordForHooks(let record): try record.store(for: try next, directory)
+    }
+  }
+
+  private func commit(into folder: String, _ isOptional: Bool) throws {
+    try runner.commit(into: folder, directory, isOptional: isOptional) {
+      try change.applied(to: $0, settings, keptRevision: keptRevision)
+    }
+  }
+
+  private func archiveOwnCluster(_ cluster: String, _ newAuthority: String?) throws {
+    // An operator may have put the new cluster's CA here. A worker must not keep its key.
+    let authority = (try? KubernetesFiles(directory).authorityPEM())?.certificate
+    let isOwn = authority.map { !Self.haveCommonCertificate($0, newAuthority) } ?? false
+    if let path = try directory.archiveLog(of: cluster, before: .join, keepsAuthority: isOwn) {
+      report(
+        ProgressLine(
+          progress: "archive the log of this node's own cluster, its invitations "
+            + "\(isOwn ? "and its CA " : "")with it: \(path)"))
+    }
+  }
+
+  private static func haveCommonCertificate(_ one: String, _ other: String?) -> Bool {
+    func certificates(_ text: String) -> Set<Substring> {
+      Set(text.filter { !$0.isWhitespace }.split(separator: "-").filter { $0.count > 64 })
+    }
+    return !certificates(one).isDisjoint(with: certificates(other ?? ""))
+  }
+
+  /// Stores the files of a join answer before hooks that need them run. This node is already a
+  /// member, so unusable files cause only a warning.
+  private func storeBundle(from answer: JoinAnswer) throws {
+    var bundle: JoinBundle?
+    do throws(Failure) {
+      bundle = try JoinBundle(answer.bundle ?? [])
+    } catch {
+      let warning =
+        "the files from \(answer.name) were not stored: \(error). Correct bundle/ on that node, and"
+        + " copy the files here by hand"
+      runner.logger.warning("\(warning)")
+      report(ProgressLine(progress: "warning: \(warning)"))
+    }
+    guard let bundle else { return try directory.removeTree(directory.received) }
+    try bundle.store(directory)
+    if !bundle.isEmpty {
+      report(ProgressLine(progress: "receive \(counted(bundle.files.count, "file"))"))
+    }
+  }
+
+  /// Copies the authorities that this node gives up to `archive/`. The new key stays out of it.
+  private func archiveAuthorities(except new: KubernetesAuthority) throws {
+    let own = try KubernetesFiles(directory).authority()
+    for retired in own.parts where retired.fingerprint != new.fingerprint {
+      let folder = directory.newArchivePath("ca-retired")
+      try directory.write(Array(retired.privateKeyPEM.utf8), to: folder + "/ca.key")
+      try directory.write(Array(retired.certificatePEM.utf8), to: folder + "/ca.crt")
+    }
+  }
+}

@@ -1,0 +1,108 @@
+// Gathers the facts for `muster recover`. It changes nothing and takes no lock, so an agent can
+// start meanwhile.
+
+import AgentAPI
+import Certificates
+import Membership
+package import NodeFiles
+package import Platform
+package import Projections
+
+extension RecoveryFacts {
+  /// Describes a node without looking at it.
+  package init(named name: String, in directory: DataDirectory) {
+    self.init(name: name, path: shellQuoted(directory.path))
+    option = directory.option
+    (moveNode, movedPath) = directory.commandToMoveAside(directory.path)
+    moveObjects = directory.commandToMoveAside(directory.datastore).command
+    let isService =
+      option.isEmpty && directory.exists("/run/systemd/system")
+      && ["/etc", "/usr/local/lib", "/usr/lib", "/lib"].contains {
+        directory.exists("\($0)/systemd/system/muster.service")
+      }
+    if !isService { startCommand = "muster agent\(option)" }
+  }
+
+  /// Examines a node whose agent has no plan for a recovery.
+  /// - Parameter error: why it has none.
+  /// - Throws: `Failure` if this user may not read the data directory.
+  package static func gather(
+    _ directory: DataDirectory, after error: any Error
+  ) async throws(Failure) -> RecoveryFacts {
+    try directory.requireReadable()
+    var facts = RecoveryFacts(named: "NAME", in: directory)
+    if error is NotRunning {
+      facts.agent = ProcFiles.process(holding: directory.lock) == nil ? .stopped : .silent
+    } else {
+      facts.agent =
+        (error as? APIError).map { $0.exitCode != .timedOut } == true ? .running : .silent
+    }
+    guard facts.agent != .silent else { return facts }
+    facts.readFiles(in: directory)
+    if facts.agent == .running, facts.standing == .worker {
+      facts.reachesLeader = await LocalClient(directory).hasLeader() == true
+    }
+    return facts
+  }
+
+  private mutating func readFiles(in directory: DataDirectory) {
+    if agent == .stopped, Self.isChanging(directory) { return log = .changing }
+    if !directory.hasContent(directory.log) { log = .unusable("\(directory.log) has no log") }
+    guard let file = try? NodeFile.load(directory) else {
+      let isDamaged = directory.exists(directory.nodeFile)
+      let reason = "\(directory.nodeFile) is \(isDamaged ? "damaged" : "missing")"
+      return standing = isDamaged || log == .intact ? .unreadable(reason) : .none
+    }
+    name = file.name
+    if agent == .stopped, (try? NodeIdentity.load(from: directory.identity)) == nil {
+      standing = .unreadable("its key or certificate in \(directory.identity) cannot be read")
+    } else if file.role == .worker {
+      standing = file.departed.map { .departed($0.summary) } ?? .worker
+    } else if let departure = file.departed {
+      standing =
+        departure.isByRecovery
+        ? .turnedAway(keptRevision: departure.keptRevision) : .departed(departure.summary)
+      revision = StoredObjects.examinedRevision(in: directory)
+    } else if agent == .stopped {
+      examineLog(of: file, in: directory)
+    }
+  }
+
+  /// Returns whether the next start replaces the log, whatever state it is in.
+  static func isChanging(_ directory: DataDirectory) -> Bool {
+    directory.hasUnfinishedMove || (try? LeaveIntent.load(directory))?.departed == true
+      || (try? JoinIntent.load(directory))?.answer != nil
+      || directory.exists(directory.newIdentity + "/node.json")
+      || directory.exists(directory.nodeFile) && directory.exists(directory.newLog)
+        && !directory.hasContent(directory.log)
+  }
+
+  /// Examines the log and the datastore of a stopped control-plane node.
+  mutating func examineLog(of file: NodeFile, in directory: DataDirectory) {
+    let introduced = (try? IntroductionLetter.load(directory).members) ?? []
+    peers = introduced.map(\.name).filter { $0 != file.name }
+    if (try? LogExamination.datastoreDamage(of: directory, isWhole: true)) != nil {
+      objects = directory.hasContent(directory.datastore) ? .damaged : .missing
+    }
+    revision = StoredObjects.examinedRevision(in: directory)
+    guard directory.hasContent(directory.log) else {
+      return log = .unusable("\(directory.log) is missing or empty")
+    }
+    if let owner = directory.foreignLogDescription(for: file) {
+      return (log, revision) = (.unusable(owner), nil)
+    }
+    do {
+      let repair = try Repair(of: directory, locks: false)
+      peers = repair.peerNames
+      if repair.exitCode != .success {
+        log = .damaged(
+          repair.examination.damage ?? "it lacks events that it had",
+          intactThrough: repair.examination.intactThrough)
+      }
+    } catch let failure as Failure where failure.exitCode == .damaged {
+      log = .unusable("the log is damaged beyond repair")
+    } catch {
+      log = .unknown("\(error)")
+    }
+  }
+}

@@ -1,0 +1,79 @@
+// Begins a cluster with what was unpacked from a backup.
+
+package import Certificates
+package import Datastore
+package import Membership
+package import NodeFiles
+package import NodeOptions
+import Platform
+import Reports
+
+/// What a new cluster takes from a backup.
+package struct RestoredContent {
+  /// Passes the parts of a copy of the datastore to `load`.
+  package typealias Objects = (_ load: (LoadRequest) throws -> Void) throws -> Void
+
+  let history: String?
+  let signer: NodeIdentity?
+  let release: KubernetesRelease?
+  let datastore: Formation.FirstDatastore
+  private let moves: [(from: String, to: String)]
+
+  /// Describes an unpacked backup.
+  /// - Parameters:
+  ///   - history: the path of the exported history; nil if it is lost.
+  ///   - signer: the old node's key, which proves the succession to workers.
+  ///   - release: that of Kubernetes, in case the history is lost.
+  ///   - objects: nil if the datastore has to wait for them.
+  ///   - moves: the other files, and their places in the data directory.
+  package init(
+    history: String?, signer: NodeIdentity?, release: KubernetesRelease?, hasDatastore: Bool,
+    objects: Objects?, moves: [(from: String, to: String)]
+  ) {
+    self.history = history
+    self.signer = signer
+    self.release = release
+    datastore = objects.map { .loaded($0) } ?? (hasDatastore ? .awaitsCopy(after: 0) : .later)
+    self.moves = moves
+  }
+
+  /// Puts the files in their places. This comes last: an agent that finds the old CA and no node
+  /// would begin an empty cluster that all old clients trust.
+  func install(in directory: DataDirectory) throws(Failure) {
+    for move in moves { try directory.move(move.from, to: move.to) }
+  }
+}
+
+extension Seeding {
+  /// Creates the first node of a restored cluster, in a data directory without a node.
+  package static func restore(
+    _ content: RestoredContent, _ settings: Settings, holding lock: AgentLock, reason: String
+  ) async throws -> NodeFile {
+    let directory = settings.dataDirectory
+    let seeding = Seeding(restoring: content, settings, holding: lock)
+    let file = NodeFile(firstNodeWith: settings)
+    var reader: HistoryReader?
+    if let history = content.history {
+      reader = try await HistoryReader.open(directory, file: history)
+    }
+    let change = NodeChange.restore(file) {
+      do {
+        if let reader {
+          _ = try seeding.writeNewFiles(file, of: reader, nil, reason: reason) { _ in }
+        } else {
+          try seeding.inherit(content.release)
+          try Formation.form(
+            file, settings, identity: directory.newIdentity, datastore: content.datastore)
+          try content.install(in: directory)
+        }
+      } catch  where DiskSpace(at: directory.path).map({ $0.free < 1 << 20 }) == true {
+        // LMDB reports a write that did not fit as an error of the disk.
+        throw Failure(
+          "the disk of \(directory.path) is full. Make room for about three times the backup's "
+            + "size, and restore again")
+      }
+    }
+    try await ChangeRunner(file).run(change, settings)
+    return file
+  }
+}

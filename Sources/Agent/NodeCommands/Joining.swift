@@ -1,0 +1,289 @@
+package import AgentAPI
+import Components
+import Hooks
+import Membership
+import NodeChanges
+import NodeFiles
+import NodeOptions
+package import NodeRuntime
+package import Platform
+import Replication
+
+/// Joins this node to a cluster.
+///
+/// The intent, with its command id, is durable before the first request: after any interruption,
+/// the same id finds out what happened. The event that makes the node a member spends the token. A
+/// failure before that event leaves the node as it was. After it, only the switch to the new
+/// cluster is left: `NodeChange.join`, which a restart finishes.
+package struct Joining: NodeOperation {
+  let agent: RunningNode
+
+  package init(_ agent: RunningNode) { self.agent = agent }
+
+  /// Runs `muster join`, or waits for the same join if it is in progress.
+  package func join(_ localJoin: LocalJoin, report: @escaping ProgressHandler) async throws {
+    if localJoin.cancel == true {
+      return try await PendingIntents(agent).cancel(.join, report: report)
+    }
+    let connection = try JoinString(parsing: localJoin.connection)
+    var localJoin = localJoin
+    if let name = localJoin.name?.lowercased() {
+      do throws(NodeName.Invalid) { try NodeName.validate(name) } catch {
+        throw Failure("the node name \(quoted(name)) cannot be used: \(error)", .usage)
+      }
+      localJoin.name = name == settings.name ? nil : name
+    }
+    let digest = connection.digest
+    let deadline = Deadline(seconds: localJoin.timeoutSeconds)
+    if file.joinedBy != digest {
+      report(ProgressLine(output: "Contacting cluster at \(connection.host)"))
+      try await waitForSameJoin(digest, until: deadline, report: report)
+    }
+    // After a failure, the node may have its new node.json and not run.
+    if file.joinedBy == digest, changes.current != nil || !directory.exists(directory.joinIntent) {
+      if changes.current == nil {
+        report(
+          .init(
+            progress: "\(settings.name) has already joined with this string; if another machine "
+              + "should join, run the command there"))
+      }
+      try await waitForRole(until: deadline)
+      try await waitForJoinHooks(report)
+      if localJoin.worker { report(ProgressLine(output: Self.workerUsage(directory))) }
+      return report(ProgressLine(output: "Successfully joined the cluster."))
+    }
+    try changes.begin(.join(digest: localJoin.dryRun ? nil : digest))
+    defer { changes.end() }
+    let accepted = try JoinIntent.load(directory)
+    if let accepted, let answer = accepted.answer, accepted.connection == localJoin.connection {
+      // Already a member: only the switch is left.
+      return try await finish(accepted, answer, until: deadline, report: report)
+    }
+    try await requireNotMember(connection)
+    try await requireAlone()
+    try directory.requireRoomToArchive()
+    if localJoin.force != true {
+      try await DatastoreQueries(agent).requireEmptyDatastore()
+      try await DatastoreQueries(agent).requireNoDatastoreClients(to: "join")
+    }
+    var (intent, answer): (JoinIntent, JoinAnswer)
+    do {
+      (intent, answer) = try await requestMembership(
+        localJoin, connection, until: deadline, report: report)
+    } catch let error as APIError where Self.copied.contains(error.code) && !localJoin.dryRun {
+      report(
+        ProgressLine(progress: "this node is a copy of another one, so it gets a new identity"))
+      try await renewIdentity()
+      (intent, answer) = try await requestMembership(
+        localJoin, connection, until: deadline, report: report)
+    }
+    if let warning = answer.warning { report(ProgressLine(progress: "warning: \(warning)")) }
+    if localJoin.dryRun {
+      return report(
+        .init(
+          output:
+            "\(answer.name) would admit this node to cluster \(answer.cluster); "
+            + "nothing was changed."
+        ))
+    }
+    intent.answer = answer
+    try intent.save(directory)
+    try await finish(intent, answer, until: deadline, report: report)
+  }
+
+  /// Checks the connection to the cluster, then asks for membership.
+  private func requestMembership(
+    _ localJoin: LocalJoin, _ connection: JoinString, until deadline: Deadline,
+    report: ProgressHandler
+  ) async throws -> (JoinIntent, JoinAnswer) {
+    await agent.supervisor.value?.waitForPrograms()
+    var (intent, isRepeated) = try await prepare(localJoin, connection, report: report)
+    if !isRepeated { try await requireReachableControlPlane(intent, connection, report: report) }
+    if changes.isCancelled { throw APIError.cancelled }
+    if !localJoin.dryRun {
+      intent.limit = CommandDeadline(deadline)
+      try intent.save(directory)
+    }
+    return (
+      intent,
+      try await requestUntilAnswered(
+        intent, connection, dryRun: localJoin.dryRun, until: deadline, report: report)
+    )
+  }
+
+  /// Waits if the same join is already in progress: the client that started it may be gone.
+  private func waitForSameJoin(_ digest: String, until deadline: Deadline, report: ProgressHandler)
+    async throws
+  {
+    guard changes.joinDigest == digest else { return }
+    report(ProgressLine(progress: "this join is under way already: wait for it"))
+    if try await agent.changed.wait(until: deadline, for: { changes.joinDigest != digest }) {
+      return
+    }
+    throw APIError(
+      "timed out: the join is still under way; the same command again attaches to it",
+      code: "timed-out", .timedOut)
+  }
+
+  private func finish(
+    _ intent: JoinIntent, _ answer: JoinAnswer, until deadline: Deadline,
+    report: @escaping ProgressHandler
+  ) async throws {
+    let offset = answer.clock - Timestamp.now.milliseconds
+    if abs(offset) > 1000 {
+      report(ProgressLine(progress: "warning: the clocks differ by \(offset) ms"))
+    }
+    try await agent.apply(.join(intent, answer), report: report)
+    try await waitForLog(answer, until: deadline, report: report)
+    try await waitForJoinHooks(report)
+    report(ProgressLine(progress: "note: local (hostpath) volumes stay on their node"))
+    if intent.worker { report(ProgressLine(output: Self.workerUsage(directory))) }
+    report(ProgressLine(output: "Successfully joined the cluster."))
+  }
+
+  /// Asks for membership until there is an answer. A refusal removes the intent.
+  private func requestUntilAnswered(
+    _ intent: JoinIntent, _ connection: JoinString, dryRun: Bool, until deadline: Deadline,
+    report: ProgressHandler
+  ) async throws -> JoinAnswer {
+    if let answer = intent.answer { return answer }
+    let role: NodeRole = intent.worker ? .worker : .controlPlane
+    let name = intent.name ?? settings.name
+    report(ProgressLine(progress: "check: \(name), \(settings.clusterAddress), \(role.name)"))
+    var isReported = false
+    report(ProgressLine(progress: "request membership"))
+    while true {
+      do {
+        return try await requestAdmission(intent, connection, dryRun: dryRun, timeout: .seconds(15))
+      } catch let error as APIError
+        where error.exitCode != .timedOut && error.code != "starting" && !isStopping
+      {
+        if !dryRun { try directory.remove(directory.joinIntent) }
+        throw error
+      } catch {
+        let isUndecided = ["timed-out", "no-leader"].contains((error as? APIError)?.code)
+        let reason = isUndecided ? "\(connection.host) found no leader to decide it" : "\(error)"
+        if changes.isCancelled {
+          try directory.remove(directory.joinIntent)
+          throw APIError.cancelled
+        }
+        guard !deadline.hasPassed, !Task.isCancelled, !isStopping else {
+          throw APIError(
+            "timed out: \(reason); whether this node is a member is unknown. If it is, the agent "
+              + "finishes the join by itself; if not, the same command again asks once more",
+            code: "timed-out", .timedOut)
+        }
+        if !isReported { report(ProgressLine(progress: "no answer yet (\(reason)), asking again")) }
+        isReported = true
+        try await Task.sleep(for: .milliseconds(200))
+      }
+    }
+  }
+
+  func requestAdmission(
+    _ intent: JoinIntent, _ connection: JoinString, dryRun: Bool, timeout: Duration
+  ) async throws -> JoinAnswer {
+    guard let address = Address(host: connection.host, port: connection.port) else {
+      throw Failure("cannot join: the port is 0", .usage)
+    }
+    let route = API.admit(joinRequest(intent, token: connection.token, dryRun: dryRun))
+    return try JSON.decode(
+      JoinAnswer.self,
+      try await client.send(route, to: address, certificate: intent.certificate, timeout: timeout))
+  }
+
+  func joinRequest(_ intent: JoinIntent, token: String, dryRun: Bool) -> JoinRequest {
+    let role: NodeRole = intent.worker ? .worker : .controlPlane
+    var settings = settings
+    settings.isArbiter = intent.arbiter == true
+    let endpoints = settings.endpoints(for: role)
+    return JoinRequest(
+      command: intent.command, token: token, node: intent.node ?? file.node,
+      name: intent.name ?? settings.name,
+      role: role.name, clusterAddress: endpoints.cluster.description,
+      datastoreAddress: endpoints.datastore?.description,
+      apiserverAddress: endpoints.apiserver?.description,
+      extraAddresses: endpoints.extra.map(\.description), failureDomain: settings.domainField,
+      version: settings.version(for: role), eventFormat: Version.eventFormat,
+      newestEventFormat: Version.newestEventFormat, clock: Timestamp.now.milliseconds,
+      dryRun: dryRun, replaces: intent.replaces)
+  }
+
+  /// Waits until this node has applied the event that made it a member, and announces it.
+  package func waitForLog(
+    _ answer: JoinAnswer, until deadline: Deadline, report: ProgressHandler = { _ in }
+  ) async throws {
+    guard case .controlPlane(let node) = mode else {
+      agent.announceEndpoints()
+      return report(ProgressLine(progress: "take up role: worker"))
+    }
+    var reported: UInt64?
+    while node.appliedState.appliedIndex < answer.index {
+      try Task.checkCancellation()
+      let applied = node.appliedState.appliedIndex
+      if let departure = agent.reportedDeparture.value { throw APIError.departed(departure) }
+      guard !deadline.hasPassed else {
+        throw APIError(
+          "timed out: this node is a member since index \(answer.index), but the log has not "
+            + "arrived (\(applied) of \(answer.index) events). It goes on by itself, and the same "
+            + "command again waits for it. To see what is wrong: `muster doctor`",
+          code: "timed-out", .timedOut)
+      }
+      if reported != applied {
+        report(ProgressLine(progress: "receive the log: \(applied) of \(answer.index) events"))
+      }
+      reported = applied
+      await node.appliedState.applied.wait(
+        above: node.appliedState.appliedIndex, timeout: .seconds(1))
+    }
+    report(ProgressLine(progress: "receive the log: \(node.appliedState.appliedIndex) events"))
+    report(ProgressLine(progress: "take up role: control plane"))
+    agent.announceEndpoints()
+  }
+
+  static func workerUsage(_ directory: DataDirectory) -> String {
+    """
+    The node has joined the cluster and will appear in the nodes list in a few seconds.
+
+    This worker reaches the API servers through its proxy, which follows changes by itself.
+    If a load balancer stands in front of the API servers, put its address into
+    \(directory.provider)
+    and set --refresh-interval 0 in
+    \(directory.proxyArguments)
+    """
+  }
+
+  /// Waits until this node serves as a member after a join or a start, so that its hooks run.
+  /// - Throws: `APIError` if the node has left the cluster, or at the deadline.
+  private func waitForRole(until deadline: Deadline) async throws {
+    while true {
+      var isReady = changes.current == nil
+      switch mode {
+      case .starting: isReady = false
+      case .controlPlane(let node):
+        let isMember =
+          agent.context.key.map { node.appliedState.directory.member($0) != nil } ?? false
+        isReady = isReady && isMember
+      case .worker: break
+      case .departed(let gone): throw APIError.departed(gone)
+      }
+      if isReady { return }
+      guard !deadline.hasPassed else {
+        throw APIError(
+          "timed out: this node is a member, but has not started its role yet. Repeat the command "
+            + "to wait for that and its hooks", code: "timed-out", .timedOut)
+      }
+      try await Task.sleep(for: .milliseconds(20))
+    }
+  }
+
+  /// Waits for the hooks of this node's own join.
+  private func waitForJoinHooks(_ report: @escaping ProgressHandler) async throws {
+    var index: UInt64?
+    if case .controlPlane(let node) = mode, let own = file.nodeID {
+      index = await node.driver.withReplica { $0.cluster.node(own)?.joinIndex }
+    }
+    try await agent.hooks.waitForHooks(
+      .joined, index: index, standing: "this node is a member of its cluster", report: report)
+  }
+}

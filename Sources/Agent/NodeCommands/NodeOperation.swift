@@ -1,0 +1,49 @@
+import AgentAPI
+import Certificates
+import Logging
+import Membership
+import NIOCore
+import NodeChanges
+import NodeFiles
+import NodeOptions
+import NodeRuntime
+package import Platform
+
+/// A command or a question that a running node carries out. It holds no state: it reads the node,
+/// asks the cluster, and passes a `NodeChange` to `RunningNode.apply`.
+protocol NodeOperation: Sendable {
+  var agent: RunningNode { get }
+}
+
+extension NodeOperation {
+  var settings: Settings { agent.settings }
+  var directory: DataDirectory { agent.directory }
+  var file: NodeFile { agent.file }
+  var identity: NodeIdentity { agent.identity }
+  var mode: RunningNode.Mode { agent.mode }
+  var changes: ChangeLock { agent.changes }
+  var client: ClusterClient { agent.client }
+  var httpGroup: any EventLoopGroup { agent.httpGroup }
+  var logger: Logger { agent.logger }
+  var isStopping: Bool { agent.isStopping }
+
+  /// Sends a request to a member, at the address that `--peer` gives if there is one.
+  @discardableResult
+  func call<Answer>(_ route: Route<some Any, Answer>, at member: Member, timeout: Duration)
+    async throws -> Answer
+  {
+    try await client.call(
+      route, at: NodeAddress(member).preferring(settings.peers), timeout: timeout)
+  }
+}
+
+extension APIError {
+  static let cancelled = APIError("cancelled with --cancel", code: "cancelled", .timedOut)
+  static let busyRecovering = APIError(
+    "it is starting, or recovers the cluster itself. Look at muster status in a moment",
+    code: "starting", .timedOut)
+}
+
+extension Failure {
+  package static let missingCommandID = Failure("a command needs an id of 32 hex digits", .usage)
+}

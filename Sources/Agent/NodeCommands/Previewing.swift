@@ -1,0 +1,98 @@
+package import AgentAPI
+import History
+import Membership
+import NodeOptions
+package import NodeRuntime
+import Platform
+import Projections
+import Replication
+
+/// Previews the effect of a command, on workers too.
+package struct Previewing: NodeOperation {
+  let agent: RunningNode
+
+  package init(_ agent: RunningNode) { self.agent = agent }
+
+  /// Returns what would happen, according to this node. A worker has no log, so it asks a
+  /// control-plane node.
+  /// - Parameters:
+  ///   - verb: a verb of `muster what-if`: `leave`, `remove`, `promote`, `demote` or `fail`.
+  ///   - target: a name, an id or an address; nil for this node.
+  ///   - force: for `leave` and `remove-node`: 1 with `--force`, 0 without.
+  package func preview(_ verb: String, of target: String?, force: String? = nil) async throws
+    -> Preview
+  {
+    let target = target ?? settings.name
+    if let preview = await RoleChanging(agent).arbiterPreview(verb, of: target) { return preview }
+    let verb = verb == RoleChanging.arbiterRole ? "promote" : verb
+    var preview = try await simulate(verb, of: target, force: force)
+    guard ["leave", "fail", "demote", "remove"].contains(verb), case .controlPlane(let node) = mode,
+      let member = await node.driver.withReplica({ replica in
+        let cluster = replica.cluster
+        return cluster.activeCount > 1 ? cluster.node(matching: target) : nil
+      }),
+      !member.isSuspected, await DatastoreQueries(agent).hasDatastoreClients(member, node)
+    else { return preview }
+    let isRefused = ["leave", "fail"].contains(verb) && force != "1"
+    preview.text +=
+      (isRefused ? "  REFUSED without --force: " : "  WARNING: ")
+      + "an API server on \(member.name) uses the datastore there. Stop it first\n"
+    if isRefused, preview.exitCode.rawValue < ExitStatus.dangerous.rawValue {
+      preview.exitCode = .dangerous
+    }
+    return preview
+  }
+
+  private func simulate(_ verb: String, of target: String, force: String?) async throws -> Preview {
+    if case .worker(let worker) = mode {
+      let forceQuery = force.map { "&force=\(percentEncoded($0))" } ?? ""
+      // `leave --local` must work without the control plane, and costs no availability on a
+      // worker.
+      if verb == "fail" {
+        return Preview(text: "\(target) is a worker: it holds no vote\n", subject: target)
+      }
+      let text = try await worker.ask(
+        API.whatIf.query(
+          "suppose=\(percentEncoded(verb))&node=\(percentEncoded(target))\(forceQuery)"),
+        as: String.self)
+      return Preview(text: text, subject: target)
+    }
+    let node = try agent.controlPlane("tell what would happen")
+    let observed = await ClusterView.current(on: node, timeout: .milliseconds(250))
+    let change: WhatIfChange
+    do {
+      change =
+        if verb == "remove", let force {
+          .removeNode(target, forced: force == "1", by: observed.observedHealth.observer)
+        } else {
+          try WhatIfChange([verb, target])
+        }
+    } catch {
+      throw Failure("\(error)", error.exitCode)
+    }
+    let report = observed.report(realAPIServers: false)
+    let rows = report.nodes.rows
+    let contactTimeout = await node.driver.withReplica {
+      Int64(clamping: $0.options.livenessWindow / 1_000_000)
+    }
+    let basis = "as \(settings.name) sees it at index \(observed.state.lastIndex)"
+    return try await withTaskExecutorPreference(globalConcurrentExecutor) {
+      do {
+        let finding = try WhatIf(
+          change, on: observed.state,
+          unreachable: Set(rows.filter { $0.agentStatus == .notReady }.map(\.name)),
+          unhealthy: Set(report.highAvailability.uncounted),
+          alive: Set(
+            rows.filter {
+              $0.contactAge.map { $0 < contactTimeout }
+                ?? ($0.role == .controlPlane && !$0.hasLongBeenSuspected(at: .now))
+            }.map(\.name)),
+          inContact: Set(rows.filter { $0.agentStatus == .ready }.map(\.name)),
+          basis: basis)
+        return Preview(finding, subject: target)
+      } catch let error as HistoryQueryError {
+        throw Failure("\(error)", error.exitCode)
+      }
+    }
+  }
+}

@@ -1,0 +1,141 @@
+package import AgentAPI
+import Logging
+import Membership
+import NodeFiles
+import NodeOptions
+package import NodeRuntime
+import Projections
+import Replication
+
+/// Checks which nodes reach each other: before a control-plane node joins, since one that nobody
+/// can dial would get no log but have a role; and while there is no leader.
+package struct Reachability: NodeOperation {
+  let agent: RunningNode
+
+  package init(_ agent: RunningNode) { self.agent = agent }
+
+  /// Checks whether nodes answer with their keys at all their addresses.
+  /// - Parameter name: the name of this node in the answer; nil for its current one.
+  package func reach(_ targets: [ReachRequest.Target], as name: String? = nil) async -> ReachAnswer
+  {
+    let (client, ownName) = (client, name ?? settings.name)
+    typealias Problem = (target: Int, address: Int, words: String)
+    let problems = await withTaskGroup(of: Problem?.self) { group in
+      for (i, target) in targets.enumerated() {
+        for (j, text) in target.addresses.enumerated() {
+          guard let address = Address(text), let key = Digest(target.key) else { continue }
+          let dialAddress = settings.addressOverride(for: address, of: target.name) ?? address
+          group.addTask {
+            do {
+              try await client.probe(key, at: dialAddress)
+              return nil
+            } catch {
+              return (i, j, "\(error)")
+            }
+          }
+        }
+      }
+      return await group.reduce(into: [Problem]()) { if let problem = $1 { $0.append(problem) } }
+    }
+    var answer = ReachAnswer(problems: [:])
+    for problem in problems.sorted(by: { $0.address > $1.address }) {
+      let name = targets[problem.target].name
+      answer.problems[name] = "\(name) is not reachable from \(ownName): \(problem.words)"
+    }
+    return answer
+  }
+
+  /// Asks other control-plane nodes whether they reach a node. Those that do not answer or do not
+  /// know the request are ignored.
+  func reach(
+    _ target: ReachRequest.Target, from others: [MemberDirectory.Entry]
+  ) async -> [String] {
+    let route = API.reach(ReachRequest(targets: [target]))
+    return await withTaskGroup(of: [String].self) { group in
+      for other in others {
+        group.addTask {
+          let answer = try? await client.call(route, at: NodeAddress(other), timeout: .seconds(4))
+          return answer.map { Array($0.problems.values) } ?? []
+        }
+      }
+      return await group.reduce(into: [String]()) { $0 += $1 }.sorted()
+    }
+  }
+
+  /// Returns the other control-plane nodes that are in contact with the cluster and answer this
+  /// node. The second check matters, since a node that has just died counts as in contact for some
+  /// seconds.
+  func peersInContact(_ node: ControlPlane) async -> [MemberDirectory.Entry] {
+    guard let ownID = file.nodeID else { return [] }
+    let ready = await node.driver.withReplica {
+      Set($0.observedHealth.observations.filter(\.value.ready).keys)
+    }
+    let peers = node.appliedState.directory.peers(without: ownID).filter { ready.contains($0.id) }
+    let unreachable = await reach(peers.map { ReachRequest.Target($0) }).problems
+    return peers.filter { unreachable[$0.name] == nil }
+  }
+
+  /// Checks whether a joining node answers at its addresses: for this node and, if it joins as a
+  /// control-plane node, for the others.
+  /// - Parameter peers: the other control-plane nodes in contact.
+  /// - Returns: a warning for the operator of an unreachable worker; nil if the node is reachable.
+  /// - Throws: `APIError` (exit code 5) for an unreachable control-plane node.
+  func reach(_ record: NodeRecord, with peers: [MemberDirectory.Entry]) async throws -> String? {
+    let target = ReachRequest.Target(record)
+    let isControlPlane = record.role == .controlPlane
+    async let ownProblems = reach([target])
+    let others = isControlPlane ? await reach(target, from: peers) : []
+    let problems = await ownProblems.problems.values + others
+    guard let problem = problems.first else { return nil }
+    guard isControlPlane else {
+      logger.warning("a joining node is unreachable: \(problem)")
+      return "\(problem). It works as a worker; to be promoted it must be reachable (--address)"
+    }
+    throw Self.unreachable(problems, isWorker: false)
+  }
+
+  /// Returns the refusal of a join because two nodes do not reach each other.
+  static func unreachable(_ problems: [String], isWorker: Bool) -> APIError {
+    APIError(
+      "cannot join: \(problems.joined(separator: "; ")). "
+        + (isWorker
+          ? "A worker must reach the control plane" : "Control-plane nodes must reach one another")
+        + ": open the ports, or give the agent that cannot be reached an address that the others"
+        + " can reach (--address, with --listen where that is not its own), and try again; nothing"
+        + " was changed, and the token still counts", code: "unreachable", .unreachable)
+  }
+
+  /// Why commands wait, with a check of the other voters; nil while a leader is known.
+  package var missingLeaderReason: String? {
+    get async {
+      guard case .controlPlane(let node) = mode, node.appliedState.leader == nil else { return nil }
+      let state = await node.cluster()
+      let voters = Set(state.voters + state.outgoingVoters)
+      let others = state.nodes.filter { voters.contains($0.id) && $0.id != file.nodeID }
+      guard !others.isEmpty else {
+        return "waiting for a leader: muster doctor says what keeps this node from leading"
+      }
+      let client = client
+      let reached = await withTaskGroup(of: String?.self) { group in
+        for other in others {
+          group.addTask {
+            let address = other.record.endpoints.cluster
+            return (try? await client.probe(other.record.key, at: address)) == nil
+              ? nil : other.name
+          }
+        }
+        return await group.reduce(into: Set<String>()) { if let name = $1 { $0.insert(name) } }
+      }
+      let names = others.map(\.name)
+      let unreachable = names.filter { !reached.contains($0) }
+      let reachable = names.filter(reached.contains)
+      let findings = [
+        reachable.isEmpty ? nil : "reached \(joinedList(reachable, "and"))",
+        unreachable.isEmpty
+          ? nil : "\(reachable.isEmpty ? "cannot reach" : "not") \(joinedList(unreachable, "or"))",
+      ].compactMap(\.self).joined(separator: ", ")
+      return "waiting for a leader: \(findings); "
+        + "\(state.voters.count / 2 + 1) of \(counted(state.voters.count, "voter")) are needed"
+    }
+  }
+}

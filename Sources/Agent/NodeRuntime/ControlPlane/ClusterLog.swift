@@ -1,0 +1,106 @@
+package import AgentAPI
+package import Components
+import Hooks
+package import Membership
+package import Platform
+package import Projections
+package import Proxy
+import Replication
+import Schema
+import Transport
+
+/// The log of a control-plane node, as services use it. Every wait ends if the task is cancelled.
+package protocol ClusterLog: Sendable {
+  var memberDirectory: MemberDirectory { get }
+  /// Has the index of the last applied event.
+  var applied: VersionSignal { get }
+  /// Returns the applied state.
+  func cluster() async -> Cluster
+  /// Returns whether the leader confirmed in time that the applied state is current.
+  func confirm(within limit: Duration) async -> Bool
+}
+
+extension ControlPlane: ClusterLog, HookLogSource {
+  package var memberDirectory: MemberDirectory { appliedState.directory }
+  package var applied: VersionSignal { appliedState.applied }
+  package func cluster() async -> Cluster { await driver.withReplica(\.cluster) }
+
+  package func confirm(within limit: Duration) async -> Bool {
+    await driver.confirm(timeout: limit, endsIfCancelled: true)
+  }
+
+  package var appliedIndex: UInt64 { appliedState.appliedIndex }
+  package var members: [MemberDirectory.Entry] { Array(appliedState.directory.members) }
+  package var hasLeader: Bool { appliedState.leader != nil }
+  package var timeWithoutLeader: Duration { appliedState.timeWithoutLeader }
+
+  package func observedState() async -> (Cluster, ObservedHealth) {
+    await driver.withReplica { ($0.cluster, $0.observedHealth) }
+  }
+
+  package func waitForEvent(after index: UInt64, timeout: Duration) async {
+    await appliedState.applied.wait(above: index, timeout: timeout)
+  }
+
+  /// Nil until the leader has reported on the other nodes, since it could be false.
+  package func availability() async -> HighAvailability? {
+    await driver.withReplica {
+      $0.awaitsLeaderReport ? nil : HighAvailability($0.cluster, observedHealth: $0.observedHealth)
+    }
+  }
+
+  /// Returns the state, and all that this node observes now.
+  package func observed() async -> (cluster: Cluster, health: ObservedHealth) {
+    var (cluster, health) = await driver.withReplica { ($0.cluster, $0.observedHealth) }
+    if cluster.runsKubernetes {
+      health.kubernetes =
+        kubernetes.value?.observed(in: cluster)
+        ?? ObservedKubernetes(nodes: .unknown("the agent is starting"))
+    }
+    return (cluster, health)
+  }
+}
+
+/// A control-plane node's one view of Kubernetes, from which status, nodes, health, the doctor, the
+/// metrics and the page are made. `KubernetesObserver` keeps it current.
+package struct NodeObservation: Sendable {
+  package let watch = NodeWatch()
+  package let reconciler: NodeReconciler
+  private let proxy: TCPProxy?
+
+  package init(through proxy: TCPProxy?) {
+    self.proxy = proxy
+    reconciler = NodeReconciler(watch)
+  }
+
+  func observed(in cluster: Cluster) -> ObservedKubernetes {
+    let ready = proxy.map { Set($0.backends.filter(\.isReady).map(\.address)) }
+    let servers = ready.map { ready in
+      cluster.apiServers.filter { member in
+        member.record.endpoints.apiserver.map {
+          ready.contains(HostPort($0.host.description, Int($0.port)))
+        } ?? false
+      }
+    }
+    return ObservedKubernetes(
+      nodes: watch.observed(in: cluster), readyServers: servers.map { Set($0.map(\.id)) })
+  }
+}
+
+// A leader of an older version never answers a request that it does not know, and drops the fields
+// that it does not know. So the node that is asked looks at the versions itself.
+extension ReplicaDriver {
+  /// Returns the refusal of a request that a control-plane node is too old for; nil if none is.
+  package func outdated(_ request: Request) async -> Refusal? {
+    await withReplica { replica in
+      do throws(Refusal) {
+        _ = try replica.cluster.decide(
+          request, fingerprint: request.command.fingerprint, at: replica.time,
+          observation: replica.estimatedObservation)
+      } catch {
+        if case .versionTooOld = error { return error }
+      }
+      return nil
+    }
+  }
+}

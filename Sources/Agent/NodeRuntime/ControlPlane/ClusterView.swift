@@ -1,0 +1,39 @@
+package import Membership
+import Platform
+package import Projections
+import Replication
+import Reports
+
+/// The recorded state and the observed health at one moment.
+package struct ClusterView: Sendable {
+  package var state: Cluster
+  package var observedHealth: ObservedHealth
+  package var basis: StatusReport.Basis
+  /// Who reported each suspected node.
+  var suspicions: [NodeID: Suspicion]
+
+  /// Returns this node's current view, confirmed by the leader if that takes no longer than
+  /// `timeout`.
+  package static func current(on node: ControlPlane, timeout: Duration) async -> ClusterView {
+    let confirmed = await node.driver.confirm(timeout: timeout)
+    // After a join, a start or an election, wait for the leader's first report.
+    for _ in 0..<150 {
+      guard await node.driver.withReplica({ $0.awaitsLeaderReport }) else { break }
+      try? await Task.sleep(for: .milliseconds(10))
+    }
+    let timeSinceLeader = node.appliedState.sinceLeader
+    let (cluster, observedHealth) = await node.observed()
+    return ClusterView(
+      state: cluster, observedHealth: observedHealth,
+      basis: confirmed
+        ? .confirmed
+        : .local(sinceLeader: timeSinceLeader.map { Int64(clamping: $0.nanoseconds / 1_000_000) }),
+      suspicions: Suspicion.all(cluster, in: node.log))
+  }
+
+  package func report(realAPIServers: Bool) -> StatusReport {
+    StatusReport(
+      state, now: .now, observedHealth: observedHealth, basis: basis, suspicions: suspicions,
+      realAPIServers: realAPIServers)
+  }
+}

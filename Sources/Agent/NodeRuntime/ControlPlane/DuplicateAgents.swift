@@ -1,0 +1,113 @@
+// Finds members whose identity two agents use at once, for example after a disk was copied.
+//
+// A control-plane node greets its peers with a nonce drawn at each start. If an earlier nonce
+// returns after a newer one, both agents are alive. A worker sends no greetings, but records its
+// address in the log. If its old address still answers with its key, from another start, two agents
+// run.
+
+import AgentAPI
+import Logging
+package import Membership
+import Platform
+package import Projections
+import Synchronization
+
+/// The members whose identity two agents use.
+struct DuplicateAgents: Sendable {
+  private struct Pair {
+    var addresses: [String]
+    /// When both agents were last known to be alive; nil after another start.
+    var seen: UInt64?
+    var logged: UInt64
+  }
+  /// Nanoseconds without a sign of both agents after which a pair is dropped.
+  static let expiry: UInt64 = 60_000_000_000
+  /// Nanoseconds between log lines about the same member.
+  static let logInterval: UInt64 = 600_000_000_000
+  private var pairs: [NodeID: Pair] = [:]
+  /// Alerts from peers about this node, which cannot find its own duplicate.
+  private var alertsFromPeers: (alerts: [Alert], at: UInt64) = ([], 0)
+  /// When the last four links to peers closed.
+  private var closings: [UInt64] = []
+
+  /// Records that both agents of a member are alive.
+  /// - Returns: whether a log line is due.
+  mutating func note(_ node: NodeID, at addresses: [Address?], now: UInt64) -> Bool {
+    let pair = pairs[node]
+    let addressTexts = Set(addresses.compactMap { $0?.description }).sorted()
+    let isDue = pair.map { now - $0.logged >= Self.logInterval } ?? true
+    pairs[node] = Pair(
+      addresses: addressTexts.isEmpty ? pair?.addresses ?? [] : addressTexts, seen: now,
+      logged: isDue ? now : pair?.logged ?? now)
+    return isDue
+  }
+
+  /// Forgets a member's pair after another start: the restart may have ended the duplicate.
+  mutating func forget(_ node: NodeID) { pairs[node]?.seen = nil }
+
+  func contains(_ node: NodeID, now: UInt64) -> Bool {
+    pairs[node]?.seen.map { now - $0 < Self.expiry } ?? false
+  }
+
+  mutating func noteAlerts(_ alerts: [Alert], now: UInt64) { alertsFromPeers = (alerts, now) }
+
+  mutating func noteClosing(now: UInt64) { closings = closings.suffix(3) + [now] }
+
+  /// Returns whether links close so often that another agent may use this node's identity.
+  func hasFlappingLinks(now: UInt64) -> Bool {
+    closings.count == 4 && now - (closings.first ?? now) < Self.expiry / 2
+  }
+
+  /// Returns the current alerts.
+  func alerts(now: UInt64, name: (NodeID) -> String) -> [Alert] {
+    pairs.keys.filter { contains($0, now: now) }.sorted().map { node in
+      Self.alert(node, name(node), at: pairs[node]?.addresses ?? [])
+    } + (now - alertsFromPeers.at < Self.expiry ? alertsFromPeers.alerts : [])
+  }
+
+  private static func alert(_ node: NodeID, _ name: String, at addresses: [String]) -> Alert {
+    let location = addresses.isEmpty ? "" : ", at \(joinedList(addresses, "and"))"
+    return Alert(
+      kind: Alert.duplicateAgents, node: node.description,
+      text: "two agents run as \(name) at once\(location), as after its disk was copied",
+      fix: "on the machine that has the copy, stop the agent, move its data dir aside and start it"
+        + " again: it is a new node then, which can join. After that, restart the agent of \(name)")
+  }
+}
+
+extension AppliedState {
+  /// The alerts about duplicate agents that this node knows of.
+  var duplicateAlerts: [Alert] {
+    let directory = directory
+    return duplicates.withLock { duplicates in
+      duplicates.alerts(now: MonotonicClock.now()) { directory.name(of: $0) }
+    }
+  }
+
+  /// Records, and logs when due, that both agents of a member are alive.
+  package func noteDuplicate(_ node: NodeID, at addresses: [Address?]) {
+    guard duplicates.withLock({ $0.note(node, at: addresses, now: MonotonicClock.now()) }),
+      let alert = duplicateAlerts.first(where: { $0.node == node.description })
+    else { return }
+    context.logger.warning("\(alert.text). To end it: \(alert.fix)")
+  }
+
+  /// Takes over a peer's alerts about this node.
+  package func noteAlerts(_ alerts: [Alert]) {
+    duplicates.withLock { $0.noteAlerts(alerts, now: MonotonicClock.now()) }
+  }
+
+  func noteClosing() {
+    duplicates.withLock { $0.noteClosing(now: MonotonicClock.now()) }
+    contactChanges.raise()
+  }
+
+  /// Whether links close so often that another agent may use this node's identity.
+  package var hasFlappingLinks: Bool {
+    duplicates.withLock { $0.hasFlappingLinks(now: MonotonicClock.now()) }
+  }
+
+  func isDuplicated(_ node: NodeID) -> Bool {
+    duplicates.withLock { $0.contains(node, now: MonotonicClock.now()) }
+  }
+}

@@ -1,0 +1,318 @@
+// A running worker: it follows the control plane's endpoints, writes provider.yaml and forwards
+// connections to the API servers.
+//
+// It starts from the last list that it accepted, stored with the keys of the control plane. Nodes
+// of earlier lists stay seeds, so that any one that is left leads back to the cluster. It asks the
+// control plane directly, never through its own proxy; if the proxy finds the machine that it waits
+// for unhealthy, it asks another one. It never accepts an empty list, or one of another cluster or
+// an older incarnation. It accepts a lower index only if a leader confirmed that there is no newer
+// list. With a newer incarnation, it gives up all servers that are not in it.
+
+package import AgentAPI
+import Components
+import Hooks
+import Logging
+import Membership
+import NodeFiles
+import NodeOptions
+package import Platform
+package import Proxy
+package import Synchronization
+import Transport
+package import WorkerProxy
+
+package final class WorkerNode: HookEndpointsSource {
+  package let context: NodeContext
+  let client: ClusterClient
+  package let proxy: TCPProxy
+  private let notify: NoticeHandler
+  package let state: Mutex<WorkerState>
+  /// Grows with each list that the worker accepts.
+  package let listChanges = VersionSignal()
+  private let tasks = OwnedTasks()
+  private let lastContact = Mutex<UInt64?>(nil)
+  private let began = MonotonicClock.now()
+  private let arguments: ProxyArguments
+  /// The host that the long poll in progress waits for, and the signal that ends the poll.
+  private let polledHost = Mutex<String?>(nil)
+  private let pollEnds = VersionSignal()
+  /// Whether the latest list could not be saved.
+  private let isUnsaved = Mutex(false)
+  /// The servers last written to provider.yaml.
+  private let written = Mutex<[Address]>([])
+
+  /// Whether provider.yaml belongs to the operator, who then chooses the API servers.
+  package var isPinned: Bool { arguments.refreshInterval == 0 }
+
+  private init(
+    context: NodeContext, client: ClusterClient, proxy: TCPProxy, notify: @escaping NoticeHandler,
+    state: WorkerState, arguments: ProxyArguments
+  ) {
+    self.context = context
+    self.client = client
+    self.proxy = proxy
+    self.notify = notify
+    self.state = Mutex(state)
+    self.arguments = arguments
+    for flag in arguments.unknownFlags { context.logger.warning("\(flag)") }
+  }
+
+  /// Starts the proxy and follows the control plane.
+  package static func start(
+    _ context: NodeContext, client: ClusterClient, notify: @escaping NoticeHandler
+  ) async throws -> WorkerNode {
+    let directory = context.directory
+    let (state, recoveryProblem) = WorkerState.recover(directory, context.file)
+    if let recoveryProblem {
+      context.logger.warning(
+        """
+        \(recoveryProblem). It is rebuilt from the other files here, which name \
+        \(counted(state.seeds.count, "control-plane node"))
+        """)
+    }
+    let noticeHandler = Mutex<(@Sendable (ProxyNotice) -> Void)?>(nil)
+    let proxy = ProxyFactory.make(
+      context.group, logger: context.logger, options: context.settings.proxyOptions,
+      credentials: try ClientCredentials(context.identity),
+      renewCredentials: { directory.readinessCredentials() },
+      onNotice: { notice in noticeHandler.withLock { $0 }?(notice) })
+    let worker = WorkerNode(
+      context: context, client: client, proxy: proxy, notify: notify, state: state,
+      arguments: try ProxyArguments.load(directory))
+    noticeHandler.withLock { noticeHandler in
+      noticeHandler = { [weak worker] in worker?.noticed($0) }
+    }
+    do {
+      try await worker.listen()
+      worker.begin()
+    } catch {
+      await proxy.shutdown()
+      throw error
+    }
+    return worker
+  }
+
+  private func listen() async throws {
+    let port = Int(context.settings.apiserverPort)
+    guard context.settings.hasProxy else { return }
+    let hosts =
+      context.settings.address.isLoopback
+      ? [context.settings.address.description] : Settings.loopback
+    var bound = 0
+    var problem: (any Error)?
+    for host in hosts {
+      do {
+        _ = try await proxy.listen(on: HostPort(host, port))
+        bound += 1
+      } catch {
+        problem = error
+      }
+    }
+    // A machine without IPv6 has only the IPv4 address.
+    if bound == 0, let problem { throw Failure.cannot("listen for the API servers", problem) }
+  }
+
+  private func begin() {
+    use(endpoints.candidates)
+    if isPinned {
+      var watch = ProviderWatch(context.directory.provider, logger: context.logger)
+      do {
+        use(try watch.begin())
+      } catch {
+        context.logger.warning("\(error); the servers known so far are used")
+      }
+      tasks.start { [watch] in await self.followProviderFile(watch) }
+    }
+    save()
+    tasks.start { await self.follow() }
+  }
+
+  package func stop() async {
+    await tasks.stop()
+    await proxy.shutdown()
+  }
+
+  var unreadiness: String? {
+    let contact = lastContact.withLock { $0 }
+    guard let contact else { return "no control-plane node has answered yet" }
+    let silence = (MonotonicClock.now() - contact) / 1_000_000_000
+    return silence > 90 ? "no control-plane node has answered for \(silence) s" : nil
+  }
+
+  /// The time since a control-plane node last answered.
+  package var timeWithoutContact: Duration {
+    let last = lastContact.withLock { $0 } ?? began
+    return .nanoseconds(Int64(clamping: MonotonicClock.now() - last))
+  }
+
+  /// The last accepted list of the control plane.
+  var endpoints: EndpointsAnswer { state.withLock { $0.list } }
+
+  /// The names of all current and former control-plane nodes that this worker knows.
+  package var knownServers: [String] { state.withLock { $0.seeds.map(\.name) } }
+
+  // MARK: Following
+
+  private func follow() async {
+    var failures = 0
+    // The first poll does not wait, but a random delay keeps workers from polling at the same
+    // moment.
+    var wait: Int64 = 0
+    try? await Task.sleep(for: .milliseconds(Random.number() % 500))
+    while !Task.isCancelled {
+      let start = MonotonicClock.now()
+      do {
+        let answer = try await longPoll(wait)
+        lastContact.withLock { $0 = MonotonicClock.now() }
+        let isNewer = accept(answer)
+        failures = 0
+        if endpoints.servers.contains(where: isItself) {
+          notify(.promoted)
+          // If the promotion fails, the next poll reports it again.
+          try? await Task.sleep(for: .seconds(1))
+          wait = 0
+          continue
+        }
+        // A server that answers without waiting must not be polled in a busy loop.
+        if !isNewer, wait > 0, MonotonicClock.now() &- start < 500_000_000 {
+          try? await Task.sleep(for: .seconds(1))
+        }
+        wait = pollTime
+      } catch let error as APIError where error.code == "departed" {
+        if await departed() { return }
+        try? await Task.sleep(for: .seconds(1))
+      } catch {
+        if Task.isCancelled { return }
+        // The polled machine became unhealthy: another one is asked.
+        if error is CancellationError {
+          wait = 0
+          try? await Task.sleep(for: .milliseconds(50))
+          continue
+        }
+        failures += 1
+        wait = 0
+        if failures == 1 { context.logger.warning("endpoints cannot be refreshed: \(error)") }
+        let pause = min(5000, 100 << min(failures, 6))
+        try? await Task.sleep(
+          for: .milliseconds(UInt64(pause / 2) + Random.number() % UInt64(pause)))
+      }
+    }
+  }
+
+  /// The duration of a long poll in seconds: the refresh interval, below the server's limit. A
+  /// random part keeps workers from falling into step.
+  private var pollTime: Int64 {
+    let longest = min(max(isPinned ? 30 : arguments.refreshInterval, 1), 55)
+    return max(1, longest - Int64(Random.number() % UInt64(max(1, longest / 5))))
+  }
+
+  /// Polls for a newer list. The poll is cancelled if the polled machine becomes unhealthy.
+  private func longPoll(_ wait: Int64) async throws -> EndpointsAnswer {
+    let route = API.endpoints.query("after=\(endpoints.index)&wait=\(wait)")
+    defer { polledHost.withLock { $0 = nil } }
+    return try await pollEnds.interrupting {
+      try await self.ask(route, as: EndpointsAnswer.self, timeout: .seconds(wait + 5)) { host in
+        self.polledHost.withLock { $0 = host }
+      }
+    }
+  }
+
+  /// Cancels the poll if the proxy finds the polled machine unhealthy: its control-plane node may
+  /// be unhealthy, too. Also polls anew after a change of a server without an agent, whose health
+  /// only the proxy knows.
+  private func noticed(_ notice: ProxyNotice) {
+    let (server, isDown): (HostPort, Bool)
+    switch notice {
+    case .down(let address, _): (server, isDown) = (address, true)
+    case .up(let address): (server, isDown) = (address, false)
+    default: return
+    }
+    let isUnwatched = endpoints.servers.contains { $0.unwatched == server.description }
+    if isUnwatched || isDown && polledHost.withLock({ $0 }) == server.host { pollEnds.raise() }
+  }
+
+  /// Accepts a list and saves it.
+  /// - Returns: whether it is newer than the known one.
+  private func accept(_ answer: EndpointsAnswer) -> Bool {
+    guard let newState = state.withLock({ $0.updated(with: answer) }) else {
+      // Restores the list in case somebody edited provider.yaml.
+      save(listOnly: !isUnsaved.withLock { $0 })
+      return false
+    }
+    state.withLock { $0 = newState }
+    listChanges.raise()
+    if !isPinned {
+      // The proxy is updated before the files: a full disk must not keep clients on removed
+      // servers.
+      use(endpoints.candidates)
+      context.logger.info(
+        "\(answer.addresses.count) API servers", metadata: ["index": "\(answer.index)"])
+    }
+    save()
+    return true
+  }
+
+  /// The API servers of the last list. Those without a running agent count only if the proxy finds
+  /// them healthy.
+  private var usableServers: [Address] {
+    let unhealthy = Set(proxy.backends.filter { $0.failureReason != nil }.map(\.address))
+    return endpoints.servers.compactMap { server in
+      if let address = server.apiserver { return Address(address) }
+      return server.unwatched.flatMap { Address($0) }.flatMap { address in
+        unhealthy.contains(HostPort(address.host.description, Int(address.port))) ? nil : address
+      }
+    }
+  }
+
+  /// Writes worker.json and provider.yaml. Every poll tries again until it succeeds.
+  private func save(listOnly: Bool = false) {
+    do {
+      if !listOnly { try state.withLock { $0 }.save(context.directory) }
+      let servers = usableServers
+      let isSame = written.withLock { $0 == servers }
+      if !isPinned, !servers.isEmpty,
+        try ProviderStore(context.directory).write(servers), listOnly, isSame
+      {
+        context.logger.warning(
+          """
+          provider.yaml did not list what the control plane said and was put right; with \
+          --refresh-interval 0 in args/apiserver-proxy it is yours
+          """)
+      }
+      if hasLostAllServers { try ProviderStore(context.directory).removeServers() }
+      written.withLock { $0 = servers }
+      isUnsaved.withLock { $0 = false }
+    } catch {
+      let isFirst = isUnsaved.withLock { isUnsaved in
+        defer { isUnsaved = true }
+        return !isUnsaved
+      }
+      if isFirst { context.logger.warning("\(error); the proxy uses the new servers anyway") }
+    }
+  }
+
+  /// Whether a recovery left no API server, so that the old ones must not be used.
+  private var hasLostAllServers: Bool { !isPinned && state.withLock { $0.hasLostAllServers } }
+
+  private func use(_ addresses: [Address]) {
+    guard !addresses.isEmpty || hasLostAllServers else { return }
+    proxy.setBackends(addresses.map { HostPort($0.host.description, Int($0.port)) })
+  }
+
+  /// Uses the servers of the operator's provider.yaml and follows its changes.
+  private func followProviderFile(_ initialWatch: ProviderWatch) async {
+    var watch = initialWatch
+    while !Task.isCancelled {
+      try? await Task.sleep(for: ProviderWatch.pause)
+      if let addresses = watch.look() { use(addresses) }
+    }
+  }
+
+  /// Asks when and by whom this node was removed, after a verified member said that it departed.
+  /// - Returns: whether a node answered that.
+  private func departed() async -> Bool {
+    guard let departure = try? await ask(API.standing).departure else { return false }
+    notify(.departed(departure))
+    return true
+  }
+}

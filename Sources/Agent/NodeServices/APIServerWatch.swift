@@ -1,0 +1,167 @@
+import AgentAPI
+import AsyncHTTPClient
+import Logging
+import Membership
+import NIOCore
+import NIOHTTP1
+import NIOSSL
+import NodeRuntime
+import Platform
+import Schema
+import Transport
+
+/// Checks this node's real API server every two seconds, and has the log record when it becomes
+/// ready or unready.
+struct APIServerWatch: NodeService {
+  let endpoint: Address
+  /// Whether muster runs the server.
+  let isSupervised: Bool
+  let probe: any ReadinessProbe
+  /// Returns what the log says; nil if this node is no active member.
+  let recorded: @Sendable () async -> Bool?
+  /// Submits the new state; returns nil if the log has it already.
+  let report: @Sendable (_ isReady: Bool) async -> RequestOutcome?
+  let clock: any ServiceClock
+  let logger: Logger
+
+  func run() async {
+    var readiness = ReadinessDebouncer(trustsFirstReady: isSupervised)
+    repeat {
+      let isReady = await probe.isReady()
+      guard !Task.isCancelled, let recorded = await recorded(),
+        readiness.observe(isReady, recorded: recorded, at: clock.now)
+      else { continue }
+      logger.notice("the API server at \(endpoint) is \(isReady ? "ready" : "not ready")")
+      switch await report(isReady) {
+      case nil, .committed: readiness.didReport(at: clock.now)
+      default: break
+      }
+    } while await clock.sleep(.seconds(2))
+  }
+
+  func stop() async { await probe.close() }
+}
+
+/// Asks a server whether it is ready.
+protocol ReadinessProbe: Sendable {
+  func isReady() async -> Bool
+  func close() async
+}
+
+/// Sends `GET /readyz` over TLS. A server that muster runs is asked with credentials, and must
+/// answer 200. Of another server, any answer below 500 counts as ready, also 401 or 403 from one
+/// that refuses anonymous requests. A certificate that this cluster's Kubernetes CA did not issue
+/// does not count as unready there, but is logged once: workers that trust that CA would refuse the
+/// server.
+actor APIServerProbe: ReadinessProbe {
+  private let http: HTTPClient
+  let endpoint: Address
+  let authority: String?
+  let credentials: ClientCredentials?
+  let logger: Logger
+  var isSupervised: Bool { credentials != nil }
+  /// Whether another CA than the cluster's Kubernetes CA issued the server's certificate.
+  private var hasForeignCertificate = false
+
+  /// - Parameter credentials: what to present, if muster runs the server.
+  init(
+    _ endpoint: Address, authority: String?, credentials: ClientCredentials?, _ context: NodeContext
+  ) {
+    http = HTTPClient(
+      eventLoopGroupProvider: .shared(context.group), configuration: ClusterClient.configuration)
+    self.endpoint = endpoint
+    self.authority = authority
+    self.credentials = credentials
+    logger = context.logger
+  }
+
+  func close() async { try? await http.shutdown() }
+
+  func isReady() async -> Bool {
+    if !hasForeignCertificate, let authority = Self.roots(authority) {
+      do {
+        return try await ask(roots: authority)
+      } catch let error as HTTPClientError where error == .deadlineExceeded {
+        return false
+      } catch {
+        let kind = TransportError(error, subject: "\(endpoint)").kind
+        guard kind == .unexpectedKey, !isSupervised else { return false }
+      }
+    }
+    guard let isReady = try? await ask(roots: nil) else { return false }
+    if !hasForeignCertificate {
+      hasForeignCertificate = true
+      logger.notice(
+        "the certificate of the API server at \(endpoint) is not of this cluster's Kubernetes CA")
+    }
+    return isReady
+  }
+
+  private static func roots(_ authority: String?) -> NIOSSLTrustRoots? {
+    guard let authority,
+      let certificates = try? NIOSSLCertificate.fromPEMBytes(Array(authority.utf8))
+    else { return nil }
+    return .certificates(certificates)
+  }
+
+  private func ask(roots: NIOSSLTrustRoots?) async throws -> Bool {
+    var configuration = TLSConfiguration.makeClientConfiguration()
+    configuration.certificateVerification = roots == nil ? .none : .noHostnameVerification
+    if let roots { configuration.trustRoots = roots }
+    credentials?.apply(to: &configuration)
+    var request = HTTPClientRequest(url: "https://\(endpoint)/readyz")
+    request.tlsConfiguration = configuration
+    let response = try await http.execute(request, timeout: .seconds(2))
+    // Reading the whole body lets the connection be reused.
+    _ = try? await response.body.collect(upTo: 64 << 10)
+    return isSupervised ? response.status == .ok : response.status.code < 500
+  }
+}
+
+// Delays reports to the log that an API server became ready or unready: a change must last for a
+// while, and longer if there were many changes lately. A value; its caller passes the time.
+/// Decides when a change of an API server's readiness is recorded in the log.
+struct ReadinessDebouncer: Equatable, Sendable {
+  /// The shortest time that a change must last, in nanoseconds.
+  static let hold: UInt64 = 10_000_000_000
+  /// The number of changes within an hour after which each further one doubles the time.
+  static let backoffThreshold = 3
+  private static let hour: UInt64 = 3_600_000_000_000
+
+  private var differsSince: UInt64?
+  /// The times of the reports within the last hour.
+  private var reportTimes: [UInt64] = []
+  /// Whether the first readiness is reported at once, also after a start that was reported as slow.
+  private let trustsFirstReady: Bool
+
+  init(trustsFirstReady: Bool = false) { self.trustsFirstReady = trustsFirstReady }
+
+  /// Takes an observation.
+  /// - Parameters:
+  ///   - isReady: the observed readiness.
+  ///   - recorded: the readiness in the log.
+  ///   - now: monotonic nanoseconds.
+  /// - Returns: whether to report the change to the log now.
+  mutating func observe(_ isReady: Bool, recorded: Bool, at now: UInt64) -> Bool {
+    guard isReady != recorded else {
+      differsSince = nil
+      return false
+    }
+    if trustsFirstReady, isReady, reportTimes.count < 2 { return true }
+    let since = differsSince ?? now
+    differsSince = since
+    return now - min(now, since) >= requiredDuration(at: now)
+  }
+
+  /// Records that the log accepted a report.
+  mutating func didReport(at now: UInt64) {
+    differsSince = nil
+    reportTimes = reportTimes.filter { now - min(now, $0) < Self.hour } + [now]
+  }
+
+  /// Returns how long a change must last now: from 10 s to about 11 minutes.
+  func requiredDuration(at now: UInt64) -> UInt64 {
+    let recent = reportTimes.count { now - min(now, $0) < Self.hour }
+    return Self.hold << UInt64(min(max(0, recent - Self.backoffThreshold + 1), 6))
+  }
+}

@@ -1,0 +1,225 @@
+// Judges the datastore by what the control-plane nodes say about it. A node that is away causes no
+// problem here: the membership reports it.
+
+package import AgentAPI
+package import Membership
+package import Projections
+
+/// The answers of the control-plane nodes about the datastore, at one moment.
+package struct DatastoreSurvey: Sendable {
+  private typealias Problem = DatastoreCondition.Problem
+
+  var cluster: Cluster
+  var health: ObservedHealth
+  /// Nodes that did not answer are missing.
+  var answers: [NodeID: DatastoreAnswer]
+
+  package init(cluster: Cluster, health: ObservedHealth, answers: [NodeID: DatastoreAnswer]) {
+    self.cluster = cluster
+    self.health = health
+    self.answers = answers
+  }
+
+  /// A node that lacks more entries is far behind.
+  static let lagLimit: UInt64 = 1_000
+  /// The milliseconds in which an election ends, and a new leader hears from all nodes.
+  static let electionPeriod: Int64 = 5_000
+
+  /// What the answers mean.
+  package var condition: DatastoreCondition {
+    let nodes = cluster.controlPlane.compactMap { ownProblem(of: $0) ?? followerProblem(of: $0) }
+    let faulty = nodes.filter { $0.level == .fault }.map(\.node)
+    let voters = cluster.nodes(.voter)
+    let working = voters.count { isPresent($0) && !faulty.contains($0.name) }
+    let shared = [refusal, size, election(isExplained: working < voters.count)].compactMap { $0 }
+    return DatastoreCondition(
+      leader: leader, problems: shared + nodes + outvoted + slowDisks,
+      hasMajority: faulty.isEmpty || working > voters.count / 2)
+  }
+
+  private var here: String { cluster.name(of: health.observer) }
+
+  /// The answer of the datastore's leader, which alone knows how far the others lag.
+  private var leaderAnswer: DatastoreAnswer? {
+    cluster.controlPlane.first { answers[$0.id]?.leader == $0.name }.flatMap { answers[$0.id] }
+  }
+
+  private var leader: String? {
+    leaderAnswer?.leader ?? cluster.controlPlane.compactMap { answers[$0.id]?.leader }.first
+  }
+
+  /// Returns whether the node's agent runs and is in contact.
+  private func isPresent(_ member: Member) -> Bool {
+    member.id == health.observer || answers[member.id] != nil
+      || health.hasLeader && health.observations[member.id]?.ready == true
+        && health.unhealthyReasons[member.id] != .link
+  }
+
+  // MARK: The whole datastore
+
+  private var refusal: Problem? {
+    guard let answer = leaderAnswer ?? answers[health.observer] else { return nil }
+    switch answer.state {
+    case .empty:
+      return Problem(
+        .refusesClients,
+        "the datastore refuses clients, because they may know objects that this cluster lacks",
+        fix: "load an export: muster datastore import FILE; or begin without objects: muster "
+          + "datastore import --empty. A backup is for muster restore")
+    case .loading:
+      return Problem(
+        .refusesClients,
+        "the datastore refuses clients, because a copy was begun and is not complete",
+        fix: "if muster datastore import or copy has ended, run the same command again")
+    case .absent:
+      // Only a warning: the cure is an upgrade, which waits for a healthy datastore at each node.
+      return answer.failure.map {
+        Problem(.notBegun, "a client of the datastore was refused: \($0)")
+      }
+    case .starting, .running, .failed: return nil
+    }
+  }
+
+  private var size: Problem? {
+    let shares = answers.values.compactMap { answer -> Double? in
+      guard let used = answer.usedBytes, let limit = answer.limitBytes, limit > 0 else {
+        return nil
+      }
+      return Double(used) / Double(limit)
+    }
+    guard let share = shares.max(), share > 0.8 else { return nil }
+    let canRise = cluster.policy.datastoreLimit < Policy.allowedDatastoreLimits.upperBound
+    let fix =
+      "delete objects that are not needed, and compact: see the manual's page Datastore"
+      + (canRise ? ". Or raise the limit: muster policy set datastore-limit 8GiB" : "")
+    return share > 1
+      ? Problem(.full, "the datastore is full, and takes no writes", fix: fix)
+      : Problem(
+        .nearlyFull, "the datastore is \(Int(share * 100)) % full, and takes no writes at 100 %",
+        fix: fix)
+  }
+
+  /// - Parameter isExplained: Whether a voter is away or has a fault, which has its own advice.
+  private func election(isExplained: Bool) -> Problem? {
+    guard cluster.datastore != nil, leader == nil else { return nil }
+    let running = answers.values.filter { $0.revision != nil }
+    guard health.hasLeader, running.allSatisfy(\.hasNewLeadership) else {
+      return Problem(
+        .noLeader, "the datastore has no leader, as seen from \(here)",
+        fix: isExplained || !health.hasLeader
+          ? nil : "the agents' logs say why no leader is elected: journalctl -u muster")
+    }
+    return running.isEmpty ? nil : Problem(.pending, "the datastore elects a leader")
+  }
+
+  // MARK: Single nodes
+
+  /// Returns what a node says is wrong with its own part.
+  private func ownProblem(of member: Member) -> Problem? {
+    let name = member.name
+    guard cluster.datastore != nil else { return nil }
+    guard let answer = answers[member.id] else {
+      return member.id == health.observer
+        ? Problem(.pending, on: name, "the datastore on \(name) did not answer in time") : nil
+    }
+    if let others = answer.differsFrom.map({ escapedForDisplay($0.joined(separator: " and ")) }) {
+      return Problem(
+        .diverged, on: name,
+        "the objects on \(name) differ from those on \(others), and no majority has decided",
+        fix:
+          "start the control-plane nodes that are down; if none is, see the manual's page Recovery")
+    }
+    if let file = answer.misplacedFile.map({ escapedForDisplay($0) }) {
+      return Problem(
+        .failed, on: name,
+        "\(file) on \(name) was moved, deleted or replaced, so that node takes no writes",
+        fix: "before you stop the agent of \(name), run there: muster recover")
+    }
+    let reason = escapedForDisplay(answer.failure ?? "the reason is not known")
+    switch (answer.disk, answer.state) {
+    case (.damaged?, _):
+      return Problem(
+        .failed, on: name,
+        "the datastore does not start on \(name), and no other node has the objects: \(reason)",
+        fix:
+          "on \(name), run muster recover. It tells whether muster datastore export can save "
+          + "objects, or muster restore is needed")
+    case (_, .failed):
+      return Problem(
+        .failed, on: name, "the datastore ended on \(name): \(reason)",
+        fix: "remove the cause, then restart the agent of \(name)")
+    case (.full?, _):
+      return Problem(
+        .diskFull, on: name, "the disk of \(name) is full, and the datastore takes no writes there",
+        fix: "make room on the disk of \(name): the datastore then goes on by itself")
+    case (.lostObjects?, _) where leader == nil:
+      return Problem(
+        .lostObjects, on: name,
+        "\(name) lost its objects, and no node that has them leads the datastore",
+        fix: "start the control-plane nodes that are down; if all have lost their objects, see the "
+          + "manual's page Recovery")
+    case (.lostObjects?, _):
+      return Problem(
+        .lostObjects, on: name,
+        "\(name) lost its objects, and has no vote until it has fetched them from the others",
+        fix: "wait: muster datastore status shows how many entries it lacks")
+    case (nil, .absent), (nil, .starting):
+      return Problem(.pending, on: name, "the datastore starts on \(name)")
+    case (nil, _): return nil
+    }
+  }
+
+  /// Returns what is wrong between a node and the datastore's leader.
+  private func followerProblem(of member: Member) -> Problem? {
+    let (name, answer) = (member.name, answers[member.id])
+    // A node that has just joined may not answer yet, and has no vote yet.
+    guard leader != nil, member.datastoreRole != nil, isPresent(member),
+      answer != nil || member.datastoreRole == .voter
+    else { return nil }
+    let seen = leaderAnswer?.members.first { $0.name == name }
+    let fix = "muster doctor on \(name) says what is wrong there"
+    if seen?.inContact == false || answer != nil && answer?.leader == nil {
+      return answer?.hasNewLeadership == true || leaderAnswer?.hasNewLeadership == true
+        ? Problem(.pending, on: name, "\(name) has no contact to the datastore's leader yet")
+        : Problem(
+          .noContact, on: name,
+          "\(name) takes no part in the datastore, which lost contact with it",
+          fix: fix)
+    }
+    guard let lag = seen?.lag, lag > Self.lagLimit else { return nil }
+    return Problem(
+      .behind, on: name, "\(name) is more than \(Self.lagLimit) entries behind in the datastore",
+      fix: fix)
+  }
+
+  private var outvoted: [Problem] {
+    cluster.controlPlane.compactMap { member in
+      answers[member.id]?.outvotedObjects.map {
+        Problem(
+          .outvoted, on: member.name,
+          "\(member.name) had other objects than the majority, so writes may have been lost",
+          fix: "see the manual's page Recovery, then delete \(escapedForDisplay($0)) on "
+            + member.name)
+      }
+    }
+  }
+
+  private var slowDisks: [Problem] {
+    cluster.controlPlane.compactMap { member in
+      answers[member.id]?.slowSyncMilliseconds.map {
+        Problem(
+          .slowDisk, on: member.name,
+          "the disk of \(member.name) is slow: a sync takes \(Age(milliseconds: $0)), and writes "
+            + "wait for it",
+          fix: "move other work off the disk of \(member.name), or use a faster one")
+      }
+    }
+  }
+}
+
+extension DatastoreAnswer {
+  /// Whether this node's datastore has just started, or has just lost or got its leader.
+  fileprivate var hasNewLeadership: Bool {
+    leadershipMilliseconds.map { $0 < DatastoreSurvey.electionPeriod } ?? false
+  }
+}

@@ -1,0 +1,75 @@
+// The agent's only source of time.
+
+import Glibc
+package import Membership
+import NIOCore
+
+extension Timestamp {
+  /// The wall clock. It avoids `timespec`: the compiler would then take the system's `stat` for
+  /// CoreFoundation's in every file of the same batch.
+  package static var now: Timestamp {
+    var time = timeval()
+    gettimeofday(&time, nil)
+    return Timestamp(milliseconds: Int64(time.tv_sec) * 1000 + Int64(time.tv_usec) / 1000)
+  }
+}
+
+/// The clock of the event loops' timers.
+package enum MonotonicClock {
+  /// Returns the time in nanoseconds since some moment before the start of the machine.
+  package static func now() -> UInt64 { NIODeadline.now().uptimeNanoseconds }
+}
+
+extension Duration {
+  /// The duration in whole nanoseconds: 0 if it is negative, clamped if it is too long.
+  package var nanoseconds: UInt64 {
+    let (seconds, atto) = components
+    guard seconds >= 0 else { return 0 }
+    let (high, overflow) = UInt64(seconds).multipliedReportingOverflow(by: 1_000_000_000)
+    return overflow ? .max / 2 : min(.max / 2, high + UInt64(max(0, atto) / 1_000_000_000))
+  }
+}
+
+/// The moment at which a command stops waiting.
+package struct Deadline: Sendable {
+  /// A time of `MonotonicClock`.
+  package let end: UInt64
+
+  package init(after duration: Duration) { end = MonotonicClock.now() &+ duration.nanoseconds }
+  package init(seconds: Double) { self.init(after: .milliseconds(Int64(seconds * 1000))) }
+
+  package var hasPassed: Bool { MonotonicClock.now() >= end }
+  package var remaining: Duration { .nanoseconds(end - min(end, MonotonicClock.now())) }
+}
+
+/// The time as services get it, so that a test can move it.
+package protocol ServiceClock: Sendable {
+  /// Monotonic nanoseconds.
+  var now: UInt64 { get }
+  var wall: Timestamp { get }
+  /// Returns false at once if the task is cancelled.
+  @discardableResult func sleep(_ duration: Duration) async -> Bool
+}
+
+extension ServiceClock {
+  /// Waits until a signal is above `version`, but no longer than `limit`.
+  package func wait(for signal: VersionSignal, above version: UInt64, atMost limit: Duration) async
+  {
+    await withTaskGroup { race in
+      race.addTask { _ = await signal.wait(above: version) }
+      race.addTask { _ = await sleep(limit) }
+      await race.next()
+      race.cancelAll()
+    }
+  }
+}
+
+/// The machine's clocks.
+package struct SystemClock: ServiceClock {
+  package init() {}
+  package var now: UInt64 { MonotonicClock.now() }
+  package var wall: Timestamp { .now }
+  package func sleep(_ duration: Duration) async -> Bool {
+    (try? await Task.sleep(for: duration)) != nil
+  }
+}

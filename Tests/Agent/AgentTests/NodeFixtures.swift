@@ -1,0 +1,33 @@
+import Foundation
+import Logging
+import Testing
+
+@testable import Membership
+@testable import NodeFiles
+@testable import NodeOptions
+@testable import Platform
+
+/// Returns the settings of a node named n1.
+func settings(in path: String = "/nowhere", address: String = "10.0.0.1") throws -> Settings {
+  let host = try Membership.Host(parsing: address)
+  return Settings(
+    dataDirectory: DataDirectory(path), name: "n1", address: host, listen: host,
+    extraAddresses: [], clusterPort: 25000, datastorePort: 19001, apiserverPort: 16443)
+}
+
+/// Runs `body` with the settings of a node whose data directory is empty.
+func withDataDirectory(_ body: (Settings) async throws -> Void) async throws {
+  let settings = try settings(in: NSTemporaryDirectory() + "muster-node-\(UUID().uuidString)")
+  defer { try? FileManager.default.removeItem(atPath: settings.dataDirectory.path) }
+  try settings.dataDirectory.prepare()
+  try await body(settings)
+}
+
+let quietLogger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
+
+extension NodeFile {
+  /// Plants node.json, as a change would have left it.
+  func save(_ directory: DataDirectory, into folder: String? = nil) throws {
+    try directory.write(try JSON.encode(self), to: (folder ?? directory.identity) + "/node.json")
+  }
+}

@@ -1,0 +1,348 @@
+// The services of the agent, each alone on a test clock.
+
+import Testing
+
+@testable import AgentAPI
+@testable import Certificates
+@testable import Membership
+@testable import NodeFiles
+@testable import NodeOptions
+@testable import NodeRuntime
+@testable import NodeServices
+@testable import Platform
+@testable import Projections
+@testable import Schema
+
+@Suite("Services", .timeLimit(.minutes(5)))
+struct ServiceTests {
+  @Test("Services are cancelled, awaited and stopped in the reverse order of their start")
+  func order() async {
+    struct Noting: NodeService {
+      let name: String
+      let notes: Shared<[String]>
+      func run() async {
+        await VersionSignal().wait(above: 0)
+        notes.withLock { $0.append("\(name) ended") }
+      }
+      func stop() async { notes.withLock { $0.append("\(name) stopped") } }
+    }
+    let (stack, notes) = (ServiceStack(), Shared<[String]>([]))
+    stack.start([Noting(name: "a", notes: notes), nil, Noting(name: "b", notes: notes)])
+    await stack.stop()
+    #expect(notes.value == ["b ended", "b stopped", "a ended", "a stopped"] && stack.isEmpty)
+  }
+
+  @Test("The agent moves only once the machine has had the same other address twice")
+  func addressWatch() async throws {
+    let hosts = try ["10.0.0.2", "10.0.0.1", "10.0.0.3", "10.0.0.3"].map { try Host(parsing: $0) }
+    let (clock, left, found) = (TestClock(), Shared(hosts), Shared<Host?>(nil))
+    let watch = AddressWatch(
+      settings: try settings(),
+      addresses: { [MachineAddress(host: left.withLock { $0.removeFirst() }, interface: "eth0")] },
+      moved: { found.replace(by: $0) }, clock: clock)
+    await running(watch, on: clock) {
+      await clock.pass(seconds: 15)
+      #expect(found.value == nil)
+      await clock.pass(seconds: 1)
+      #expect(found.value == hosts[3])
+    }
+  }
+
+  @Test("The service manager gets a line only when it changes")
+  func serviceStatus() async {
+    let (clock, line, sent) = (TestClock(), Shared("a"), Shared<[String]>([]))
+    await running(
+      ServiceStatus(
+        line: { line.value }, send: { text in sent.withLock { $0.append(text) } }, clock: clock),
+      on: clock
+    ) {
+      await clock.pass(seconds: 20)
+      line.replace(by: "b")
+      await clock.pass(seconds: 20)
+      #expect(sent.value == ["STATUS=a", "STATUS=b"])
+    }
+  }
+
+  @Test("A failed backup is tried again after growing pauses, and a good one after the period")
+  func backups() async throws {
+    try await withDataDirectory { settings in
+      let (clock, log, changed, times) = (
+        TestClock(), TestLog(), VersionSignal(), Shared<[UInt64]>([])
+      )
+      let records = BackupRecords(settings.dataDirectory, raising: changed)
+      let scheduler = BackupScheduler(
+        schedule: try BackupSchedule(parsing: "every 1h, keep 3, to /backups"), records: records,
+        changed: changed,
+        log: { log },
+        takeBackup: {
+          times.withLock { $0.append(clock.now / 1_000_000_000) }
+          return times.value.count < 3 ? "the disk is full" : nil
+        }, clock: clock, logger: quietLogger)
+      await running(scheduler, on: clock) {
+        await clock.pass(seconds: 10)
+        #expect(records.ledger(of: ClusterID(7).description).failure == "the disk is full")
+        await clock.pass(seconds: 3700)
+        #expect(times.value == [1, 5, 21, 3621])
+      }
+    }
+  }
+
+  /// One waiting leave, which the cluster has accepted or not.
+  final class Leave: IntentSource {
+    let accepted: Shared<Result<Bool?, Failure>>
+    let end = Shared<String?>(nil)
+
+    init(_ accepted: Result<Bool?, Failure>) { self.accepted = Shared(accepted) }
+    func isWaiting(_ kind: PendingIntent) -> Bool { kind == .leave && end.value == nil }
+    func resume(_ kind: PendingIntent) -> Bool { false }
+    func isAccepted(_ kind: PendingIntent) throws -> Bool? { try accepted.value.get() }
+    func finish(_ kind: PendingIntent) { end.replace(by: "finished") }
+    func drop(_ kind: PendingIntent) { end.replace(by: "dropped") }
+  }
+
+  @Test("An intent is finished if accepted, dropped if refused or long missing, and else kept")
+  func intents() async {
+    let cases: [(Result<Bool?, Failure>, early: String?, late: String?)] = [
+      (.success(true), "finished", "finished"), (.success(false), nil, "dropped"),
+      (.success(nil), nil, nil),
+      (.failure(Failure("refused", .refused)), "dropped", "dropped"),
+      (.failure(Failure("disk")), nil, nil),
+      (.failure(Failure("away", .unreachable)), nil, nil),
+    ]
+    for (accepted, early, late) in cases {
+      let (leave, changed) = (Leave(accepted), VersionSignal())
+      let clock = TestClock(idleAt: changed)
+      await running(
+        IntentSettler(intents: leave, changed: changed, clock: clock, logger: quietLogger),
+        on: clock
+      ) {
+        await clock.pass(seconds: 14)
+        #expect(leave.end.value == early, "\(accepted)")
+        await clock.pass(seconds: 60)
+        #expect(leave.end.value == late && clock.hasTimer == (late == nil), "\(accepted)")
+      }
+    }
+  }
+
+  @Test("A node with a leader asks nobody; one without asks until a peer knows of its demotion")
+  func membershipCheck() async {
+    let (changes, silence, notices) = (VersionSignal(), Shared(Duration.zero), Shared<[UInt64]>([]))
+    let clock = TestClock(idleAt: changes)
+    let nodes = TestNodes {
+      SelfAnswer(
+        standing: "member", cluster: $0.name == "n2" ? "other" : "own",
+        workerSince: $0.name == "n2" ? 1 : 9)
+    }
+    let peers = [2, 3, 4].map {
+      NodeAddress("n\($0)", at: TestLog.record($0).endpoints.cluster, key: TestLog.record($0).key)
+    }
+    let check = MembershipCheck(
+      cluster: "own", contact: { (silence.value, false) }, contactChanges: changes,
+      peers: { peers }, client: nodes,
+      notify: {
+        if case .demoted(let notice) = $0 { notices.withLock { $0.append(notice.workerSince) } }
+      }, noteAlerts: { _ in }, clock: clock)
+    await running(check, on: clock) {
+      await clock.pass(seconds: 60)
+      #expect(nodes.requests.value.isEmpty && !clock.hasTimer)
+      silence.replace(by: .seconds(5))
+      changes.raise()
+      await clock.pass(seconds: 7)
+      #expect(notices.value == [9, 9] && nodes.requests.value.count == 4)
+    }
+  }
+
+  @Test(
+    "Two agents are found if the old address answers from another start", arguments: [true, false])
+  func duplicates(_ areTwo: Bool) async throws {
+    let (clock, found) = (TestClock(), Shared(0))
+    let (record, old) = (TestLog.record(1), try #require(Address("10.0.0.9:25000")))
+    let nodes = TestNodes { ["start": areTwo ? "\($0.address)" : "same"] }
+    let (moves, feed) = AsyncStream<AddressChange>.makeStream()
+    feed.yield(
+      AddressChange(node: record.id, key: record.key, from: old, to: record.endpoints.cluster))
+    let watch = DuplicateWatch(
+      moves: moves, log: TestLog(), client: nodes, found: { _ in found.withLock { $0 += 1 } },
+      clock: clock)
+    if areTwo {
+      await running(watch, on: clock) { await clock.pass(seconds: 25) }
+    } else {
+      feed.finish()
+      await watch.run()
+    }
+    #expect(found.value == (areTwo ? 3 : 0) && nodes.requests.value.count == (areTwo ? 6 : 2))
+  }
+
+  @Test(
+    "A lost node that still answers is a rival until it is silent; without one, nothing is asked")
+  func rivals() async {
+    let (log, rivals, answers) = (TestLog(), Shared<[Alert]>([]), Shared(true))
+    let clock = TestClock(idleAt: log.applied)
+    let nodes = TestNodes { _ in
+      answers.value ? SelfAnswer(standing: "member", cluster: ClusterID(7).description) : nil
+    }
+    log.admit(2)
+    await running(
+      RivalWatch(
+        log: log, client: nodes, hosts: [:], rivals: rivals, clock: clock, logger: quietLogger),
+      on: clock
+    ) {
+      await clock.pass(seconds: 60)
+      #expect(nodes.requests.value.isEmpty && !clock.hasTimer)
+      log.append(
+        .clusterRecovered(
+          .init(
+            incarnation: 2, voter: NodeID(1), followers: [], lost: [NodeID(2)],
+            index: log.applied.version)))
+      await clock.pass(seconds: 5)
+      #expect(rivals.value.map(\.text) == ["n2 still runs as a member from before the recovery"])
+      answers.replace(by: false)
+      await clock.pass(seconds: 5)
+      #expect(rivals.value.isEmpty)
+    }
+  }
+
+  @Test("A worker of the old cluster that asks for it is invited, ever more rarely")
+  func predecessor() async throws {
+    let text = """
+      {"proof": {"source": "a", "index": 1, "cluster": "b", "key": "", "hashes": []}, "machines": [
+       {"name": "w1", "isControlPlane": false, "address": "10.0.0.2:25000",
+        "key": "\(TestLog.record(2).key)"}]}
+      """
+    let (clock, times) = (TestClock(), Shared<[UInt64]>([]))
+    let notifier = PredecessorNotifier(
+      predecessor: try JSON.decode(Succession.self, Array(text.utf8)), name: "n1",
+      address: TestLog.record(1).endpoints.cluster,
+      state: Shared(SuccessionState()), isListening: { true }, takeRejectedConnection: { false },
+      invitation: {
+        times.withLock { $0.append(clock.now / 1_000_000_000) }
+        return "string"
+      }, client: TestNodes { _ in SuccessionAnswer(wantsInvitation: true) }, clock: clock,
+      logger: quietLogger)
+    await running(notifier, on: clock) { await clock.pass(seconds: 120) }
+    #expect(times.value == [0, 20, 50, 110])
+  }
+
+  @Test("An announcement is repeated until it has an outcome, and an earlier role's is not")
+  func endpoints() async {
+    let (announcements, reports) = (VersionSignal(), Shared(0))
+    let clock = TestClock(idleAt: announcements)
+    announcements.raise()
+    let reporter = EndpointReporter(
+      announcements: announcements, after: 1,
+      report: {
+        reports.withLock { $0 += 1 }
+        return reports.value < 3 ? .unknown(reason: "") : .committed(first: 1, last: 1)
+      }, pause: { .seconds(1) }, refusal: "", clock: clock, logger: quietLogger)
+    await running(reporter, on: clock) {
+      await clock.pass(seconds: 10)
+      #expect(reports.value == 0)
+      announcements.raise()
+      await clock.pass(seconds: 10)
+      #expect(reports.value == 3 && !clock.hasTimer)
+    }
+  }
+
+  @Test("A node follows a rotation at once after its start, and else leaves the command 15 minutes")
+  func authority() async {
+    let (log, adoptions) = (TestLog(), Shared(0))
+    let clock = TestClock(idleAt: log.applied)
+    let rotation = AuthorityRotation(
+      stage: .trusted, certificate: Digest(words: [1, 1, 1, 1]),
+      previous: Digest(words: [2, 2, 2, 2]), expires: Timestamp(milliseconds: 9))
+    log.append(.kubernetesCARotated(rotation))
+    let follower = AuthorityFollower(
+      ownID: NodeID(1), log: log, resume: {}, adopt: { adoptions.withLock { $0 += 1 } },
+      clock: clock, logger: quietLogger)
+    await running(follower, on: clock) {
+      await clock.pass(seconds: 0)
+      #expect(adoptions.value == 1 && !clock.hasTimer)
+      log.append(.kubernetesCARotated(rotation.at(.signing)))
+      await clock.pass(seconds: 900)
+      #expect(adoptions.value == 1)
+      await clock.pass(seconds: 10)
+      #expect(adoptions.value == 2)
+    }
+  }
+
+  @Test("A worker asks until it gets the new CA, and drops the old one when that is retired")
+  func workerAuthority() async throws {
+    try await withDataDirectory { settings in
+      let (old, new) = (try KubernetesAuthority.generate(), try KubernetesAuthority.generate())
+      let (files, changes, theirs) = (
+        KubernetesFiles(settings.dataDirectory), VersionSignal(), Shared(old.certificatePEM)
+      )
+      let rotation = AuthorityRotation(
+        stage: .trusted, certificate: try #require(Digest(new.fingerprint)),
+        previous: try #require(Digest(old.fingerprint)), expires: Timestamp(milliseconds: 9))
+      let (notice, clock) = (Shared(RotationNotice(rotation)), TestClock(idleAt: changes))
+      try files.store(certificate: old.certificatePEM, key: nil)
+      func trusted() -> Int {
+        KubernetesAuthority.certificates(inPEM: (try? files.authorityPEM())?.certificate ?? "")
+          .count
+      }
+      let follower = WorkerAuthorityFollower(
+        notice: { notice.value }, listChanges: changes, fetch: { theirs.value }, files: files,
+        changed: {}, clock: clock, logger: quietLogger)
+      await running(follower, on: clock) {
+        await clock.pass(seconds: 10)
+        #expect(trusted() == 1)
+        theirs.replace(by: old.certificatePEM + "\n" + new.certificatePEM)
+        await clock.pass(seconds: 10)
+        #expect(trusted() == 2)
+        notice.replace(by: RotationNotice(rotation.at(.finished)))
+        changes.raise()
+        await clock.pass(seconds: 10)
+        #expect(trusted() == 1 && !clock.hasTimer)
+      }
+    }
+  }
+
+  @Test("An API server's change is recorded once it has lasted ten seconds, and a flap never")
+  func apiServerWatch() async {
+    struct Probe: ReadinessProbe {
+      let state: Shared<Bool>
+      func isReady() -> Bool { state.value }
+      func close() {}
+    }
+    let (clock, state, recorded, reports) = (TestClock(), Shared(true), Shared(true), Shared(0))
+    let watch = APIServerWatch(
+      endpoint: TestLog.record(1).endpoints.cluster, isSupervised: false,
+      probe: Probe(state: state), recorded: { recorded.value },
+      report: {
+        recorded.replace(by: $0)
+        reports.withLock { $0 += 1 }
+        return nil
+      }, clock: clock, logger: quietLogger)
+    await running(watch, on: clock) {
+      for isReady in [true, false, true, false, true, false] {
+        state.replace(by: isReady)
+        await clock.pass(seconds: 8)
+      }
+      #expect(reports.value == 0)
+      await clock.pass(seconds: 4)
+      #expect(reports.value == 1 && !recorded.value)
+    }
+  }
+
+  @Test("Problems of components are sent every five seconds, their end once, and else nothing")
+  func componentProblems() async {
+    let (clock, problems, known) = (TestClock(), Shared<[Alert]>([]), Shared(ComponentAlerts()))
+    let (nodes, server) = (TestNodes { _ in "" }, TestLog.record(2))
+    let reporter = ComponentReporter(
+      ownID: NodeID(1), problems: { problems.value }, known: known,
+      servers: { [NodeAddress("n2", at: server.endpoints.cluster, key: server.key)] },
+      client: nodes, clock: clock)
+    await running(reporter, on: clock) {
+      await clock.pass(seconds: 30)
+      #expect(nodes.requests.value.isEmpty)
+      problems.replace(by: [Alert(kind: Alert.kubernetes, text: "the kubelet ended", fix: "")])
+      await clock.pass(seconds: 11)
+      #expect(
+        nodes.requests.value.count == 3 && known.withLock { $0.current(at: clock.now) }.count == 1)
+      problems.replace(by: [])
+      await clock.pass(seconds: 30)
+      #expect(nodes.requests.value.count == 4)
+    }
+  }
+}

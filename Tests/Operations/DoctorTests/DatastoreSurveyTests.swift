@@ -1,0 +1,179 @@
+import Foundation
+import Membership
+import Projections
+import Testing
+
+@testable import AgentAPI
+@testable import Doctor
+@testable import Reports
+
+@Suite("The datastore's condition")
+struct DatastoreSurveyTests {
+  typealias Kind = DatastoreCondition.Kind
+  private static let (n1, n2, n3) = (NodeID(1), NodeID(2), NodeID(3))
+
+  /// Returns what `observer` finds in three healthy voters, of which n1 leads both groups.
+  private func survey(by observer: NodeID = Self.n2, isFounded: Bool = true) -> DatastoreSurvey {
+    let ids = [Self.n1, Self.n2, Self.n3]
+    let cluster = Cluster(
+      id: ClusterID(1), incarnation: 1, formed: DoctorTests.now,
+      nodes: (1...3).map { DoctorTests.member($0) }, leader: Self.n1, term: 1,
+      datastore: isFounded ? DatastoreFounding(index: 9, voters: ids) : nil)
+    var survey = DatastoreSurvey(
+      cluster: cluster,
+      health: ObservedHealth(observer: observer, hasLeader: true, healthyVoters: Set(ids)),
+      answers: [:])
+    var answer = DatastoreAnswer(state: isFounded ? .running : .absent, socket: "")
+    if isFounded {
+      (answer.leader, answer.leadershipMilliseconds, answer.revision) = ("n1", 60_000, 7)
+      (answer.usedBytes, answer.limitBytes) = (10, 100)
+    }
+    for id in ids {
+      survey.answers[id] = answer
+      survey.health.observations[id] = .init(ready: true, contactAge: 5)
+    }
+    survey.answers[Self.n1]?.members = (1...3).map {
+      .init(name: "n\($0)", role: "voter", lag: 0, inContact: true)
+    }
+    return survey
+  }
+
+  /// What each report says about a survey.
+  private struct Reports {
+    var status: StatusReport
+    var health: Health.Assertion?
+    var doctor: Diagnosis.Finding?
+    var obstacle: String?
+
+    init(_ survey: DatastoreSurvey) throws {
+      status = StatusReport(
+        survey.cluster, now: DoctorTests.now, observedHealth: survey.health, basis: .confirmed)
+      status.add([], datastore: survey.condition)
+      let json = try JSONEncoder().encode(StatusJSON(status))
+      obstacle = try JSONDecoder().decode(AvailabilityAnswer.self, from: json).obstacle
+      var facts = DoctorTests.healthyFacts()
+      facts.agentStatus = try JSONDecoder().decode(DoctorFacts.ReportedStatus.self, from: json)
+      doctor = Diagnosis(facts).findings.first { $0.level == .warn || $0.level == .fail }
+      var judged = HealthFacts(
+        cluster: survey.cluster, observedHealth: survey.health, isConfirmed: true, replicas: [],
+        comparedAt: 0, divergent: [])
+      judged.datastore = survey.condition
+      health = Health(judged).assertions.first { !$0.holds }
+    }
+  }
+
+  private func change(_ survey: inout DatastoreSurvey, to kind: Kind) {
+    func all(_ change: (inout DatastoreAnswer) -> Void) {
+      survey.answers = survey.answers.mapValues { answer in
+        var changed = answer
+        change(&changed)
+        return changed
+      }
+    }
+    switch kind {
+    case .refusesClients: all { $0.state = .loading }
+    case .full: all { $0.usedBytes = 101 }
+    case .noLeader: all { $0.leader = nil }
+    case .diverged: survey.answers[Self.n3]?.differsFrom = ["n1"]
+    case .outvoted: survey.answers[Self.n3]?.outvotedObjects = "archive/datastore-diverged-1"
+    case .failed: survey.answers[Self.n3] = DatastoreAnswer(state: .failed, socket: "")
+    case .diskFull: survey.answers[Self.n3]?.disk = .full
+    case .lostObjects: survey.answers[Self.n3]?.disk = .lostObjects
+    case .noContact: survey.answers[Self.n1]?.members[2].inContact = false
+    case .behind: survey.answers[Self.n1]?.members[2].lag = DatastoreSurvey.lagLimit + 1
+    case .pending: survey.answers[Self.n3] = DatastoreAnswer(state: .starting, socket: "")
+    case .notBegun:
+      survey = self.survey(by: survey.health.observer, isFounded: false)
+      all { $0.failure = "n3 is too old" }
+    case .nearlyFull: all { $0.usedBytes = 81 }
+    case .slowDisk: survey.answers[Self.n3]?.slowSyncMilliseconds = 2500
+    }
+  }
+
+  @Test("Every report on every node says a problem, and a failure first", arguments: Kind.allCases)
+  func agreement(kind: Kind) throws {
+    for observer in [Self.n1, Self.n2, Self.n3] {
+      var survey = survey(by: observer)
+      change(&survey, to: kind)
+      let problem = try #require(survey.condition.problems.first)
+      #expect(problem.isOne(of: kind) && survey.condition.problems.count == 1)
+      #expect(problem.node == nil || problem.node == "n3" && problem.text.contains("n3"))
+      #expect(survey.condition.available == (problem.level != .outage))
+      let reports = try Reports(survey)
+      let lines = reports.status.pretty.split(separator: "\n").map(String.init)
+      #expect(lines[survey.condition.failures.isEmpty ? 5 : 4] == problem.text)
+      #expect(reports.status.next == problem.fix)
+      #expect(reports.doctor?.finding == problem.text)
+      #expect((reports.doctor?.level == .fail) == (problem.level == .outage))
+      let obstacle = problem.level == .warning ? nil : problem.text
+      #expect(reports.obstacle == obstacle && reports.health?.detail == obstacle)
+      let outage = reports.status.outage(linked: [], now: DoctorTests.now)
+      #expect((outage != nil) == (problem.level == .outage))
+    }
+  }
+
+  @Test("A healthy datastore, or none yet, is no problem", arguments: [true, false])
+  func healthy(isFounded: Bool) throws {
+    var survey = survey(isFounded: isFounded)
+    for silent in [nil, Self.n3, Self.n1] {
+      if let silent { survey.answers[silent] = nil }
+      let reports = try Reports(survey)
+      #expect(survey.condition.problems.isEmpty && survey.condition.available)
+      #expect(reports.health == nil && reports.doctor == nil && reports.obstacle == nil)
+    }
+  }
+
+  @Test("An election is no failure, and the advice never names a leader that just died")
+  func deadLeader() {
+    var survey = survey()
+    survey.answers[Self.n1] = nil
+    survey.health.observations[Self.n1] = nil
+    for id in [Self.n2, Self.n3] {
+      survey.answers[id]?.leader = nil
+      survey.answers[id]?.leadershipMilliseconds = 300
+    }
+    #expect(survey.condition.isPending && survey.condition.available)
+    for id in [Self.n2, Self.n3] { survey.answers[id]?.leader = "n2" }
+    survey.answers[Self.n2]?.members = [.init(name: "n1", role: "voter", lag: 9, inContact: false)]
+    #expect(survey.condition.problems.isEmpty)
+  }
+
+  @Test("Without a quorum, the advice is that of the membership")
+  func noQuorum() throws {
+    var survey = survey()
+    survey.health.hasLeader = false
+    survey.answers = [Self.n2: DatastoreAnswer(state: .starting, socket: "")]
+    #expect(!survey.condition.available)
+    #expect(try Reports(survey).status.next?.contains("muster recover") == true)
+  }
+
+  @Test("A full disk and a dead node together leave no majority")
+  func noMajority() {
+    var survey = survey()
+    survey.answers[Self.n1]?.disk = .full
+    survey.answers[Self.n3] = nil
+    survey.health.observations[Self.n3]?.ready = false
+    #expect(!survey.condition.available)
+  }
+
+  @Test("Backups are never sent to datastore import, which takes exports")
+  func adviceOnBackups() {
+    var (empty, damaged) = (survey(), survey())
+    empty.answers[Self.n1]?.state = .empty
+    damaged.answers[Self.n1]?.disk = .damaged
+    for fix in [empty, damaged].map(\.condition.problems.first?.fix) {
+      #expect(fix?.contains("backup: muster datastore") == false)
+      #expect(fix?.contains("muster restore") == true)
+    }
+  }
+
+  @Test("Without its log, the doctor does not say that no other node has the objects")
+  func unknownPeers() {
+    var facts = DoctorTests.healthyFacts()
+    (facts.state, facts.datastoreDamage) = (nil, "log/datastore is missing")
+    for log in [.absent, .unusable("index 4: hash")] as [ReadResult<DoctorFacts.LogFacts>] {
+      facts.log = log
+      #expect(!Diagnosis(facts).findings.contains { $0.finding.contains("no other node has") })
+    }
+  }
+}
