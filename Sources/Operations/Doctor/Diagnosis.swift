@@ -2,6 +2,7 @@
 // action names a command to run.
 
 import AgentAPI
+import Membership
 package import Projections
 
 /// The result of `muster doctor`.
@@ -41,8 +42,6 @@ package struct Diagnosis: Sendable {
   package var findings: [Finding]
   /// Whether no check fails. Warnings do not count.
   package var isGood: Bool { !findings.contains { $0.level == .fail } }
-
-  package init(_ findings: [Finding]) { self.findings = findings }
 
   private func count(_ level: Level) -> Int { findings.count { $0.level == level } }
 
@@ -108,6 +107,9 @@ struct DoctorCheck: Sendable {
     static func fail(_ finding: String, next: String) -> Verdict {
       Verdict(level: .fail, finding: finding, fix: next, isFix: false)
     }
+    static func problem(_ finding: String, fails: Bool, next: String) -> Verdict {
+      fails ? .fail(finding, next: next) : .warn(finding, next: next)
+    }
   }
 
   /// The stable id, which is never reused for another check.
@@ -119,6 +121,27 @@ struct DoctorCheck: Sendable {
     self.id = "MU-" + id
     self.title = title
     self.evaluate = evaluate
+  }
+
+  /// Creates a check that needs the files of the data dir.
+  static func onFiles(
+    _ id: String, _ title: String, _ evaluate: @escaping @Sendable (DoctorFacts) -> Verdict
+  ) -> DoctorCheck {
+    DoctorCheck(id, title) { $0.noAccessVerdict ?? evaluate($0) }
+  }
+
+  /// Creates a check of a worker's files.
+  static func onWorker(
+    _ id: String, _ title: String, _ evaluate: @escaping @Sendable (DoctorFacts) -> Verdict
+  ) -> DoctorCheck {
+    onFiles(id, title) { $0.isWorker ? evaluate($0) : .skip("not a worker") }
+  }
+
+  /// Creates a check that needs the cluster's state.
+  static func onState(
+    _ id: String, _ title: String, _ evaluate: @escaping @Sendable (DoctorFacts, Cluster) -> Verdict
+  ) -> DoctorCheck {
+    DoctorCheck(id, title) { facts in facts.withState { evaluate(facts, $0) } }
   }
 
   /// All checks, in the order in which they are listed. The datastore matters most.

@@ -5,8 +5,7 @@ import Projections
 
 extension DoctorCheck {
   static let availability = [
-    DoctorCheck("HA-01", "fault tolerance") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("HA-01", "fault tolerance") { facts in
       if facts.hasDeparted { return .skip("this node departed from its cluster") }
       guard let (high, canLose, summary, source) = facts.availability else {
         return .skip("there is neither an agent nor a log to ask")
@@ -19,22 +18,18 @@ extension DoctorCheck {
         return .pass("\(finding): the policy asks for one voter")
       }
       let next = facts.muster(count >= 3 ? "status" : "add-node")
-      return facts.agentStatus?.quorumHeld == false
-        ? .fail(finding, next: next) : .warn(finding, next: next)
+      return .problem(finding, fails: facts.agentStatus?.quorumHeld == false, next: next)
     },
-    DoctorCheck("HA-02", "number of voters") { facts in
-      if let skip = facts.noStateVerdict { return skip }
-      let voters = facts.state?.voters.count ?? 0
+    onState("HA-02", "number of voters") { facts, state in
+      let voters = state.voters.count
       if voters % 2 == 0 {
         return .warn(
           "\(voters) voters tolerate no more failures than \(max(0, voters - 1))",
           next: facts.muster("status"))
       }
-      return .pass("\(counted(voters, "voter"))")
+      return .pass(counted(voters, "voter"))
     },
-    DoctorCheck("HA-03", "failure domains") { facts in
-      if let skip = facts.noStateVerdict { return skip }
-      guard let state = facts.state else { return .skip("there is no log") }
+    onState("HA-03", "failure domains") { facts, state in
       let domains = HighAvailability(state).domains
       guard domains.count > 1 else { return .pass("all voters are in one") }
       let critical = domains.filter { $0.isCritical && $0.healthy > 1 }
@@ -46,9 +41,8 @@ extension DoctorCheck {
           + " \(state.voters.count) votes); add a control-plane node in another domain",
         next: facts.muster("add-node --control-plane"))
     },
-    DoctorCheck("HA-04", "suspected nodes") { facts in
-      if let skip = facts.noStateVerdict { return skip }
-      let suspected = facts.state?.controlPlane.filter(\.isSuspected) ?? []
+    onState("HA-04", "suspected nodes") { facts, state in
+      let suspected = state.controlPlane.filter(\.isSuspected)
       guard let first = suspected.first else { return .pass("none") }
       let names = suspected.map { "\($0.name) since \($0.suspectedSince?.rfc3339 ?? "?")" }
       return .warn(
@@ -60,23 +54,22 @@ extension DoctorCheck {
       if !pending.isEmpty {
         return .warn(pending.joined(separator: "; "), next: facts.muster("status"))
       }
-      if let skip = facts.noStateVerdict { return skip }
-      guard let state = facts.state else { return .skip("there is no log") }
-      if let departure = state.departure {
-        return .warn(
-          "\(departure.kind.noun) \(state.name(of: departure.node)), started at index "
-            + "\(departure.index), has not finished", next: facts.muster("health --wait"))
+      return facts.withState { state in
+        if let departure = state.departure {
+          return .warn(
+            "\(departure.kind.noun) \(state.name(of: departure.node)), started at index "
+              + "\(departure.index), has not finished", next: facts.muster("health --wait"))
+        }
+        if let joint = state.joint {
+          return .warn(
+            "the change of voters started at index \(joint.index) has not finished",
+            next: facts.muster("health --wait"))
+        }
+        return .pass("none under way")
       }
-      if let joint = state.joint {
-        return .warn(
-          "the change of voters started at index \(joint.index) has not finished",
-          next: facts.muster("health --wait"))
-      }
-      return .pass("none under way")
     },
-    DoctorCheck("HA-06", "records of nodes that left") { facts in
-      if let skip = facts.noStateVerdict { return skip }
-      let left = facts.state?.nodes.filter { !$0.isActive } ?? []
+    onState("HA-06", "records of nodes that left") { facts, state in
+      let left = state.nodes.filter { !$0.isActive }
       guard !left.isEmpty else { return .pass("none") }
       return .warn(
         "\(joinedList(left.map(\.name), "and")) left and \(left.count == 1 ? "is" : "are") "
@@ -111,12 +104,11 @@ extension DoctorCheck {
   ]
 
   static let maintenance = [
-    DoctorCheck("HA-09", "maintenance") { facts in
-      if let skip = facts.noStateVerdict { return skip }
-      let away = facts.state?.nodes.compactMap { node in
+    onState("HA-09", "maintenance") { facts, state in
+      let away = state.nodes.compactMap { node in
         node.maintenance.map { (name: node.name, maintenance: $0) }
       }
-      guard let away, !away.isEmpty else { return .pass("none") }
+      guard !away.isEmpty else { return .pass("none") }
       // Probably forgotten: open-ended or overdue, or started by a clock that was fast.
       let soon = facts.now.adding(seconds: 10)
       let forgotten = away.filter { _, maintenance in
@@ -136,8 +128,7 @@ extension DoctorCheck {
   ]
 
   static let tokens = [
-    DoctorCheck("TOK-01", "long-lived invitations") { facts in
-      if let skip = facts.noStateVerdict { return skip }
+    onState("TOK-01", "long-lived invitations") { facts, _ in
       let day = facts.now.adding(seconds: 86_400)
       let longLived = facts.activeTokens.filter { $0.issued.expires.map { $0 > day } ?? true }
       guard let first = longLived.first else { return .pass("none is valid for more than a day") }
@@ -146,8 +137,7 @@ extension DoctorCheck {
         "\(longLived.count) valid for more than a day: \(first.id) \(until)",
         fix: revokeCommands(of: longLived, facts))
     },
-    DoctorCheck("TOK-02", "invitations for many nodes") { facts in
-      if let skip = facts.noStateVerdict { return skip }
+    onState("TOK-02", "invitations for many nodes") { facts, _ in
       let broad = facts.activeTokens.filter { ($0.remaining ?? .max) > 10 }
       guard let first = broad.first else { return .pass("none admits more than 10 nodes") }
       let uses = first.remaining.map { "\($0) nodes" } ?? "any number of nodes"
@@ -162,8 +152,7 @@ extension DoctorCheck {
   }
 
   static let kubernetes = [
-    DoctorCheck("K8S-01", "Kubernetes CA") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("K8S-01", "Kubernetes CA") { facts in
       guard let kubernetes = facts.kubernetes else { return .skip("there is no node yet") }
       let next = "ls -l \(facts.path("kubernetes"))"
       if let problem = kubernetes.authorityProblem { return .fail(problem, next: next) }
@@ -179,12 +168,11 @@ extension DoctorCheck {
           certificate, facts.now, next: "openssl x509 -in \(file) -noout -dates")
       case .absent:
         return .warn(
-          "there is none; the agent creates one when it starts", fix: facts.startOrRestartCommand)
+          "there is none; the agent creates one when it starts", fix: facts.restartCommand)
       case .unusable(let reason), .unreadable(let reason): return .fail(reason, next: next)
       }
     },
-    DoctorCheck("K8S-02", "kubeconfig") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("K8S-02", "kubeconfig") { facts in
       guard let kubernetes = facts.kubernetes else { return .skip("there is no node yet") }
       switch kubernetes.client {
       case .value(let certificate):
@@ -204,9 +192,8 @@ extension DoctorCheck {
         return .fail(reason, fix: facts.restartCommand)
       }
     },
-    DoctorCheck("K8S-03", "API servers") { facts in
-      if let skip = facts.noStateVerdict { return skip }
-      let all = facts.state?.apiServers ?? []
+    onState("K8S-03", "API servers") { facts, state in
+      let all = state.apiServers
       let unready = all.filter { !$0.apiserverReady }.map(\.name)
       return unready.isEmpty
         ? .pass("\(all.count) of \(all.count) ready")

@@ -15,12 +15,12 @@ struct ComponentFacts: Sendable {
 
   var runtime: String { answer.runtime ?? "/run/containerd/containerd.sock" }
 
+}
+
+extension DoctorFactCollector {
   /// Returns nil if the agent does not answer, or runs no Kubernetes.
-  static func gather(_ directory: DataDirectory) async -> ComponentFacts? {
-    guard
-      let answer = try? await LocalClient(directory).call(
-        API.components, timeout: .milliseconds(2500))
-    else { return nil }
+  func componentFacts() async -> ComponentFacts? {
+    guard let answer = await askAgent(API.components) else { return nil }
     var facts = ComponentFacts(answer: answer)
     let bootstrap = ClientBootstrap(group: .singletonMultiThreadedEventLoopGroup)
     let runtime = try? await bootstrap.connectTimeout(.seconds(1))

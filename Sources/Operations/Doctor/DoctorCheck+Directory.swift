@@ -38,27 +38,25 @@ extension DoctorCheck {
         return .skip("there is no data dir")
       }
       return folder.mode & 0o077 == 0
-        ? .pass("\(octal(folder.mode))")
+        ? .pass(octal(folder.mode))
         : .fail(
           "other users can access it (\(octal(folder.mode))), so the agent refuses to start",
           fix: "chmod 700 \(facts.path())")
     },
-    DoctorCheck("DIR-03", "modes of secret files") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("DIR-03", "modes of secret files") { facts in
       let open = facts.files.filter {
         isSecret($0.path) && $0.kind == .file && $0.mode & 0o077 != 0
       }
-      guard let first = open.first else {
+      guard !open.isEmpty else {
         return .pass("\(facts.files.count { isSecret($0.path) }), none accessible to other users")
       }
       let names = open.map { "\($0.path) (\(octal($0.mode)))" }.joined(separator: ", ")
       let paths = open.map { facts.path($0.path) }.joined(separator: " ")
       return .fail(
-        "\(names) \(first == open.last ? "is secret" : "are secret"), but other users have access",
+        "\(names) \(open.count == 1 ? "is secret" : "are secret"), but other users have access",
         fix: "chmod 600 \(paths)")
     },
-    DoctorCheck("DIR-04", "owner of the files") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("DIR-04", "owner of the files") { facts in
       guard let owner = facts.file("")?.owner else { return .skip("there is no data dir") }
       // Hooks and bundles may belong to root (HOOK-01, HOOK-03).
       let foreign = facts.files.filter { file in
@@ -78,8 +76,7 @@ extension DoctorCheck {
           "\(length) bytes, but at most 107 are possible, so no agent can run there: move it",
           fix: "mv -T \(facts.path()) \(DataDirectory.defaultPath) && muster agent")
     },
-    DoctorCheck("DIR-06", "admin socket") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("DIR-06", "admin socket") { facts in
       switch (facts.file("agent.sock") != nil, facts.socketAnswers, facts.agent) {
       case (true, true?, _): return .pass("it answers")
       case (true, _, nil):
@@ -97,8 +94,7 @@ extension DoctorCheck {
           "the agent (pid \(agent.pid)) runs, but its socket is missing", fix: facts.restartCommand)
       }
     },
-    DoctorCheck("DIR-07", "unfinished changes") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("DIR-07", "unfinished changes") { facts in
       let unfinished = [
         ("join.json", "a join"), ("leave.json", "a leave"),
         ("identity.new", "a change of identity"), ("log.new", "the creation of a log"),
@@ -117,8 +113,7 @@ extension DoctorCheck {
           fix: facts.muster("\(intent.rawValue) --cancel"))
       } ?? .warn("\(names) did not finish", next: facts.muster("status"))
     },
-    DoctorCheck("DIR-08", "old logs") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("DIR-08", "old logs") { facts in
       let damaged = facts.files.filter { $0.path.hasPrefix("log.") && $0.path != "log.new" }
         .filter { !$0.path.contains("/") }
       let size = "\(facts.archiveBytes >> 20) MiB"
@@ -133,8 +128,7 @@ extension DoctorCheck {
           next: "du -sh \(facts.path("archive"))/*")
         : .pass("archive/ has \(size)")
     },
-    DoctorCheck("DIR-09", "agent.yaml") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("DIR-09", "agent.yaml") { facts in
       let edit = "${EDITOR:-vi} " + (facts.optionsFile.map(shellQuoted) ?? facts.path("agent.yaml"))
       if let problem = facts.optionsProblem { return .fail(problem, next: edit) }
       if !facts.unknownOptions.isEmpty {
@@ -161,8 +155,7 @@ extension DoctorCheck {
   }
 
   static let identity = [
-    DoctorCheck("ID-01", "node.json") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("ID-01", "node.json") { facts in
       switch facts.node {
       case .value(let node): return .pass("\(node.name), \(node.role.rawValue)")
       case .absent:
@@ -171,8 +164,7 @@ extension DoctorCheck {
         return .fail(reason, next: "cat \(facts.path("identity/node.json"))")
       }
     },
-    DoctorCheck("ID-02", "key and certificate") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("ID-02", "key and certificate") { facts in
       switch facts.identity {
       case .value: return .pass("they fit each other")
       case .absent where facts.node.value == nil: return .skip("there is no node yet")
@@ -185,8 +177,7 @@ extension DoctorCheck {
         return .fail(reason, next: "ls -l \(facts.path("identity"))")
       }
     },
-    DoctorCheck("ID-03", "key in the log") { facts in
-      if let skip = facts.noStateVerdict { return skip }
+    onState("ID-03", "key in the log") { facts, _ in
       guard let key = facts.identity.value else { return .skip("there is no usable key") }
       guard let member = facts.member else {
         return .warn(
@@ -199,8 +190,7 @@ extension DoctorCheck {
             + " identity/, or remove the node and join it again",
           next: "ls -l \(facts.path("identity"))")
     },
-    DoctorCheck("ID-04", "membership") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("ID-04", "membership") { facts in
       if let departure = facts.node.value?.departed {
         return .fail(
           "this node is no longer a member: \(departure.how) at index \(departure.index) by"
@@ -220,8 +210,4 @@ extension DoctorCheck {
         ? .skip("there is no node yet") : .pass("nothing says that this node left")
     },
   ]
-}
-
-extension DoctorFacts.File: Equatable {
-  static func == (one: Self, other: Self) -> Bool { one.path == other.path }
 }

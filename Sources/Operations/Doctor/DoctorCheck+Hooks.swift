@@ -5,8 +5,7 @@ import Membership
 
 extension DoctorCheck {
   static let hooks = [
-    DoctorCheck("HOOK-01", "hooks.d") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("HOOK-01", "hooks.d") { facts in
       guard let hooks = facts.hooks else { return .pass("not used") }
       let folder = facts.path("hooks.d")
       if let refusal = hooks.refusal ?? hooks.programs.compactMap(\.refusal).first {
@@ -25,8 +24,7 @@ extension DoctorCheck {
       }
       return .pass("\(counted(hooks.programs.count, "hook")) that only the agent's user can change")
     },
-    DoctorCheck("HOOK-02", "failed hooks") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("HOOK-02", "failed hooks") { facts in
       switch facts.hookLedger {
       case .unusable(let reason), .unreadable(let reason):
         return .fail(reason, next: "cat \(facts.path("hooks.json"))")
@@ -41,8 +39,7 @@ extension DoctorCheck {
           next: "ls -l \(facts.path("hooks.d/\(failure.program)"))")
       }
     },
-    DoctorCheck("HOOK-03", "files for joining nodes") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("HOOK-03", "files for joining nodes") { facts in
       if let problem = facts.bundleProblems.first {
         return .fail(problem, next: "ls -lR \(facts.path("bundle"))")
       }

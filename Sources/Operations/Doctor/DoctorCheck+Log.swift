@@ -7,8 +7,7 @@ import Projections
 
 extension DoctorCheck {
   static let log = [
-    DoctorCheck("LOG-01", "log") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("LOG-01", "log") { facts in
       switch facts.log {
       case .value(let log): return .pass("\(log.last) events, complete and in order")
       case .absent where facts.isControlPlane:
@@ -26,13 +25,12 @@ extension DoctorCheck {
       case .unusable(let reason):
         // Without other nodes to fetch events from, a repair may lose some: the operator decides.
         return facts.knowsOtherNodes
-          ? .fail("damaged: \(reason)", fix: facts.musterAfterStop("repair --yes"))
-          : .fail("damaged: \(reason)", next: facts.musterAfterStop("recover"))
+          ? .fail("damaged: \(reason)", fix: facts.afterStop(facts.muster("repair --yes")))
+          : .fail("damaged: \(reason)", next: facts.afterStop(facts.muster("recover")))
       case .unreadable(let reason): return .skip(reason)
       }
     },
-    DoctorCheck("LOG-02", "owner of the log") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("LOG-02", "owner of the log") { facts in
       if let owner = facts.foreignLogDescription {
         return .fail(
           "\(owner); put this node's own in its place, from the archive or from a backup",
@@ -43,8 +41,7 @@ extension DoctorCheck {
       }
       return .pass("it belongs to this node and its cluster")
     },
-    DoctorCheck("LOG-03", "missing events") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("LOG-03", "missing events") { facts in
       guard let log = facts.log.value else { return .skip("there is no log") }
       if log.lost > log.last {
         return .warn(
@@ -66,8 +63,7 @@ extension DoctorCheck {
       }
       return .pass(ahead == nil ? "none known" : "none, compared with the other nodes")
     },
-    DoctorCheck("LOG-04", "space for the log") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("LOG-04", "space for the log") { facts in
       guard let log = facts.log.value else { return .skip("there is no log") }
       let percent = Int(log.fill * 100)
       let finding =
@@ -91,8 +87,7 @@ extension DoctorCheck {
   ]
 
   static let datastore = [
-    DoctorCheck("LOG-06", "Kubernetes datastore") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("LOG-06", "Kubernetes datastore") { facts in
       if let damage = facts.datastoreDamage { return facts.verdict(onDamage: damage) }
       let next = facts.muster("status")
       guard let condition = facts.agentStatus?.datastore else {
@@ -109,8 +104,7 @@ extension DoctorCheck {
       let isBrokenHere = problems.contains {
         $0.node == facts.node.value?.name && $0.isOne(of: .diverged, .failed, .diskFull)
       }
-      return isBrokenHere || !condition.available
-        ? .fail(finding, next: next) : .warn(finding, next: next)
+      return .problem(finding, fails: isBrokenHere || !condition.available, next: next)
     }
   ]
 

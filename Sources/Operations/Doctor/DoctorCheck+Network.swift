@@ -5,8 +5,7 @@ import NodeFiles
 
 extension DoctorCheck {
   static let network = [
-    DoctorCheck("NET-01", "own address") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("NET-01", "own address") { facts in
       guard let node = facts.node.value, let host = try? Host(parsing: node.address) else {
         return .skip("there is no node yet")
       }
@@ -19,8 +18,7 @@ extension DoctorCheck {
           + facts.addresses.map(\.description).joined(separator: " ")
           + "); the agent needs --listen to start", next: "ip -brief address")
     },
-    DoctorCheck("NET-02", "address in the log") { facts in
-      if let skip = facts.noStateVerdict { return skip }
+    onState("NET-02", "address in the log") { facts, _ in
       guard let node = facts.node.value, let member = facts.member else {
         return .skip("the log does not list this node yet")
       }
@@ -31,12 +29,11 @@ extension DoctorCheck {
         return .warn(
           "the log says \(recorded), but this node last ran at \(node.address), port"
             + " \(node.clusterPort); the agent corrects the log when it starts",
-          fix: facts.startOrRestartCommand)
+          fix: facts.restartCommand)
       }
       return .pass("\(recorded)")
     },
-    DoctorCheck("NET-03", "ports") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("NET-03", "ports") { facts in
       guard facts.node.value != nil else { return .skip("there is no node yet") }
       let ports = facts.ports
       if facts.agent == nil {
@@ -63,9 +60,7 @@ extension DoctorCheck {
         ($0.datastore ?? $0.cluster, $0.datastoreProblem)
       }
     },
-    DoctorCheck("NET-06", "a worker's API servers") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
-      guard facts.isWorker else { return .skip("not a worker") }
+    onWorker("NET-06", "a worker's API servers") { facts in
       let unreachable = facts.apiservers.filter { $0.problem != nil }
       guard let first = unreachable.first else {
         return facts.apiservers.isEmpty
@@ -76,11 +71,9 @@ extension DoctorCheck {
       }
       let finding = unreachable.map { "\($0.address): \($0.problem ?? "")" }.joined(separator: "; ")
       let next = "curl -k https://\(first.address)/livez"
-      return unreachable.count == facts.apiservers.count
-        ? .fail(finding, next: next) : .warn(finding, next: next)
+      return .problem(finding, fails: unreachable.count == facts.apiservers.count, next: next)
     },
-    DoctorCheck("NET-07", "connections from other nodes") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("NET-07", "connections from other nodes") { facts in
       if facts.isWorker { return .skip("other nodes do not connect to a worker") }
       guard !facts.peers.isEmpty else { return .skip("no other node is known") }
       let problems = facts.peers.compactMap(\.returnPathProblem)
@@ -140,19 +133,19 @@ extension DoctorCheck {
       if facts.now.milliseconds < 1_735_689_600_000 {
         return .fail("it says \(facts.now.rfc3339)", fix: "timedatectl set-ntp true")
       }
-      if let skip = facts.noStateVerdict { return skip }
-      guard let last = facts.state?.lastTime else { return .skip("there is no log") }
-      let ahead = (last.milliseconds - facts.now.milliseconds) / 1000
-      return ahead <= 10
-        ? .pass("the last event is from \(last.rfc3339)")
-        : .warn(
-          "the last event is from \(last.rfc3339), \(ahead) s ahead of this clock: this clock is"
-            + " slow, or the leader's was fast. If the clocks are right now, do nothing: new events"
-            + " keep that time until the clocks have passed it",
-          next: "timedatectl status")
+      return facts.withState { state in
+        let last = state.lastTime
+        let ahead = (last.milliseconds - facts.now.milliseconds) / 1000
+        return ahead <= 10
+          ? .pass("the last event is from \(last.rfc3339)")
+          : .warn(
+            "the last event is from \(last.rfc3339), \(ahead) s ahead of this clock: this clock is"
+              + " slow, or the leader's was fast. If the clocks are right now, do nothing: new"
+              + " events keep that time until the clocks have passed it",
+            next: "timedatectl status")
+      }
     },
-    DoctorCheck("CLK-02", "clock against the other nodes'") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("CLK-02", "clock against the other nodes'") { facts in
       let known = facts.peers.compactMap { peer in
         peer.clockOffset.map { (peer.name, $0, max(0, abs($0) - peer.clockError)) }
       }
@@ -160,10 +153,10 @@ extension DoctorCheck {
         return .skip("no other node reported its time")
       }
       let finding = "the clock of \(worst.0) is \(worst.1) ms ahead of this one"
-      if worst.2 > 5000 { return .fail(finding, next: "timedatectl status") }
-      return worst.2 > 1000
-        ? .warn(finding, next: "timedatectl status")
-        : .pass("within 1 s of \(known.count) others")
+      if worst.2 > 1000 {
+        return .problem(finding, fails: worst.2 > 5000, next: "timedatectl status")
+      }
+      return .pass("within 1 s of \(known.count) others")
     },
     DoctorCheck("CLK-03", "clock synchronization") { facts in
       switch facts.isClockSynchronized {

@@ -7,8 +7,7 @@ import WorkerProxy
 
 extension DoctorCheck {
   static let system = [
-    DoctorCheck("SYS-01", "agent") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
+    onFiles("SYS-01", "agent") { facts in
       if let agent = facts.agent { return .pass("it runs (pid \(agent.pid))") }
       return .fail("it does not run", fix: facts.startCommand)
     },
@@ -27,8 +26,7 @@ extension DoctorCheck {
     DoctorCheck("SYS-03", "service manager") { facts in
       guard facts.hasServiceManager else { return .skip("no systemd here") }
       if let agent = facts.agent {
-        return agent.unit.map { .pass("the agent runs as \($0)") }
-          ?? unmanaged(facts)
+        return agent.unit.map { .pass("the agent runs as \($0)") } ?? unmanaged(facts)
       }
       return facts.hasUnitFile
         ? .warn("muster.service is installed, but no agent runs", fix: facts.startCommand)
@@ -41,15 +39,13 @@ extension DoctorCheck {
           "it was replaced, but the agent still runs the old version", fix: facts.restartCommand)
         : .pass("muster \(Version.program)")
     },
-    DoctorCheck("SYS-05", "versions of the cluster") { facts in
-      if let skip = facts.noStateVerdict { return skip }
+    onState("SYS-05", "versions of the cluster") { facts, state in
       // A MicroK8s worker does not run muster.
-      let nodes = facts.state?.nodes.filter { $0.isActive && !$0.record.isKeyless } ?? []
-      let versions = nodes.map { ($0.name, $0.record.reported.release) }
-      let others = versions.filter { $0.1 != Version.program }
+      let nodes = state.nodes.filter { $0.isActive && !$0.record.isKeyless }
+      let others = nodes.filter { $0.record.reported.release != Version.program }
       guard let first = others.first else { return .pass("all have \(Version.program)") }
       return .warn(
-        "\(first.0) has \(first.1), this program is \(Version.program)"
+        "\(first.name) has \(first.record.reported.release), this program is \(Version.program)"
           + (others.count > 1 ? ", and \(others.count - 1) more differ" : ""),
         next: facts.muster("nodes"))
     },
@@ -78,24 +74,20 @@ extension DoctorCheck {
   }
 
   static let proxy = [
-    DoctorCheck("PRX-01", "provider.yaml") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
-      guard facts.isWorker else { return .skip("not a worker") }
+    onWorker("PRX-01", "provider.yaml") { facts in
       switch facts.provider {
       case .value(let servers): return .pass("\(servers.count) API servers")
       case .absent:
         return .fail(
-          "it is missing; the agent writes it when it starts", fix: facts.startOrRestartCommand)
+          "it is missing; the agent writes it when it starts", fix: facts.restartCommand)
       case .unusable(let reason), .unreadable(let reason):
         let finding = "\(reason); the agent keeps using the last valid list"
         return facts.isPinned
           ? .fail(finding, next: "${EDITOR:-vi} \(facts.path("args/traefik/provider.yaml"))")
-          : .fail(finding, fix: facts.startOrRestartCommand)
+          : .fail(finding, fix: facts.restartCommand)
       }
     },
-    DoctorCheck("PRX-02", "API servers of provider.yaml") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
-      guard facts.isWorker else { return .skip("not a worker") }
+    onWorker("PRX-02", "API servers of provider.yaml") { facts in
       guard let listed = facts.provider.value else { return .skip("it cannot be read") }
       if facts.isPinned { return pinned(facts, listed) }
       guard let worker = facts.worker.value else { return .skip("no list was ever received") }
@@ -106,11 +98,9 @@ extension DoctorCheck {
         : .warn(
           "it lists \(listed.map(\.description).joined(separator: " ")), but the control plane has"
             + " \(known.sorted().joined(separator: " ")) at index \(worker.list.index); the agent"
-            + " corrects this at each refresh and when it starts", fix: facts.startOrRestartCommand)
+            + " corrects this at each refresh and when it starts", fix: facts.restartCommand)
     },
-    DoctorCheck("PRX-03", "args/apiserver-proxy") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
-      guard facts.isWorker else { return .skip("not a worker") }
+    onWorker("PRX-03", "args/apiserver-proxy") { facts in
       switch facts.proxyArguments {
       case .value(let arguments) where !arguments.unknownFlags.isEmpty:
         return .warn(
@@ -124,18 +114,16 @@ extension DoctorCheck {
         return .fail(reason, next: "${EDITOR:-vi} \(facts.path("args/apiserver-proxy"))")
       }
     },
-    DoctorCheck("PRX-04", "worker.json") { facts in
-      if let skip = facts.noAccessVerdict { return skip }
-      guard facts.isWorker else { return .skip("not a worker") }
+    onWorker("PRX-04", "worker.json") { facts in
       switch facts.worker {
       case .value(let worker):
         return .pass("\(worker.list.servers.count) control-plane nodes as of \(worker.list.index)")
       case .absent:
         return .fail(
-          "it is missing; the agent rebuilds it when it starts", fix: facts.startOrRestartCommand)
+          "it is missing; the agent rebuilds it when it starts", fix: facts.restartCommand)
       case .unusable(let reason), .unreadable(let reason):
         return .fail(
-          "\(reason); the agent rebuilds it when it starts", fix: facts.startOrRestartCommand)
+          "\(reason); the agent rebuilds it when it starts", fix: facts.restartCommand)
       }
     },
   ]
@@ -158,12 +146,11 @@ extension DoctorCheck {
         "it is pinned (--refresh-interval 0), and lacks \(additions)\(known?.index ?? 0)",
         next: next)
     }
-    let isAll = gone.count == facts.apiservers.count
     let finding =
       "it is pinned (--refresh-interval 0), and \(gone.count) of the \(facts.apiservers.count)"
       + " that it lists \(gone.count == 1 ? "is" : "are") gone: "
       + gone.map(\.address).joined(separator: " ")
       + (lacking.isEmpty ? "" : "; it lacks \(additions)\(known?.index ?? 0)")
-    return isAll ? .fail(finding, next: next) : .warn(finding, next: next)
+    return .problem(finding, fails: gone.count == facts.apiservers.count, next: next)
   }
 }

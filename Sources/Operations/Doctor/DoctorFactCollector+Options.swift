@@ -1,16 +1,10 @@
 // Finds out whether the agent would start with `agent.yaml` as it is now.
 
-import AgentAPI
 import FoundationEssentials
 import NodeFiles
 import NodeOptions
 
 extension DoctorFactCollector {
-  /// Returns the options of the running agent; nil if it does not answer.
-  func runningOptions() async -> OptionsReport? {
-    try? await LocalClient(directory).call(API.options, timeout: .milliseconds(2500))
-  }
-
   /// Reads the options as an agent would that is started from this shell.
   func readOptions(_ facts: inout DoctorFacts) {
     let environment = ProcessInfo.processInfo.environment.filter { !$0.value.isEmpty }

@@ -44,11 +44,10 @@ struct DoctorFactCollector: Sendable {
     facts.listeners = DoctorProcesses.listeners(withProcessesOf: [])
     let hasSocket = facts.file("agent.sock") != nil
     async let status = hasSocket ? self.agentStatus() : (nil, nil)
-    async let components = hasSocket ? ComponentFacts.gather(directory) : nil
-    async let hasProxy = hasSocket ? self.hasProxy() : nil
-    async let options = hasSocket ? self.runningOptions() : nil
-    async let backup: BackupStatus? = try? LocalClient(directory).call(
-      API.backup, timeout: .milliseconds(2500))
+    async let components = hasSocket ? componentFacts() : nil
+    async let version = hasSocket ? askAgent(API.version) : nil
+    async let options = hasSocket ? askAgent(API.options) : nil
+    async let backup = askAgent(API.backup)
     if facts.isControlPlane {
       (facts.log, facts.state) =
         await TimeLimit.runBlocking(.milliseconds(1500)) { readLog() }
@@ -56,7 +55,7 @@ struct DoctorFactCollector: Sendable {
       if facts.agent == nil {
         facts.datastoreDamage =
           await TimeLimit.runBlocking(.milliseconds(1500)) {
-            (try? LogExamination.datastoreDamage(of: directory, isWhole: false)) ?? nil
+            try? LogExamination.datastoreDamage(of: directory, isWhole: false)
           } ?? nil
       }
     }
@@ -68,7 +67,7 @@ struct DoctorFactCollector: Sendable {
     facts.listeners = await portHolders ?? facts.listeners
     facts.components = await components
     (facts.agentStatus, facts.socketAnswers) = await status
-    facts.hasProxy = await hasProxy ?? facts.hasProxy
+    if let proxy = await version?["proxy"] { facts.hasProxy = proxy == "on" }
     checkOptions(&facts, running: await options)
     facts.backup = await backup
     return facts
@@ -146,7 +145,7 @@ struct DoctorFactCollector: Sendable {
       do {
         _ = try JoinBundle(for: role, directory)
       } catch {
-        facts.bundleProblems.append((error as? APIError)?.error ?? "\(error)")
+        facts.bundleProblems.append("\(error)")
       }
     }
   }
@@ -199,10 +198,9 @@ struct DoctorFactCollector: Sendable {
     }
   }
 
-  /// Returns whether the agent has a proxy to the API servers; nil if it does not answer.
-  private func hasProxy() async -> Bool? {
-    let version = try? await LocalClient(directory).call(API.version, timeout: .milliseconds(2500))
-    return version?["proxy"].map { $0 == "on" }
+  /// Returns the answer of the running agent; nil if there is none.
+  func askAgent<Answer>(_ route: API.Get<Answer>) async -> Answer? {
+    try? await LocalClient(directory).call(route, timeout: .milliseconds(2500))
   }
 
   private struct ContactTarget: Sendable {
@@ -244,16 +242,7 @@ struct DoctorFactCollector: Sendable {
     let client = ClusterClient(identity: identity, group: MultiThreadedEventLoopGroup.singleton)
     let isWorker = facts.isWorker
     let own = ownTarget(facts)
-    let peers = await withTaskGroup(of: (Int, DoctorFacts.Peer).self) { group in
-      for (position, target) in targets.enumerated() {
-        group.addTask {
-          (position, await contact(target, client, asWorker: isWorker, own: own))
-        }
-      }
-      var found: [(Int, DoctorFacts.Peer)] = []
-      for await peer in group { found.append(peer) }
-      return found.sorted { $0.0 < $1.0 }.map(\.1)
-    }
+    let peers = await targets.mapAtOnce { await contact($0, client, asWorker: isWorker, own: own) }
     await client.shutdown()
     return peers
   }
@@ -335,8 +324,6 @@ struct DoctorFactCollector: Sendable {
         bytes, pending: own?.pending, asked: asked, answered: Timestamp.now.milliseconds)
     } catch let error as APIError where error.code == "departed" {
       return .departed(error.error)
-    } catch let error as APIError {
-      return .problem(error.error)
     } catch {
       return .problem("\(error)")
     }
@@ -358,23 +345,28 @@ struct DoctorFactCollector: Sendable {
   private func apiservers(_ facts: DoctorFacts) async -> [(address: String, problem: String?)] {
     let listed =
       facts.provider.value ?? facts.worker.value?.list.addresses.compactMap { Address($0) } ?? []
-    return await withTaskGroup(of: (Int, String?).self) { group in
-      for (position, address) in listed.enumerated() {
-        group.addTask {
-          do {
-            let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
-              .connectTimeout(.seconds(1))
-              .connect(host: address.host.description, port: Int(address.port)).get()
-            channel.close(promise: nil)
-            return (position, nil)
-          } catch {
-            return (position, "\(ClusterClient.failure(of: error, address))")
-          }
-        }
+    return await listed.mapAtOnce { address in
+      do {
+        let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+          .connectTimeout(.seconds(1))
+          .connect(host: address.host.description, port: Int(address.port)).get()
+        channel.close(promise: nil)
+        return (address.description, nil)
+      } catch {
+        return (address.description, "\(ClusterClient.failure(of: error, address))")
       }
-      var problems: [Int: String] = [:]
-      for await (position, problem) in group { problems[position] = problem }
-      return listed.enumerated().map { ($0.element.description, problems[$0.offset]) }
     }
+  }
+}
+
+extension Array where Element: Sendable {
+  /// Transforms all elements concurrently, and keeps their order.
+  fileprivate func mapAtOnce<Value: Sendable>(
+    _ transform: @escaping @Sendable (Element) async -> Value
+  ) async -> [Value] {
+    let tasks = map { element in Task { await transform(element) } }
+    var values: [Value] = []
+    for task in tasks { values.append(await task.value) }
+    return values
   }
 }

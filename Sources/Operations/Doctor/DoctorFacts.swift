@@ -266,11 +266,11 @@ struct DoctorFacts: Sendable {
     return agentStatus.nodes.count { $0.role == NodeRole.controlPlane.name } > 1
   }
 
-  /// The result of a check that needs the cluster's state, if there is none.
-  var noStateVerdict: DoctorCheck.Verdict? {
+  /// Judges the cluster's state, or skips the check if there is none.
+  func withState(_ judge: (Cluster) -> DoctorCheck.Verdict) -> DoctorCheck.Verdict {
     if let noAccessVerdict { return noAccessVerdict }
     if hasDeparted { return .skip("this node departed from its cluster") }
-    return state == nil ? .skip(isWorker ? "a worker keeps no log" : "the log cannot be read") : nil
+    return state.map(judge) ?? .skip(isWorker ? "a worker keeps no log" : "the log cannot be read")
   }
 
   /// The command that starts the agent.
@@ -278,12 +278,6 @@ struct DoctorFacts: Sendable {
 
   /// Whether the operator, not the agent, maintains a worker's provider.yaml.
   var isPinned: Bool { proxyArguments.value?.refreshInterval == 0 }
-
-  /// The command that starts the agent or, if it runs, restarts it.
-  var startOrRestartCommand: String { agent == nil ? startCommand : restartCommand }
-
-  /// Returns a muster command that needs a stopped node, after the command that stops the agent.
-  func musterAfterStop(_ words: String) -> String { afterStop(muster(words)) }
 
   /// Returns the command, after the one that stops the agent if it runs.
   func afterStop(_ command: String) -> String { (stopCommand.map { "\($0); " } ?? "") + command }

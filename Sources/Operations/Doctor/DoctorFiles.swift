@@ -75,22 +75,19 @@ enum DoctorFiles {
   /// Reads the Kubernetes CA and the kubeconfig.
   static func kubernetes(_ directory: DataDirectory) -> DoctorFacts.KubernetesFacts {
     var found = DoctorFacts.KubernetesFacts(authority: .absent, client: .absent)
-    let files = KubernetesFiles(directory)
     let texts: (certificate: String, key: String?)?
     do {
-      texts = try files.authorityPEM()
+      texts = try KubernetesFiles(directory).authorityPEM()
     } catch {
       found.authorityProblem = "\(error)"
       return found
     }
     if let texts {
       found.authority = dates(texts.certificate, directory.kubernetes + "/ca.crt")
-      if texts.key != nil {
-        do {
-          _ = try KubernetesAuthority.load(from: directory.kubernetes)
-        } catch {
-          found.authorityProblem = "\(error)"
-        }
+      do {
+        if texts.key != nil { _ = try KubernetesAuthority.load(from: directory.kubernetes) }
+      } catch {
+        found.authorityProblem = "\(error)"
       }
     }
     readKubeconfig(directory, texts?.certificate, &found)

@@ -8,10 +8,7 @@ import Platform
 enum DoctorProcesses {
   /// Returns the process that holds the lock file of a data dir; nil if none does.
   static func agent(holding path: String) -> DoctorFacts.AgentProcess? {
-    ProcFiles.process(holding: path).map(process)
-  }
-
-  private static func process(_ pid: Int32) -> DoctorFacts.AgentProcess {
+    guard let pid = ProcFiles.process(holding: path) else { return nil }
     let owner = FileStatus("/proc/\(pid)")?.owner ?? 0
     var found = DoctorFacts.AgentProcess(pid: pid, owner: owner)
     found.openFileLimit = ProcFiles.text("/proc/\(pid)/limits").flatMap(openFileLimit(inLimits:))
@@ -90,9 +87,7 @@ enum DoctorProcesses {
     var rest = hex
     while !rest.isEmpty {
       guard let word = UInt32(rest.prefix(8), radix: 16) else { return nil }
-      for shift in stride(from: 0, through: 24, by: 8) {
-        bytes.append(UInt8(truncatingIfNeeded: word >> UInt32(shift)))
-      }
+      bytes += withUnsafeBytes(of: word.littleEndian, Array.init)
       rest = rest.dropFirst(8)
     }
     if bytes.count == 4 { return bytes.map(String.init).joined(separator: ".") }

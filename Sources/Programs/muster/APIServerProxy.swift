@@ -19,12 +19,9 @@ struct APIServerProxy: AsyncParsableCommand, TakesAgentOptions {
         muster apiserver-proxy --provider provider.yaml --listen 127.0.0.1:16443
       """)
 
-  @Option(help: ArgumentHelp("The file of API servers.", valueName: "file"), completion: .file())
+  @Option(file: "The file of API servers.")
   var provider: String?
-  @Option(
-    help: ArgumentHelp(
-      "A traefik.yaml that names address and file, as MicroK8s has it.", valueName: "file"),
-    completion: .file())
+  @Option(file: "A traefik.yaml that names address and file, as MicroK8s has it.")
   var traefikConfig: String?
   @Option(
     help: ArgumentHelp("Where to listen (default: :16443, all addresses).", valueName: "addr:port"))
@@ -36,9 +33,7 @@ struct APIServerProxy: AsyncParsableCommand, TakesAgentOptions {
     transform: { try DurationText.seconds($0, allowingZero: true) })
   var refreshInterval: Int64?
   @Option(
-    help: ArgumentHelp(
-      "Credentials for asking and checking them: authority and user of its current context.",
-      valueName: "file"), completion: .file())
+    file: "Credentials for asking and checking them: authority and user of its current context.")
   var kubeconfig: String?
   @Option(
     help: ArgumentHelp(
@@ -64,13 +59,11 @@ struct APIServerProxy: AsyncParsableCommand, TakesAgentOptions {
   static let definitions = OptionDefinition.logging
 
   func validate() throws {
-    for (name, value) in [
+    let timeouts = [
       ("--connect-timeout", connectTimeout), ("--first-byte-timeout", firstByteTimeout),
-    ] {
-      guard let value else { continue }
-      guard value >= 0.01, value <= 3600 else {
-        throw ValidationError("\(name) \(value): it is from 0.01 to 3600 seconds")
-      }
+    ]
+    for case (let name, let value?) in timeouts where !(0.01...3600).contains(value) {
+      throw ValidationError("\(name) \(value): it is from 0.01 to 3600 seconds")
     }
     if let maxConnections, !(1...1_000_000).contains(maxConnections) {
       throw ValidationError("--max-connections \(maxConnections): it is from 1 to 1000000")

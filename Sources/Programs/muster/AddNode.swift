@@ -1,7 +1,6 @@
 import AgentAPI
 import ArgumentParser
 import Membership
-import NodeOptions
 
 struct AddNode: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -28,8 +27,7 @@ struct AddNode: AsyncParsableCommand {
   @OptionGroup var patience: TimeoutOption
   @Option(
     name: [.customLong("token-ttl"), .customShort("l")],
-    help: ArgumentHelp("How long it is valid. Like 90s, 5m or 1h30m.", valueName: "duration"),
-    transform: { try DurationText.seconds($0) })
+    duration: "How long it is valid. Like 90s, 5m or 1h30m.")
   var lifetime: Int64 = 3600
   @Option(help: ArgumentHelp("How many nodes it admits; 0 for any number.", valueName: "n"))
   var uses: UInt32 = 1

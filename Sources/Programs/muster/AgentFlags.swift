@@ -61,9 +61,7 @@ struct AgentFlags<Command: TakesAgentOptions>: ParsableArguments, CustomReflecta
 
 /// The option `--config`.
 struct ConfigFileOption: ParsableArguments {
-  @Option(
-    help: ArgumentHelp("Read options from here instead of agent.yaml.", valueName: "file"),
-    completion: .file())
+  @Option(file: "Read options from here instead of agent.yaml.")
   var config: String?
 
   /// Returns the flags together with the environment, the data directory and the file's path.

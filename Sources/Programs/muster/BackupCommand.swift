@@ -30,9 +30,8 @@ struct BackupCommand: AsyncParsableCommand {
 
   @OptionGroup var agent: LocalAgent
   @Argument(
-    help: ArgumentHelp(
-      "The file to create, or a folder to create one in; - for standard output.",
-      valueName: "target"), completion: .file())
+    file: "The file to create, or a folder to create one in; - for standard output.",
+    valueName: "target")
   var target: String
   @Option(
     help: ArgumentHelp(

@@ -10,9 +10,9 @@ import Platform
 
 struct BackupSecretOptions: ParsableArguments {
   @Option(
-    help: ArgumentHelp(
+    file:
       "A file with the key or passphrase; - for standard input (default: backup.key in the data "
-        + "directory, else the command asks).", valueName: "file"), completion: .file())
+      + "directory, else the command asks).")
   var keyFile: String?
   @Flag(help: "Ask for a passphrase, although there is a backup.key.")
   var passphrase = false

@@ -44,13 +44,11 @@ struct Bisect: AsyncParsableCommand {
 
   func run() async throws {
     let reader = try await origin.open()
-    let history = reader.history
-    let (low, high) = try reader.indexes(range)
-    guard low <= high else { throw HistoryQueryError("no event lies in that range") }
+    let indexes = try reader.occupiedIndexes(range)
     let expectation = try expect.map { try Expectation($0) }
-    try expectation?.check(history)
+    try expectation?.check(reader.history)
     let found = try Bisection(
-      history, low...high, condition: expect ?? run ?? "", scan: scan
+      reader.history, indexes, condition: expect ?? run ?? "", scan: scan
     ) { cluster in
       if let expectation { return expectation.holds(cluster) ? .holds : .fails }
       switch try Script.run(run ?? "", at: cluster.lastIndex, input: Facts(cluster).document.json)

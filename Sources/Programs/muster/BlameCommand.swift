@@ -23,9 +23,8 @@ struct BlameCommand: AsyncParsableCommand {
 
   func run() async throws {
     let reader = try await origin.open()
-    let history = reader.history
-    let index = try moment.index(reader)
-    let lines = try Blame.lines(history, at: index, path: path, effects: output.format != .pretty)
+    let lines = try Blame.lines(
+      reader.history, at: moment.index(reader), path: path, effects: output.format != .pretty)
     output.print(Blame.text(lines), Blame.document(lines))
   }
 }

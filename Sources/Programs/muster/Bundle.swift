@@ -22,9 +22,7 @@ struct Bundle: AsyncParsableCommand {
 
   @OptionGroup var origin: HistoryOrigin
   @Argument(
-    help: ArgumentHelp(
-      "The archive to make, like support.tar; - for standard output.",
-      valueName: "target"), completion: .file())
+    file: "The archive to make, like support.tar; - for standard output.", valueName: "target")
   var target: String
   @Flag(help: "Replace addresses, and remove reasons.")
   var redact = false

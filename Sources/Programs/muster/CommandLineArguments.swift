@@ -36,7 +36,8 @@ enum CommandLineArguments {
     }
     if !path.isEmpty { return path + options + rest }
     guard let word = rest.first, word != "help" else { return arguments }
-    if let role = newRole(word) {
+    // `promote NODE` means `role NODE control-plane`.
+    if let role = ["promote": "control-plane", "demote": "worker"][word.lowercased()] {
       let words = options + rest.dropFirst()
       guard words.contains(where: { !$0.hasPrefix("-") || $0 == "--help" || $0 == "-h" }) else {
         throw ValidationError("\(word) needs a node: muster \(word) NODE")
@@ -64,12 +65,6 @@ enum CommandLineArguments {
   /// Returns the same text for `add-node`, `Add_Node` and `addnode`.
   private static func simplified(_ name: String) -> String {
     name.lowercased().filter { $0 != "-" && $0 != "_" }
-  }
-
-  /// Returns the role for `promote NODE`, which means `role NODE control-plane`, and for `demote
-  /// NODE`.
-  private static func newRole(_ word: String) -> String? {
-    ["promote": "control-plane", "demote": "worker"][word.lowercased()]
   }
 
   /// Names that people know from other programs.

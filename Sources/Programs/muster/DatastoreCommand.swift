@@ -36,9 +36,7 @@ struct DatastoreCommand: AsyncParsableCommand {
     @OptionGroup var output: OutputOptions
 
     func run() async throws {
-      Terminal.out(
-        try await agent.client.call(
-          API.datastore.query("format=\(output.format.rawValue)"), as: String.self))
+      Terminal.out(try await agent.client.call(API.datastore.query(output.query), as: String.self))
     }
   }
 

@@ -27,9 +27,7 @@ struct ExportDatastore: AsyncParsableCommand {
       """)
 
   @OptionGroup var agent: LocalAgent
-  @Argument(
-    help: ArgumentHelp("The file to create; - for standard output.", valueName: "target"),
-    completion: .file())
+  @Argument(file: "The file to create; - for standard output.", valueName: "target")
   var target: String
 
   func run() async throws {
@@ -78,10 +76,7 @@ struct ImportDatastore: AsyncParsableCommand {
       """)
 
   @OptionGroup var agent: LocalAgent
-  @Argument(
-    help: ArgumentHelp(
-      "What muster datastore export wrote; - for standard input.", valueName: "file"),
-    completion: .file())
+  @Argument(file: "What muster datastore export wrote; - for standard input.")
   var file: String?
   @Flag(help: "Begin without any key instead of with a file.")
   var empty = false
@@ -130,16 +125,11 @@ struct CopyDatastore: AsyncParsableCommand {
     help: ArgumentHelp(
       "The old datastore: https://HOST:PORT, http://HOST:PORT or unix://SOCKET.", valueName: "url"))
   var from: String
-  @Option(
-    help: ArgumentHelp("The authority that signed its certificate, in PEM.", valueName: "file"),
-    completion: .file())
+  @Option(file: "The authority that signed its certificate, in PEM.")
   var cacert: String?
-  @Option(
-    help: ArgumentHelp("A certificate that it accepts, in PEM.", valueName: "file"),
-    completion: .file())
+  @Option(file: "A certificate that it accepts, in PEM.")
   var cert: String?
-  @Option(
-    help: ArgumentHelp("The certificate's key, in PEM.", valueName: "file"), completion: .file())
+  @Option(file: "The certificate's key, in PEM.")
   var key: String?
   @Flag(help: "Replace the keys that this cluster's datastore has.")
   var force = false
@@ -241,7 +231,7 @@ extension LocalAgent {
   fileprivate func datastore(
     taking size: Int? = nil, replacing replacesKeys: Bool = false
   ) async throws -> RemoteDatastore {
-    var answer: DatastoreAnswer = try await client.call(API.datastore.query("own=1"))
+    var answer = try await client.call(API.datastore.query("own=1"))
     if let excess = SizeExcess(size: size ?? 0, limit: answer.limitBytes ?? .max) {
       throw excess.failure
     }

@@ -23,7 +23,7 @@ struct Diff: AsyncParsableCommand {
 
   @OptionGroup var origin: HistoryOrigin
   @OptionGroup var output: OutputOptions
-  @Argument(help: ArgumentHelp("The first side.", valueName: "a"), completion: .file())
+  @Argument(file: "The first side.", valueName: "a")
   var one: String
   @Argument(
     help: ArgumentHelp("The other side (default: HEAD).", valueName: "b"), completion: .file())
@@ -33,27 +33,19 @@ struct Diff: AsyncParsableCommand {
 
   func run() async throws {
     let difference: HistoryDifference
-    switch (Self.isPath(one), Self.isPath(other)) {
-    case (false, false):
+    let (oneIsPath, otherIsPath) = (Self.isPath(one), Self.isPath(other))
+    if !oneIsPath, !otherIsPath {
       let reader = try await origin.open()
       difference = try HistoryDifference(
         reader.history, reader.index(Selector(typed: one)), reader.index(Selector(typed: other)),
         option: origin.optionText)
-    case (true, true):
-      let (a, b) = (try await whole(one), try await whole(other))
+    } else {
+      let paths = (a: oneIsPath ? one : origin.file, b: otherIsPath ? other : origin.file)
+      let (a, b) = (try await whole(paths.a), try await whole(paths.b))
       difference = try HistoryDifference(
-        a.history, a.history.head, b.history, b.history.head,
-        options: (optionText(one), optionText(other)))
-    case (false, true):
-      let (a, b) = (try await whole(origin.file), try await whole(other))
-      difference = try HistoryDifference(
-        a.history, a.index(Selector(typed: one)), b.history, b.history.head,
-        options: (origin.optionText, optionText(other)))
-    case (true, false):
-      let (a, b) = (try await whole(one), try await whole(origin.file))
-      difference = try HistoryDifference(
-        a.history, a.history.head, b.history, b.index(Selector(typed: other)),
-        options: (optionText(one), origin.optionText))
+        a.history, oneIsPath ? a.history.head : a.index(Selector(typed: one)),
+        b.history, otherIsPath ? b.history.head : b.index(Selector(typed: other)),
+        options: (origin.optionText(for: paths.a), origin.optionText(for: paths.b)))
     }
     output.print(difference.text, difference.document)
     if exitCode, !difference.isEmpty { throw ExitCode(.failed) }
@@ -63,9 +55,6 @@ struct Diff: AsyncParsableCommand {
   private static func isPath(_ text: String) -> Bool {
     text.contains("/") || ((try? Selector(text)) == nil && LocalAgent.exists(text))
   }
-
-  /// The option with which another command reads the history at a path.
-  private func optionText(_ path: String) -> String { " --file \(shellQuoted(path))" }
 
   /// Opens a history and recomputes every hash: hashes that are only read from disk prove nothing
   /// about the events beside them.

@@ -37,8 +37,7 @@ struct DoctorCommand: AsyncParsableCommand, ReportsFaultTolerance {
     let diagnosis = await Diagnosis.examine(agent.directory, only: check)
     switch output.format {
     case .pretty: Terminal.out(diagnosis.text(showsAll: all || check != nil, on: Terminal.screen))
-    case .json: Terminal.out(try diagnosis.rendered(yaml: false))
-    case .yaml: Terminal.out(try diagnosis.rendered(yaml: true))
+    case .json, .yaml: Terminal.out(try diagnosis.rendered(yaml: output.format == .yaml))
     }
     if !diagnosis.isGood { throw ExitCode.failure }
   }

@@ -21,17 +21,13 @@ struct Events: AsyncParsableCommand {
         muster events --graph -n 50
       """)
 
-  enum Format: String, ExpressibleByArgument, CaseIterable {
-    case pretty, json
-  }
-
   @OptionGroup var origin: HistoryOrigin
   @Argument(
     help: ArgumentHelp("Only these: one moment, FROM..TO, FROM.. or ..TO.", valueName: "range"),
     transform: { try SelectorRange(typed: $0) })
   var range: SelectorRange?
   @Option(name: formatNames(), help: "A table, or one JSON object a line.")
-  var format = Format.pretty
+  var format = TextOrJSON.pretty
   @Option(
     help: ArgumentHelp("Only this type, like node.joined, or kind, like node.", valueName: "type"),
     completion: .list(EventType.allCases.map(\.name)),
@@ -175,7 +171,6 @@ struct Events: AsyncParsableCommand {
       filter, of: history, limit: limit.map { Int($0) } ?? (range == nil ? 1000 : .max),
       newest: range?.from == nil
     ) { lines.append($0) }
-    let style = Terminal.screen
-    Terminal.out(try EventGraph(history, lines, style: style).text)
+    Terminal.out(try EventGraph(history, lines, style: Terminal.screen).text)
   }
 }

@@ -18,9 +18,7 @@ struct Export: AsyncParsableCommand {
       """)
 
   @OptionGroup var origin: HistoryOrigin
-  @Argument(
-    help: ArgumentHelp("The file to create; - for standard output.", valueName: "target"),
-    completion: .file())
+  @Argument(file: "The file to create; - for standard output.", valueName: "target")
   var target: String
   @Option(
     help: ArgumentHelp("Only these events, like 100..200.", valueName: "range"),
@@ -31,13 +29,11 @@ struct Export: AsyncParsableCommand {
 
   func run() async throws {
     let reader = try await origin.open()
-    let history = reader.history
-    let (low, high) = try reader.indexes(range)
-    guard low <= high else { throw HistoryQueryError("no event lies in that range") }
+    let indexes = try reader.occupiedIndexes(range)
     let file = try NewFile(target)
     let header: ExportHeader
     do {
-      header = try history.export(low...high, redaction: redact ? Redaction() : nil) {
+      header = try reader.history.export(indexes, redaction: redact ? Redaction() : nil) {
         try file.write($0)
       }
     } catch {

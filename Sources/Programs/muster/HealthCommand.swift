@@ -1,7 +1,6 @@
 import AgentAPI
 import ArgumentParser
 import Membership
-import NodeOptions
 import Platform
 import Projections
 
@@ -28,21 +27,18 @@ struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
   @Flag(name: [.long, .customShort("w")], help: "Wait until all of it holds.")
   var wait = false
   @Option(
-    name: [.long, .customShort("t")],
-    help: ArgumentHelp("How long --wait may take; then exit code 7.", valueName: "duration"),
-    transform: { try DurationText.seconds($0) })
+    name: [.long, .customShort("t")], duration: "How long --wait may take; then exit code 7.")
   var timeout: Int64 = 60
 
   func run() async throws {
-    let clock = ContinuousClock()
-    let end = clock.now.advanced(by: .seconds(timeout))
+    let deadline = Deadline(after: .seconds(timeout))
     var report = HealthPrinter(isSpoken: output.format == .pretty)
     while true {
       let answer = try await currentHealth()
-      let isLast = !wait || answer.healthy || clock.now >= end
+      let isLast = !wait || answer.healthy || deadline.hasPassed
       report.show(answer, isLast: isLast)
       guard isLast else {
-        try await clock.sleep(for: .milliseconds(300))
+        try await Task.sleep(for: .milliseconds(300))
         continue
       }
       if output.format != .pretty {
@@ -72,16 +68,15 @@ struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
   /// being waited for, as it changes.
   private struct HealthPrinter {
     let isSpoken: Bool
-    private let screen = Terminal.screen
-    private var printed = 0
-    private var isOpen = false
-
-    init(isSpoken: Bool) { self.isSpoken = isSpoken }
+    let screen = Terminal.screen
+    var printed = 0
+    var isOpen = false
 
     mutating func show(_ answer: HealthAnswer, isLast: Bool) {
       guard isSpoken else { return }
       let lines = answer.health.assertions
-      erase()
+      if isOpen { Terminal.out("\r\u{1b}[2K") }
+      isOpen = false
       while printed < lines.count, isLast || lines[printed].holds {
         Terminal.out(lines[printed].line(on: screen) + "\n")
         printed += 1
@@ -96,11 +91,6 @@ struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
         Terminal.out(open.progressLine.shortened(to: width - 1))
         isOpen = true
       }
-    }
-
-    private mutating func erase() {
-      if isOpen { Terminal.out("\r\u{1b}[2K") }
-      isOpen = false
     }
   }
 }

@@ -10,14 +10,15 @@ import Reports
 /// Which history to read.
 struct HistoryOrigin: ParsableArguments {
   @OptionGroup var agent: LocalAgent
-  @Option(
-    help: ArgumentHelp(
-      "Read a file that muster export wrote, or a folder that holds a log, instead.",
-      valueName: "file"), completion: .file())
+  @Option(file: "Read a file that muster export wrote, or a folder that holds a log, instead.")
   var file: String?
 
   /// The option with which another command reads the same history, after a space.
-  var optionText: String { file.map { " --file \(shellQuoted($0))" } ?? agent.directory.option }
+  var optionText: String { optionText(for: file) }
+
+  func optionText(for file: String?) -> String {
+    file.map { " --file \(shellQuoted($0))" } ?? agent.directory.option
+  }
 
   func open(first look: HistoryReader.LogPrecheck = .none) async throws -> HistoryReader {
     try await HistoryReader.open(agent.directory, file: file, precheck: look)
@@ -62,6 +63,9 @@ struct OutputOptions: ParsableArguments {
   @Option(name: formatNames(), help: "How to print it.")
   var format = Format.pretty
 
+  /// The query that asks the agent for this format.
+  var query: String { "format=\(format.rawValue)" }
+
   func print(_ text: @autoclosure () -> String, _ document: @autoclosure () -> Document) {
     switch format {
     case .pretty: Terminal.out(text())
@@ -69,6 +73,11 @@ struct OutputOptions: ParsableArguments {
     case .yaml: Terminal.out(document().yaml)
     }
   }
+}
+
+/// The formats of a command that prints no YAML.
+enum TextOrJSON: String, ExpressibleByArgument, CaseIterable {
+  case pretty, json
 }
 
 /// The option `--at`.
@@ -113,6 +122,13 @@ extension HistoryReader {
     noteInterpretation(range.from)
     if !range.isSingle { noteInterpretation(range.to) }
     return try range.indexes(in: history, now: now)
+  }
+
+  /// Does the same for a command that needs at least one event.
+  func occupiedIndexes(_ range: SelectorRange?) throws -> ClosedRange<UInt64> {
+    let (low, high) = try indexes(range)
+    guard low <= high else { throw HistoryQueryError("no event lies in that range") }
+    return low...high
   }
 
   private func noteInterpretation(_ selector: Selector?) {

@@ -31,7 +31,7 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
   static let definitions = OptionDefinition.node
 
   @OptionGroup var agent: LocalAgent
-  @Argument(help: ArgumentHelp("What muster export wrote.", valueName: "file"), completion: .file())
+  @Argument(file: "What muster export wrote.")
   var file: String
   @Argument(
     help: ArgumentHelp("The folder to create; none with --seed.", valueName: "folder"),

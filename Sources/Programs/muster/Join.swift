@@ -48,9 +48,7 @@ struct Join: AsyncParsableCommand {
   var force = false
   @Flag(help: "End a join that is under way or timed out, unless the cluster admitted the node.")
   var cancel = false
-  @Option(
-    help: ArgumentHelp("How long to try; then exit code 7. Like 90s or 5m.", valueName: "duration"),
-    transform: { try DurationText.seconds($0) })
+  @Option(duration: TimeoutOption.help)
   var timeout: Int64 = 60
 
   func validate() throws {

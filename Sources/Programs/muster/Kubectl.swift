@@ -24,8 +24,7 @@ struct Kubectl: AsyncParsableCommand {
 
   func run() async throws {
     let (folder, words) = try Self.split(arguments)
-    let directory = DataDirectory(
-      folder ?? environment("MUSTER_DATA_DIR") ?? DataDirectory.defaultPath)
+    let directory = DataDirectory(folder ?? LocalAgent.defaultPath)
     if let path = Self.find(for: directory) {
       try Self.replaceProcess(path, words, directory)
     }

@@ -2,7 +2,6 @@ import AgentAPI
 import ArgumentParser
 import NodeChanges
 import NodeFiles
-import NodeOptions
 
 struct Leave: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -23,9 +22,7 @@ struct Leave: AsyncParsableCommand {
   @OptionGroup var agent: LocalAgent
   @Flag(help: "Leave without asking the cluster, when it cannot be reached or has no quorum.")
   var local = false
-  @Option(
-    help: ArgumentHelp("How long to try; then exit code 7. Like 90s or 5m.", valueName: "duration"),
-    transform: { try DurationText.seconds($0) })
+  @Option(duration: TimeoutOption.help)
   var timeout: Int64 = 60
 
   @Flag(help: "Leave although an API server on this machine uses the datastore. It loses it.")

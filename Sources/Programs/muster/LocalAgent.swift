@@ -25,9 +25,9 @@ struct LocalAgent: ParsableArguments {
 
 /// How long a command that changes the cluster waits for a leader and for the commit.
 struct TimeoutOption: ParsableArguments {
-  @Option(
-    help: ArgumentHelp("How long to try; then exit code 7. Like 90s or 5m.", valueName: "duration"),
-    transform: { try DurationText.seconds($0) })
+  static let help = "How long to try; then exit code 7. Like 90s or 5m."
+
+  @Option(duration: TimeoutOption.help)
   var timeout: Int64 = 10
 
   var duration: Duration { .seconds(timeout) }
@@ -36,4 +36,34 @@ struct TimeoutOption: ParsableArguments {
 /// `--format` and `-o` are one option.
 func formatNames() -> NameSpecification {
   [.customLong("format"), .customShort("o"), .customLong("output")]
+}
+
+extension ArgumentHelp {
+  static var node: Self { Self("The node's name or one of its addresses.", valueName: "node") }
+  static var reason: Self { Self("Why, for the log.", valueName: "text") }
+}
+
+extension Option<Int64> {
+  /// An option that takes a duration like `90s` or `5m`, and holds it in seconds.
+  init(wrappedValue: Int64, name: NameSpecification = .long, duration help: String) {
+    self.init(
+      wrappedValue: wrappedValue, name: name, help: ArgumentHelp(help, valueName: "duration"),
+      transform: { try DurationText.seconds($0) })
+  }
+}
+
+extension Option<String?> {
+  init(file help: String) {
+    self.init(help: ArgumentHelp(help, valueName: "file"), completion: .file())
+  }
+}
+
+extension Argument {
+  init(file help: String, valueName: String = "file") where Value == String {
+    self.init(help: ArgumentHelp(help, valueName: valueName), completion: .file())
+  }
+
+  init(file help: String, valueName: String = "file") where Value == String? {
+    self.init(help: ArgumentHelp(help, valueName: valueName), completion: .file())
+  }
 }

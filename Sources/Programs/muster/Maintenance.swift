@@ -26,26 +26,21 @@ struct Maintenance: AsyncParsableCommand {
 
     @OptionGroup var agent: LocalAgent
     @OptionGroup var patience: TimeoutOption
-    @Argument(
-      help: ArgumentHelp("The node's name or one of its addresses.", valueName: "node"),
-      completion: .nodes)
+    @Argument(help: .node, completion: .nodes)
     var node: String
     @Option(
       name: .customLong("for"),
       help: ArgumentHelp("How long maintenance lasts, like 30m.", valueName: "duration"),
       transform: { try DurationText.seconds($0) })
     var seconds: Int64?
-    @Option(help: ArgumentHelp("Why, for the log.", valueName: "text"))
+    @Option(help: .reason)
     var reason = ""
     @Flag(help: "Only show the effects of its absence.")
     var dryRun = false
 
     func run() async throws {
       if dryRun { return try await ConfirmationOptions.printPreview("reboot", node, agent) }
-      try await submit(
-        MaintenanceRequest(
-          command: CommandID.generate().description, target: node, enter: true, seconds: seconds,
-          reason: reason), agent, patience)
+      try await submit(node, enter: true, seconds: seconds, reason: reason, agent, patience)
     }
   }
 
@@ -61,37 +56,35 @@ struct Maintenance: AsyncParsableCommand {
 
     @OptionGroup var agent: LocalAgent
     @OptionGroup var patience: TimeoutOption
-    @Argument(
-      help: ArgumentHelp("The node's name or one of its addresses.", valueName: "node"),
-      completion: .nodes)
+    @Argument(help: .node, completion: .nodes)
     var node: String
-    @Option(help: ArgumentHelp("Why, for the log.", valueName: "text"))
+    @Option(help: .reason)
     var reason = ""
 
     func run() async throws {
-      try await submit(
-        MaintenanceRequest(
-          command: CommandID.generate().description, target: node, enter: false, seconds: nil,
-          reason: reason), agent, patience)
+      try await submit(node, enter: false, seconds: nil, reason: reason, agent, patience)
     }
   }
 
   private static func submit(
-    _ request: MaintenanceRequest, _ agent: LocalAgent, _ patience: TimeoutOption
+    _ node: String, enter: Bool, seconds: Int64?, reason: String, _ agent: LocalAgent,
+    _ patience: TimeoutOption
   ) async throws {
+    let request = MaintenanceRequest(
+      command: CommandID.generate().description, target: node, enter: enter, seconds: seconds,
+      reason: reason)
     let notice = Task {
       try await Task.sleep(for: .milliseconds(500))
       Terminal.note(
-        request.enter
+        enter
           ? "waiting a few seconds for another node to lead and to vote in its place"
           : "waiting a few seconds until it has its vote back")
     }
     defer { notice.cancel() }
     let appended = try await agent.client.append(
       API.maintenance(request), timeout: patience.duration)
-    Terminal.out(
-      "\(request.target) is \(request.enter ? "" : "not ")in maintenance"
-        + "\(request.enter ? "" : " any more") (index \(appended.last)).\n")
+    let state = enter ? "in maintenance" : "not in maintenance any more"
+    Terminal.out("\(node) is \(state) (index \(appended.last)).\n")
     for note in appended.notes ?? [] { Terminal.out(note + "\n") }
   }
 }

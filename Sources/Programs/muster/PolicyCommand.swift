@@ -19,17 +19,11 @@ struct PolicyCommand: AsyncParsableCommand {
           muster policy show -o yaml
         """)
 
-    enum Format: String, ExpressibleByArgument, CaseIterable {
-      case pretty, json, yaml
-    }
-
     @OptionGroup var agent: LocalAgent
-    @Option(name: formatNames(), help: "How to print it.")
-    var format = Format.pretty
+    @OptionGroup var output: OutputOptions
 
     func run() async throws {
-      Terminal.out(
-        try await agent.client.call(API.policy.query("format=\(format.rawValue)"), as: String.self))
+      Terminal.out(try await agent.client.call(API.policy.query(output.query), as: String.self))
     }
   }
 
@@ -64,7 +58,7 @@ struct PolicyCommand: AsyncParsableCommand {
     var setting: SettingName
     @Argument(help: "Its new value.")
     var value: String
-    @Option(help: ArgumentHelp("Why, for the log.", valueName: "text"))
+    @Option(help: .reason)
     var reason = ""
     @OptionGroup var confirmation: ConfirmationOptions
 

@@ -1,6 +1,5 @@
 import AgentAPI
 import ArgumentParser
-import NodeOptions
 
 struct Rejoin: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -19,9 +18,7 @@ struct Rejoin: AsyncParsableCommand {
   @OptionGroup var agent: LocalAgent
   @Flag(help: "Rejoin although this node still runs a control plane. Its own changes are lost.")
   var force = false
-  @Option(
-    help: ArgumentHelp("How long to try; then exit code 7. Like 90s or 5m.", valueName: "duration"),
-    transform: { try DurationText.seconds($0) })
+  @Option(duration: TimeoutOption.help)
   var timeout: Int64 = 120
 
   func run() async throws {

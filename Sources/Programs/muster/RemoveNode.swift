@@ -19,13 +19,11 @@ struct RemoveNode: AsyncParsableCommand {
 
   @OptionGroup var agent: LocalAgent
   @OptionGroup var patience: TimeoutOption
-  @Argument(
-    help: ArgumentHelp("The node's name or one of its addresses.", valueName: "node"),
-    completion: .nodes)
+  @Argument(help: .node, completion: .nodes)
   var node: String
   @Flag(help: "Remove it although it is alive; needs --reason.")
   var force = false
-  @Option(help: ArgumentHelp("Why, for the log.", valueName: "text"))
+  @Option(help: .reason)
   var reason = ""
   @OptionGroup var confirmation: ConfirmationOptions
 

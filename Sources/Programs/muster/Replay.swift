@@ -23,12 +23,11 @@ struct Replay: AsyncParsableCommand {
   func run() async throws {
     let reader = try await origin.open()
     let live = await digests(reader)
-    let clock = ContinuousClock()
-    let start = clock.now
+    let start = ContinuousClock.now
     // The agent may have applied more events since the log was opened.
     let history = reader.refreshed(applied: max(reader.history.head, live?.index ?? 0))
     var rebuilt = try Rebuild(history, through: live?.index)
-    let seconds = max(clock.now - start, .nanoseconds(1)) / .seconds(1)
+    let seconds = max(start.duration(to: .now), .nanoseconds(1)) / .seconds(1)
     if let live { rebuilt.compare(with: live.digests) }
     let rate = Int(Double(rebuilt.events) / seconds)
     var text = "replayed \(rebuilt.events) events (\(rebuilt.first)..\(rebuilt.last)) in "

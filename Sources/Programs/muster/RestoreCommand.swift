@@ -24,7 +24,7 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
   static let definitions = OptionDefinition.node
 
   @OptionGroup var agent: LocalAgent
-  @Argument(help: ArgumentHelp("What muster backup wrote.", valueName: "file"), completion: .file())
+  @Argument(file: "What muster backup wrote.")
   var file: String
   @OptionGroup var secret: BackupSecretOptions
   @Flag(help: "Only check the backup, and say what it has.")

@@ -1,7 +1,6 @@
 import AgentAPI
 import ArgumentParser
 import Membership
-import NodeOptions
 
 struct RoleCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -20,19 +19,15 @@ struct RoleCommand: AsyncParsableCommand {
       """)
 
   @OptionGroup var agent: LocalAgent
-  @Argument(
-    help: ArgumentHelp("The node's name or one of its addresses.", valueName: "node"),
-    completion: .nodes)
+  @Argument(help: .node, completion: .nodes)
   var node: String
   @Argument(
     help: ArgumentHelp(
       "Its new role, or arbiter: a voter without Kubernetes.", valueName: "worker|control-plane"))
   var role: TargetRole
-  @Option(help: ArgumentHelp("Why, for the log.", valueName: "text"))
+  @Option(help: .reason)
   var reason = ""
-  @Option(
-    help: ArgumentHelp("How long to try; then exit code 7. Like 90s or 5m.", valueName: "duration"),
-    transform: { try DurationText.seconds($0) })
+  @Option(duration: TimeoutOption.help)
   var timeout: Int64 = 60
   @OptionGroup var confirmation: ConfirmationOptions
 

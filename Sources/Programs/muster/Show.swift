@@ -22,8 +22,7 @@ struct Show: AsyncParsableCommand {
 
   func run() async throws {
     let reader = try await origin.withReader { reader in
-      let index = try reader.index(selector)
-      let showing = try EventDetails(reader.history, index: index)
+      let showing = try EventDetails(reader.history, index: reader.index(selector))
       output.print(showing.text, showing.document)
     }
     // Events that it caused may lie after the damage.

@@ -98,39 +98,37 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
 
   /// Retries until an agent is ready to answer or the time is over.
   private func answerWhenReady() async throws -> String {
-    let clock = ContinuousClock()
-    let end = timeout.flatMap { $0 == 0 ? nil : clock.now.advanced(by: .seconds($0)) }
+    let end = timeout.flatMap { $0 == 0 ? nil : Deadline(after: .seconds($0)) }
     while true {
-      let left = end.map { max(clock.now.duration(to: $0), .seconds(1)) } ?? .seconds(60)
+      let left = end.map { max($0.remaining, .seconds(1)) } ?? .seconds(60)
       do {
         let wait = left.components.seconds
         return try await answer("&wait=\(wait)", timeout: .seconds(wait + 10))
       } catch {
         let mayPass = error is NotRunning || (error as? APIError)?.exitCode == .timedOut
-        guard mayPass, end.map({ clock.now < $0 }) ?? true else {
+        guard mayPass, end?.hasPassed != true else {
           guard error is NotRunning, end != nil else { throw error }
           throw Failure("timed out: \(error)", .timedOut)
         }
       }
-      try await clock.sleep(for: .milliseconds(100))
+      try await Task.sleep(for: .milliseconds(100))
     }
   }
 
   /// Waits until nothing prevents the restart of another node.
   private func waitUntilAvailable() async throws {
-    let clock = ContinuousClock()
     let seconds = timeout ?? 300
-    let end = clock.now.advanced(by: .seconds(seconds))
+    let deadline = Deadline(after: .seconds(seconds))
     var lastReported = ""
     while let obstacle = try await availabilityObstacle() {
       if obstacle != lastReported { Terminal.note("waiting: \(obstacle)") }
       lastReported = obstacle
-      guard seconds == 0 || clock.now < end else {
+      guard seconds == 0 || !deadline.hasPassed else {
         throw Failure(
           "timed out: \(obstacle). Restart no other node until that has ended (see: muster status)",
           .timedOut)
       }
-      try await clock.sleep(for: .milliseconds(300))
+      try await Task.sleep(for: .milliseconds(300))
     }
   }
 

@@ -89,27 +89,20 @@ enum Terminal {
     let code = reportError(error)
     if !(error is LostEvents) { try? reportDamage() }
     if warns { warn() }
-    exitProcess(code)
+    Glibc.exit(code)
   }
 
   /// Reports an error on standard error and returns the exit code for it.
   private static func reportError(_ error: any Error) -> Int32 {
     switch error {
-    case let error as APIError:
-      printError(error.error)
-      return error.exitCode.rawValue
-    case let failure as Failure:
-      printError("\(failure)")
-      return failure.exitCode.rawValue
+    case is APIError, is Failure:
+      note(LogOutput.errorPrefix + "error: " + plain("\(error)"))
+      return error.exitStatus.rawValue
     case let error as NotRunning:
       note(plain("\(error)"))
       return ExitStatus.failed.rawValue
     case is LostEvents: return ExitStatus.damaged.rawValue
-    default:
-      if let failure = Failure(history: error) {
-        printError("\(failure)")
-        return failure.exitCode.rawValue
-      }
+    default: if let failure = Failure(history: error) { return reportError(failure) }
     }
     let code = Muster.exitCode(for: error)
     let message = Muster.fullMessage(for: error)
@@ -120,10 +113,6 @@ enum Terminal {
       note(plain(message.hasPrefix(title) ? "error: " + message.dropFirst(title.count) : message))
     }
     return code == .validationFailure ? ExitStatus.usage.rawValue : code.rawValue
-  }
-
-  private static func printError(_ text: String) {
-    note(LogOutput.errorPrefix + "error: " + plain(text))
   }
 
   /// Removes control characters: errors quote input, which must not move the cursor.
@@ -144,8 +133,6 @@ enum Terminal {
     }
   }
 
-  private static func exitProcess(_ code: Int32) -> Never { Glibc.exit(code) }
-
   private static func write(_ text: String, to descriptor: Int32) {
     // Keeps the escape sequences of colours, but no direction marks, which only names and reasons
     // contain.
@@ -163,7 +150,7 @@ enum Terminal {
         if code != EPIPE, descriptor == STDOUT_FILENO {
           note("error: cannot write to standard output: \(String(cString: strerror(code)))")
         }
-        exitProcess(code == EPIPE ? 128 + SIGPIPE : 1)
+        Glibc.exit(code == EPIPE ? 128 + SIGPIPE : 1)
       }
     }
   }

@@ -19,10 +19,8 @@ struct Timeline: AsyncParsableCommand {
 
   @OptionGroup var origin: HistoryOrigin
   @Argument(
-    help: ArgumentHelp(
-      "The file to create (default: standard output, unless that is a terminal).",
-      valueName: "target"),
-    completion: .file())
+    file: "The file to create (default: standard output, unless that is a terminal).",
+    valueName: "target")
   var target: String?
   @Option(
     help: ArgumentHelp("Only these events, like 100..200 (at most 5,000).", valueName: "range"),
@@ -37,11 +35,9 @@ struct Timeline: AsyncParsableCommand {
           + "For this terminal:\n  muster events --graph\(origin.optionText)", .usage)
     }
     let reader = try await origin.open()
-    let history = reader.history
-    let (low, high) = try reader.indexes(range)
-    guard low <= high else { throw HistoryQueryError("no event lies in that range") }
+    let indexes = try reader.occupiedIndexes(range)
     let file = try NewFile(target ?? "-")
-    let page = try TimelinePage(history, low...high, option: origin.optionText)
+    let page = try TimelinePage(reader.history, indexes, option: origin.optionText)
     try file.write(Array(page.html.utf8))
     try file.finish()
   }

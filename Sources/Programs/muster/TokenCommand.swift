@@ -17,14 +17,10 @@ struct TokenCommand: AsyncParsableCommand {
           muster token list -o json
         """)
 
-    enum Format: String, ExpressibleByArgument, CaseIterable {
-      case pretty, json, yaml
-    }
-
     @OptionGroup var origin: HistoryOrigin
     @OptionGroup var moment: AtOption
     @Option(name: formatNames(), help: "How to print them.")
-    var format = Format.pretty
+    var format = OutputOptions.Format.pretty
 
     func run() async throws {
       if moment.at != nil || origin.file != nil {
@@ -53,7 +49,7 @@ struct TokenCommand: AsyncParsableCommand {
     var id: String
 
     func run() async throws {
-      let appended: Appended = try await agent.client.append(
+      let appended = try await agent.client.append(
         API.revoke.of(id).query("command=\(CommandID.generate())"), timeout: patience.duration)
       Terminal.out("token \(id) was revoked at index \(appended.last).\n")
     }

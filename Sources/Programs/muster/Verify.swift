@@ -21,6 +21,8 @@ struct Verify: AsyncParsableCommand {
         muster verify --file cluster.muster
       """)
 
+  private typealias Check = HistoryVerification.CheckResult
+
   @OptionGroup var origin: HistoryOrigin
   @OptionGroup var output: OutputOptions
   @Flag(help: "Compare all replicas too.")
@@ -37,11 +39,10 @@ struct Verify: AsyncParsableCommand {
     var examination = HistoryVerification(
       reader.history, log: reader.log, damage: reader.damage, option: origin.optionText)
     for damage in HistoryReader.exportDamages {
-      examination.add(
-        HistoryVerification.CheckResult(name: "file", isGood: false, words: damage.text))
+      examination.add(Check(name: "file", isGood: false, words: damage.text))
     }
     if let owner = reader.foreignLogDescription {
-      examination.add(HistoryVerification.CheckResult(name: "whose", isGood: false, words: owner))
+      examination.add(Check(name: "whose", isGood: false, words: owner))
     }
     if reader.position != nil {
       let live = try? await origin.agent.client.call(API.digests, timeout: .seconds(10))
@@ -61,24 +62,23 @@ struct Verify: AsyncParsableCommand {
   }
 
   /// Reports the comparison that the datastore's members make every second.
-  private func compareObjects(_ answer: DatastoreAnswer) -> HistoryVerification.CheckResult {
+  private func compareObjects(_ answer: DatastoreAnswer) -> Check {
     func names(_ isSame: Bool?) -> [String] {
       answer.members.filter { $0.sameObjects == isSame }.map(\.name)
     }
     if let problem = answer.failure ?? answer.misplacedFile.map({ "\($0) is not the open file" }) {
-      return HistoryVerification.CheckResult(
+      return Check(
         name: "objects", isGood: false,
         words: "\(escapedForDisplay(problem)); see: muster recover\(origin.agent.directory.option)")
     }
     guard !answer.members.isEmpty else {
-      return HistoryVerification.CheckResult(
-        name: "objects", isGood: nil, words: "not compared: the datastore starts")
+      return Check(name: "objects", isGood: nil, words: "not compared: the datastore starts")
     }
     let different = answer.differsFrom ?? names(false)
     let groups = [
       ("different on", different), ("the same on", names(true)), ("not compared on", names(nil)),
     ]
-    return HistoryVerification.CheckResult(
+    return Check(
       name: "objects", isGood: different.isEmpty ? (names(nil).isEmpty ? true : nil) : false,
       words: groups.filter { !$1.isEmpty }.map { "\($0) \($1.joined(separator: " "))" }
         .joined(separator: "; "))
@@ -89,9 +89,9 @@ struct Verify: AsyncParsableCommand {
   ///   as the agent's.
   private func compareViews(
     _ reader: HistoryReader, _ live: DigestsAnswer, _ folded: Cluster?
-  ) throws -> HistoryVerification.CheckResult {
+  ) throws -> Check {
     guard live.isComparable else {
-      return HistoryVerification.CheckResult(
+      return Check(
         name: "views", isGood: nil,
         words: "not compared: the agent is of another version; restart it, or use its program")
     }
@@ -104,7 +104,7 @@ struct Verify: AsyncParsableCommand {
       state = try history.state(at: live.index)
     }
     let names = ProjectionDigests(state).differences(from: live.digests)
-    return HistoryVerification.CheckResult(
+    return Check(
       name: "views", isGood: names.isEmpty,
       words: names.isEmpty
         ? "the agent's views at index \(live.index) are what its events make"

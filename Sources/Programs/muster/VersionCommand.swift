@@ -7,13 +7,9 @@ struct VersionCommand: ParsableCommand {
     abstract: "Print the versions of the program, the event schema and the protocol between nodes.",
     discussion: "A program from a package also names the commit that it was built from.")
 
-  enum Format: String, ExpressibleByArgument, CaseIterable {
-    case pretty, json
-  }
-
   @OptionGroup var agent: LocalAgent
   @Option(name: formatNames(), help: "How to print it.")
-  var format = Format.pretty
+  var format = TextOrJSON.pretty
 
   func run() {
     switch format {

@@ -27,24 +27,21 @@ struct WhatIfCommand: AsyncParsableCommand {
     help: ArgumentHelp("The change to simulate.", valueName: "change"), completion: .changes)
   var words: [String]
 
+  /// Simulates the change on what the running agent observes, or on what is recorded for a chosen
+  /// moment.
   func run() async throws {
     let reader = try await origin.open()
-    let finding = try await Self.simulate(try WhatIfChange(words), reader, at: moment)
+    let change = try WhatIfChange(words)
+    let state = try moment.state(reader)
+    let finding =
+      if moment.at == nil, let observed = await reader.reachability() {
+        try WhatIf(
+          change, on: state, unreachable: observed.unreachable, unhealthy: observed.uncounted,
+          inContact: observed.seen, basis: "as \(observed.by) sees it at index \(state.lastIndex)")
+      } else {
+        try WhatIf(change, on: state, basis: "as recorded at index \(state.lastIndex)")
+      }
     output.print(finding.text, finding.document)
     if finding.exitCode != .success { throw ExitCode(finding.exitCode) }
-  }
-
-  /// Simulates a change on what the running agent observes, or on what is recorded for a chosen
-  /// moment.
-  static func simulate(
-    _ change: WhatIfChange, _ reader: HistoryReader, at moment: AtOption?
-  ) async throws -> WhatIf {
-    let state = try moment?.state(reader) ?? reader.history.state(at: reader.history.head)
-    if moment?.at == nil, let observed = await reader.reachability() {
-      return try WhatIf(
-        change, on: state, unreachable: observed.unreachable, unhealthy: observed.uncounted,
-        inContact: observed.seen, basis: "as \(observed.by) sees it at index \(state.lastIndex)")
-    }
-    return try WhatIf(change, on: state, basis: "as recorded at index \(state.lastIndex)")
   }
 }

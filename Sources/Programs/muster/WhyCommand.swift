@@ -27,11 +27,10 @@ struct WhyCommand: AsyncParsableCommand {
 
   func run() async throws {
     let reader = try await origin.open()
-    let history = reader.history
     let index = try moment.index(reader)
     var why = try Why(
-      history, question, at: index, now: moment.at == nil && origin.file == nil ? reader.now : nil,
-      option: origin.optionText)
+      reader.history, question, at: index,
+      now: moment.at == nil && origin.file == nil ? reader.now : nil, option: origin.optionText)
     if moment.at == nil, Why.isAboutAvailability(question),
       let observed = await reader.availability()
     {
