@@ -17,26 +17,16 @@ import Transport
 
 /// The refresh of `muster apiserver-proxy`.
 struct EndpointsRefresh {
-  private let kubeconfig: String
-  private let provider: String
-  /// Seconds between refreshes.
-  private let interval: Int64
-  private let http: HTTPClient
-  private let logger: Logger
-  private var seeds: [Address] = []
-  private var complaint: String?
-
-  /// - Parameters:
-  ///   - kubeconfig: read again for each refresh, since credentials are renewed.
-  ///   - provider: the file to keep up to date.
-  ///   - interval: seconds between refreshes, at least 1.
-  init(kubeconfig: String, provider: String, interval: Int64, http: HTTPClient, logger: Logger) {
-    self.kubeconfig = kubeconfig
-    self.provider = provider
-    self.interval = interval
-    self.http = http
-    self.logger = logger
-  }
+  /// Read again for each refresh, since credentials are renewed.
+  let kubeconfig: String
+  /// The file to keep up to date.
+  let provider: String
+  /// Seconds between refreshes, at least 1.
+  let interval: Int64
+  let http: HTTPClient
+  let logger: Logger
+  var seeds: [Address] = []
+  var complaint: String?
 
   /// Refreshes until cancelled, first within half a second. Random pauses keep machines out of
   /// step.
@@ -50,16 +40,13 @@ struct EndpointsRefresh {
         if complaint != nil { logger.info("the list of API servers is refreshed again") }
         complaint = nil
       } catch {
-        complain("the list of API servers cannot be refreshed: \(error)")
+        let text = "the list of API servers cannot be refreshed: \(error)"
+        if complaint != text { logger.warning("\(text)") }
+        complaint = text
       }
       let longest = UInt64(interval) * 1000
       pause = longest - Random.number() % (longest / 5)
     }
-  }
-
-  private mutating func complain(_ text: String) {
-    if complaint != text { logger.warning("\(text)") }
-    complaint = text
   }
 
   private mutating func refresh() async throws {

@@ -25,16 +25,10 @@ package struct ProviderStore {
     guard FileStatus(descriptor: handle)?.kind == .file else {
       throw Failure("cannot read \(file): it is not a plain file", .damaged)
     }
-    var out: [UInt8] = []
-    var chunk = [UInt8](repeating: 0, count: 65536)
-    while out.count <= YAMLDocument.limit {
-      let count = Glibc.read(handle, &chunk, chunk.count)
-      if count < 0, errno == EINTR { continue }
-      guard count >= 0 else { throw .system("read", file) }
-      if count == 0 { break }
-      out += chunk[..<count]
+    guard let bytes = FileSystem.read(handle, limit: YAMLDocument.limit) else {
+      throw .system("read", file)
     }
-    return out
+    return bytes
   }
 
   /// Writes the list to provider.yaml if it changed.

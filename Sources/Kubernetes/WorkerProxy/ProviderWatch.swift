@@ -35,18 +35,6 @@ package struct ProviderWatch {
       return nil
     }
     guard status != lastReadStatus else { return nil }
-    return take(status)
-  }
-
-  /// Reads the file at once.
-  /// - Throws: `Failure` with the file and the line.
-  package mutating func begin() throws -> [Address] {
-    lastStatus = FileStatus(file, followingLinks: true)
-    lastReadStatus = lastStatus
-    return try Self.addresses(file)
-  }
-
-  private mutating func take(_ status: FileStatus) -> [Address]? {
     lastReadStatus = status
     do {
       let addresses = try Self.addresses(file)
@@ -57,6 +45,14 @@ package struct ProviderWatch {
       complain("\(error); the servers known so far are used")
       return nil
     }
+  }
+
+  /// Reads the file at once.
+  /// - Throws: `Failure` with the file and the line.
+  package mutating func begin() throws -> [Address] {
+    lastStatus = FileStatus(file, followingLinks: true)
+    lastReadStatus = lastStatus
+    return try Self.addresses(file)
   }
 
   private mutating func complain(_ text: String) {

@@ -96,10 +96,9 @@ package struct StandaloneProxy: Sendable {
   ) -> Task<Void, Never>? {
     let interval = refreshInterval ?? 30
     guard interval > 0 else { return nil }
-    let refresh = EndpointsRefresh(
-      kubeconfig: kubeconfig, provider: file, interval: interval, http: http, logger: logger)
     return Task {
-      var refresh = refresh
+      var refresh = EndpointsRefresh(
+        kubeconfig: kubeconfig, provider: file, interval: interval, http: http, logger: logger)
       await refresh.run()
     }
   }
@@ -137,16 +136,14 @@ package struct StandaloneProxy: Sendable {
         + (hasIPv6 ? [HostPort("::", Int(port))] : [])
     }
     do throws(Address.Invalid) {
-      let address = try Address(parsing: text)
-      return [HostPort(address.host.description, Int(address.port))]
+      return places([try Address(parsing: text)])
     } catch {
       throw Failure("--listen \(quoted(text)): \(error)", .usage)
     }
   }
 
   private static var hasIPv6: Bool {
-    FileManager.default.fileExists(atPath: "/proc/net/if_inet6")
-      && (FileManager.default.contents(atPath: "/proc/net/if_inet6")?.isEmpty == false)
+    FileManager.default.contents(atPath: "/proc/net/if_inet6")?.isEmpty == false
   }
 }
 
@@ -160,10 +157,6 @@ struct TraefikConfig: Equatable {
     guard let bytes = try ProviderStore.read(file) else {
       throw Failure("cannot read \(file): it is not there", .damaged)
     }
-    return try parse(bytes, file: file)
-  }
-
-  static func parse(_ bytes: [UInt8], file: String) throws(Failure) -> TraefikConfig {
     let root: YAMLNode?
     do throws(TextError) {
       root = try YAMLDocument(bytes).root

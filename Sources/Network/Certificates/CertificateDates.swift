@@ -25,4 +25,8 @@ extension Certificate {
     try PEMDocument.parseMultiple(pemString: text).filter { $0.discriminator == "CERTIFICATE" }
       .map { try Certificate(pemDocument: $0) }
   }
+
+  func pem() throws -> String { try serializeAsPEM().pemString + "\n" }
+
+  func der() throws -> [UInt8] { try serializeAsPEM().derBytes }
 }

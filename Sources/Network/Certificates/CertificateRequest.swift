@@ -27,10 +27,7 @@ package struct CertificateRequest: Sendable {
   ///   2,048 or more than 8,192 bits, or on another curve than P-256 and P-384; if its signature is
   ///   wrong or uses SHA-1.
   package init(pem text: String) throws(InvalidRequest) {
-    let request: CertificateSigningRequest
-    do {
-      request = try CertificateSigningRequest(pemEncoded: text)
-    } catch {
+    guard let request = try? CertificateSigningRequest(pemEncoded: text) else {
       throw InvalidRequest(
         description: "is no certificate request with an RSA key of 2048 bits or more, or one on "
           + "P-256 or P-384")
@@ -174,35 +171,16 @@ extension KubernetesAuthority {
     let serial =
       Self.serialPrefix + (0..<8).map { UInt8(truncatingIfNeeded: holder >> (56 - 8 * $0)) }
       + random
-    let authorityKey = try? certificate.extensions.subjectKeyIdentifier
-    let extensions = try Certificate.Extensions {
-      Critical(BasicConstraints.notCertificateAuthority)
-      Critical(KeyUsage(digitalSignature: true, keyEncipherment: request.isRSA))
-      try ExtendedKeyUsage(use == .client ? [.clientAuth] : [.clientAuth, .serverAuth])
-      SubjectKeyIdentifier(hash: request.publicKey)
-      if let authorityKey {
-        AuthorityKeyIdentifier(keyIdentifier: authorityKey.keyIdentifier)
-      }
-      if !names.isEmpty { SubjectAlternativeNames(names.map(Self.generalName)) }
-    }
     let end = Date(timeIntervalSince1970: Double(from + seconds))
-    let issued = try Certificate(
-      version: .v3, serialNumber: Certificate.SerialNumber(bytes: serial),
-      publicKey: request.publicKey,
-      notValidBefore: certificate.notValidBefore,
-      notValidAfter: min(end, certificate.notValidAfter), issuer: certificate.subject,
-      subject: try DistinguishedName {
-        for organization in organizations { OrganizationName(organization) }
-        CommonName(commonName)
-      }, extensions: extensions, issuerPrivateKey: key)
-    var serializer = DER.Serializer()
-    try serializer.serialize(issued)
-    return (
-      SignedCertificate(
-        pem: try issued.serializeAsPEM().pemString + "\n",
-        fingerprint: Array(SHA256.hash(data: serializer.serializedBytes)),
-        expires: Int64(issued.notValidAfter.timeIntervalSince1970)), serial
-    )
+    let issued = try leafCertificate(
+      for: request.publicKey, SubjectKeyIdentifier(hash: request.publicKey),
+      serial: .init(bytes: serial), commonName: commonName, organizations: organizations,
+      usages: use == .client ? [.clientAuth] : [.clientAuth, .serverAuth],
+      enciphers: request.isRSA, names: names, until: min(end, certificate.notValidAfter))
+    let signed = try SignedCertificate(
+      pem: issued.pem(), fingerprint: Array(SHA256.hash(data: issued.der())),
+      expires: Int64(issued.notValidAfter.timeIntervalSince1970))
+    return (signed, serial)
   }
 
   /// Returns the id of the node that `sign` made a certificate for; nil for any other certificate.

@@ -40,15 +40,6 @@ enum CertificateRules {
 /// Lower-case hexadecimal, the form of digests in all of muster's texts.
 package enum Hex {
   package static func encode(_ bytes: some Sequence<UInt8>) -> String {
-    var text = ""
-    for byte in bytes {
-      text.unicodeScalars.append(digit(byte >> 4))
-      text.unicodeScalars.append(digit(byte & 15))
-    }
-    return text
-  }
-
-  private static func digit(_ value: UInt8) -> Unicode.Scalar {
-    Unicode.Scalar(value < 10 ? 48 + value : 87 + value)
+    bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
   }
 }

@@ -43,7 +43,7 @@ package struct CertifiedKey: Sendable {
 
 extension KubernetesAuthority {
   /// Returns the one certificate that signs, PEM.
-  package func signerPEM() throws -> String { try certificate.serializeAsPEM().pemString + "\n" }
+  package func signerPEM() throws -> String { try certificate.pem() }
 
   /// Certifies a new key. The certificate is valid from the authority's own start, so that it works
   /// on machines whose clocks are behind.
@@ -54,8 +54,7 @@ extension KubernetesAuthority {
   package func certify(_ commonName: String, names: [String], until end: Int64) throws -> String {
     let date = max(Date(timeIntervalSince1970: Double(end)), certificate.notValidBefore)
     let issued = try issue(
-      subject: try DistinguishedName { CommonName(commonName) },
-      usage: names.isEmpty ? .clientAuth : .serverAuth, names: names.map(Self.generalName),
+      commonName, usage: names.isEmpty ? .clientAuth : .serverAuth, names: names,
       until: min(date, certificate.notValidAfter))
     return issued.certificatePEM + issued.privateKeyPEM
   }

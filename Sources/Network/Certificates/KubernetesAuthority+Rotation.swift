@@ -48,8 +48,7 @@ extension KubernetesAuthority {
     let parts = parts
     let kept = trusted.filter { $0.publicKey != parts.dropFirst().first?.certificate.publicKey }
     return try Self(
-      certificatePEM: kept.map { try $0.serializeAsPEM().pemString + "\n" }.joined()
-        + next.certificatePEM,
+      certificatePEM: kept.map { try $0.pem() }.joined() + next.certificatePEM,
       privateKeyPEM: (parts.first ?? self).privateKeyPEM + Self.keySeparator + next.privateKeyPEM)
   }
 
@@ -78,19 +77,17 @@ extension KubernetesAuthority {
       notValidBefore: previous.certificate.notValidBefore,
       notValidAfter: previous.certificate.notValidAfter, issuer: previous.certificate.subject,
       subject: certificate.subject, extensions: extensions, issuerPrivateKey: previous.key
-    ).serializeAsPEM().pemString + "\n"
+    ).pem()
   }
 
   /// Returns the certificates in a PEM text, by their SHA-256 in hex.
   package static func certificates(inPEM text: String) -> [String: String] {
     ((try? Certificate.all(inPEM: text)) ?? []).reduce(into: [:]) { found, certificate in
-      found[certificate.fingerprint] = try? certificate.serializeAsPEM().pemString + "\n"
+      found[certificate.fingerprint] = try? certificate.pem()
     }
   }
 }
 
 extension Certificate {
-  fileprivate var fingerprint: String {
-    Hex.encode(SHA256.hash(data: (try? serializeAsPEM().derBytes) ?? []))
-  }
+  fileprivate var fingerprint: String { Hex.encode(SHA256.hash(data: (try? der()) ?? [])) }
 }

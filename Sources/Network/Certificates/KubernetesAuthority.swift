@@ -22,12 +22,8 @@ package struct KubernetesAuthority: Sendable {
   let key: Certificate.PrivateKey
 
   /// Generates an authority with a key from the system's random source.
-  ///
-  /// - Parameter commonName: the authority's name; kubeadm and MicroK8s use names of their own.
-  package static func generate(commonName: String = "muster kubernetes CA") throws
-    -> KubernetesAuthority
-  {
-    try create(P256.Signing.PrivateKey(), commonName: commonName)
+  package static func generate() throws -> KubernetesAuthority {
+    try create(P256.Signing.PrivateKey(), commonName: generatedName)
   }
 
   /// Creates an authority with that key.
@@ -42,21 +38,15 @@ package struct KubernetesAuthority: Sendable {
         CertificateRules.keyIdentifier(of: key.publicKey)
       })
     return try KubernetesAuthority(
-      certificatePEM: certificate.serializeAsPEM().pemString + "\n",
-      privateKeyPEM: key.pemRepresentation + "\n")
+      certificatePEM: certificate.pem(), privateKeyPEM: key.pemRepresentation + "\n")
   }
 
-  /// Creates the authority from two PEM texts, as a joiner receives it.
+  /// Creates the authority from two PEM texts, as a joiner receives it. Errors name the paths.
   ///
   /// - Throws: `IdentityError.damaged` if they are not a CA certificate and its key.
-  package init(certificatePEM: String, privateKeyPEM: String) throws {
-    try self.init(
-      certificatePEM: certificatePEM, privateKeyPEM: privateKeyPEM, certificatePath: "ca.crt",
-      keyPath: "ca.key")
-  }
-
-  private init(
-    certificatePEM: String, privateKeyPEM: String, certificatePath: String, keyPath: String
+  package init(
+    certificatePEM: String, privateKeyPEM: String, certificatePath: String = "ca.crt",
+    keyPath: String = "ca.key"
   ) throws {
     guard let trusted = try? Certificate.all(inPEM: certificatePEM), !trusted.isEmpty else {
       throw IdentityError.damaged(path: certificatePath, reason: "it is not a certificate")
@@ -89,11 +79,9 @@ package struct KubernetesAuthority: Sendable {
   package static func load(from directory: String) throws -> KubernetesAuthority {
     let certificatePath = directory + "/ca.crt"
     let keyPath = directory + "/ca.key"
-    let certificate = try PrivateFile.read(certificatePath, secret: false)
-    let key = try PrivateFile.read(keyPath, secret: true)
     return try KubernetesAuthority(
-      certificatePEM: String(decoding: certificate, as: UTF8.self),
-      privateKeyPEM: String(decoding: key, as: UTF8.self), certificatePath: certificatePath,
+      certificatePEM: PrivateFile.read(certificatePath, secret: false),
+      privateKeyPEM: PrivateFile.read(keyPath, secret: true), certificatePath: certificatePath,
       keyPath: keyPath)
   }
 
@@ -102,8 +90,8 @@ package struct KubernetesAuthority: Sendable {
   /// - Throws: `IdentityError`.
   package func store(in directory: String) throws {
     try PrivateFile.makeDirectory(directory)
-    try PrivateFile.write(Array(privateKeyPEM.utf8), to: directory + "/ca.key", mode: 0o600)
-    try PrivateFile.write(Array(certificatePEM.utf8), to: directory + "/ca.crt", mode: 0o644)
+    try PrivateFile.write(privateKeyPEM, to: directory + "/ca.key", mode: 0o600)
+    try PrivateFile.write(certificatePEM, to: directory + "/ca.crt", mode: 0o644)
   }
 }
 
@@ -132,14 +120,10 @@ extension KubernetesAuthority {
   package func issueServer(
     addresses: [String], commonName: String = "kube-apiserver"
   ) throws -> IssuedCertificate {
-    var names: [GeneralName] = []
     var seen: Set<String> = []
-    for text in Self.serverNames + ["127.0.0.1", "::1"] + addresses
-    where !text.isEmpty && seen.insert(text).inserted {
-      names.append(Self.generalName(text))
-    }
-    return try issue(
-      subject: try DistinguishedName { CommonName(commonName) }, usage: .serverAuth, names: names)
+    let names = (Self.serverNames + ["127.0.0.1", "::1"] + addresses)
+      .filter { !$0.isEmpty && seen.insert($0).inserted }
+    return try issue(commonName, usage: .serverAuth, names: names)
   }
 
   /// Issues a client certificate for a Kubernetes user.
@@ -150,11 +134,7 @@ extension KubernetesAuthority {
   package func issueClient(
     commonName: String, organizations: [String]
   ) throws -> IssuedCertificate {
-    let subject = try DistinguishedName {
-      for organization in organizations { OrganizationName(organization) }
-      CommonName(commonName)
-    }
-    return try issue(subject: subject, usage: .clientAuth, names: [])
+    try issue(commonName, organizations: organizations, usage: .clientAuth, names: [])
   }
 
   /// Returns whether this authority signed the certificate, it has not expired, and the key is its
@@ -169,38 +149,46 @@ extension KubernetesAuthority {
       && certificate.publicKey.isValidSignature(issued.signature, for: issued)
   }
 
+  /// Certifies a new key.
   func issue(
-    subject: DistinguishedName, usage: ExtendedKeyUsage.Usage, names: [GeneralName],
-    until end: Date? = nil
+    _ commonName: String, organizations: [String] = [], usage: ExtendedKeyUsage.Usage,
+    names: [String], until end: Date? = nil
   ) throws -> IssuedCertificate {
     let leaf = P256.Signing.PrivateKey()
+    let issued = try leafCertificate(
+      for: .init(leaf.publicKey), CertificateRules.keyIdentifier(of: leaf.publicKey),
+      serial: CertificateRules.serialNumber(for: leaf.publicKey), commonName: commonName,
+      organizations: organizations, usages: [usage], enciphers: false, names: names,
+      until: end ?? certificate.notValidAfter)
+    return try IssuedCertificate(
+      certificatePEM: issued.pem() + crossCertificatePEM(),
+      privateKeyPEM: leaf.pemRepresentation + "\n",
+      fingerprint: Array(SHA256.hash(data: issued.der())))
+  }
+
+  /// Signs a certificate that may not sign others. It is valid from the authority's own start.
+  func leafCertificate(
+    for publicKey: Certificate.PublicKey, _ identifier: SubjectKeyIdentifier,
+    serial: Certificate.SerialNumber, commonName: String, organizations: [String],
+    usages: [ExtendedKeyUsage.Usage], enciphers: Bool, names: [String], until end: Date
+  ) throws -> Certificate {
+    let subject = try DistinguishedName {
+      for organization in organizations { OrganizationName(organization) }
+      CommonName(commonName)
+    }
     let authorityKey = try? certificate.extensions.subjectKeyIdentifier
     let extensions = try Certificate.Extensions {
       Critical(BasicConstraints.notCertificateAuthority)
-      Critical(KeyUsage(digitalSignature: true))
-      try ExtendedKeyUsage([usage])
-      CertificateRules.keyIdentifier(of: leaf.publicKey)
-      if let authorityKey {
-        AuthorityKeyIdentifier(keyIdentifier: authorityKey.keyIdentifier)
-      }
-      if !names.isEmpty { SubjectAlternativeNames(names) }
+      Critical(KeyUsage(digitalSignature: true, keyEncipherment: enciphers))
+      try ExtendedKeyUsage(usages)
+      identifier
+      if let authorityKey { AuthorityKeyIdentifier(keyIdentifier: authorityKey.keyIdentifier) }
+      if !names.isEmpty { SubjectAlternativeNames(names.map(Self.generalName)) }
     }
-    let issued = try Certificate(
-      version: .v3,
-      serialNumber: CertificateRules.serialNumber(for: leaf.publicKey),
-      publicKey: .init(leaf.publicKey),
-      notValidBefore: certificate.notValidBefore,
-      notValidAfter: end ?? certificate.notValidAfter,
-      issuer: certificate.subject,
-      subject: subject,
-      extensions: extensions,
-      issuerPrivateKey: key)
-    var serializer = DER.Serializer()
-    try serializer.serialize(issued)
-    return IssuedCertificate(
-      certificatePEM: try issued.serializeAsPEM().pemString + "\n" + crossCertificatePEM(),
-      privateKeyPEM: leaf.pemRepresentation + "\n",
-      fingerprint: Array(SHA256.hash(data: serializer.serializedBytes)))
+    return try Certificate(
+      version: .v3, serialNumber: serial, publicKey: publicKey,
+      notValidBefore: certificate.notValidBefore, notValidAfter: end, issuer: certificate.subject,
+      subject: subject, extensions: extensions, issuerPrivateKey: key)
   }
 
   static func generalName(_ text: String) -> GeneralName {

@@ -1,4 +1,5 @@
 import Crypto
+import Platform
 import SwiftASN1
 import X509
 
@@ -10,14 +11,13 @@ extension NodeIdentity {
   package static func loadOrCreate(in directory: String) throws -> NodeIdentity {
     let keyPath = directory + "/node.key"
     let certificatePath = directory + "/node.crt"
-    if PrivateFile.exists(certificatePath) { return try load(from: directory) }
+    if FileStatus(certificatePath) != nil { return try load(from: directory) }
     let identity: NodeIdentity
-    if PrivateFile.exists(keyPath) {
+    if FileStatus(keyPath) != nil {
       // The process stopped between writing the two files. Nobody has seen the certificate yet, so
       // it can be replaced.
       identity = try NodeIdentity(certifying: readKey(keyPath))
-      try PrivateFile.write(
-        Array(identity.certificatePEM.utf8), to: certificatePath, mode: 0o600)
+      try PrivateFile.write(identity.certificatePEM, to: certificatePath, mode: 0o600)
     } else {
       identity = try generate()
       try identity.store(in: directory)
@@ -32,8 +32,14 @@ extension NodeIdentity {
   package static func load(from directory: String) throws -> NodeIdentity {
     let key = try readKey(directory + "/node.key")
     let path = directory + "/node.crt"
-    let der = try PEMFile.decode(
-      PrivateFile.read(path, secret: false), type: "CERTIFICATE", path: path)
+    let text = try PrivateFile.read(path, secret: false)
+    guard let document = try? PEMDocument(pemString: text) else {
+      throw IdentityError.damaged(path: path, reason: "it is not PEM")
+    }
+    let (type, der) = (document.discriminator, document.derBytes)
+    guard type == "CERTIFICATE" else {
+      throw IdentityError.damaged(path: path, reason: "it holds a \(type), not a CERTIFICATE")
+    }
     guard let carried = try? publicKeyDER(ofCertificate: der) else {
       throw IdentityError.damaged(path: path, reason: "it is not a certificate")
     }
@@ -48,10 +54,8 @@ extension NodeIdentity {
   /// - Throws: `IdentityError`.
   package func store(in directory: String) throws {
     try PrivateFile.makeDirectory(directory)
-    try PrivateFile.write(
-      Array((key.pemRepresentation + "\n").utf8), to: directory + "/node.key", mode: 0o600)
-    try PrivateFile.write(
-      Array(certificatePEM.utf8), to: directory + "/node.crt", mode: 0o600)
+    try PrivateFile.write(key.pemRepresentation + "\n", to: directory + "/node.key", mode: 0o600)
+    try PrivateFile.write(certificatePEM, to: directory + "/node.crt", mode: 0o600)
   }
 
   /// The certificate as PEM text; it is not secret.
@@ -60,29 +64,10 @@ extension NodeIdentity {
   }
 
   private static func readKey(_ path: String) throws -> P256.Signing.PrivateKey {
-    let bytes = try PrivateFile.read(path, secret: true)
-    guard
-      let key = try? P256.Signing.PrivateKey(
-        pemRepresentation: String(decoding: bytes, as: UTF8.self))
-    else { throw IdentityError.damaged(path: path, reason: "it is not a P-256 private key") }
+    let text = try PrivateFile.read(path, secret: true)
+    guard let key = try? P256.Signing.PrivateKey(pemRepresentation: text) else {
+      throw IdentityError.damaged(path: path, reason: "it is not a P-256 private key")
+    }
     return key
-  }
-}
-
-/// One PEM document in a file.
-enum PEMFile {
-  static func decode(
-    _ bytes: [UInt8], type: String, path: String
-  ) throws(IdentityError) -> [UInt8] {
-    let document: PEMDocument
-    do {
-      document = try PEMDocument(pemString: String(decoding: bytes, as: UTF8.self))
-    } catch {
-      throw .damaged(path: path, reason: "it is not PEM")
-    }
-    guard document.discriminator == type else {
-      throw .damaged(path: path, reason: "it holds a \(document.discriminator), not a \(type)")
-    }
-    return document.derBytes
   }
 }

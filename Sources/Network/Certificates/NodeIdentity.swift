@@ -42,9 +42,7 @@ package struct NodeIdentity: Sendable {
         // with it the certificate would claim that it may sign others.
         try ExtendedKeyUsage([.serverAuth, .clientAuth])
       })
-    var serializer = DER.Serializer()
-    try serializer.serialize(certificate)
-    self.init(key: key, certificateDER: serializer.serializedBytes)
+    self.init(key: key, certificateDER: try certificate.der())
   }
 
   /// Does not check that the certificate has this key; ``load(from:)`` does.

@@ -39,22 +39,19 @@ enum PrivateFile {
   /// The largest file accepted, in bytes; a certificate has about a thousand.
   static let limit = 1 << 20
 
-  static func write(_ bytes: [UInt8], to path: String, mode: mode_t) throws(IdentityError) {
+  static func write(_ text: String, to path: String, mode: mode_t) throws(IdentityError) {
     let temporary = path + ".new"
     unlink(temporary)
     let file = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode)
-    guard file >= 0 else { throw .system(operation: "create", path: temporary, code: errno) }
+    func failed(_ step: String) -> IdentityError {
+      .system(operation: step, path: temporary, code: errno)
+    }
+    guard file >= 0 else { throw failed("create") }
     do throws(IdentityError) {
-      guard FileSystem.write(bytes, to: file) else {
-        throw .system(operation: "write", path: temporary, code: errno)
-      }
+      guard FileSystem.write(Array(text.utf8), to: file) else { throw failed("write") }
       // The umask may have removed bits from the requested mode.
-      guard fchmod(file, mode) == 0 else {
-        throw .system(operation: "chmod", path: temporary, code: errno)
-      }
-      guard fsync(file) == 0 else {
-        throw .system(operation: "sync", path: temporary, code: errno)
-      }
+      guard fchmod(file, mode) == 0 else { throw failed("chmod") }
+      guard fsync(file) == 0 else { throw failed("sync") }
     } catch {
       close(file)
       unlink(temporary)
@@ -74,7 +71,7 @@ enum PrivateFile {
 
   /// Returns the whole file. With `secret`, the file must be private and belong to this user or to
   /// root.
-  static func read(_ path: String, secret: Bool) throws(IdentityError) -> [UInt8] {
+  static func read(_ path: String, secret: Bool) throws(IdentityError) -> String {
     let file = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK)
     guard file >= 0 else {
       switch errno {
@@ -102,12 +99,7 @@ enum PrivateFile {
     guard bytes.count <= limit else {
       throw .damaged(path: path, reason: "it has more than \(limit) bytes")
     }
-    return bytes
-  }
-
-  /// Returns whether anything exists at `path`, even a dangling link.
-  static func exists(_ path: String) -> Bool {
-    FileStatus(path) != nil
+    return String(decoding: bytes, as: UTF8.self)
   }
 
   /// Creates a directory for secrets if there is none; its parent must exist.

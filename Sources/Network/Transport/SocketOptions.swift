@@ -13,29 +13,16 @@ enum SocketOptions {
   /// The options of one connection.
   ///
   /// - Parameter unacknowledgedMilliseconds: how long sent bytes may stay unacknowledged before the
-  ///   kernel closes the connection (TCP_USER_TIMEOUT); nil for the kernel's default, a quarter of
-  ///   an hour.
-  static func connection(unacknowledgedMilliseconds: Int? = nil) -> [Setting] {
-    var settings = [
+  ///   kernel closes the connection (TCP_USER_TIMEOUT).
+  static func connection(unacknowledgedMilliseconds: Int) -> [Setting] {
+    var tcp = [(TCP_KEEPIDLE, 15), (TCP_KEEPINTVL, 5), (TCP_KEEPCNT, 3)]
+    if let limit = CInt(exactly: unacknowledgedMilliseconds) {
+      tcp.append((TCP_USER_TIMEOUT, Int(limit)))
+    }
+    return [
       Setting(option: .init(level: .tcp, name: .tcp_nodelay), value: 1),
       Setting(option: .init(level: .socket, name: .so_keepalive), value: 1),
-    ]
-    #if os(Linux)
-      let tcp: [(CInt, CInt)] = [
-        (TCP_KEEPIDLE, 15), (TCP_KEEPINTVL, 5), (TCP_KEEPCNT, 3),
-      ]
-      for (name, value) in tcp {
-        settings.append(
-          Setting(option: .init(level: .tcp, name: .init(rawValue: name)), value: .init(value)))
-      }
-      if let milliseconds = unacknowledgedMilliseconds.flatMap({ CInt(exactly: $0) }) {
-        settings.append(
-          Setting(
-            option: .init(level: .tcp, name: .init(rawValue: TCP_USER_TIMEOUT)),
-            value: .init(milliseconds)))
-      }
-    #endif
-    return settings
+    ] + tcp.map { Setting(option: .init(level: .tcp, name: .init(rawValue: $0)), value: .init($1)) }
   }
 }
 

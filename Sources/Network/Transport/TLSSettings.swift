@@ -117,10 +117,7 @@ package enum TLSSettings {
     configuration.certificateVerification = .noHostnameVerification
     configuration.trustRoots = .certificates(
       try serverCertificatesDER.map { try NIOSSLCertificate(bytes: $0, format: .der) })
-    if let identity {
-      configuration.certificateChain = [.certificate(try identity.tlsCertificate)]
-      configuration.privateKey = .privateKey(try identity.tlsKey)
-    }
+    if let identity { try ClientCredentials(identity).apply(to: &configuration) }
     return configuration
   }
 

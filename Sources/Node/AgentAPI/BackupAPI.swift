@@ -46,15 +46,11 @@ package struct BackupStatus: Codable, Sendable {
   /// True if a rotation retired the Kubernetes CA of the newest backup.
   package var hasRetiredCA: Bool?
 
-  package init(
-    exists: Bool, ageSeconds: Int64, limitSeconds: Int64, failure: String? = nil,
-    optionsFile: String? = nil
-  ) {
+  package init(exists: Bool, ageSeconds: Int64, limitSeconds: Int64, failure: String? = nil) {
     self.exists = exists
     self.ageSeconds = ageSeconds
     self.limitSeconds = limitSeconds
     self.failure = failure
-    self.optionsFile = optionsFile
   }
 
   /// What `status` and `doctor` say.

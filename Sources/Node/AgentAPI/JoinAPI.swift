@@ -38,8 +38,7 @@ package struct JoinRequest: Codable, Sendable {
     command: String, token: String, node: String, name: String, role: String,
     clusterAddress: String, datastoreAddress: String? = nil, apiserverAddress: String? = nil,
     extraAddresses: [String], failureDomain: String, version: String, eventFormat: Int,
-    newestEventFormat: Int? = nil, clock: Int64, dryRun: Bool, replaces: String? = nil,
-    follows: String? = nil
+    newestEventFormat: Int? = nil, clock: Int64, dryRun: Bool, replaces: String? = nil
   ) {
     self.command = command
     self.token = token
@@ -57,7 +56,6 @@ package struct JoinRequest: Codable, Sendable {
     self.clock = clock
     self.dryRun = dryRun
     self.replaces = replaces
-    self.follows = follows
   }
 }
 
@@ -87,7 +85,7 @@ package struct JoinAnswer: Codable, Sendable {
   package init(
     cluster: String, incarnation: UInt64, index: UInt64, name: String, endpoints: EndpointsAnswer,
     members: [MemberAddress], introductions: [String], kubernetesCA: String? = nil,
-    kubernetesKey: String? = nil, clock: Int64, bundle: [BundleFile]? = nil, warning: String? = nil
+    kubernetesKey: String? = nil, clock: Int64
   ) {
     self.cluster = cluster
     self.incarnation = incarnation
@@ -99,8 +97,6 @@ package struct JoinAnswer: Codable, Sendable {
     self.kubernetesCA = kubernetesCA
     self.kubernetesKey = kubernetesKey
     self.clock = clock
-    self.bundle = bundle
-    self.warning = warning
   }
 }
 
@@ -119,7 +115,7 @@ package struct MemberAddress: Codable, Sendable, Equatable {
 
   package init(
     node: String, name: String, datastore: String, cluster: String, key: String,
-    since: UInt64? = nil, isInContact: Bool? = nil
+    since: UInt64? = nil
   ) {
     self.node = node
     self.name = name
@@ -127,7 +123,6 @@ package struct MemberAddress: Codable, Sendable, Equatable {
     self.cluster = cluster
     self.key = key
     self.since = since
-    self.isInContact = isInContact
   }
 }
 
@@ -167,15 +162,11 @@ package struct EndpointsAnswer: Codable, Sendable, Equatable {
   /// Nil if the Kubernetes CA was never replaced.
   package var rotation: RotationNotice?
 
-  package init(
-    cluster: String, incarnation: UInt64, index: UInt64, servers: [ListedServer],
-    isRestored: Bool? = nil
-  ) {
+  package init(cluster: String, incarnation: UInt64, index: UInt64, servers: [ListedServer]) {
     self.cluster = cluster
     self.incarnation = incarnation
     self.index = index
     self.servers = servers
-    self.isRestored = isRestored
   }
 
   /// The addresses for provider.yaml, sorted.

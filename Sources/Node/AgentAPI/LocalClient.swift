@@ -183,14 +183,11 @@ package struct LocalClient: Sendable {
 
   /// Distinguishes a lack of permission from an agent that is not running.
   private func checkSocket() throws {
-    if access(directory.socket, R_OK | W_OK) != 0 {
-      if errno == EACCES || errno == EPERM {
-        throw Failure(
-          "no right to open \(directory.socket): only root and the agent's owner may; "
-            + "run the command as one of them (sudo muster ...)")
-      }
-      throw notRunning
-    }
+    if access(directory.socket, R_OK | W_OK) == 0 { return }
+    guard errno == EACCES || errno == EPERM else { throw notRunning }
+    throw Failure(
+      "no right to open \(directory.socket): only root and the agent's owner may; "
+        + "run the command as one of them (sudo muster ...)")
   }
 
   private var notRunning: NotRunning { NotRunning(directory: directory) }

@@ -83,8 +83,7 @@ package struct MemberDirectory: Sendable {
   /// Verifies the peer's chain of introductions, which must begin with a known member and end with
   /// the peer.
   package func entry(introducedBy hello: Hello, key: Digest) -> Entry? {
-    var trusted = Set(controlPlane.map(\.key))
-    trusted.formUnion(introduced.keys)
+    var trusted = Set(controlPlane.map(\.key)).union(introduced.keys)
     for introduction in hello.introductions {
       guard introduction.cluster == cluster,
         let signer = Digest(bytes: NodeIdentity.keyDigest(ofPublicKey: introduction.signer)),
@@ -114,13 +113,11 @@ package struct MemberDirectory: Sendable {
     departed(key) == nil && entry(key)?.role != .worker
   }
 
-  private func entry(_ node: NodeID) -> Entry? {
-    state.node(node).flatMap { $0.isActive ? Entry($0) : nil }
-      ?? introduced.values.first { $0.id == node }
-  }
-
   /// Returns a member's name; its id if the member is unknown here.
-  package func name(of node: NodeID) -> String { entry(node)?.name ?? node.description }
+  package func name(of node: NodeID) -> String {
+    if let member = state.node(node), member.isActive { return member.name }
+    return introduced.values.first { $0.id == node }?.name ?? node.description
+  }
 
   /// Returns the changes of addresses in the events that follow this state.
   package func addressChanges(in events: [RecordedEvent]) -> [AddressChange] {
@@ -143,9 +140,7 @@ package struct MemberDirectory: Sendable {
 
   /// Returns the other control-plane nodes, to keep links with.
   package func peers(without ownID: NodeID) -> [Entry] {
-    var out = controlPlane.filter { $0.id != ownID }
-    out += introduced.values.filter { $0.id != ownID }
-    return out.sorted { $0.id < $1.id }
+    (controlPlane + introduced.values).filter { $0.id != ownID }.sorted { $0.id < $1.id }
   }
 }
 

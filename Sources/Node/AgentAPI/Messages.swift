@@ -245,15 +245,13 @@ package struct SelfAnswer: Codable, Sendable {
 
   package init(
     standing: String, cluster: String, departure: NodeFile.DepartureRecord? = nil,
-    workerSince: UInt64? = nil, endpoints: EndpointsAnswer? = nil, pending: String? = nil,
-    alerts: [Alert]? = nil
+    workerSince: UInt64? = nil, endpoints: EndpointsAnswer? = nil, alerts: [Alert]? = nil
   ) {
     self.standing = standing
     self.cluster = cluster
     self.departure = departure
     self.workerSince = workerSince
     self.endpoints = endpoints
-    self.pending = pending
     self.alerts = alerts
   }
 }

@@ -126,11 +126,10 @@ package struct SuccessionNotice: Codable, Sendable {
   /// The connection string for a worker, sent once it has asked for one.
   package var connection: String?
 
-  package init(proof: SuccessionProof, name: String, address: String, connection: String? = nil) {
+  package init(proof: SuccessionProof, name: String, address: String) {
     self.proof = proof
     self.name = name
     self.address = address
-    self.connection = connection
   }
 }
 

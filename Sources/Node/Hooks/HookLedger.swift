@@ -25,11 +25,6 @@ package struct HookLedger: Codable, Equatable, Sendable {
   /// The running hook.
   var child: HookChild?
 
-  init(cluster: String, handled: UInt64? = nil) {
-    self.cluster = cluster
-    self.handled = handled
-  }
-
   /// Returns the content of the file; nil if it does not exist.
   /// - Throws: `Failure` if it is unreadable or damaged.
   package static func load(_ directory: DataDirectory) throws(Failure) -> HookLedger? {
@@ -52,8 +47,7 @@ package struct HookLedger: Codable, Equatable, Sendable {
     // A damaged file is replaced, since the node enters another cluster.
     let old = (try? load(directory)) ?? nil
     if old?.cluster == cluster { return }
-    var next = HookLedger(cluster: cluster, handled: handled)
-    next.list = list
+    var next = HookLedger(cluster: cluster, handled: handled, list: list)
     if let old { next.keepStoredTriggers(of: old) }
     if let trigger { next.beside.append(trigger) }
     try next.save(directory)
@@ -66,8 +60,7 @@ package struct HookLedger: Codable, Equatable, Sendable {
     _ directory: DataDirectory
   ) throws(Failure) {
     guard HookFolder.exists(directory), let old = (try? load(directory)) ?? nil else { return }
-    var next = HookLedger(cluster: old.cluster, handled: handled)
-    next.list = list
+    var next = HookLedger(cluster: old.cluster, handled: handled, list: list)
     next.keepStoredTriggers(of: old)
     if let trigger { next.add(trigger) }
     try next.save(directory)

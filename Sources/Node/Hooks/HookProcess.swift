@@ -71,13 +71,10 @@ package struct HookProcess: Sendable {
     on thread: NIOThreadPool? = nil,
     onStart: @escaping @Sendable (Int32) -> Void, mustStop: @escaping @Sendable () -> Bool
   ) async -> HookResult {
-    do {
-      return try await (thread ?? Self.pool).runIfActive {
-        runBlocking(onStart: onStart, mustStop: mustStop)
-      }
-    } catch {
-      return HookResult(end: .stopped)
+    let result = try? await (thread ?? Self.pool).runIfActive {
+      runBlocking(onStart: onStart, mustStop: mustStop)
     }
+    return result ?? HookResult(end: .stopped)
   }
 
   private func runBlocking(onStart: (Int32) -> Void, mustStop: () -> Bool) -> HookResult {

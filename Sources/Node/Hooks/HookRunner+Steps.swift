@@ -74,10 +74,7 @@ extension HookRunner {
   }
 
   private func isDue(_ trigger: HookTrigger, _ ledger: HookLedger) -> Bool {
-    guard let failure = ledger.failures.first(where: { $0.key == trigger.key }) else {
-      return true
-    }
-    return failure.next <= Timestamp.now.milliseconds
+    (ledger.failures.first { $0.key == trigger.key }?.next ?? .min) <= Timestamp.now.milliseconds
   }
 
   private func step(
@@ -240,9 +237,10 @@ extension HookRunner {
     for line in Self.lastLines(of: outcome.output) { logger.info("\(title): \(line)") }
     if outcome.end == .stopped { return false }
     let problem = outcome.end.problem(limit: timeout)
-    countRun(trigger.hook, problem == nil ? "succeeded" : "failed")
-    let time = "\((outcome.time + 50_000_000) / 100_000_000)"
-    let seconds = "\(time.dropLast().isEmpty ? "0" : time.dropLast()).\(time.suffix(1)) s"
+    let result = problem == nil ? "succeeded" : "failed"
+    state.withLock { $0.runs["\(trigger.hook.rawValue) \(result)", default: 0] += 1 }
+    let tenths = (outcome.time + 50_000_000) / 100_000_000
+    let seconds = "\(tenths / 10).\(tenths % 10) s"
     guard let problem else {
       logger.info("\(title): done in \(seconds)")
       reportProgress(trigger.hook, "\(title): done in \(seconds)")
@@ -251,10 +249,6 @@ extension HookRunner {
     reportProgress(trigger.hook, "\(title): failed: \(problem)")
     recordFailure(trigger, program.name, problem)
     return false
-  }
-
-  private func countRun(_ hook: HookName, _ result: String) {
-    state.withLock { $0.runs["\(hook.rawValue) \(result)", default: 0] += 1 }
   }
 
   private func recordFailure(_ trigger: HookTrigger, _ program: String, _ reason: String) {
@@ -266,17 +260,8 @@ extension HookRunner {
       about: trigger.about, program: program, reason: reason, attempts: attempts,
       next: now.milliseconds + HookFailure.retryDelay(after: attempts) * 1000)
     logger.warning("\(failure.sentence(now: now))")
-    let isSaved = update { ledger in
-      ledger.failures.removeAll { $0.key == failure.key }
-      ledger.failures.append(failure)
-    }
     // If the failure cannot be saved, keep it in memory, which still delays the next attempt.
-    if !isSaved {
-      state.withLock { state in
-        state.ledger?.failures.removeAll { $0.key == failure.key }
-        state.ledger?.failures.append(failure)
-      }
-    }
+    if !update({ $0.record(failure) }) { state.withLock { $0.ledger?.record(failure) } }
   }
 
   /// Returns the last lines of a hook's output without control characters.
@@ -291,6 +276,11 @@ extension HookRunner {
 }
 
 extension HookLedger {
+  fileprivate mutating func record(_ failure: HookFailure) {
+    failures.removeAll { $0.key == failure.key }
+    failures.append(failure)
+  }
+
   /// Removes the progress of a trigger whose hooks have all run.
   fileprivate mutating func removeProgress(_ trigger: HookTrigger) {
     done.removeAll { $0.hasPrefix(trigger.key + " ") }

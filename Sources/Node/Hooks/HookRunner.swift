@@ -103,7 +103,9 @@ package final class HookRunner: Sendable {
     case .worker(let worker): next.list = next.list ?? worker.endpoints
     case .ledgerOnly: break
     }
-    if next != ledger { logErrors { try next.save(directory) } }
+    if next != ledger {
+      do { try next.save(directory) } catch { logger.warning("hooks: \(error)") }
+    }
     return next
   }
 
@@ -194,10 +196,6 @@ package final class HookRunner: Sendable {
       state.lastAppliedIndex = index
       if state.ledger?.handled != nil { state.ledger?.handled = index }
     }
-  }
-
-  private func logErrors(_ body: () throws -> Void) {
-    do { try body() } catch { logger.warning("hooks: \(error)") }
   }
 
   /// Logs each problem once.

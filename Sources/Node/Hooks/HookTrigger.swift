@@ -66,8 +66,7 @@ package struct HookContext: Sendable {
     let document = Document.object([
       ("schemaVersion", .number(1)), ("hook", .text(hook.rawValue)),
       ("observed", .bool(hook.isObserved)), ("cluster", .text(cluster)),
-      ("node", .object([("id", .text(id)), ("name", .text(name)), ("role", .text(role))])),
-      ("about", .list(about.map(\.document))),
+      ("node", ownDocument), ("about", .list(about.map(\.document))),
       ("aboutSelf", .bool(about.contains { $0.id == id })),
       ("index", index.map { .number($0) } ?? .null), ("event", event ?? .null),
       ("before", before ?? .null), ("after", after ?? .null),
@@ -80,12 +79,11 @@ package struct HookContext: Sendable {
 
   /// This node, for triggers about itself.
   package var ownSubject: [(name: String, id: String, document: Document)] {
-    [
-      (
-        name, id,
-        .object([("id", .text(id)), ("name", .text(name)), ("role", .text(role))])
-      )
-    ]
+    [(name, id, ownDocument)]
+  }
+
+  private var ownDocument: Document {
+    .object([("id", .text(id)), ("name", .text(name)), ("role", .text(role))])
   }
 
   /// Returns a member in the form that `trigger` takes.

@@ -86,33 +86,21 @@ package struct JoinBundle: Sendable {
   private static func read(_ path: String, upTo remaining: Int) throws -> [UInt8] {
     if FileStatus(path)?.kind == .link { throw refusal(path, "is a symbolic link") }
     let descriptor = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
-    guard descriptor >= 0 else {
-      throw refusal(path, "cannot be read: \(String(cString: strerror(errno)))")
+    func unreadable() -> APIError {
+      refusal(path, "cannot be read: \(String(cString: strerror(errno)))")
     }
+    guard descriptor >= 0 else { throw unreadable() }
     defer { close(descriptor) }
-    guard let info = FileStatus(descriptor: descriptor) else {
-      throw refusal(path, "cannot be read: \(String(cString: strerror(errno)))")
-    }
+    guard let info = FileStatus(descriptor: descriptor) else { throw unreadable() }
     guard info.kind == .file else { throw refusal(path, "is not a plain file") }
     try requirePrivate(info, path, others: 0o077)
     // Root can read any file. But a file that its owner cannot read is not meant to be given away.
     guard info.mode & 0o400 != 0 else {
       throw refusal(path, "may not be read by its owner (mode \(octal(info.mode)))")
     }
-    var bytes: [UInt8] = []
-    var chunk = [UInt8](repeating: 0, count: 65536)
-    while true {
-      let count = Glibc.read(descriptor, &chunk, chunk.count)
-      if count < 0, errno == EINTR { continue }
-      guard count >= 0 else {
-        throw refusal(path, "cannot be read: \(String(cString: strerror(errno)))")
-      }
-      if count == 0 { break }
-      bytes += chunk[..<count]
-      guard bytes.count <= remaining else {
-        throw refusal(
-          path, "exceeds the limit: a bundle has at most \(maximumSize >> 10) KiB in all")
-      }
+    guard let bytes = FileSystem.read(descriptor, limit: remaining) else { throw unreadable() }
+    guard bytes.count <= remaining else {
+      throw refusal(path, "exceeds the limit: a bundle has at most \(maximumSize >> 10) KiB in all")
     }
     guard FileStatus(descriptor: descriptor) == info, FileStatus(path) == info,
       Int64(bytes.count) == info.size

@@ -142,15 +142,14 @@ package struct DataDirectory: Sendable {
     let descriptor = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode)
     guard descriptor >= 0 else { throw .system("write", file) }
     do throws(Failure) {
-      guard FileSystem.write(bytes, to: descriptor) else { throw Failure.system("write", file) }
-      guard fsync(descriptor) == 0 else { throw Failure.system("sync", file) }
-      guard Glibc.rename(temporary, file) == 0 else { throw Failure.system("rename to", file) }
+      defer { close(descriptor) }
+      guard FileSystem.write(bytes, to: descriptor) else { throw .system("write", file) }
+      guard fsync(descriptor) == 0 else { throw .system("sync", file) }
+      guard Glibc.rename(temporary, file) == 0 else { throw .system("rename to", file) }
     } catch {
-      close(descriptor)
       unlink(temporary)
       throw error
     }
-    close(descriptor)
     try syncFolder(folder)
   }
 

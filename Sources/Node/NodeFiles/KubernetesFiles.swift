@@ -54,12 +54,6 @@ package struct KubernetesFiles {
     try store(certificate: authority.certificatePEM, key: authority.privateKeyPEM)
   }
 
-  private var pendingFiles: [(name: String, place: String)] {
-    [("ca.key", key), ("ca.crt", certificate)].map {
-      (directory.identity + "/kubernetes-\($0)", $1)
-    }
-  }
-
   /// Stores a CA in `identity.new`, so that the new identity and its CA take effect together.
   package func storeInNewIdentity(_ authority: KubernetesAuthority) throws(Failure) {
     for (name, text) in [("ca.key", authority.privateKeyPEM), ("ca.crt", authority.certificatePEM)]
@@ -70,8 +64,9 @@ package struct KubernetesFiles {
 
   /// Moves a CA that came with this node's identity to `kubernetes/`.
   package func installPending() throws(Failure) {
-    for (file, place) in pendingFiles where directory.exists(file) {
-      try directory.move(file, to: place)
+    for (name, place) in [("ca.key", key), ("ca.crt", certificate)] {
+      let file = directory.identity + "/kubernetes-\(name)"
+      if directory.exists(file) { try directory.move(file, to: place) }
     }
   }
 

@@ -56,7 +56,6 @@ package struct NodeFile: Codable, Sendable, Equatable {
   package init(
     cluster: String, node: String, name: String, role: LocalRole, address: String,
     isAddressChosen: Bool? = nil, clusterPort: Int, datastorePort: Int, apiserverPort: Int,
-    departed: DepartureRecord? = nil, joinedBy: String? = nil, earlierName: String? = nil,
     roleIndex: UInt64? = nil
   ) {
     self.cluster = cluster
@@ -68,9 +67,6 @@ package struct NodeFile: Codable, Sendable, Equatable {
     self.clusterPort = clusterPort
     self.datastorePort = datastorePort
     self.apiserverPort = apiserverPort
-    self.departed = departed
-    self.joinedBy = joinedBy
-    self.earlierName = earlierName
     self.roleIndex = roleIndex
   }
 

@@ -142,8 +142,8 @@ package struct AgentOptions: Equatable, Sendable {
       },
       metrics: try metrics.map { try Self.address($0, "--metrics") },
       backup: try backup.map { try BackupSchedule(parsing: $0) },
-      watchProgress: try Self.seconds(
-        watchProgress, "--watch-progress", default: OptionDefault.watchProgress),
+      watchProgress: try watchProgress.map { try Self.seconds($0, "--watch-progress") }
+        ?? OptionDefault.watchProgress,
       failureDomain: try domain(), peers: try peerAddresses(),
       hookTimeout: try hookSeconds(), acceptsMicroK8s: acceptsMicroK8s ?? false,
       hasProxy: !(hasNoProxy ?? false), kubernetes: kubernetes,
@@ -171,23 +171,12 @@ package struct AgentOptions: Equatable, Sendable {
   }
 
   private func hookSeconds() throws -> Int64 {
-    let seconds = try Self.seconds(
-      hookTimeout, "--hook-timeout", default: OptionDefault.hookTimeout)
+    guard let hookTimeout else { return OptionDefault.hookTimeout }
+    let seconds = try Self.seconds(hookTimeout, "--hook-timeout")
     guard seconds <= 86_400 else {
-      throw Failure("--hook-timeout \(hookTimeout ?? ""): a hook may take a day at most", .usage)
+      throw Failure("--hook-timeout \(hookTimeout): a hook may take a day at most", .usage)
     }
     return seconds
-  }
-
-  private static func seconds(
-    _ text: String?, _ flag: String, default defaultSeconds: Int64
-  ) throws -> Int64 {
-    guard let text else { return defaultSeconds }
-    do throws(Failure) {
-      return try DurationText.seconds(text)
-    } catch {
-      throw Failure("\(flag) \(quoted(text)): \(error)", .usage)
-    }
   }
 
   private func nodeName(_ recorded: NodeFile?) throws -> String {
@@ -203,16 +192,22 @@ package struct AgentOptions: Equatable, Sendable {
   }
 
   static func host(_ text: String, _ flag: String) throws -> Host {
-    do throws(Host.Invalid) {
-      return try Host(parsing: text)
-    } catch {
-      throw Failure("\(flag) \(quoted(text)): \(error)", .usage)
-    }
+    try parse(text, flag) { try Host(parsing: $0) }
   }
 
   private static func address(_ text: String, _ flag: String) throws -> Address {
-    do throws(Address.Invalid) {
-      return try Address(parsing: text)
+    try parse(text, flag) { try Address(parsing: $0) }
+  }
+
+  private static func seconds(_ text: String, _ flag: String) throws -> Int64 {
+    try parse(text, flag) { try DurationText.seconds($0) }
+  }
+
+  private static func parse<Value>(
+    _ text: String, _ flag: String, by parser: (String) throws -> Value
+  ) throws -> Value {
+    do {
+      return try parser(text)
     } catch {
       throw Failure("\(flag) \(quoted(text)): \(error)", .usage)
     }

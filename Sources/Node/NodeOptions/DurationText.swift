@@ -30,7 +30,6 @@ package enum DurationText {
     var total: Int64 = 0
     var digits = ""
     var remaining = units[...]
-    var hasUnit = false
     for character in text {
       if character.isASCII, character.isNumber {
         digits.append(character)
@@ -41,9 +40,8 @@ package enum DurationText {
       total = add(total, digits, units[place].seconds)
       remaining = units[(place + 1)...]
       digits = ""
-      hasUnit = true
     }
-    if hasUnit { return digits.isEmpty ? total : nil }
+    if remaining.count < units.count { return digits.isEmpty ? total : nil }
     return digits.isEmpty ? nil : add(0, digits, 1)
   }
 

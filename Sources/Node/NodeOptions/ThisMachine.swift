@@ -3,7 +3,7 @@
 import Glibc
 package import Membership
 import NIOCore
-import NodeFiles
+import Platform
 
 /// An address of one of this machine's network interfaces.
 package struct MachineAddress: Hashable, Sendable {
@@ -84,10 +84,8 @@ package enum ThisMachine {
   /// Reads the flags of IPv6 addresses from the kernel's table. Its columns are address, index,
   /// prefix, scope, flags (all in hex) and interface.
   private static func flagsOfIPv6() -> [Host: Int] {
-    let file = "/proc/net/if_inet6"
-    let table = (try? DataDirectory("/proc/net").read(file)) ?? nil
     var out: [Host: Int] = [:]
-    for line in String(decoding: table ?? [], as: UTF8.self).split(separator: "\n") {
+    for line in (ProcFiles.text("/proc/net/if_inet6") ?? "").split(separator: "\n") {
       let words = line.split(separator: " ")
       guard words.count == 6, words[0].utf8.count == 32,
         let high = UInt64(words[0].prefix(16), radix: 16),

@@ -48,7 +48,9 @@ package struct HistoryReader: Sendable {
     for path in [folder.path, folder.log] where folder.exists(path + "/identity") {
       if path == folder.path, folder.exists(folder.nodeFile) { continue }
       if let found = try openDamaged(path, precheck, named: file, nil) { return found }
-      return try open(log: path, named: file)
+      let log = try LogReading.open(path)
+      return HistoryReader(
+        history: History(LogSource(log, name: file)), log: log, directory: nil, position: nil)
     }
     if FileStatus(folder.path)?.kind == .folder {
       for path in ["/history.muster", "/muster-support/history.muster"]
@@ -155,12 +157,6 @@ package struct HistoryReader: Sendable {
       history: History(
         LogSource(log, applied: isSame ? position?.applied : nil, name: directory.path)),
       log: log, directory: directory, position: isSame ? position : nil)
-  }
-
-  private static func open(log path: String, named name: String) throws -> HistoryReader {
-    let log = try LogReading.open(path)
-    return HistoryReader(
-      history: History(LogSource(log, name: name)), log: log, directory: nil, position: nil)
   }
 
   /// Returns the current history, up to `applied` if given.

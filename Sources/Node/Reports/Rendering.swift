@@ -31,10 +31,7 @@ struct StatusJSON: Encodable {
   struct NullableBool: Encodable {
     var value: Bool?
 
-    func encode(to encoder: any Encoder) throws {
-      var container = encoder.singleValueContainer()
-      if let value { try container.encode(value) } else { try container.encodeNil() }
-    }
+    func encode(to encoder: any Encoder) throws { try value.encode(to: encoder) }
   }
   var schemaVersion = 1
   /// Null for a past state.
@@ -88,12 +85,7 @@ struct StatusJSON: Encodable {
       DomainJSON(name: $0.name, voters: $0.voters, healthy: $0.healthy, critical: $0.isCritical)
     }
     recorded = Verdict(availability.recorded)
-    observed = availability.observed.map {
-      var verdict = Verdict($0.verdict)
-      verdict.by = $0.by
-      verdict.ageMilliseconds = $0.age
-      return verdict
-    }
+    observed = availability.observed.map { Verdict($0.verdict, by: $0.by, age: $0.age) }
     leader = report.leader
     term = report.term
     masters = report.datastore.masters.map(\.description)
@@ -122,10 +114,10 @@ struct StatusJSON: Encodable {
 }
 
 extension StatusJSON.Verdict {
-  init(_ verdict: HighAvailability.Assessment) {
+  init(_ verdict: HighAvailability.Assessment, by: String? = nil, age: Int64? = nil) {
     self.init(
       highAvailability: verdict.isHighlyAvailable, canLose: verdict.canLose,
-      quorumHeld: verdict.quorumHeld, healthy: verdict.healthy)
+      quorumHeld: verdict.quorumHeld, healthy: verdict.healthy, by: by, ageMilliseconds: age)
   }
 }
 
@@ -251,34 +243,21 @@ package enum Rendering {
   }
 
   package static func policy(_ settings: PolicySettings, format: String) throws -> String {
-    func row(_ name: String, _ value: String, _ about: String) -> [String] { [name, value, about] }
-    func seconds(_ milliseconds: UInt32?) -> String {
-      Age(milliseconds: Int64(milliseconds ?? 0)).precise
-    }
-    switch format {
-    case "pretty":
-      return TextTable(
-        header: ["SETTING", "VALUE", "WHAT"],
-        rows: [
-          row("voters", "\(settings.voters ?? 0)", "how many nodes vote, if there are enough"),
-          row("standbys", "\(settings.standbys ?? 0)", "how many more nodes hold a copy"),
-          row(
-            "suspect-after", seconds(settings.suspectAfterMilliseconds),
-            "a voter without contact for this long is replaced"),
-          row(
-            "recover-after", seconds(settings.recoverAfterMilliseconds),
-            "after this much contact it is trusted again"),
-          row(
-            "spread", settings.spread == false ? "off" : "on",
-            "whether failure domains without a voter get one"),
-          row(
-            "datastore-limit", SizeText.of(mebibytes: settings.datastoreLimitMebibytes ?? 0),
-            "above this size the Kubernetes datastore takes no writes"),
-        ]
-      ).render()
-    case "json", "yaml": return try settings.rendered(yaml: format == "yaml")
-    default: throw unknown(format, "pretty, json or yaml")
-    }
+    let suspectAfter = Age(milliseconds: Int64(settings.suspectAfterMilliseconds ?? 0)).precise
+    let recoverAfter = Age(milliseconds: Int64(settings.recoverAfterMilliseconds ?? 0)).precise
+    let spread = settings.spread == false ? "off" : "on"
+    let limit = SizeText.of(mebibytes: settings.datastoreLimitMebibytes ?? 0)
+    let table = TextTable(
+      header: ["SETTING", "VALUE", "WHAT"],
+      rows: [
+        ["voters", "\(settings.voters ?? 0)", "how many nodes vote, if there are enough"],
+        ["standbys", "\(settings.standbys ?? 0)", "how many more nodes hold a copy"],
+        ["suspect-after", suspectAfter, "a voter without contact for this long is replaced"],
+        ["recover-after", recoverAfter, "after this much contact it is trusted again"],
+        ["spread", spread, "whether failure domains without a voter get one"],
+        ["datastore-limit", limit, "above this size the Kubernetes datastore takes no writes"],
+      ])
+    return try text(settings, pretty: table.render(), format: format)
   }
 
   private static func unknown(_ format: String, _ known: String) -> Failure {

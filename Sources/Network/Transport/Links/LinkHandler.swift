@@ -32,7 +32,6 @@ final class LinkHandler: ChannelInboundHandler {
   private var state = State.handshake
   private var decoder: FrameDecoder
   private var received: [LinkFrame] = []
-  private var receivedBytes = 0
   private var context: ChannelHandlerContext?
   private var deadline: Scheduled<Void>?
   private var pendingWrites = 0
@@ -109,10 +108,7 @@ final class LinkHandler: ChannelInboundHandler {
     switch (state, dialled) {
     case (.open, nil) where frame.group < FrameDecoder.greetingGroup:
       received.append(frame)
-      receivedBytes += frame.payload.count
-    case (.greeting, nil) where frame.group == FrameDecoder.greetingGroup:
-      handleGreeting(frame.payload)
-    case (.greeting, _?) where frame.group == FrameDecoder.greetingGroup:
+    case (.greeting, _) where frame.group == FrameDecoder.greetingGroup:
       handleGreeting(frame.payload)
     case (.greeting, let peer?) where frame.group == FrameDecoder.refusalGroup:
       let id = peer.target.id
@@ -150,8 +146,7 @@ final class LinkHandler: ChannelInboundHandler {
     guard let peer, !received.isEmpty else { return }
     let frames = received
     received = []
-    let bytes = receivedBytes
-    receivedBytes = 0
+    let bytes = frames.reduce(0) { $0 + $1.payload.count }
     table.shared.count {
       $0.framesReceived += UInt64(frames.count)
       $0.bytesReceived += UInt64(bytes)

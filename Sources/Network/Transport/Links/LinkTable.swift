@@ -155,12 +155,15 @@ final class LinkTable {
       }
   }
 
+  /// Returns whether the peer is still wanted, and its dial has no connection yet.
+  private func isConnecting(_ peer: DialledPeer) -> Bool {
+    if case .connected(nil) = peer.state { peers[peer.target.id] === peer } else { false }
+  }
+
   private func prepare(_ channel: any Channel, for peer: DialledPeer) throws {
     // A host name with several addresses is dialled on several channels; the first to connect is
     // kept.
-    guard !isShutDown, peers[peer.target.id] === peer, case .connected(nil) = peer.state else {
-      throw ChannelError.alreadyClosed
-    }
+    guard !isShutDown, isConnecting(peer) else { throw ChannelError.alreadyClosed }
     let handler = LinkHandler(table: self, dialled: peer)
     try channel.pipeline.syncOperations.addHandlers([
       tls.clientHandler(expecting: peer.target.keyDigest), handler,
@@ -168,7 +171,7 @@ final class LinkTable {
   }
 
   private func dialFailed(_ peer: DialledPeer, _ error: any Error) {
-    guard peers[peer.target.id] === peer, case .connected(nil) = peer.state else { return }
+    guard isConnecting(peer) else { return }
     let reason = LinkCloseReason.failed(
       TransportError(error, subject: peer.target.address.description))
     shared.countClosed(reason)
@@ -208,9 +211,7 @@ final class LinkTable {
 
   func connected(_ handler: LinkHandler) {
     guard let peer = handler.dialled else { return }
-    guard peers[peer.target.id] === peer, case .connected(nil) = peer.state else {
-      return handler.end(.closedByOwner)
-    }
+    guard isConnecting(peer) else { return handler.end(.closedByOwner) }
     peer.state = .connected(handler)
   }
 

@@ -34,11 +34,6 @@ struct OutboundQueue {
       bytes += size
       frames += 1
     }
-    return claimFlush()
-  }
-
-  /// Marks a flush as scheduled; returns whether the caller must schedule it.
-  mutating func claimFlush() -> Bool {
     defer { flushIsScheduled = true }
     return !flushIsScheduled
   }
