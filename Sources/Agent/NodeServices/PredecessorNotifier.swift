@@ -37,9 +37,8 @@ struct PredecessorNotifier: NodeService {
           || hasRejectedConnection && machines[index].isControlPlane
             && !isRunning(machines[index], now)
       }
-      for result in await tell(dueMachines.map { machines[$0] }) {
-        nextNotice[dueMachines[result.place]] =
-          now + (result.isRunning ? 20_000_000_000 : 10_000_000_000)
+      for (index, isRunning) in await tell(dueMachines, of: machines) {
+        nextNotice[index] = now + (isRunning ? 20_000_000_000 : 10_000_000_000)
       }
     } while await clock.sleep(.seconds(1))
   }
@@ -50,18 +49,15 @@ struct PredecessorNotifier: NodeService {
     state.withLock { $0.running[machine.name] }.map { now < $0 + 20_000_000_000 } ?? false
   }
 
-  /// Notifies machines, at most 16 at a time.
-  private func tell(
-    _ machines: [Succession.FormerMember]
-  ) async -> [(place: Int, isRunning: Bool)] {
-    await withTaskGroup(of: (place: Int, isRunning: Bool).self) { group in
-      var found: [(place: Int, isRunning: Bool)] = []
-      for (place, machine) in machines.enumerated() {
-        if place >= 16, let next = await group.next() { found.append(next) }
-        group.addTask { (place, await tell(machine)) }
+  /// Notifies the machines at these indexes, at most 16 at a time. Returns which of them still run.
+  private func tell(_ due: [Int], of machines: [Succession.FormerMember]) async -> [Int: Bool] {
+    await withTaskGroup(of: (Int, Bool).self) { group in
+      var found: [Int: Bool] = [:]
+      for (count, index) in due.enumerated() {
+        if count >= 16, let (done, isRunning) = await group.next() { found[done] = isRunning }
+        group.addTask { (index, await tell(machines[index])) }
       }
-      for await next in group { found.append(next) }
-      return found
+      return await group.reduce(into: found) { $0[$1.0] = $1.1 }
     }
   }
 
@@ -89,6 +85,8 @@ struct PredecessorNotifier: NodeService {
       if failure.exitCode == .identity { state.withLock { $0.running[machine.name] = nil } }
       return false
     } catch {
+      // A request that was cancelled says nothing about the machine.
+      if Task.isCancelled { return false }
       // An earlier version does not know this request, but still runs.
       logger.debug("\(machine.name) did not accept the notice of this cluster: \(error)")
     }

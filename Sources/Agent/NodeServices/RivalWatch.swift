@@ -29,6 +29,7 @@ struct RivalWatch: NodeService {
         else { continue }
         alerts.append(Self.alert(about: member, hasRecovered: answer.departure != nil))
       }
+      guard !Task.isCancelled else { return }
       if rivals.replace(by: alerts) != alerts {
         for alert in alerts { logger.warning("\(alert.text)") }
       }
