@@ -24,15 +24,10 @@ extension RunningNode {
     case .controlPlane(let node):
       let cluster = await node.cluster()
       guard cluster.isFormed else { return nil }
-      return Dictionary(
-        cluster.nodes.filter { $0.isActive && $0.id != file.nodeID }.map {
-          ($0.name, $0.record.role)
-        }
-      ) { first, _ in first }
+      let others = cluster.nodes.filter { $0.isActive && $0.id != file.nodeID }
+      return Dictionary(others.map { ($0.name, $0.record.role) }) { first, _ in first }
     case .worker(let worker):
-      return Dictionary(worker.knownServers.map { ($0, NodeRole.controlPlane) }) { first, _ in
-        first
-      }
+      return Dictionary(worker.knownServers.map { ($0, .controlPlane) }) { first, _ in first }
     case .starting, .departed: return nil
     }
   }

@@ -52,6 +52,7 @@ package final class Listeners: Sendable {
 
   package func closeClusterPort() async { await stop(cluster.replace(by: [])) }
 
+  /// Opens the admin socket, in place of one that an earlier run has left.
   package func openSocket() async throws {
     let socket = agent.directory.socket
     try agent.directory.remove(socket)

@@ -41,7 +41,6 @@ package struct Admission: NodeOperation {
     let bundle = try bundle(for: record.role, action: "join")
     let command = Command.join(
       .init(node: record, secret: secret, replaces: joinRequest.replaces, bundle: bundle.digest))
-    var index: UInt64 = 0
     let request = Membership.Request(id: id, command: command, actor: actor)
     let refusal = await Submitting(agent).expectedRefusal(of: request, on: node)
     if joinRequest.dryRun, let refusal { throw refusal }
@@ -51,7 +50,7 @@ package struct Admission: NodeOperation {
     var warning = isNew ? try await Reachability(agent).reach(record, with: peers) : nil
     if warning == nil { warning = await missingKubelet(record, on: node) }
     if joinRequest.dryRun {
-      var answer = try joinAnswer(node, record: record, index: index)
+      var answer = try joinAnswer(node, record: record, index: 0)
       answer.warning = warning
       let inContact = Set(peers.map(\.id.description) + [file.node])
       for i in answer.members.indices {
@@ -60,7 +59,7 @@ package struct Admission: NodeOperation {
       return answer
     }
     let outcome = await node.driver.submit(request, timeout: .seconds(10))
-    index = try Submitting.appended(outcome).first
+    let index = try Submitting.appended(outcome).first
     await node.appliedState.applied.wait(above: index - 1, timeout: .seconds(5))
     // The recorded role decides what the node receives, not the role that it asks for.
     guard let member = await node.driver.withReplica({ $0.cluster.activeNode(key: key) }) else {
@@ -83,8 +82,7 @@ package struct Admission: NodeOperation {
     guard !isAbsurd, offset.magnitude <= 3_600_000 else {
       throw APIError(
         "cannot join: the clocks of the two machines differ by \(offset.magnitude / 1000) s, more "
-          + "than an "
-          + "hour; set them right first", code: "clock", .refused)
+          + "than an hour; set them right first", code: "clock", .refused)
     }
     guard joinRequest.eventFormat == Version.eventFormat else {
       throw APIError(
@@ -176,9 +174,7 @@ package struct Admission: NodeOperation {
   package func membership(of key: Digest) async throws -> JoinAnswer {
     let node = try agent.controlPlane("look up members")
     _ = try agent.member(key)
-    let found = await node.driver.withReplica { replica in
-      replica.cluster.activeNode(key: key)
-    }
+    let found = await node.driver.withReplica { $0.cluster.activeNode(key: key) }
     guard let found, found.isControlPlane else {
       throw APIError(
         "this node's log does not have that node as a control-plane node", code: "worker",

@@ -62,7 +62,7 @@ package struct ComponentCluster: NodeOperation, ComponentHost {
 
   package func hasOtherReadyAPIServer() async -> Bool {
     guard case .controlPlane(let node) = mode else { return false }
-    let (own, directory, group) = (file.nodeID, directory, httpGroup)
+    let own = file.nodeID
     // Proxies list only those that the log has as ready.
     let others = await node.driver.withReplica {
       $0.cluster.apiServers.filter { $0.id != own && $0.apiserverReady && !$0.isSuspected }
@@ -71,7 +71,7 @@ package struct ComponentCluster: NodeOperation, ComponentHost {
       for address in others.compactMap(\.record.endpoints.apiserver) {
         checks.addTask {
           let isReady = try? await KubernetesClient.with(
-            address, directory, group: group, patience: .seconds(2)
+            address, directory, group: httpGroup, patience: .seconds(2)
           ) { await $0.isReady() }
           return isReady == true
         }
@@ -115,6 +115,7 @@ package struct ComponentCluster: NodeOperation, ComponentHost {
     return (address, await ClusterDNS.answers(at: address, domain: domain, group: httpGroup))
   }
 
+  /// Returns the supervisor, or throws the reason why this node has none.
   package func requireSupervisor() throws -> Supervisor {
     if let supervisor = agent.supervisor.value { return supervisor }
     if case .departed(let departure) = mode { throw APIError.departed(departure) }

@@ -82,9 +82,7 @@ package struct DatastoreQueries: NodeOperation {
     }
     var answers = await withTaskGroup(of: (NodeID, DatastoreAnswer?).self) { group in
       for peer in peers { group.addTask { (peer, await self.datastoreAnswer(of: peer, node)) } }
-      var answers: [NodeID: DatastoreAnswer] = [:]
-      for await (peer, answer) in group { answers[peer] = answer }
-      return answers
+      return await group.reduce(into: [NodeID: DatastoreAnswer]()) { $0[$1.0] = $1.1 }
     }
     let ownAnswer = await own ?? nil
     let (cluster, health) = await node.driver.withReplica { ($0.cluster, $0.observedHealth) }
@@ -94,10 +92,10 @@ package struct DatastoreQueries: NodeOperation {
 
   /// Returns the datastore's condition after a start or an election, or after three seconds.
   package func settledDatastoreCondition(_ node: ControlPlane) async -> DatastoreCondition {
-    let end = ContinuousClock.now + .seconds(3)
+    let deadline = Deadline(after: .seconds(3))
     while true {
       let condition = await datastoreCondition(node)
-      guard condition.isPending, ContinuousClock.now < end,
+      guard condition.isPending, !deadline.hasPassed,
         (try? await Task.sleep(for: .milliseconds(100))) != nil
       else { return condition }
     }
@@ -129,8 +127,8 @@ package struct DatastoreQueries: NodeOperation {
 
   /// Refuses a change of cluster while a client would find another datastore at its address.
   ///
-  /// An API server keeps in memory what it has read, so
-  /// it must not go on with the datastore of another cluster.
+  /// An API server keeps in memory what it has read, so it must not go on with the datastore of
+  /// another cluster.
   ///
   /// Only clients without TLS can do that: they know no other node. The others use several nodes,
   /// and a node that leaves gets another authority, which refuses their certificates. An API server

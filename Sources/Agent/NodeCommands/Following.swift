@@ -21,6 +21,7 @@ package struct Following: NodeOperation {
 
   package init(_ agent: RunningNode) { self.agent = agent }
 
+  /// Makes the change that a notice calls for, and logs why if it cannot.
   package func follow(_ notice: NodeNotice) async {
     switch notice {
     case .departed(let departure): await follow(departure)
@@ -77,14 +78,10 @@ package struct Following: NodeOperation {
     var list = await node.driver.withReplica { EndpointsAnswer($0.cluster) }
     if let reported = notice.endpoints, reported.cluster == list.cluster, reported.index >= index {
       // Nodes known before stay seeds: the list in the notice may be old, too.
-      let missing = list.servers.filter { server in
-        !reported.servers.contains { $0.key == server.key }
-      }
-      list = reported
-      list.servers += missing.map { server in
-        var server = server
+      let earlier = exchange(&list, with: reported).servers
+      for var server in earlier where !reported.servers.contains(where: { $0.key == server.key }) {
         server.apiserver = nil
-        return server
+        list.servers.append(server)
       }
     }
     for missing in node.appliedState.directory.introduced.values

@@ -45,9 +45,7 @@ extension Joining {
     report(ProgressLine(progress: "contact: \(connection.address)"))
     let certificate: [UInt8]
     do {
-      certificate = try await PinnedProbe.fetchCertificate(
-        HostPort(connection.host.description, Int(connection.port)),
-        expectedFingerprint: connection.check, timeout: .seconds(5), group: httpGroup)
+      certificate = try await fetchCertificate(connection)
     } catch {
       let transport = TransportError(error, subject: connection.address)
       if transport.kind == .unexpectedKey {
@@ -112,9 +110,14 @@ extension Joining {
     }
   }
 
+  private func fetchCertificate(_ connection: JoinString) async throws -> [UInt8] {
+    try await PinnedProbe.fetchCertificate(
+      HostPort(connection.host.description, Int(connection.port)),
+      expectedFingerprint: connection.check, timeout: .seconds(5), group: httpGroup)
+  }
+
   /// Returns whether this agent itself answers at that address.
   private func isOwn(_ connection: JoinString) -> Bool {
-    let settings = settings
     let hosts =
       [settings.address, settings.listen] + settings.extraAddresses
       + (settings.address.isLoopback ? [] : ThisMachine.addresses().map(\.host))
@@ -147,9 +150,7 @@ extension Joining {
       // A node that is alone may join any other cluster. A join to itself is refused later.
       guard members.count > 1 else { return }
     }
-    let certificate = try? await PinnedProbe.fetchCertificate(
-      HostPort(connection.host.description, Int(connection.port)),
-      expectedFingerprint: connection.check, timeout: .seconds(5), group: httpGroup)
+    let certificate = try? await fetchCertificate(connection)
     let key = certificate.flatMap { try? NodeIdentity.keyDigest(ofCertificate: $0) }
     // If the node that issued the string does not answer, its address decides.
     guard

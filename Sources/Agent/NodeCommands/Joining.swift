@@ -79,12 +79,8 @@ package struct Joining: NodeOperation {
     }
     if let warning = answer.warning { report(ProgressLine(progress: "warning: \(warning)")) }
     if localJoin.dryRun {
-      return report(
-        .init(
-          output:
-            "\(answer.name) would admit this node to cluster \(answer.cluster); "
-            + "nothing was changed."
-        ))
+      let outcome = "\(answer.name) would admit this node to cluster \(answer.cluster)"
+      return report(ProgressLine(output: "\(outcome); nothing was changed."))
     }
     intent.answer = answer
     try intent.save(directory)
@@ -104,11 +100,9 @@ package struct Joining: NodeOperation {
       intent.limit = CommandDeadline(deadline)
       try intent.save(directory)
     }
-    return (
-      intent,
-      try await requestUntilAnswered(
-        intent, connection, dryRun: localJoin.dryRun, until: deadline, report: report)
-    )
+    let answer = try await requestUntilAnswered(
+      intent, connection, dryRun: localJoin.dryRun, until: deadline, report: report)
+    return (intent, answer)
   }
 
   /// Waits if the same join is already in progress: the client that started it may be gone.
@@ -120,9 +114,7 @@ package struct Joining: NodeOperation {
     if try await agent.changed.wait(until: deadline, for: { changes.joinDigest != digest }) {
       return
     }
-    throw APIError(
-      "timed out: the join is still under way; the same command again attaches to it",
-      code: "timed-out", .timedOut)
+    throw APIError.timedOut("the join is still under way; the same command again attaches to it")
   }
 
   private func finish(
@@ -168,10 +160,9 @@ package struct Joining: NodeOperation {
           throw APIError.cancelled
         }
         guard !deadline.hasPassed, !Task.isCancelled, !isStopping else {
-          throw APIError(
-            "timed out: \(reason); whether this node is a member is unknown. If it is, the agent "
-              + "finishes the join by itself; if not, the same command again asks once more",
-            code: "timed-out", .timedOut)
+          throw APIError.timedOut(
+            "\(reason); whether this node is a member is unknown. If it is, the agent "
+              + "finishes the join by itself; if not, the same command again asks once more")
         }
         if !isReported { report(ProgressLine(progress: "no answer yet (\(reason)), asking again")) }
         isReported = true
@@ -220,21 +211,19 @@ package struct Joining: NodeOperation {
     var reported: UInt64?
     while node.appliedState.appliedIndex < answer.index {
       try Task.checkCancellation()
-      let applied = node.appliedState.appliedIndex
+      let applied = node.appliedIndex
       if let departure = agent.reportedDeparture.value { throw APIError.departed(departure) }
       guard !deadline.hasPassed else {
-        throw APIError(
-          "timed out: this node is a member since index \(answer.index), but the log has not "
+        throw APIError.timedOut(
+          "this node is a member since index \(answer.index), but the log has not "
             + "arrived (\(applied) of \(answer.index) events). It goes on by itself, and the same "
-            + "command again waits for it. To see what is wrong: `muster doctor`",
-          code: "timed-out", .timedOut)
+            + "command again waits for it. To see what is wrong: `muster doctor`")
       }
       if reported != applied {
         report(ProgressLine(progress: "receive the log: \(applied) of \(answer.index) events"))
       }
       reported = applied
-      await node.appliedState.applied.wait(
-        above: node.appliedState.appliedIndex, timeout: .seconds(1))
+      await node.applied.wait(above: applied, timeout: .seconds(1))
     }
     report(ProgressLine(progress: "receive the log: \(node.appliedState.appliedIndex) events"))
     report(ProgressLine(progress: "take up role: control plane"))
@@ -269,9 +258,9 @@ package struct Joining: NodeOperation {
       }
       if isReady { return }
       guard !deadline.hasPassed else {
-        throw APIError(
-          "timed out: this node is a member, but has not started its role yet. Repeat the command "
-            + "to wait for that and its hooks", code: "timed-out", .timedOut)
+        throw APIError.timedOut(
+          "this node is a member, but has not started its role yet. Repeat the command "
+            + "to wait for that and its hooks")
       }
       try await Task.sleep(for: .milliseconds(20))
     }

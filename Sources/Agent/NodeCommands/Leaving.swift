@@ -40,9 +40,7 @@ package struct Leaving: NodeOperation {
     }
     var intent =
       try LeaveIntent.load(directory)
-      ?? LeaveIntent(
-        cluster: file.cluster, departed: false,
-        actor: actor)
+      ?? LeaveIntent(cluster: file.cluster, departed: false, actor: actor)
     let name = settings.name
     try directory.requireRoomToArchive()
     switch mode {
@@ -154,7 +152,7 @@ package struct Leaving: NodeOperation {
         "the agent stops. The leave goes on once it runs again; `muster leave --cancel` drops it",
         code: "timed-out", .timedOut)
     case .unknown(let reason):
-      throw APIError("timed out: \(reason). \(next)", code: "timed-out", .timedOut)
+      throw APIError.timedOut("\(reason). \(next)")
     case .notLeader:
       throw APIError("timed out: no leader is known. \(next)", code: "no-leader", .timedOut)
     }
@@ -171,21 +169,16 @@ package struct Leaving: NodeOperation {
           request, timeout: max(deadline.remaining, .seconds(1)))
         // A node without a leader answers before the timeout. Repeating is safe: an id is decided
         // once.
-        let isDecided =
-          switch outcome {
-          case .committed, .refused: true
-          case .unknown, .notLeader: false
-          }
-        if isDecided || deadline.hasPassed || Task.isCancelled { return outcome }
-        try await Task.sleep(for: .milliseconds(500))
+        switch outcome {
+        case .committed, .refused: return outcome
+        case .unknown, .notLeader: if deadline.hasPassed || Task.isCancelled { return outcome }
+        }
       } catch let error as APIError where error.code == "departed" {
         return nil
       } catch let error as Failure where error.exitCode.mayPass {
-        guard !deadline.hasPassed, !Task.isCancelled else {
-          return .unknown(reason: "\(error)")
-        }
-        try await Task.sleep(for: .milliseconds(500))
+        if deadline.hasPassed || Task.isCancelled { return .unknown(reason: "\(error)") }
       }
+      try await Task.sleep(for: .milliseconds(500))
     }
   }
 

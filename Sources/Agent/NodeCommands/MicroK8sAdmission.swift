@@ -46,8 +46,8 @@ package struct MicroK8sAdmission: NodeOperation {
         "not possible to join: a control-plane node of this cluster runs muster; join this "
           + "node as a worker with --worker, or install muster on it and use muster join")
     }
-    let servers = await nodesWithKubernetes(node)
-    if settings.apiserverEndpoint == nil, let other = servers.first {
+    let other = await node.cluster().controlPlane.first(where: \.record.hasKubernetes)?.name
+    if settings.apiserverEndpoint == nil, let other {
       // The kubelet will connect to the address at which its node joined.
       throw MicroK8sRefusal(
         501,
@@ -94,14 +94,6 @@ package struct MicroK8sAdmission: NodeOperation {
       kubeletArguments: arguments.map { String(decoding: $0, as: UTF8.self) }
         ?? MicroK8sJoinReply.kubeletArguments,
       address: address, controlPlane: servers.map(\.host.description).sorted())
-  }
-
-  /// Returns the names of the control-plane nodes with a real API server, where a kubelet can
-  /// register.
-  private func nodesWithKubernetes(_ node: ControlPlane) async -> [String] {
-    await node.driver.withReplica { replica in
-      replica.cluster.controlPlane.filter(\.record.hasKubernetes).map(\.name)
-    }
   }
 
   /// Returns the address from which a request comes.
@@ -196,15 +188,13 @@ package struct MicroK8sAdmission: NodeOperation {
     var taken: Set<Host> = [source]
     if let server = settings.apiserverEndpoint {
       let der = try? await PinnedProbe.fetchCertificate(
-        HostPort(server.host.description, Int(server.port)), expectedFingerprint: nil,
-        timeout: .seconds(2), group: httpGroup)
+        HostPort(server), expectedFingerprint: nil, timeout: .seconds(2), group: httpGroup)
       // Without the certificate the API servers' addresses are unknown, so none is added.
       guard let der else { return [] }
       taken.formUnion(
         CertificateRequest.addresses(inCertificate: der).compactMap { try? Host(parsing: $0) })
     }
-    let members = await node.driver.withReplica { $0.cluster.nodes }
-    for member in members where member.id != holder.id {
+    for member in await node.cluster().nodes where member.id != holder.id {
       taken.formUnion(member.record.endpoints.all.map(\.host))
     }
     return request.addresses.compactMap { try? Host(parsing: $0) }.filter { host in

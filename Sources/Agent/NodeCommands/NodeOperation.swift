@@ -1,4 +1,4 @@
-import AgentAPI
+package import AgentAPI
 import Certificates
 import Logging
 import Membership
@@ -42,6 +42,12 @@ extension APIError {
   static let busyRecovering = APIError(
     "it is starting, or recovers the cluster itself. Look at muster status in a moment",
     code: "starting", .timedOut)
+  package static let noLog = APIError(
+    "this node has not received the cluster's log yet; wait a moment", code: "no-log", .timedOut)
+
+  package static func timedOut(_ reason: String) -> APIError {
+    APIError("timed out: \(reason)", code: "timed-out", .timedOut)
+  }
 }
 
 extension Failure {

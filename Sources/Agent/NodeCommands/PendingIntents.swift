@@ -36,14 +36,10 @@ package struct PendingIntents: NodeOperation {
   private func pendingDetails(_ kind: PendingIntent) -> String? {
     switch kind {
     case .join:
-      guard let intent = (try? JoinIntent.load(directory)) ?? nil, intent.answer == nil else {
-        return nil
-      }
+      guard let intent = try? JoinIntent.load(directory), intent.answer == nil else { return nil }
       return (try? JoinString(parsing: intent.connection)).map { " (to \($0.address))" } ?? ""
     case .leave:
-      guard let intent = (try? LeaveIntent.load(directory)) ?? nil, !intent.departed else {
-        return nil
-      }
+      guard let intent = try? LeaveIntent.load(directory), !intent.departed else { return nil }
       return intent.actor.map { " (asked for by \($0))" } ?? ""
     }
   }
@@ -69,10 +65,8 @@ package struct PendingIntents: NodeOperation {
             return NodeProblem(name: peer.name, recorded: nil, observed: pending)
           }
         }
-        return await group.reduce(into: [NodeProblem]()) {
-          if let trouble = $1 { $0.append(trouble) }
-        }
-        .sorted { $0.name < $1.name }
+        let problems = await group.reduce(into: [NodeProblem?]()) { $0.append($1) }
+        return problems.compactMap(\.self).sorted { $0.name < $1.name }
       }
     }
   }
@@ -110,10 +104,12 @@ package struct PendingIntents: NodeOperation {
           + "accepted it, it still happens: see muster status once the cluster is reachable."))
   }
 
+  /// Returns whether it has a file, and no change is in progress.
   package func isWaiting(_ kind: PendingIntent) -> Bool {
     directory.exists(kind.path(directory)) && changes.current == nil
   }
 
+  /// Removes its file, unless the cluster has decided it.
   package func drop(_ kind: PendingIntent) throws {
     if pendingDetails(kind) != nil { try directory.remove(kind.path(directory)) }
   }
@@ -136,10 +132,7 @@ package struct PendingIntents: NodeOperation {
       logger.info("resuming a join that was interrupted")
       try await Joining(agent).join(repeatedJoin(intent, seconds: secondsLeft), report: logReport)
     case .leave:
-      guard let intent = try LeaveIntent.load(directory), let secondsLeft = intent.limit?.left
-      else {
-        return false
-      }
+      guard let secondsLeft = try LeaveIntent.load(directory)?.limit?.left else { return false }
       logger.info("resuming a leave that was interrupted")
       try await Leaving(agent).leave(
         LocalLeave(local: false, force: true, timeoutSeconds: secondsLeft), actor: settings.name,
@@ -156,6 +149,7 @@ package struct PendingIntents: NodeOperation {
     return join
   }
 
+  /// Carries out the change that the cluster has accepted.
   package func finish(_ kind: PendingIntent) async throws {
     switch kind {
     case .join:
@@ -197,9 +191,7 @@ package struct PendingIntents: NodeOperation {
       case .worker(let worker):
         return try await worker.ask(API.standing).standing == "departed"
       case .controlPlane(let node):
-        guard let ownID = file.nodeID, await node.confirm(within: .seconds(1)) else {
-          return nil
-        }
+        guard let ownID = file.nodeID, await node.confirm(within: .seconds(1)) else { return nil }
         return await node.driver.withReplica { replica in
           guard replica.cluster.isFormed else { return nil }
           if replica.cluster.departure?.node == ownID { return nil }

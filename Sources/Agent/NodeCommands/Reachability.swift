@@ -115,13 +115,11 @@ package struct Reachability: NodeOperation {
       guard !others.isEmpty else {
         return "waiting for a leader: muster doctor says what keeps this node from leading"
       }
-      let client = client
       let reached = await withTaskGroup(of: String?.self) { group in
         for other in others {
           group.addTask {
             let address = other.record.endpoints.cluster
-            return (try? await client.probe(other.record.key, at: address)) == nil
-              ? nil : other.name
+            return (try? await client.probe(other.record.key, at: address)).map { _ in other.name }
           }
         }
         return await group.reduce(into: Set<String>()) { if let name = $1 { $0.insert(name) } }

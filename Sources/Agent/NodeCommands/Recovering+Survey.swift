@@ -92,7 +92,9 @@ extension Recovering {
       return holdings
     }
     let node = try agent.controlPlane("tell what it has")
-    var holdings = Holdings(incarnation: highestIncarnation(node))
+    // The highest incarnation that this node is in, or has agreed to.
+    var holdings = Holdings(
+      incarnation: max(node.memberDirectory.incarnation, file.promisedIncarnation ?? 0))
     holdings.hasLeader = await node.driver.confirm(timeout: .seconds(2))
     (holdings.isStalled, holdings.knownIndex) = await node.driver.withReplica { replica in
       (replica.stalledElection.map { !$0.hasDuplicateAgent } ?? false, replica.highestKnownIndex)
@@ -105,11 +107,6 @@ extension Recovering {
       (holdings.objects, holdings.revision) = (objects.log, objects.revision)
     }
     return holdings
-  }
-
-  /// The highest incarnation that this node is in, or has agreed to.
-  private func highestIncarnation(_ node: ControlPlane) -> UInt64 {
-    max(node.appliedState.directory.incarnation, file.promisedIncarnation ?? 0)
   }
 
   private static func newestEvents(_ log: EventLog) throws -> [Holdings.HeldEvent] {

@@ -76,8 +76,7 @@ package struct Rejoining: NodeOperation {
       report(ProgressLine(progress: "keep the old log and objects in \(directory.archive)"))
       let kept = try await agent.apply(
         .leave(intent, file, settings, notifiesHooks: file.departed == nil))
-      let note = kept.map { "What only this node had is in \($0)" }
-      return (answer, note)
+      return (answer, kept.map { "What only this node had is in \($0)" })
     }
     throw Failure(
       "cannot rejoin, and nothing was changed: no node that \(settings.name) knows has recovered "

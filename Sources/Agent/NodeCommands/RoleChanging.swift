@@ -47,7 +47,7 @@ package struct RoleChanging: NodeOperation {
         .init(
           output: "\(member.name) is \(title) already (since index "
             + "\(member.roleIndex)); nothing was changed."
-            + (pending.flatMap { $0 }.map { "\nIt does not serve yet: \($0)" } ?? "")))
+            + (pending.map { "\nIt does not serve yet: \($0)" } ?? "")))
     }
     if !isArbiter {
       let action = "make \(member.name) \(title)"
@@ -64,10 +64,10 @@ package struct RoleChanging: NodeOperation {
         .digest
       if !member.isControlPlane { try await setArbiter(isArbiter, on: member) }
     }
-    let command = Command.changeRole(change)
     report(ProgressLine(progress: "ask the cluster: \(member.name) \(role.name)"))
     let request = Membership.Request(
-      id: id, command: command, actor: actor, reason: roleChange.reason, origin: file.nodeID)
+      id: id, command: .changeRole(change), actor: actor, reason: roleChange.reason,
+      origin: file.nodeID)
     let index = try await Drain(agent).draining(
       isArbiter ? member : nil, on: node, until: deadline, report
     ) {
@@ -142,8 +142,7 @@ package struct RoleChanging: NodeOperation {
       do {
         return try await roleAnswer(of: member)
       } catch {
-        let isFinal = !error.exitStatus.mayPass
-        guard !isFinal, !deadline.hasPassed else { throw error }
+        guard error.exitStatus.mayPass, !deadline.hasPassed else { throw error }
         try await Task.sleep(for: .milliseconds(200))
       }
     }
@@ -151,7 +150,7 @@ package struct RoleChanging: NodeOperation {
 
   /// Asks a node for its current role, over its cluster port.
   private func roleAnswer(of member: Member) async throws -> RoleAnswer {
-    if member.id == file.nodeID { return try roleAnswer() }
+    if member.id == file.nodeID { return roleAnswer() }
     return try await client.call(API.role, at: NodeAddress(member), timeout: .seconds(3))
   }
 
@@ -217,10 +216,9 @@ package struct RoleChanging: NodeOperation {
       if reported != pending { report(ProgressLine(progress: "take up role: \(pending)")) }
       reported = pending
       guard !deadline.hasPassed else {
-        throw APIError(
-          "timed out: \(member.name) is recorded as a \(role.name) node and does not serve as one "
-            + "yet (\(pending)); it goes on by itself as soon as it can, see muster status",
-          code: "timed-out", .timedOut)
+        throw APIError.timedOut(
+          "\(member.name) is recorded as a \(role.name) node and does not serve as one "
+            + "yet (\(pending)); it goes on by itself as soon as it can, see muster status")
       }
       try await Task.sleep(for: .milliseconds(200))
     }
@@ -233,7 +231,8 @@ package struct RoleChanging: NodeOperation {
     return datastoreRole == nil ? "it has no datastore role yet" : nil
   }
 
-  package func roleAnswer() throws -> RoleAnswer {
+  /// Returns the role in which this node runs, and its addresses as a control-plane node.
+  package func roleAnswer() -> RoleAnswer {
     let endpoints = settings.endpoints(for: .controlPlane)
     guard let datastore = endpoints.datastore, let apiserver = endpoints.apiserver else {
       preconditionFailure("a control-plane node has both")

@@ -35,9 +35,8 @@ package struct Submitting: NodeOperation {
     case .refused(let code, let exitCode, let message):
       throw APIError(message, code: code, exitCode)
     case .unknown(let reason):
-      throw APIError(
-        "timed out: \(reason); whether it happened is unknown, the same command again is safe",
-        code: "timed-out", .timedOut)
+      throw APIError.timedOut(
+        "\(reason); whether it happened is unknown, the same command again is safe")
     case .notLeader:
       throw APIError(
         "timed out: no leader is known; nothing was changed, try again", code: "no-leader",
@@ -105,8 +104,9 @@ package struct Submitting: NodeOperation {
 
   /// Returns notes about credentials that a former node may have copied.
   func credentials(of name: String, isControlPlane: Bool) -> [String] {
-    let authority = (try? KubernetesFiles(directory).authorityPEM()) ?? nil
-    guard isControlPlane, authority?.key != nil else { return [] }
+    guard isControlPlane, (try? KubernetesFiles(directory).authorityPEM())?.key != nil else {
+      return []
+    }
     return [
       """
       \(name) held the key of the Kubernetes CA and the secrets of its bundle, and may have kept \

@@ -41,11 +41,9 @@ package struct Succeeding: NodeOperation {
       guard try proof.isProven(by: { $0 <= applied ? try node.log.chainHash(at: $0) : nil }) else {
         throw APIError.forbidden
       }
-      let isNew = agent.succession.withLock { known in
-        defer { known.successor = (notice, MonotonicClock.now() + SuccessionState.expiry) }
-        return known.successor?.notice.proof != proof
-      }
-      if isNew { logger.warning("\(notice.alert.text)") }
+      let end = MonotonicClock.now() + SuccessionState.expiry
+      let previous = agent.succession.withLock { exchange(&$0.successor, with: (notice, end)) }
+      if previous?.notice.proof != proof { logger.warning("\(notice.alert.text)") }
       return SuccessionAnswer(wantsInvitation: false)
     case .worker(let worker):
       let servers = worker.endpoints.servers

@@ -120,6 +120,7 @@ package final class RunningNode: Sendable {
 
   // MARK: For the host of its roles
 
+  /// Sets who takes the `RoleStep`s of changes. It is not retained.
   package func attach(_ host: any RoleHost) { state.withLock { $0.host = host } }
 
   /// Takes the name and the role from node.json, and new keys from their files.
@@ -150,6 +151,7 @@ package final class RunningNode: Sendable {
   /// The outcome of the first `end`; nil before.
   package var outcome: Result<Void, Failure>? { state.withLock { $0.end } }
 
+  /// Has the agent stop. Only the first outcome counts.
   package func end(_ outcome: Result<Void, Failure>) {
     state.withLock { $0.end = $0.end ?? outcome }
     changed.raise()

@@ -5,6 +5,7 @@ import NIOCore
 import NodeFiles
 import NodeOptions
 package import Proxy
+import Transport
 
 extension Settings {
   package var proxyOptions: ProxyOptions {
@@ -49,4 +50,8 @@ extension Settings {
 
   /// The loopback addresses of every machine.
   static let loopback = ["127.0.0.1", "::1"]
+}
+
+extension HostPort {
+  package init(_ address: Address) { self.init(address.host.description, Int(address.port)) }
 }

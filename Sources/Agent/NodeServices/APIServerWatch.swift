@@ -118,9 +118,8 @@ actor APIServerProbe: ReadinessProbe {
   }
 }
 
-// Delays reports to the log that an API server became ready or unready: a change must last for a
-// while, and longer if there were many changes lately. A value; its caller passes the time.
-/// Decides when a change of an API server's readiness is recorded in the log.
+/// Decides when a change of an API server's readiness is recorded in the log: it must last for a
+/// while, and longer if there were many changes lately. A value; its caller passes the time.
 struct ReadinessDebouncer: Equatable, Sendable {
   /// The shortest time that a change must last, in nanoseconds.
   static let hold: UInt64 = 10_000_000_000

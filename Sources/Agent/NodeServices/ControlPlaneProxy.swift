@@ -63,7 +63,7 @@ struct ControlPlaneProxy: NodeService {
       // The servers from before a recovery are given up, even if no other one is left.
       if !servers.isEmpty || list.incarnation != incarnation {
         incarnation = list.incarnation
-        proxy.setBackends(servers.map { HostPort($0.host.description, Int($0.port)) })
+        proxy.setBackends(servers.map { HostPort($0) })
       }
       await state.endpoints.wait(above: version)
     }

@@ -1,5 +1,3 @@
-// Carries out what `ServiceFailover` decides, for the outages that this node's proxy observes.
-
 import Components
 import Datastore
 import EtcdAPI
@@ -11,7 +9,8 @@ import Platform
 import Proxy
 import Transport
 
-/// Moves pods off API servers that fail.
+/// Moves pods off API servers that fail: carries out what `ServiceFailover` decides, for the
+/// outages that this node's proxy observes.
 struct PodFailover: NodeService {
   let supervisor: Supervisor
   let proxy: TCPProxy

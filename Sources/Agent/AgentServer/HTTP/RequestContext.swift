@@ -65,17 +65,19 @@ extension ChannelPipeline.SynchronousOperations {
 
 /// Creates responses. Errors are JSON with the exit code for the command line.
 enum AgentResponse {
-  static func json(_ value: some Encodable, status: HTTPResponse.Status = .ok) throws -> Response {
-    let bytes = try JSON.encode(value)
-    return Response(
-      status: status, headers: [.contentType: "application/json"],
-      body: .init(byteBuffer: ByteBuffer(bytes: bytes)))
+  static func bytes(_ bytes: some Sequence<UInt8>, type: String, status: HTTPResponse.Status = .ok)
+    -> Response
+  {
+    let body = ResponseBody(byteBuffer: ByteBuffer(bytes: bytes))
+    return Response(status: status, headers: [.contentType: type], body: body)
+  }
+
+  static func json(_ value: some Encodable) throws -> Response {
+    bytes(try JSON.encode(value), type: "application/json")
   }
 
   static func text(_ text: String, status: HTTPResponse.Status = .ok) -> Response {
-    Response(
-      status: status, headers: [.contentType: "text/plain; charset=utf-8"],
-      body: .init(byteBuffer: ByteBuffer(string: text)))
+    bytes(text.utf8, type: "text/plain; charset=utf-8", status: status)
   }
 
   static func error(_ error: any Error) -> Response {
@@ -98,9 +100,6 @@ enum AgentResponse {
       default: .internalServerError
       }
     let body = (try? JSON.encode(described)) ?? []
-    return Response(
-      status: (error as? HTTPError)?.status ?? status,
-      headers: [.contentType: "application/json"],
-      body: .init(byteBuffer: ByteBuffer(bytes: body)))
+    return bytes(body, type: "application/json", status: (error as? HTTPError)?.status ?? status)
   }
 }

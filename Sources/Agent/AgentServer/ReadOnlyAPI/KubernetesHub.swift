@@ -43,8 +43,7 @@ final class KubernetesHub: Sendable {
   func close() {
     let task = state.withLock { state in
       state.isClosed = true
-      defer { state.task = nil }
-      return state.task
+      return exchange(&state.task, with: nil)
     }
     task?.cancel()
     updates.wakeAll()
@@ -152,8 +151,7 @@ final class KubernetesHub: Sendable {
       let task = state.withLock { state -> Task<Void, Never>? in
         state.watchers -= 1
         guard state.watchers == 0 else { return nil }
-        defer { state.task = nil }
-        return state.task
+        return exchange(&state.task, with: nil)
       }
       task?.cancel()
     }

@@ -59,20 +59,15 @@ extension Routes {
         let outcome = await Drain(agent).submitAfterDrain(
           try await allowedRequest(call), on: try agent.controlPlane("decide"),
           timeout: call.query.timeout)
-        return Response(
-          status: .ok, headers: [.contentType: "application/x-protobuf"],
-          body: .init(
-            byteBuffer: ByteBuffer(bytes: Frame.answer(id: 0, outcome: outcome).encoded())))
+        let bytes = Frame.answer(id: 0, outcome: outcome).encoded()
+        return AgentResponse.bytes(bytes, type: "application/x-protobuf")
       },
       // So `muster join --dry-run` gets the same answer from every control-plane node: only the
       // leader decides which nodes count as alive.
       answer(API.forecast) { call in
         let question = try Membership.Request(decoding: try await call.bytes)
-        guard
-          let result = try await agent.controlPlane("decide").driver.withReplica({
-            $0.forecast(question)
-          })
-        else {
+        let node = try agent.controlPlane("decide")
+        guard let result = await node.driver.withReplica({ $0.forecast(question) }) else {
           throw APIError("this node does not lead", code: "no-leader", .timedOut)
         }
         return Forecast(result)
@@ -137,16 +132,16 @@ extension Routes {
   /// state.
   private func waitForHandover(after index: UInt64, of target: String) async throws -> [String] {
     let node = try agent.controlPlane("keep roles")
-    let clock = ContinuousClock()
-    let end = clock.now.advanced(by: .seconds(5))
+    let deadline = Deadline(after: .seconds(5))
     while true {
       let (cluster, leader) = await node.driver.withReplica { ($0.cluster, $0.leader) }
       guard let member = cluster.node(matching: target) else { return [] }
       let handover = VoteHandover(member, cluster, leader: leader)
-      let now = clock.now
-      if cluster.lastIndex >= index, handover.isDone || now >= end { return [handover.sentence] }
+      if cluster.lastIndex >= index, handover.isDone || deadline.hasPassed {
+        return [handover.sentence]
+      }
       await node.appliedState.applied.wait(
-        above: cluster.lastIndex, timeout: min(now.duration(to: end), .milliseconds(200)))
+        above: cluster.lastIndex, timeout: min(deadline.remaining, .milliseconds(200)))
     }
   }
 }

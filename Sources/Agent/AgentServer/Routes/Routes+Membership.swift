@@ -33,7 +33,7 @@ extension Routes {
       answer(API.succession) {
         try Succeeding(agent).handleSuccession(await $0.body, from: $0.key)
       },
-      answer(API.role) { _ in try RoleChanging(agent).roleAnswer() },
+      answer(API.role) { _ in RoleChanging(agent).roleAnswer() },
       answer(API.reach) { call in
         try call.check(.anyKey)
         return await Reachability(agent).reach(try await call.body.targets)

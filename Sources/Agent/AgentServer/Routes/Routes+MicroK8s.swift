@@ -60,10 +60,11 @@ extension Routes {
     _ body: @escaping @Sendable ([UInt8], _ source: any Channel) async throws -> Document
   ) -> ServedRoute {
     serve(route) { call in
-      do { return Self.answer(try await body(call.bytes, call.context.channel), status: .ok) } catch
-      {
+      do {
+        return AgentResponse.text(try await body(call.bytes, call.context.channel).line)
+      } catch {
         let refusal = Self.refusal(error)
-        return Self.answer(refusal.document, status: .init(code: refusal.code))
+        return AgentResponse.text(refusal.document.line, status: .init(code: refusal.code))
       }
     }
   }
@@ -82,9 +83,4 @@ extension Routes {
     }
   }
 
-  private static func answer(_ document: Document, status: HTTPResponse.Status) -> Response {
-    Response(
-      status: status, headers: [.contentType: "text/plain; charset=utf-8"],
-      body: .init(byteBuffer: ByteBuffer(string: document.line)))
-  }
 }

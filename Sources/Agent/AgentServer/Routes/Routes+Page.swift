@@ -9,6 +9,7 @@ import Hooks
 import Hummingbird
 import Membership
 import NIOCore
+import NodeCommands
 import NodeFiles
 import NodeOptions
 import NodeRuntime
@@ -51,9 +52,7 @@ extension Routes {
     let node = try agent.controlPlane("show history")
     let applied = node.appliedState.appliedIndex
     guard applied > 0 else {
-      throw APIError(
-        "this node has not received the cluster's log yet; wait a moment", code: "no-log",
-        .timedOut)
+      throw APIError.noLog
     }
     let name = "\(agent.settings.name) (\(agent.settings.clusterAddress))"
     // Reading much of the log must not block the event loop.

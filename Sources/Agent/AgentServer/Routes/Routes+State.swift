@@ -140,9 +140,7 @@ extension Routes {
       let deadline = Deadline(after: .seconds(min(seconds, 86400)))
       while await !node.driver.confirm(timeout: .milliseconds(500)) {
         guard !deadline.hasPassed, !node.appliedState.isClosed else {
-          throw APIError(
-            "timed out: \(agent.unreadiness ?? "no leader confirmed its state in time")",
-            code: "timed-out", .timedOut)
+          throw APIError.timedOut(agent.unreadiness ?? "no leader confirmed its state in time")
         }
       }
     }
@@ -180,14 +178,12 @@ extension Routes {
     let patience: Duration = consistent ? query.timeout : .milliseconds(250)
     let view = await ClusterView.current(on: node, timeout: patience)
     guard !consistent || view.basis == .confirmed else {
-      throw APIError(
-        "timed out: no leader confirmed that this is the latest state; without --consistent this "
-          + "node answers with its own view", code: "timed-out", .timedOut)
+      throw APIError.timedOut(
+        "no leader confirmed that this is the latest state; without --consistent this "
+          + "node answers with its own view")
     }
     guard view.state.isFormed else {
-      throw APIError(
-        "this node has not received the cluster's log yet; wait a moment", code: "no-log",
-        .timedOut)
+      throw APIError.noLog
     }
     return view
   }

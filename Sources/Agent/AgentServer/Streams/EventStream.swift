@@ -69,10 +69,10 @@ struct EventStream: Sendable {
     let applied = node.appliedState.appliedIndex
     var reader = EventReader()
     let text = EventText(isJSON: isJSON)
-    if let header = text.header { try await write(header, to: &writer) }
+    if let header = text.header { try await writer.write(ByteBuffer(string: header)) }
     for chunk in try lines(filter, through: applied, &reader).chunks(of: 256) {
       guard (try? await checkPermission()) != nil else { return }
-      try await write(chunk.map { text.line($0) }.joined(), to: &writer)
+      try await writer.write(ByteBuffer(string: chunk.map { text.line($0) }.joined()))
     }
     guard follows else { return }
     var next = applied + 1
@@ -83,7 +83,8 @@ struct EventStream: Sendable {
       var more = filter
       more.from = max(filter.from, next)
       let lines = try lines(more, through: now, &reader, isFollowing: true)
-      if !lines.isEmpty { try await write(lines.map { text.line($0) }.joined(), to: &writer) }
+      let body = lines.map { text.line($0) }.joined()
+      if !lines.isEmpty { try await writer.write(ByteBuffer(string: body)) }
       next = now + 1
     }
   }
@@ -101,9 +102,6 @@ struct EventStream: Sendable {
     return lines
   }
 
-  private func write(_ text: String, to writer: inout any ResponseBodyWriter) async throws {
-    try await writer.write(ByteBuffer(string: text))
-  }
 }
 
 extension Array {

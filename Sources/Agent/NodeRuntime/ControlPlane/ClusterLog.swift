@@ -74,12 +74,10 @@ package struct NodeObservation: Sendable {
   }
 
   func observed(in cluster: Cluster) -> ObservedKubernetes {
-    let ready = proxy.map { Set($0.backends.filter(\.isReady).map(\.address)) }
-    let servers = ready.map { ready in
-      cluster.apiServers.filter { member in
-        member.record.endpoints.apiserver.map {
-          ready.contains(HostPort($0.host.description, Int($0.port)))
-        } ?? false
+    let servers = proxy.map { proxy in
+      let ready = Set(proxy.backends.filter(\.isReady).map(\.address))
+      return cluster.apiServers.filter { member in
+        member.record.endpoints.apiserver.map { ready.contains(HostPort($0)) } ?? false
       }
     }
     return ObservedKubernetes(

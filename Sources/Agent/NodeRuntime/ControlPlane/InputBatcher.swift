@@ -26,8 +26,7 @@ struct InputBatcher {
   /// more than one.
   mutating func take(_ inputs: [ReplicaInput], at now: UInt64) -> [ReplicaInput] {
     guard writing > 0, now < since + Self.maxDelay else {
-      defer { requests = [] }
-      return requests + inputs
+      return exchange(&requests, with: []) + inputs
     }
     requests += inputs.filter(\.isRequest)
     return inputs.filter { !$0.isRequest }

@@ -37,8 +37,7 @@ final class ReplicaInbox: Sendable {
   func take() -> [ReplicaInput] {
     state.withLock { state in
       state.scheduled = false
-      defer { state.inputs = [] }
-      return state.inputs
+      return exchange(&state.inputs, with: [])
     }
   }
 }

@@ -30,16 +30,16 @@ package final class WorkerNode: HookEndpointsSource {
   /// Grows with each list that the worker accepts.
   package let listChanges = VersionSignal()
   private let tasks = OwnedTasks()
-  private let lastContact = Mutex<UInt64?>(nil)
+  private let lastContact = Shared<UInt64?>(nil)
   private let began = MonotonicClock.now()
   private let arguments: ProxyArguments
   /// The host that the long poll in progress waits for, and the signal that ends the poll.
-  private let polledHost = Mutex<String?>(nil)
+  private let polledHost = Shared<String?>(nil)
   private let pollEnds = VersionSignal()
   /// Whether the latest list could not be saved.
-  private let isUnsaved = Mutex(false)
+  private let isUnsaved = Shared(false)
   /// The servers last written to provider.yaml.
-  private let written = Mutex<[Address]>([])
+  private let written = Shared<[Address]>([])
 
   /// Whether provider.yaml belongs to the operator, who then chooses the API servers.
   package var isPinned: Bool { arguments.refreshInterval == 0 }
@@ -70,18 +70,16 @@ package final class WorkerNode: HookEndpointsSource {
         \(counted(state.seeds.count, "control-plane node"))
         """)
     }
-    let noticeHandler = Mutex<(@Sendable (ProxyNotice) -> Void)?>(nil)
+    let noticeHandler = Shared<(@Sendable (ProxyNotice) -> Void)?>(nil)
     let proxy = ProxyFactory.make(
       context.group, logger: context.logger, options: context.settings.proxyOptions,
       credentials: try ClientCredentials(context.identity),
       renewCredentials: { directory.readinessCredentials() },
-      onNotice: { notice in noticeHandler.withLock { $0 }?(notice) })
+      onNotice: { notice in noticeHandler.value?(notice) })
     let worker = WorkerNode(
       context: context, client: client, proxy: proxy, notify: notify, state: state,
       arguments: try ProxyArguments.load(directory))
-    noticeHandler.withLock { noticeHandler in
-      noticeHandler = { [weak worker] in worker?.noticed($0) }
-    }
+    noticeHandler.replace(by: { [weak worker] in worker?.noticed($0) })
     do {
       try await worker.listen()
       worker.begin()
@@ -133,15 +131,14 @@ package final class WorkerNode: HookEndpointsSource {
   }
 
   var unreadiness: String? {
-    let contact = lastContact.withLock { $0 }
-    guard let contact else { return "no control-plane node has answered yet" }
+    guard let contact = lastContact.value else { return "no control-plane node has answered yet" }
     let silence = (MonotonicClock.now() - contact) / 1_000_000_000
     return silence > 90 ? "no control-plane node has answered for \(silence) s" : nil
   }
 
   /// The time since a control-plane node last answered.
   package var timeWithoutContact: Duration {
-    let last = lastContact.withLock { $0 } ?? began
+    let last = lastContact.value ?? began
     return .nanoseconds(Int64(clamping: MonotonicClock.now() - last))
   }
 
@@ -163,7 +160,7 @@ package final class WorkerNode: HookEndpointsSource {
       let start = MonotonicClock.now()
       do {
         let answer = try await longPoll(wait)
-        lastContact.withLock { $0 = MonotonicClock.now() }
+        lastContact.replace(by: MonotonicClock.now())
         let isNewer = accept(answer)
         failures = 0
         if endpoints.servers.contains(where: isItself) {
@@ -209,10 +206,10 @@ package final class WorkerNode: HookEndpointsSource {
   /// Polls for a newer list. The poll is cancelled if the polled machine becomes unhealthy.
   private func longPoll(_ wait: Int64) async throws -> EndpointsAnswer {
     let route = API.endpoints.query("after=\(endpoints.index)&wait=\(wait)")
-    defer { polledHost.withLock { $0 = nil } }
+    defer { polledHost.replace(by: nil) }
     return try await pollEnds.interrupting {
       try await self.ask(route, as: EndpointsAnswer.self, timeout: .seconds(wait + 5)) { host in
-        self.polledHost.withLock { $0 = host }
+        self.polledHost.replace(by: host)
       }
     }
   }
@@ -228,7 +225,7 @@ package final class WorkerNode: HookEndpointsSource {
     default: return
     }
     let isUnwatched = endpoints.servers.contains { $0.unwatched == server.description }
-    if isUnwatched || isDown && polledHost.withLock({ $0 }) == server.host { pollEnds.raise() }
+    if isUnwatched || isDown && polledHost.value == server.host { pollEnds.raise() }
   }
 
   /// Accepts a list and saves it.
@@ -236,7 +233,7 @@ package final class WorkerNode: HookEndpointsSource {
   private func accept(_ answer: EndpointsAnswer) -> Bool {
     guard let newState = state.withLock({ $0.updated(with: answer) }) else {
       // Restores the list in case somebody edited provider.yaml.
-      save(listOnly: !isUnsaved.withLock { $0 })
+      save(listOnly: !isUnsaved.value)
       return false
     }
     state.withLock { $0 = newState }
@@ -258,8 +255,8 @@ package final class WorkerNode: HookEndpointsSource {
     let unhealthy = Set(proxy.backends.filter { $0.failureReason != nil }.map(\.address))
     return endpoints.servers.compactMap { server in
       if let address = server.apiserver { return Address(address) }
-      return server.unwatched.flatMap { Address($0) }.flatMap { address in
-        unhealthy.contains(HostPort(address.host.description, Int(address.port))) ? nil : address
+      return server.unwatched.flatMap { Address($0) }.flatMap {
+        unhealthy.contains(HostPort($0)) ? nil : $0
       }
     }
   }
@@ -269,9 +266,8 @@ package final class WorkerNode: HookEndpointsSource {
     do {
       if !listOnly { try state.withLock { $0 }.save(context.directory) }
       let servers = usableServers
-      let isSame = written.withLock { $0 == servers }
       if !isPinned, !servers.isEmpty,
-        try ProviderStore(context.directory).write(servers), listOnly, isSame
+        try ProviderStore(context.directory).write(servers), listOnly, written.value == servers
       {
         context.logger.warning(
           """
@@ -280,14 +276,12 @@ package final class WorkerNode: HookEndpointsSource {
           """)
       }
       if hasLostAllServers { try ProviderStore(context.directory).removeServers() }
-      written.withLock { $0 = servers }
-      isUnsaved.withLock { $0 = false }
+      written.replace(by: servers)
+      isUnsaved.replace(by: false)
     } catch {
-      let isFirst = isUnsaved.withLock { isUnsaved in
-        defer { isUnsaved = true }
-        return !isUnsaved
+      if !isUnsaved.replace(by: true) {
+        context.logger.warning("\(error); the proxy uses the new servers anyway")
       }
-      if isFirst { context.logger.warning("\(error); the proxy uses the new servers anyway") }
     }
   }
 
@@ -296,7 +290,7 @@ package final class WorkerNode: HookEndpointsSource {
 
   private func use(_ addresses: [Address]) {
     guard !addresses.isEmpty || hasLostAllServers else { return }
-    proxy.setBackends(addresses.map { HostPort($0.host.description, Int($0.port)) })
+    proxy.setBackends(addresses.map { HostPort($0) })
   }
 
   /// Uses the servers of the operator's provider.yaml and follows its changes.
