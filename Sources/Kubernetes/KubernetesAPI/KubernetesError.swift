@@ -57,18 +57,13 @@ package struct KubernetesError: Error {
 
   /// The options contradict each other.
   static func invalid(_ field: String, _ message: String, _ reason: String) -> KubernetesError {
-    KubernetesError(
+    let cause = Document.object([
+      ("reason", .text(reason)), ("message", .text(message)), ("field", .text(field)),
+    ])
+    return KubernetesError(
       422, "Invalid", "ListOptions.meta.k8s.io \"\" is invalid: \(field): \(message)",
       details: [
-        ("group", .text("meta.k8s.io")), ("kind", .text("ListOptions")),
-        (
-          "causes",
-          .list([
-            .object([
-              ("reason", .text(reason)), ("message", .text(message)), ("field", .text(field)),
-            ])
-          ])
-        ),
+        ("group", .text("meta.k8s.io")), ("kind", .text("ListOptions")), ("causes", .list([cause])),
       ])
   }
 
@@ -108,17 +103,13 @@ package struct KubernetesError: Error {
 
   /// The client has a version from another server that this node has not reached yet.
   package static func tooLarge(_ version: UInt64, current: UInt64) -> KubernetesError {
-    let cause = "Too large resource version"
+    let text = "Too large resource version"
+    let cause = Document.object([
+      ("reason", .text("ResourceVersionTooLarge")), ("message", .text(text)),
+    ])
     return KubernetesError(
-      504, "Timeout", "Timeout: \(cause): \(version), current: \(current)",
-      details: [
-        (
-          "causes",
-          .list([
-            .object([("reason", .text("ResourceVersionTooLarge")), ("message", .text(cause))])
-          ])
-        )
-      ], retryAfter: 1)
+      504, "Timeout", "Timeout: \(text): \(version), current: \(current)",
+      details: [("causes", .list([cause]))], retryAfter: 1)
   }
 
   package static func unavailable(_ message: String) -> KubernetesError {

@@ -40,12 +40,7 @@ package enum KubernetesKind: String, CaseIterable, Sendable {
     }
   }
 
-  var singular: String {
-    switch self {
-    case .endpoints: "endpoints"
-    default: kind.lowercased()
-    }
-  }
+  var singular: String { kind.lowercased() }
 
   var shortNames: [String] {
     switch self {
@@ -62,19 +57,13 @@ package enum KubernetesKind: String, CaseIterable, Sendable {
 
   var isNamespaced: Bool { self != .nodes && self != .namespaces }
 
-  /// Whether the kind is in discovery.
-  var isServed: Bool {
-    switch self {
-    case .nodes, .namespaces, .services, .endpoints, .endpointSlices: true
-    case .pods, .events, .leases: false
-    }
-  }
-
   /// The name with its group, as in messages: `endpointslices.discovery.k8s.io`.
   var qualified: String { group.isEmpty ? rawValue : rawValue + "." + group }
 
   /// The kinds that are in discovery.
-  static var served: [KubernetesKind] { allCases.filter(\.isServed) }
+  static let served: [KubernetesKind] = [
+    .nodes, .namespaces, .services, .endpoints, .endpointSlices,
+  ]
 
   static let verbs = ["get", "list", "watch"]
 }
@@ -101,7 +90,7 @@ package enum KubernetesDiscovery {
   package static var groups: Document {
     .object([
       ("kind", .text("APIGroupList")), ("apiVersion", .text("v1")),
-      ("groups", .list(namedGroups.map { .object(group($0)) })),
+      ("groups", .objects(namedGroups) { group($0) }),
     ])
   }
 
@@ -125,38 +114,24 @@ package enum KubernetesDiscovery {
   /// 1.26 on.
   /// - Parameter version: `v2` or `v2beta1`.
   package static func aggregated(core: Bool, version: String) -> Document {
-    let groups = core ? [""] : namedGroups
+    let items = Document.objects(core ? [""] : namedGroups) { group in
+      let kinds = KubernetesKind.served.filter { $0.group == group }
+      let v1 = Document.object([
+        ("version", .text("v1")), ("resources", .list(kinds.map(aggregatedResource))),
+        ("freshness", .text("Current")),
+      ])
+      let name: [(String, Document)] = group.isEmpty ? [] : [("name", .text(group))]
+      return [("metadata", .object(name)), ("versions", .list([v1]))]
+    }
     return .object([
       ("kind", .text("APIGroupDiscoveryList")),
       ("apiVersion", .text("apidiscovery.k8s.io/" + version)), ("metadata", .object([])),
-      (
-        "items",
-        .list(
-          groups.map { group in
-            let kinds = KubernetesKind.served.filter { $0.group == group }
-            return .object([
-              ("metadata", .object(group.isEmpty ? [] : [("name", .text(group))])),
-              (
-                "versions",
-                .list([
-                  .object([
-                    ("version", .text("v1")), ("resources", .list(kinds.map(aggregatedResource))),
-                    ("freshness", .text("Current")),
-                  ])
-                ])
-              ),
-            ])
-          })
-      ),
+      ("items", items),
     ])
   }
 
   private static var namedGroups: [String] {
-    var names: [String] = []
-    for kind in KubernetesKind.served where !kind.group.isEmpty && !names.contains(kind.group) {
-      names.append(kind.group)
-    }
-    return names
+    KubernetesKind.served.map(\.group).filter { !$0.isEmpty }.withoutRepeats
   }
 
   private static func group(_ name: String) -> [(String, Document)] {

@@ -158,72 +158,48 @@ package struct KubernetesObject: Sendable {
         ("status", .object([("phase", .text("Active"))])),
       ]
     case .service(let port): Self.service(port)
-    case .endpoints(let servers): [("subsets", .list(Self.subsets(servers)))]
+    case .endpoints(let servers): [("subsets", Self.subsets(servers))]
     case .slice(let servers): Self.slice(servers)
     }
   }
 
   /// A headless service: muster has no service network.
   private static func service(_ port: UInt16) -> [(String, Document)] {
-    [
-      (
-        "spec",
-        .object([
-          (
-            "ports",
-            .list([
-              .object([
-                ("name", .text("https")), ("protocol", .text("TCP")), ("port", .number(443)),
-                ("targetPort", .number(port)),
-              ])
-            ])
-          ), ("clusterIP", .text("None")), ("clusterIPs", .texts(["None"])),
-          ("type", .text("ClusterIP")), ("sessionAffinity", .text("None")),
-        ])
-      ), ("status", .object([("loadBalancer", .object([]))])),
-    ]
+    let https = Document.object([
+      ("name", .text("https")), ("protocol", .text("TCP")), ("port", .number(443)),
+      ("targetPort", .number(port)),
+    ])
+    let spec = Document.object([
+      ("ports", .list([https])), ("clusterIP", .text("None")), ("clusterIPs", .texts(["None"])),
+      ("type", .text("ClusterIP")), ("sessionAffinity", .text("None")),
+    ])
+    return [("spec", spec), ("status", .object([("loadBalancer", .object([]))]))]
   }
 
   /// The subsets of an Endpoints object. It can have IP addresses only, no host names.
-  private static func subsets(_ servers: [ControlPlaneServer]) -> [Document] {
-    var ports: [UInt16] = []
-    for server in servers where !ports.contains(server.address.port) {
-      ports.append(server.address.port)
-    }
-    return ports.map { port in
-      .object([
-        (
-          "addresses",
-          .list(
-            servers.filter { $0.address.port == port }.map {
-              .object([
-                ("ip", .text($0.address.host.description)), ("nodeName", .text($0.node)),
-              ])
-            })
-        ), ("ports", .list([Self.port(port)])),
-      ])
+  private static func subsets(_ servers: [ControlPlaneServer]) -> Document {
+    .objects(servers.map(\.address.port).withoutRepeats) { port in
+      let addresses = Document.objects(servers.filter { $0.address.port == port }) {
+        [("ip", .text($0.address.host.description)), ("nodeName", .text($0.node))]
+      }
+      return [("addresses", addresses), ("ports", .list([Self.port(port)]))]
     }
   }
 
   private static func slice(_ servers: [ControlPlaneServer]) -> [(String, Document)] {
-    [
+    let conditions = Document.object([
+      ("ready", .bool(true)), ("serving", .bool(true)), ("terminating", .bool(false)),
+    ])
+    let endpoints = Document.objects(servers) {
+      [
+        ("addresses", .texts([$0.address.host.description])), ("conditions", conditions),
+        ("nodeName", .text($0.node)), ("zone", .text($0.zone)),
+      ]
+    }
+    return [
       ("addressType", .text(servers.first?.address.host.family ?? "IPv4")),
-      (
-        "endpoints",
-        .list(
-          servers.map {
-            .object([
-              ("addresses", .texts([$0.address.host.description])),
-              (
-                "conditions",
-                .object([
-                  ("ready", .bool(true)), ("serving", .bool(true)),
-                  ("terminating", .bool(false)),
-                ])
-              ), ("nodeName", .text($0.node)), ("zone", .text($0.zone)),
-            ])
-          })
-      ), ("ports", .list(servers.first.map { [port($0.address.port)] } ?? [])),
+      ("endpoints", endpoints),
+      ("ports", .list(servers.first.map { [port($0.address.port)] } ?? [])),
     ]
   }
 
@@ -240,7 +216,7 @@ package struct KubernetesObject: Sendable {
       "machineID", "systemUUID", "bootID", "kernelVersion", "osImage", "containerRuntimeVersion",
     ].map { ($0, Document.text("")) }
     return .object([
-      ("conditions", .list([readyCondition(node)])), ("addresses", .list(addresses(node))),
+      ("conditions", .list([readyCondition(node)])), ("addresses", addresses(node)),
       (
         "daemonEndpoints", .object([("kubeletEndpoint", .object([("Port", .number(0))]))])
       ),
@@ -256,16 +232,11 @@ package struct KubernetesObject: Sendable {
     ])
   }
 
-  private func addresses(_ node: NodeDetails) -> [Document] {
-    var hosts: [Host] = []
-    for address in [node.record.endpoints.cluster] + node.record.endpoints.extra
-    where !hosts.contains(address.host) {
-      hosts.append(address.host)
-    }
+  private func addresses(_ node: NodeDetails) -> Document {
+    let endpoints = node.record.endpoints
+    let hosts = ([endpoints.cluster] + endpoints.extra).map(\.host).withoutRepeats
     let own = hosts.map { ($0.family == "FQDN" ? "InternalDNS" : "InternalIP", $0.description) }
-    return (own + [("Hostname", name)]).map { type, address in
-      .object([("type", .text(type)), ("address", .text(address))])
-    }
+    return .objects(own + [("Hostname", name)]) { [("type", .text($0)), ("address", .text($1))] }
   }
 
   /// The Ready condition. It says only what muster knows, since no kubelet reports here.
@@ -322,5 +293,13 @@ extension Host {
     case .ipv6: "IPv6"
     case .name: "FQDN"
     }
+  }
+}
+
+extension Array where Element: Hashable {
+  /// The first occurrence of each element, in order.
+  var withoutRepeats: [Element] {
+    var seen: Set<Element> = []
+    return filter { seen.insert($0).inserted }
   }
 }

@@ -49,9 +49,8 @@ package enum KubernetesPath: Equatable {
     var rest = Array(words.dropFirst())
     if rest.isEmpty { return .resources(group: group) }
     var namespace: String?
-    if group.isEmpty, rest.count <= 2, rest[0] == "namespaces" {
-      // The path leads to the namespaces themselves.
-    } else if rest[0] == "namespaces", rest.count >= 3 {
+    // A shorter path leads to the namespaces themselves.
+    if rest[0] == "namespaces", rest.count >= 3 {
       namespace = rest[1]
       rest.removeFirst(2)
     }
@@ -217,14 +216,12 @@ package struct KubernetesOptions: Equatable {
     if continueToken != nil, version != nil, version != 0 {
       throw .badRequest("specifying resource version is not allowed when using continue")
     }
-    func forbidden(_ reason: String) -> KubernetesError {
-      .invalid("resourceVersionMatch", "Forbidden: \(reason)", "FieldValueForbidden")
+    func forbidden(_ reason: String, field: String = "resourceVersionMatch") -> KubernetesError {
+      .invalid(field, "Forbidden: \(reason)", "FieldValueForbidden")
     }
     guard isWatch else {
       if given.contains("sendInitialEvents") {
-        throw .invalid(
-          "sendInitialEvents", "Forbidden: sendInitialEvents is forbidden for list",
-          "FieldValueForbidden")
+        throw forbidden("sendInitialEvents is forbidden for list", field: "sendInitialEvents")
       }
       guard match != nil else { return }
       if continueToken != nil {
@@ -245,9 +242,8 @@ package struct KubernetesOptions: Equatable {
           "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan")
       }
       if sendsInitialEvents, !allowsBookmarks {
-        throw .invalid(
-          "allowWatchBookmarks", "Forbidden: sendInitialEvents requires allowWatchBookmarks",
-          "FieldValueForbidden")
+        throw forbidden(
+          "sendInitialEvents requires allowWatchBookmarks", field: "allowWatchBookmarks")
       }
     } else if match != nil {
       throw forbidden(

@@ -51,11 +51,9 @@ struct LabelRequirement: Equatable, Sendable {
     var reader = SelectorReader(text)
     var requirements: [LabelRequirement] = []
     guard !reader.isAtEnd else { return [] }
-    while true {
-      requirements.append(try reader.requirement())
-      if reader.isAtEnd { return requirements }
-      guard reader.consume(",") else { throw reader.parseError("a comma is expected") }
-    }
+    repeat { requirements.append(try reader.requirement()) } while reader.consume(",")
+    guard reader.isAtEnd else { throw reader.parseError("a comma is expected") }
+    return requirements
   }
 }
 
@@ -111,14 +109,14 @@ package struct FieldRequirement: Equatable, Sendable {
       default: continue
       }
       guard let value = unescaped(scalars[(i + length)...]) else { return nil }
-      return FieldRequirement(
-        field: text(scalars[..<i]), value: value, isEqual: scalar == "=")
+      let field = String(String.UnicodeScalarView(scalars[..<i]))
+      return FieldRequirement(field: field, value: value, isEqual: scalar == "=")
     }
     return nil
   }
 
   private static func unescaped(_ scalars: ArraySlice<Unicode.Scalar>) -> String? {
-    var unescaped: [Unicode.Scalar] = []
+    var unescaped = String.UnicodeScalarView()
     var rest = scalars
     while let scalar = rest.popFirst() {
       switch scalar {
@@ -129,13 +127,7 @@ package struct FieldRequirement: Equatable, Sendable {
       default: unescaped.append(scalar)
       }
     }
-    return text(unescaped[...])
-  }
-
-  private static func text(_ scalars: ArraySlice<Unicode.Scalar>) -> String {
-    var text = ""
-    text.unicodeScalars.append(contentsOf: scalars)
-    return text
+    return String(unescaped)
   }
 }
 
@@ -199,33 +191,28 @@ private struct SelectorReader {
     return String(decoding: bytes[start..<position], as: UTF8.self)
   }
 
-  private mutating func key() throws(KubernetesError) -> String {
+  /// Reads a word and converts it. If that fails, the error names the word's beginning.
+  private mutating func word<Value>(
+    orFail reason: String, _ convert: (String) -> Value?
+  ) throws(KubernetesError) -> Value {
     let before = position
-    let word = word()
-    guard LabelSyntax.isKey(word) else {
-      position = before
-      throw parseError("a label's name is expected")
-    }
-    return word
+    if let value = convert(word()) { return value }
+    position = before
+    throw parseError(reason)
+  }
+
+  private mutating func key() throws(KubernetesError) -> String {
+    try word(orFail: "a label's name is expected") { LabelSyntax.isKey($0) ? $0 : nil }
   }
 
   private mutating func value() throws(KubernetesError) -> String {
-    let before = position
-    let word = word()
-    guard LabelSyntax.isValue(word) else {
-      position = before
-      throw parseError("a label's value has at most 63 letters, digits, '-', '_' and '.'")
+    try word(orFail: "a label's value has at most 63 letters, digits, '-', '_' and '.'") {
+      LabelSyntax.isValue($0) ? $0 : nil
     }
-    return word
   }
 
   private mutating func number() throws(KubernetesError) -> Int64 {
-    let before = position
-    guard let number = Int64(word()) else {
-      position = before
-      throw parseError("a whole number is expected")
-    }
-    return number
+    try word(orFail: "a whole number is expected") { Int64($0) }
   }
 
   private mutating func values() throws(KubernetesError) -> Set<String> {

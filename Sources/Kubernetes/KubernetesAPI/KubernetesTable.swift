@@ -30,13 +30,6 @@ package struct KubernetesTable {
     case none = "None"
   }
 
-  private struct Column {
-    var name: String
-    var priority = 0
-    var type = "string"
-    var format = ""
-  }
-
   /// Returns the table as JSON.
   /// - Parameters:
   ///   - metadata: the metadata of the list.
@@ -47,16 +40,15 @@ package struct KubernetesTable {
     .object([
       ("kind", .text("Table")), ("apiVersion", .text("meta.k8s.io/" + version)),
       ("metadata", metadata),
-      ("columnDefinitions", hasColumns ? .list(columns.map(definition)) : .null),
+      ("columnDefinitions", hasColumns ? .list(columns) : .null),
       ("rows", .list(objects.map(row))),
     ])
   }
 
-  private func definition(_ column: Column) -> Document {
+  private func column(_ name: String, format: String = "", priority: Int = 0) -> Document {
     .object([
-      ("name", .text(column.name)), ("type", .text(column.type)),
-      ("format", .text(column.format)), ("description", .text("")),
-      ("priority", .number(column.priority)),
+      ("name", .text(name)), ("type", .text("string")), ("format", .text(format)),
+      ("description", .text("")), ("priority", .number(priority)),
     ])
   }
 
@@ -79,28 +71,24 @@ package struct KubernetesTable {
     ])
   }
 
-  private var columns: [Column] {
-    let name = Column(name: "Name", format: "name")
-    let age = Column(name: "Age")
-    let middle: [Column] =
+  private var columns: [Document] {
+    let names: [String] =
       switch kind {
-      case .nodes: [Column(name: "Status"), Column(name: "Roles")]
-      case .namespaces: [Column(name: "Status")]
-      case .services:
-        ["Type", "Cluster-IP", "External-IP", "Port(s)"].map { Column(name: $0) }
-      case .endpoints: [Column(name: "Endpoints")]
-      case .endpointSlices: ["AddressType", "Ports", "Endpoints"].map { Column(name: $0) }
-      case .pods: ["Ready", "Status", "Restarts"].map { Column(name: $0) }
-      case .events: ["Type", "Reason", "Object", "Message"].map { Column(name: $0) }
-      case .leases: [Column(name: "Holder")]
+      case .nodes: ["Status", "Roles", "Age", "Version"]
+      case .namespaces: ["Status", "Age"]
+      case .services: ["Type", "Cluster-IP", "External-IP", "Port(s)", "Age"]
+      case .endpoints: ["Endpoints", "Age"]
+      case .endpointSlices: ["AddressType", "Ports", "Endpoints", "Age"]
+      case .pods: ["Ready", "Status", "Restarts", "Age"]
+      case .events: ["Type", "Reason", "Object", "Message", "Age"]
+      case .leases: ["Holder", "Age"]
       }
-    let last =
+    let wide =
       kind == .nodes
-      ? [Column(name: "Version")]
-        + ["Internal-IP", "External-IP", "Datastore", "Failure-Domain"].map {
-          Column(name: $0, priority: 1)
-        } : kind == .services ? [Column(name: "Selector", priority: 1)] : []
-    return [name] + middle + [age] + last
+      ? ["Internal-IP", "External-IP", "Datastore", "Failure-Domain"]
+      : kind == .services ? ["Selector"] : []
+    return [column("Name", format: "name")] + names.map { column($0) }
+      + wide.map { column($0, priority: 1) }
   }
 
   private func cells(_ object: KubernetesObject) -> [String] {

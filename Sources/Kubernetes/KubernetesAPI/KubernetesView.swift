@@ -150,20 +150,11 @@ package struct KubernetesView: Sendable {
         .endpoints(servers.filter { $0.address.host.family != "FQDN" })),
     ]
     // All servers of a slice have the same address family and port.
-    var slices: [(key: String, servers: [KubernetesObject.ControlPlaneServer])] = []
-    for server in servers {
-      let key = "\(server.address.host.family.lowercased())-\(server.address.port)"
-      if let i = slices.firstIndex(where: { $0.key == key }) {
-        slices[i].servers.append(server)
-      } else {
-        slices.append((key, [server]))
-      }
-    }
-    for (number, slice) in slices.enumerated() {
-      objects.append(
-        object(
-          .endpointSlices, number == 0 ? "kubernetes" : "kubernetes-" + slice.key,
-          4 + UInt64(number), .slice(slice.servers)))
+    let keys = servers.map { "\($0.address.host.family.lowercased())-\($0.address.port)" }
+    for (number, key) in keys.withoutRepeats.enumerated() {
+      let name = number == 0 ? "kubernetes" : "kubernetes-" + key
+      let slice = zip(servers, keys).filter { $1 == key }.map(\.0)
+      objects.append(object(.endpointSlices, name, 4 + UInt64(number), .slice(slice)))
     }
     return objects
   }

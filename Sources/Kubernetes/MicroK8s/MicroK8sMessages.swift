@@ -82,24 +82,12 @@ package struct MicroK8sJoinRequest: Equatable {
 
   /// The value `"as-worker"`, `"as-master"`, true, false or null, depending on the client's
   /// version.
-  private enum WorkerValue: Decodable {
-    case flag(Bool)
-    case word(String)
+  private struct WorkerValue: Decodable {
+    let isWorker: Bool
 
     init(from decoder: any Decoder) throws {
       let value = try decoder.singleValueContainer()
-      if let flag = try? value.decode(Bool.self) {
-        self = .flag(flag)
-      } else {
-        self = .word(try value.decode(String.self))
-      }
-    }
-
-    var isWorker: Bool {
-      switch self {
-      case .flag(let flag): flag
-      case .word(let word): word == "as-worker"
-      }
+      isWorker = try (try? value.decode(Bool.self)) ?? (value.decode(String.self) == "as-worker")
     }
   }
 
@@ -151,20 +139,14 @@ private enum MicroK8sBody {
   ) throws(MicroK8sRefusal) -> Body {
     do {
       return try JSONDecoder().decode(type, from: Data(bytes))
+    } catch DecodingError.keyNotFound(let key, _) {
+      throw MicroK8sRefusal(400, "the request has no \(key.stringValue)")
+    } catch DecodingError.typeMismatch(_, let context), DecodingError.valueNotFound(_, let context)
+    {
+      let field = context.codingPath.last.map { "the request's \($0.stringValue)" } ?? "the request"
+      throw MicroK8sRefusal(400, "\(field) is of another type than expected")
     } catch {
-      throw MicroK8sRefusal(400, decodingProblem(error))
-    }
-  }
-
-  private static func decodingProblem(_ error: any Error) -> String {
-    func field(_ path: [any CodingKey]) -> String {
-      path.last.map { "the request's \($0.stringValue)" } ?? "the request"
-    }
-    switch error {
-    case DecodingError.keyNotFound(let key, _): return "the request has no \(key.stringValue)"
-    case DecodingError.typeMismatch(_, let context), DecodingError.valueNotFound(_, let context):
-      return "\(field(context.codingPath)) is of another type than expected"
-    default: return "the request is not JSON"
+      throw MicroK8sRefusal(400, "the request is not JSON")
     }
   }
 }

@@ -52,28 +52,22 @@ package struct Blame: Sendable {
     return lines.map { line in
       let envelope = line.origin.recorded.envelope
       let fact = "\(line.fact.path) = \(line.fact.value)"
-      let actor = line.origin.actorName ?? envelope.actor
       return EventText.printable(
-        fact + String(repeating: " ", count: min(width, 60) - min(fact.count, min(width, 60)))
-          + "  \(line.origin.recorded.index)  \(envelope.time.rfc3339)  \(actor)  "
-          + "\(envelope.event.type.name)"
+        EventText.padded(fact, min(width, 60))
+          + "  \(line.origin.recorded.index)  \(envelope.time.rfc3339)  \(line.origin.actor)  "
+          + envelope.event.type.name
           + (envelope.reason.isEmpty ? "" : "  (reason: \(envelope.reason))")) + "\n"
     }.joined()
   }
 
   package static func document(_ lines: [Blame]) -> Document {
-    .answer([
-      (
-        "facts",
-        .list(
-          lines.map {
-            .object([
-              ("path", .text($0.fact.path)), ("value", .text($0.fact.value)),
-              ("origin", $0.origin.document),
-            ])
-          })
-      )
-    ])
+    let facts = Document.objects(lines) {
+      [
+        ("path", .text($0.fact.path)), ("value", .text($0.fact.value)),
+        ("origin", $0.origin.document),
+      ]
+    }
+    return .answer([("facts", facts)])
   }
 }
 
@@ -110,7 +104,7 @@ private struct OriginSearch {
   private var recordNodes: Set<NodeID> = []
   private var recordOrigins: [NodeID: [RecordField: UInt64]]?
   /// The origins of all facts about availability, computed at the first use.
-  private var availability: [String: UInt64?] = [:]
+  private var availability: [String: UInt64]?
   /// The origins of all changed settings, computed at the first use.
   private var settings: [String: UInt64]?
 
@@ -133,7 +127,9 @@ private struct OriginSearch {
     switch fact.origin {
     case .index(let index): return index
     case .newest(let types): return try history.last(atOrBefore: index, types: types)?.index
-    case .availability: return try availabilityOrigin(fact.path)
+    case .availability:
+      if availability == nil { availability = try availabilityOrigins() }
+      return availability?[fact.path]
     case .memberCount: return try memberCountOrigin()
     case .listing: return try history.lastChange(ofListing: state)
     case .setting:
@@ -173,7 +169,6 @@ private struct OriginSearch {
     // Events that ended a suspicion or a loss by ending the node's role.
     var ends: [Question: UInt64] = [:]
     let types = Set(pending.map(\.aspect)).reduce(into: Set()) { $0.formUnion($1.types) }
-    guard !pending.isEmpty else { return [:] }
     try history.readBackwards(from: index, types: types) { events in
       for recorded in events.reversed() {
         for aspect in NodeAspect.allCases where aspect.types.contains(recorded.envelope.event.type)
@@ -199,14 +194,12 @@ private struct OriginSearch {
     return answers
   }
 
-  private mutating func availabilityOrigin(_ path: String) throws -> UInt64? {
-    if availability.isEmpty {
-      let paths = Facts.availability(state).map(\.path)
-      let found = try history.lastChanges(
-        ofAvailabilityAtOrBefore: index, count: paths.count, of: { Facts.availability($0) },
-        where: { before, after in paths.indices.filter { before[$0] != after[$0] } })
-      for (path, event) in zip(paths, found) { availability[path] = .some(event?.index) }
-    }
-    return availability[path] ?? nil
+  private func availabilityOrigins() throws -> [String: UInt64] {
+    let count = Facts.availability(state).count
+    return try history.lastChanges(
+      atOrBefore: index, types: History.availabilityTypes, of: Facts.availability,
+      where: { before, after in zip(before, after).filter { $0 != $1 }.map(\.0.path) },
+      until: { found, _ in found.count == count }
+    ).mapValues(\.index)
   }
 }

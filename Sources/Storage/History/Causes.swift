@@ -22,14 +22,11 @@ extension History {
       } else if member.datastoreRole == nil {
         add(member.joinIndex, "made \(member.name) a member, without a role yet")
       } else if member.isSuspected {
-        add(
-          try lastSuspicion(of: member.id, before: index)?.index,
-          "put \(member.name) under suspicion")
+        add(try lastSuspicion(of: member.id, before: index), "put \(member.name) under suspicion")
       } else if assigned.cause == .maintenance {
-        let maintenance = try last(
-          atOrBefore: index - 1, types: [.maintenanceEntered, .maintenanceExited]
-        ) { $0.concerns(member.id) }
-        add(maintenance?.index, "said whether \(member.name) is meant to be there")
+        let types: Set<EventType> = [.maintenanceEntered, .maintenanceExited]
+        let maintenance = try lastIndex(of: types, about: member.id, before: index)
+        add(maintenance, "said whether \(member.name) is meant to be there")
       }
     }
   }
@@ -67,17 +64,22 @@ extension History {
     }
   }
 
-  func lastSuspicion(of node: NodeID, before index: UInt64) throws -> RecordedEvent? {
-    guard index > 1 else { return nil }
-    return try last(atOrBefore: index - 1, types: [.nodeSuspected]) { $0.concerns(node) }
+  /// Returns the index of the newest event of these types about a node, before `index`.
+  func lastIndex(of types: Set<EventType>, about node: NodeID, before index: UInt64) throws
+    -> UInt64?
+  {
+    try last(atOrBefore: index - 1, types: types) { $0.concerns(node) }?.index
+  }
+
+  func lastSuspicion(of node: NodeID, before index: UInt64) throws -> UInt64? {
+    try lastIndex(of: [.nodeSuspected], about: node, before: index)
   }
 
   /// Returns the last event before `index` that may have changed what the role policy wants.
   /// Workers that come or go do not matter to it.
   private func lastControlPlaneChange(before index: UInt64, _ now: Cluster) throws -> RecordedEvent?
   {
-    guard index > 1 else { return nil }
-    return try last(
+    try last(
       atOrBefore: index - 1,
       types: [
         .nodeJoined, .nodeLeft, .nodeRemoved, .nodeReplaced, .nodePromoted, .nodeDemoted,
@@ -109,7 +111,7 @@ extension History {
 
   /// Returns what an event led to among the next `searchLimit` events.
   package func effects(of index: UInt64) throws -> [(event: RecordedEvent, words: String)] {
-    var found: [(RecordedEvent, String)] = []
+    var found: [(event: RecordedEvent, words: String)] = []
     guard index < head else { return [] }
     let last = min(head, index + Self.searchLimit)
     try walk(from: index + 1, through: last) { recorded, before, _ in
@@ -118,7 +120,7 @@ extension History {
       }
       return true
     }
-    return found.map { (event: $0.0, words: $0.1) }
+    return found
   }
 }
 

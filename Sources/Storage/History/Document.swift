@@ -22,6 +22,13 @@ package indirect enum Document: Equatable, Sendable {
   }
   package static func texts(_ values: [String]) -> Document { .list(values.map { .text($0) }) }
 
+  /// Returns a list with one object for each item.
+  package static func objects<Item>(
+    _ items: [Item], _ fields: (Item) -> [(String, Document)]
+  ) -> Document {
+    .list(items.map { .object(fields($0)) })
+  }
+
   package static func == (a: Document, b: Document) -> Bool { a.json == b.json }
 
   /// JSON indented by two spaces, with a final newline.

@@ -63,8 +63,7 @@ package struct EventDetails: Sendable {
     let envelope = line.recorded.envelope
     var text = "event \(line.recorded.index)  \(envelope.event.type.name)\n"
     func field(_ name: String, _ value: String) {
-      let gap = String(repeating: " ", count: 10 - name.count)
-      text += "  \(name)\(gap)\(EventText.printable(value))\n"
+      text += "  \(EventText.padded(name, 10))\(EventText.printable(value))\n"
     }
     field("effect", line.effect ?? EventText.unknownEffect)
     field("time", envelope.time.rfc3339Milliseconds)
@@ -108,27 +107,20 @@ package struct EventDetails: Sendable {
 
   package var document: Document {
     func links(_ links: [(line: EventLine, words: String)]) -> Document {
-      .list(
-        links.map {
-          .object([
-            ("index", .number($0.line.recorded.index)),
-            ("type", .text($0.line.recorded.envelope.event.type.name)),
-            ("effect", .text($0.line.effect)), ("words", .text($0.words)),
-          ])
-        })
+      .objects(links) {
+        [
+          ("index", .number($0.line.recorded.index)),
+          ("type", .text($0.line.recorded.envelope.event.type.name)),
+          ("effect", .text($0.line.effect)), ("words", .text($0.words)),
+        ]
+      }
+    }
+    let views = Document.objects(views) {
+      [("name", .text($0.name)), ("before", .text($0.before)), ("after", .text($0.after))]
     }
     return .answer([
       ("event", line.document), ("causedBy", links(causes)), ("ledTo", links(effects)),
-      ("changes", .list(changes.map(\.document))),
-      (
-        "views",
-        .list(
-          views.map {
-            .object([
-              ("name", .text($0.name)), ("before", .text($0.before)), ("after", .text($0.after)),
-            ])
-          })
-      ),
+      ("changes", .list(changes.map(\.document))), ("views", views),
     ])
   }
 }
@@ -136,11 +128,22 @@ package struct EventDetails: Sendable {
 extension History {
   /// Returns one event with its effect.
   package func line(at index: UInt64) throws -> EventLine {
-    var found: EventLine?
+    guard let line = try lines(from: index, through: index).first else {
+      throw HistoryQueryError("there is no event at index \(index)")
+    }
+    return line
+  }
+
+  /// Returns the events of a range with their effects.
+  func lines(from first: UInt64, through last: UInt64, only indexes: Set<UInt64>? = nil) throws
+    -> [EventLine]
+  {
+    var filter = EventFilter(from: first, to: last)
+    filter.indexes = indexes
+    var lines: [EventLine] = []
     var reader = EventReader()
-    try reader.lines(EventFilter(from: index, to: index), of: self) { found = $0 }
-    guard let found else { throw HistoryQueryError("there is no event at index \(index)") }
-    return found
+    try reader.lines(filter, of: self) { lines.append($0) }
+    return lines
   }
 
   /// Returns several events with their effects. Events near each other are read together.
@@ -153,10 +156,9 @@ extension History {
         last = next
         rest.removeFirst()
       }
-      var reader = EventReader()
-      var filter = EventFilter(from: first, to: last)
-      filter.indexes = indexes
-      try reader.lines(filter, of: self) { found[$0.recorded.index] = $0 }
+      for line in try lines(from: first, through: last, only: indexes) {
+        found[line.recorded.index] = line
+      }
     }
     return found
   }

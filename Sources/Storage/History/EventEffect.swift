@@ -67,11 +67,8 @@ struct EventPhrasing {
 
   func joinPhrase(_ event: NodeJoined) -> String {
     "\(event.node.name) \(event.node.role.name) \(event.node.endpoints.cluster) by token"
-      + " \(event.token)\(usesLeft(event.token))"
-  }
-
-  private func usesLeft(_ id: TokenID) -> String {
-    after.token(id)?.remaining.map { " (\(counted($0, "use")) left)" } ?? ""
+      + " \(event.token)"
+      + (after.token(event.token)?.remaining.map { " (\(counted($0, "use")) left)" } ?? "")
   }
 
   func maintenancePhrase(_ event: MaintenanceEntered) -> String {
@@ -132,14 +129,8 @@ struct EventPhrasing {
 
   /// How the event changed the quorum; nil if it did not.
   var quorumChange: String? {
-    func lose(_ cluster: Cluster) -> Int {
-      FaultTolerance(
-        voters: cluster.voters, outgoing: cluster.outgoingVoters,
-        healthy: cluster.healthyVoters
-      ).canLose
-    }
     let voters = (before.voters.count, after.voters.count)
-    let tolerance = (lose(before), lose(after))
+    let tolerance = (Facts.canLose(before), Facts.canLose(after))
     var parts: [String] = []
     if voters.0 != voters.1 { parts.append("voters \(voters.0) → \(voters.1)") }
     if tolerance.0 != tolerance.1 {
@@ -168,19 +159,13 @@ extension RoleAssigned.Cause {
 extension PolicyChanged {
   /// The changed settings: `voters 5, standbys 2`.
   package var summary: String {
-    var words: [String] = []
-    if let voters { words.append("voters \(voters)") }
-    if let standbys { words.append("standbys \(standbys)") }
-    if let suspectAfter {
-      words.append("suspect after \(formattedDuration(milliseconds: suspectAfter))")
-    }
-    if let recoverAfter {
-      words.append("recover after \(formattedDuration(milliseconds: recoverAfter))")
-    }
-    if let spread { words.append(spread ? "spread over domains" : "no spreading over domains") }
-    if let datastoreLimit {
-      words.append("datastore limit \(SizeText.of(mebibytes: datastoreLimit))")
-    }
+    let words = [
+      voters.map { "voters \($0)" }, standbys.map { "standbys \($0)" },
+      suspectAfter.map { "suspect after \(formattedDuration(milliseconds: $0))" },
+      recoverAfter.map { "recover after \(formattedDuration(milliseconds: $0))" },
+      spread.map { $0 ? "spread over domains" : "no spreading over domains" },
+      datastoreLimit.map { "datastore limit \(SizeText.of(mebibytes: $0))" },
+    ].compactMap { $0 }
     return words.isEmpty ? "nothing" : words.joined(separator: ", ")
   }
 }

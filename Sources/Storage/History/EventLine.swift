@@ -31,6 +31,9 @@ package struct EventLine: Sendable {
       actorName: NodeID(recorded.envelope.actor).map { after.name(of: $0) })
   }
 
+  /// Who acted, by name if the event records only a node's id.
+  var actor: String { actorName ?? recorded.envelope.actor }
+
   /// The event, with its keys in alphabetical order.
   package var document: Document {
     let envelope = recorded.envelope
@@ -115,39 +118,20 @@ extension Endpoints {
 
 extension TokenIssued {
   var fields: [(String, Document)] {
-    var fields: [(String, Document)] = [
-      ("token", .text(id.description)), ("uses", .number(uses)),
-      (
-        "secrets",
-        .list(
-          secrets.map { secret in
-            .object([
-              ("roles", .texts(secret.roles.map(\.name))),
-              ("sha256", .text(secret.hash.description)),
-            ])
-          })
-      ),
-    ]
-    if let expires { fields.append(("expires", .text(expires.rfc3339))) }
-    return fields
+    let secrets = Document.objects(secrets) {
+      [("roles", .texts($0.roles.map(\.name))), ("sha256", .text($0.hash.description))]
+    }
+    return [("token", .text(id.description)), ("uses", .number(uses)), ("secrets", secrets)]
+      + (expires.map { [("expires", .text($0.rfc3339))] } ?? [])
   }
 }
 
 extension RoleAssigned {
   var fields: [(String, Document)] {
-    var fields: [(String, Document)] = [
-      (
-        "assignments",
-        .list(
-          assignments.map { assignment in
-            .object([
-              ("node", .text(assignment.node.description)),
-              ("role", .text(assignment.role?.name ?? "none")),
-            ])
-          })
-      ),
-      ("cause", .text(cause.name)), ("joint", .bool(joint)),
-    ]
+    let roles = Document.objects(assignments) {
+      [("node", .text($0.node.description)), ("role", .text($0.role?.name ?? "none"))]
+    }
+    var fields = [("assignments", roles), ("cause", .text(cause.name)), ("joint", .bool(joint))]
     if let departing {
       fields += [
         ("departing", .text(departing.node.description)),

@@ -18,8 +18,7 @@ package struct EventText: Sendable {
 
   /// Fits the actor column to these events.
   package mutating func fit(_ lines: [EventLine]) {
-    let widths = lines.map { ($0.actorName ?? $0.recorded.envelope.actor).count }
-    actorWidth = min(40, max(16, widths.max() ?? 0))
+    actorWidth = min(40, max(16, lines.map(\.actor.count).max() ?? 0))
   }
 
   private static let typeWidth = EventType.allCases.map(\.name.count).max() ?? 0
@@ -36,7 +35,7 @@ package struct EventText: Sendable {
     var effect = line.effect ?? Self.unknownEffect
     if !envelope.reason.isEmpty { effect += " (reason: \(envelope.reason))" }
     return row(
-      "\(line.recorded.index)", envelope.time.rfc3339, line.actorName ?? envelope.actor,
+      "\(line.recorded.index)", envelope.time.rfc3339, line.actor,
       envelope.event.type.name, effect)
   }
 
@@ -46,15 +45,17 @@ package struct EventText: Sendable {
   private func row(
     _ index: String, _ time: String, _ actor: String, _ event: String, _ effect: String
   ) -> String {
-    let text =
+    var text =
       String(repeating: " ", count: max(0, 5 - index.count)) + index + "  " + Self.padded(time, 20)
       + "  " + Self.padded(Self.printable(actor), actorWidth) + "  "
       + Self.padded(event, Self.typeWidth)
       + "  " + Self.printable(effect)
-    return text.trimmingTrailingSpaces + "\n"
+    while text.hasSuffix(" ") { text.removeLast() }
+    return text + "\n"
   }
 
-  private static func padded(_ text: String, _ width: Int) -> String {
+  /// Appends spaces up to a width.
+  static func padded(_ text: String, _ width: Int) -> String {
     text + String(repeating: " ", count: max(0, width - text.count))
   }
 
@@ -66,10 +67,7 @@ package struct EventText: Sendable {
   }
 }
 
-extension String {
-  fileprivate var trimmingTrailingSpaces: String {
-    var text = self
-    while text.hasSuffix(" ") { text.removeLast() }
-    return text
-  }
+/// Joins texts with spaces; `none` if there are none.
+func listOrNone(_ values: [String]) -> String {
+  values.isEmpty ? "none" : values.joined(separator: " ")
 }

@@ -49,7 +49,7 @@ extension Event {
   /// The data of this type of event, with its keys in alphabetical order.
   package var document: Document {
     func node(_ id: NodeID) -> (String, Document) { ("node", .text(id.description)) }
-    var fields: [(String, Document)] =
+    let fields: [(String, Document)] =
       switch self {
       case .clusterFormed(let formed):
         [("cluster", .text(formed.cluster.description))] + formed.first.fields
@@ -105,8 +105,7 @@ extension Event {
       case .datastoreFounded(let founded):
         [("voters", .texts(founded.voters.map(\.description)))]
       }
-    fields.sort { $0.0 < $1.0 }
-    return .object(fields)
+    return .object(fields.sorted { $0.0 < $1.0 })
   }
 }
 
@@ -120,6 +119,10 @@ extension History {
       else { return }
       causes.append(EventCause(index: index, words: words))
     }
+    func addLast(_ type: EventType, about node: NodeID, _ words: (String) -> String) throws {
+      let index = try lastIndex(of: [type], about: node, before: recorded.index)
+      add(index, words(before.name(of: node)))
+    }
     switch recorded.envelope.event {
     case .clusterFormed, .clusterImported, .leaderElected, .tokenIssued, .nodeSuspected,
       .replicaLost, .policyChanged, .backupTaken, .clusterRecovered, .datastoreFounded:
@@ -130,15 +133,9 @@ extension History {
       add(earlier?.index, "was the step before")
     case .maintenanceEntered(let entered):
       guard before.node(entered.node)?.maintenance != nil else { break }
-      let earlier = try last(atOrBefore: recorded.index - 1, types: [.maintenanceEntered]) {
-        $0.concerns(entered.node)
-      }
-      add(earlier?.index, "took \(before.name(of: entered.node)) into maintenance")
+      try addLast(.maintenanceEntered, about: entered.node) { "took \($0) into maintenance" }
     case .maintenanceExited(let exited):
-      let entered = try last(atOrBefore: recorded.index - 1, types: [.maintenanceEntered]) {
-        $0.concerns(exited.node)
-      }
-      add(entered?.index, "took \(before.name(of: exited.node)) into maintenance")
+      try addLast(.maintenanceEntered, about: exited.node) { "took \($0) into maintenance" }
     case .tokenRevoked(let revoked):
       add(before.token(revoked.id)?.index, "issued the invitation that was revoked")
     case .nodeJoined(let joined):
@@ -161,14 +158,9 @@ extension History {
       addJoin(of: refreshed.node, before, add)
     case .rolesSettled: add(before.joint?.index, "began the change of voters")
     case .nodeRecovered(let recovered):
-      add(
-        try lastSuspicion(of: recovered.node, before: recorded.index)?.index,
-        "put \(before.name(of: recovered.node)) under suspicion")
+      try addLast(.nodeSuspected, about: recovered.node) { "put \($0) under suspicion" }
     case .replicaRefetched(let refetched):
-      let lost = try last(atOrBefore: recorded.index - 1, types: [.replicaLost]) {
-        $0.concerns(refetched.node)
-      }
-      add(lost?.index, "told what \(before.name(of: refetched.node)) lacked")
+      try addLast(.replicaLost, about: refetched.node) { "told what \($0) lacked" }
     case .roleAssigned(let assigned):
       try addRoles(assigned, before, at: recorded.index, add)
       if causes.isEmpty { try addPolicy(assigned.cause, before, at: recorded.index, add) }

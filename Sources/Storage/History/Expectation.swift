@@ -74,14 +74,13 @@ package struct Expectation: Hashable, Sendable, CustomStringConvertible {
     guard let a = Int(fact), let b = Int(value) else {
       return !comparison.isOrder && (fact == value) == (comparison != .unequal)
     }
-    let order = a < b ? -1 : a > b ? 1 : 0
     return switch comparison {
-    case .atLeast: order >= 0
-    case .atMost: order <= 0
-    case .unequal: order != 0
-    case .equal, .doubleEqual: order == 0
-    case .more: order > 0
-    case .less: order < 0
+    case .atLeast: a >= b
+    case .atMost: a <= b
+    case .unequal: a != b
+    case .equal, .doubleEqual: a == b
+    case .more: a > b
+    case .less: a < b
     }
   }
 }

@@ -45,8 +45,10 @@ package struct ExportHeader: Hashable, Sendable {
     """
   }
 
-  /// Parses the lines of `text` without the empty one; nil if they are malformed.
-  init?(lines: [Substring]) {
+  /// Parses a header; nil unless it is exactly as `text` writes it.
+  static func parse(_ head: [UInt8]) -> ExportHeader? {
+    let text = String(decoding: head, as: UTF8.self)
+    let lines = text.split(separator: "\n")
     let names = ["cluster", "node", "first", "last", "base-term", "base-hash", "redacted"]
     guard lines.first == Self.magic[...], lines.count == names.count + 1 else { return nil }
     var values: [String] = []
@@ -59,22 +61,10 @@ package struct ExportHeader: Hashable, Sendable {
       let hash = bytes(hex: values[5]).flatMap({ ChainHash(bytes: $0) }), first > 0,
       last < 1 << 62, first <= last
     else { return nil }
-    self.init(
+    let header = ExportHeader(
       cluster: ClusterID(cluster), node: node, first: first, last: last, baseTerm: term,
       baseHash: hash, redaction: values[6] == "no" ? nil : values[6])
-  }
-
-  package init(
-    cluster: ClusterID, node: NodeID, first: UInt64, last: UInt64, baseTerm: UInt64,
-    baseHash: ChainHash, redaction: String? = nil
-  ) {
-    self.cluster = cluster
-    self.node = node
-    self.first = first
-    self.last = last
-    self.baseTerm = baseTerm
-    self.baseHash = baseHash
-    self.redaction = redaction
+    return header.text == text ? header : nil
   }
 }
 
@@ -82,15 +72,13 @@ package struct ExportHeader: Hashable, Sendable {
 enum ExportFraming {
   static let end = UInt32.max
 
-  static func seal(_ header: String, _ last: ChainHash) -> [UInt8] {
-    seal(Array(header.utf8), last)
+  /// Returns the bytes after the last entry.
+  static func trailer(_ header: ExportHeader, _ last: ChainHash) -> [UInt8] {
+    bigEndian(end) + seal(Array(header.text.utf8), last)
   }
 
   static func seal(_ header: [UInt8], _ last: ChainHash) -> [UInt8] {
-    var hasher = SHA256()
-    hasher.update(data: header)
-    hasher.update(data: last.bytes)
-    return Array(hasher.finalize())
+    Array(SHA256.hash(data: header + last.bytes))
   }
 
   static func bigEndian<T: FixedWidthInteger>(_ value: T) -> [UInt8] {
@@ -135,7 +123,7 @@ extension History {
     var buffer: [UInt8] = []
     try source.forEach(from: range.lowerBound, through: range.upperBound) { entry in
       var entry = entry
-      if redaction != nil { try redaction?.apply(to: &entry) }
+      try redaction?.apply(to: &entry)
       let (value, next) = EntryLayout.whole.encode(entry, after: hash)
       hash = next
       buffer += ExportFraming.bigEndian(UInt32(value.count))
@@ -147,9 +135,7 @@ extension History {
       }
       return true
     }
-    buffer += ExportFraming.bigEndian(ExportFraming.end)
-    buffer += ExportFraming.seal(header.text, hash)
-    try write(buffer)
+    try write(buffer + ExportFraming.trailer(header, hash))
     return header
   }
 }

@@ -19,9 +19,7 @@ package struct ExportDamage: Hashable, Sendable {
 
 struct ExportRepair {
   private let data: [UInt8]
-  private var findings: [String] = []
-
-  private init(_ data: [UInt8]) { self.data = data }
+  private var findings: [String]
 
   /// Whether a file with these first bytes may be an exported history.
   static func isExport(_ head: [UInt8]) -> Bool {
@@ -31,19 +29,14 @@ struct ExportRepair {
 
   /// Returns a valid file with everything that can be proven; nil if nothing can.
   static func repair(_ raw: [UInt8], name: String) -> (bytes: [UInt8], damage: ExportDamage)? {
-    var data = withoutByteOrderMark(raw)
+    var data = raw.starts(with: [0xef, 0xbb, 0xbf]) ? Array(raw.dropFirst(3)) : raw
     var findings = data.count == raw.count ? [] : ["a byte-order mark was added"]
     if data.starts(with: Array((ExportHeader.magic + "\r\n").utf8)) {
       data = withoutCarriageReturns(data)
       findings.append("it was copied as text, which changed its line ends")
     }
-    var repair = ExportRepair(data)
-    repair.findings = findings
+    var repair = ExportRepair(data: data, findings: findings)
     return repair.result(name)
-  }
-
-  private static func withoutByteOrderMark(_ data: [UInt8]) -> [UInt8] {
-    data.starts(with: [0xef, 0xbb, 0xbf]) ? Array(data.dropFirst(3)) : data
   }
 
   private static func withoutCarriageReturns(_ data: [UInt8]) -> [UInt8] {
@@ -72,7 +65,6 @@ struct ExportRepair {
     if lost == nil { checkEnd(header, hash, offset, &isProven) }
     if !isProven, let cluster = Self.cluster(of: entries) { header.cluster = cluster }
     header.last = next - 1
-    let seal = ExportFraming.bigEndian(ExportFraming.end) + ExportFraming.seal(header.text, hash)
     var text = "\(name) is damaged: \(findings.joined(separator: "; ")). "
     if let lost {
       text +=
@@ -83,9 +75,8 @@ struct ExportRepair {
     } else {
       text += "No event is lost"
     }
-    return (
-      Array(header.text.utf8) + frames + seal, ExportDamage(text: text, lost: lost)
-    )
+    let bytes = Array(header.text.utf8) + frames + ExportFraming.trailer(header, hash)
+    return (bytes, ExportDamage(text: text, lost: lost))
   }
 
   /// Returns the cluster that the events name; nil if they do not begin with the first one.
@@ -107,27 +98,19 @@ struct ExportRepair {
   /// Returns the header, the offset of the first entry, and whether the seal proves the header.
   private mutating func header() -> (ExportHeader, Int, Bool)? {
     let end = data.prefix(4096).firstRange(of: [10, 10])?.upperBound
-    let parsed = end.flatMap { end in Self.parse(Array(data[..<end])).map { ($0, end) } }
+    let parsed = end.flatMap { end in ExportHeader.parse(Array(data[..<end])).map { ($0, end) } }
     for start in parsed.map({ [$0.1] }) ?? Array(150..<max(150, min(600, data.count))) {
       guard let (last, seal) = skim(from: start) else { continue }
       let text = Array(data[..<start])
       func isProven(_ text: [UInt8]) -> Bool { ExportFraming.seal(text, last) == seal }
       // A proven header that cannot be parsed is a newer version's.
       if isProven(text) { return parsed.map { ($0.0, start, true) } }
-      guard let repaired = Self.firstOneByteFix(text[...], { isProven($0) ? Self.parse($0) : nil })
-      else {
-        continue
-      }
+      let repaired = Self.firstOneByteFix(text[...]) { isProven($0) ? ExportHeader.parse($0) : nil }
+      guard let repaired else { continue }
       findings.append("a byte of its header was wrong and was restored")
       return (repaired, start, true)
     }
     return parsed.map { ($0.0, $0.1, false) }
-  }
-
-  private static func parse(_ bytes: [UInt8]) -> ExportHeader? {
-    let text = String(decoding: bytes, as: UTF8.self)
-    let header = ExportHeader(lines: text.split(separator: "\n"))
-    return header?.text == text ? header : nil
   }
 
   /// Skips the entries without proving them. Returns the last entry's hash and the seal.
@@ -151,7 +134,7 @@ struct ExportRepair {
   private mutating func checkEnd(
     _ header: ExportHeader, _ hash: ChainHash, _ offset: Int, _ isProven: inout Bool
   ) {
-    let end = ExportFraming.bigEndian(ExportFraming.end) + ExportFraming.seal(header.text, hash)
+    let end = ExportFraming.trailer(header, hash)
     let found = data[offset...]
     let fitting = zip(end, found).count { $0 == $1 }
     // So many equal bytes are no coincidence.

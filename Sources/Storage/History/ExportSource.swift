@@ -66,9 +66,7 @@ package struct ExportSource: HistorySource {
     self.file = file
     self.damage = damage
     let headerEnd = try Self.headerEnd(file)
-    let text = String(decoding: try file.read(at: 0, size: headerEnd), as: UTF8.self)
-    guard let header = ExportHeader(lines: text.split(separator: "\n")), header.text == text
-    else {
+    guard let header = ExportHeader.parse(try file.read(at: 0, size: headerEnd)) else {
       throw HistoryQueryError("\(name) is damaged: its header is unreadable", .damaged)
     }
     self.header = header
@@ -81,8 +79,7 @@ package struct ExportSource: HistorySource {
       _ = try iterator.step()
     }
     self.seekPoints = marks
-    let end =
-      ExportFraming.bigEndian(ExportFraming.end) + ExportFraming.seal(header.text, iterator.hash)
+    let end = ExportFraming.trailer(header, iterator.hash)
     guard try file.read(at: iterator.offset, size: end.count + 1) == end else {
       throw HistoryQueryError(
         "\(name) is damaged: its header or its end was changed. Export it again", .damaged)
@@ -90,29 +87,28 @@ package struct ExportSource: HistorySource {
   }
 
   private static func headerEnd(_ file: FileBytes) throws -> Int {
+    func problem(_ words: String) -> HistoryQueryError {
+      HistoryQueryError("\(file.name) \(words)", .damaged)
+    }
     let head = try file.read(at: 0, size: 4096)
     guard head.starts(with: Array((ExportHeader.magic + "\n").utf8)) else {
       if isRewritten(head) {
-        throw HistoryQueryError(
-          "\(file.name) was damaged by a text editor or by copying it as text; copy the "
-            + "original file from muster export again, as binary", .damaged)
+        throw problem(
+          "was damaged by a text editor or by copying it as text; copy the original file from "
+            + "muster export again, as binary")
       }
       if head.starts(with: Array("muster-history ".utf8)) {
-        throw HistoryQueryError("\(file.name) was written by a newer version of muster", .damaged)
+        throw problem("was written by a newer version of muster")
       }
       if head.dropFirst(257).starts(with: Array("ustar".utf8)) {
-        throw HistoryQueryError(
-          "\(file.name) is a support archive. The exported history is inside: tar xf "
-            + "\(file.name), then --file muster-support/history.muster", .damaged)
+        throw problem(
+          "is a support archive. The exported history is inside: tar xf \(file.name), then "
+            + "--file muster-support/history.muster")
       }
-      throw HistoryQueryError(
-        "\(file.name) is not an exported history; muster export writes one", .damaged)
+      throw problem("is not an exported history; muster export writes one")
     }
-    let newline = UInt8(ascii: "\n")
-    for end in head.indices.dropFirst() where head[end] == newline && head[end - 1] == newline {
-      return end + 1
-    }
-    throw HistoryQueryError("\(file.name) is damaged: its header does not end", .damaged)
+    if let emptyLine = head.firstRange(of: Array("\n\n".utf8)) { return emptyLine.upperBound }
+    throw problem("is damaged: its header does not end")
   }
 
   /// Whether the first line is intact except for an encoding or line end that an editor changed.

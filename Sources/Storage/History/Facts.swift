@@ -65,11 +65,14 @@ package struct Facts: Hashable, Sendable {
     all += Self.availability(cluster)
     add("nodes.count", cluster.nodes.count { $0.isActive }, .memberCount)
     add(
-      "endpoints.apiservers", list(EndpointList(cluster).apiservers.map(\.description)), .listing)
+      "endpoints.apiservers", listOrNone(EndpointList(cluster).apiservers.map(\.description)),
+      .listing)
     add("endpoints.index", cluster.endpointIndex, .index(cluster.endpointIndex))
     if let joint = cluster.joint {
       add("change.since", joint.index, .index(joint.index))
-      add("change.outgoing", list(joint.outgoing.map { cluster.name(of: $0) }), .index(joint.index))
+      add(
+        "change.outgoing", listOrNone(joint.outgoing.map { cluster.name(of: $0) }),
+        .index(joint.index))
     }
     if let departure = cluster.departure {
       let origin = FactOrigin.index(departure.index)
@@ -129,23 +132,16 @@ package struct Facts: Hashable, Sendable {
     all.append(Fact(path: path, value: value.description, origin: origin))
   }
 
-  private func list(_ values: [String]) -> String {
-    values.isEmpty ? "none" : values.joined(separator: " ")
-  }
-
   /// Returns the facts about availability: the same paths in the same order for every state.
   static func availability(_ cluster: Cluster) -> [Fact] {
     let (available, critical) = HighAvailability.recorded(cluster)
-    func names(_ values: [String]) -> String {
-      values.isEmpty ? "none" : values.joined(separator: " ")
-    }
     let facts: [(String, String)] = [
       ("highAvailability", available.isHighlyAvailable ? "yes" : "no"),
       ("canLose", "\(available.canLose)"),
       ("quorumHeld", available.quorumHeld ? "yes" : "no"),
       ("voters", "\(cluster.voters.count)"),
       ("healthyVoters", "\(available.healthy.count)"),
-      ("standbys", "\(cluster.nodes(.standby).count)"), ("critical", names(critical)),
+      ("standbys", "\(cluster.nodes(.standby).count)"), ("critical", listOrNone(critical)),
     ]
     return facts.map { Fact(path: "ha.\($0)", value: $1, origin: .availability) }
   }
@@ -208,7 +204,7 @@ package struct Facts: Hashable, Sendable {
       add(path + "apiserverReady", member.apiserverReady ? "yes" : "no", report(.apiserverReady))
     }
     if !record.endpoints.extra.isEmpty {
-      let addresses = list(record.endpoints.extra.map(\.description))
+      let addresses = listOrNone(record.endpoints.extra.map(\.description))
       add(path + "extraAddresses", addresses, report(.extraAddresses))
     }
     add(path + "failureDomain", record.failureDomain, report(.failureDomain))
@@ -242,7 +238,7 @@ package struct Facts: Hashable, Sendable {
     add(path + "usesLeft", token.remaining.map(String.init) ?? "any", redemption)
     add(path + "expires", token.issued.expires?.rfc3339Milliseconds ?? "never", issue)
     add(path + "issuer", token.actor, issue)
-    add(path + "admitted", list(token.redemptions.map(\.name)), redemption)
+    add(path + "admitted", listOrNone(token.redemptions.map(\.name)), redemption)
     add(
       path + "revoked", token.revocation?.time.rfc3339Milliseconds ?? "no",
       .index(token.revocation?.index ?? token.index))

@@ -6,7 +6,7 @@ import Projections
 
 extension History {
   /// The types of event that can change availability.
-  private static let availabilityTypes = EventType.changing([.datastoreRoles, .health])
+  static let availabilityTypes = EventType.changing([.datastoreRoles, .health])
 
   /// Returns the newest event up to an index that changed availability.
   func lastChange(
@@ -17,8 +17,8 @@ extension History {
     }
   ) throws -> RecordedEvent? {
     try lastChanges(
-      ofAvailabilityAtOrBefore: index, count: 1, of: { HighAvailability($0) },
-      where: { differs($0, $1) ? [0] : [] })[0]
+      atOrBefore: index, types: Self.availabilityTypes, of: { HighAvailability($0) },
+      where: { differs($0, $1) ? [0] : [] }, until: { found, _ in !found.isEmpty })[0]
   }
 
   /// Returns the events that ended high availability among the last `searchLimit` up to an index,
@@ -37,21 +37,6 @@ extension History {
       return [count]
     }
     return (found.sorted { $0.key < $1.key }.map(\.value), start)
-  }
-
-  /// Returns, for each of `count` values, the newest event that changed it.
-  /// - Parameters:
-  ///   - view: returns the values of a state. Only events that can change availability may change
-  ///     them, since they are compared after these events alone.
-  ///   - changed: returns the numbers of the values that differ, from 0 to `count` - 1.
-  func lastChanges<View>(
-    ofAvailabilityAtOrBefore index: UInt64, count: Int, of view: (Cluster) -> View,
-    where changed: (_ before: View, _ after: View) -> [Int]
-  ) throws -> [RecordedEvent?] {
-    let found = try lastChanges(
-      atOrBefore: index, types: Self.availabilityTypes, of: view, where: changed,
-      until: { found, _ in found.count == count })
-    return (0..<count).map { found[$0] }
   }
 
   /// Returns, for each value that ever changed, the newest event up to an index that changed it.

@@ -114,8 +114,7 @@ package struct HistoryDifference: Sendable {
       text += changes.map { EventText.printable($0.text) + "\n" }.joined()
     }
     if !events.isEmpty {
-      let words = EventText(isJSON: false)
-      text += "events between\n" + events.map { words.line($0) }.joined()
+      text += "events between\n" + events.map(EventText(isJSON: false).line).joined()
       if moreEvents > 0 { text += "and \(moreEvents) more: \(listCommand)\n" }
     }
     return text
@@ -188,11 +187,11 @@ package struct Fork: Sendable {
   package init(_ a: History, _ b: History, options: (String, String) = ("", "")) throws {
     names = (a.source.name, b.source.name)
     heads = (a.head, b.head)
-    first = max(a.first, b.first)
+    let first = max(a.first, b.first)
+    self.first = first
     // An imported cluster begins with the history of another one.
-    let isRelated =
-      try a.source.chainHash(at: max(a.first, b.first))
-      .map { try $0 == b.source.chainHash(at: max(a.first, b.first)) } ?? false
+    let hash = try a.source.chainHash(at: first)
+    let isRelated = try hash != nil && hash == b.source.chainHash(at: first)
     guard a.source.cluster == b.source.cluster || isRelated else {
       throw HistoryQueryError(
         "\(names.a) is of cluster \(a.source.cluster), \(names.b) of cluster \(b.source.cluster): "
@@ -205,7 +204,7 @@ package struct Fork: Sendable {
     func same(_ index: UInt64) throws -> Bool {
       try a.source.chainHash(at: index) == b.source.chainHash(at: index)
     }
-    var (low, high) = (max(a.first, b.first) - 1, min(a.head, b.head))
+    var (low, high) = (first - 1, min(a.head, b.head))
     guard low <= high else {
       throw HistoryQueryError("\(names.a) and \(names.b) hold no index in common", .damaged)
     }
@@ -246,14 +245,5 @@ package struct Fork: Sendable {
       ("events", .list(firstDifference.map { [$0.a.document, $0.b.document] } ?? [])),
       ("since", branches.map { .list([$0.a.document, $0.b.document]) } ?? .null),
     ])
-  }
-}
-
-extension History {
-  fileprivate func lines(from first: UInt64, through last: UInt64) throws -> [EventLine] {
-    var lines: [EventLine] = []
-    var reader = EventReader()
-    try reader.lines(EventFilter(from: first, to: last), of: self) { lines.append($0) }
-    return lines
   }
 }

@@ -52,8 +52,7 @@ package struct HistoryVerification: Sendable {
         return (true, "\(counted(verified.checked, "entry", "entries")), every hash computed anew")
       }
     } else {
-      checks.append(
-        CheckResult(name: "chain", isGood: true, words: "every hash computed anew at opening"))
+      add("chain") { (true, "every hash computed anew at opening") }
     }
     if last < history.first, last < history.head || damage != nil { return }
     // The fold checks each event too. If it stops early, the events are checked on their own.
@@ -104,25 +103,17 @@ package struct HistoryVerification: Sendable {
     let width = checks.map(\.name.count).max() ?? 0
     return checks.map { check in
       let word = check.isGood.map { $0 ? "ok     " : "FAILED " } ?? "unknown"
-      let gap = String(repeating: " ", count: width - check.name.count + 2)
-      return EventText.printable("\(word)  \(check.name)\(gap)\(check.words)") + "\n"
+      let name = EventText.padded(check.name, width)
+      return EventText.printable("\(word)  \(name)  \(check.words)") + "\n"
     }.joined()
   }
 
   package var document: Document {
-    .answer([
-      ("good", .bool(isGood)),
-      (
-        "checks",
-        .list(
-          checks.map {
-            .object([
-              ("name", .text($0.name)), ("good", $0.isGood.map { .bool($0) } ?? .null),
-              ("words", .text($0.words)),
-            ])
-          })
-      ),
-    ])
+    let checks = Document.objects(checks) { check in
+      let isGood = check.isGood.map(Document.bool) ?? .null
+      return [("name", .text(check.name)), ("good", isGood), ("words", .text(check.words))]
+    }
+    return .answer([("good", .bool(isGood)), ("checks", checks)])
   }
 }
 

@@ -43,8 +43,9 @@ package enum Selector: Hashable, Sendable {
     } else if let time = Timestamp(rfc3339: text) {
       self = .time(time)
     } else if Timestamp.lacksZone(text) {
+      let time = text.count <= 10 ? text + "T00:00" : text
       throw HistoryQueryError(
-        "\"\(text)\" is ambiguous: it does not say in which time zone. Write \(Self.zoned(text))Z "
+        "\"\(text)\" is ambiguous: it does not say in which time zone. Write \(time)Z "
           + "for UTC, or an offset like +02:00 instead of the Z")
     } else if let seconds = Self.ago(text) {
       self = .ago(seconds: seconds)
@@ -58,7 +59,7 @@ package enum Selector: Hashable, Sendable {
       }
       try self.init(text + "Z")
     } else {
-      throw Self.unknown(text)
+      throw HistoryQueryError("\(quoted(text)) names no moment; it can be \(Self.forms)")
     }
   }
 
@@ -80,14 +81,6 @@ package enum Selector: Hashable, Sendable {
   private static func offset(_ minutes: Int) -> String {
     func padded(_ number: Int) -> String { (number < 10 ? "0" : "") + "\(number)" }
     return (minutes < 0 ? "-" : "+") + padded(abs(minutes) / 60) + ":" + padded(abs(minutes) % 60)
-  }
-
-  private static func zoned(_ text: String) -> String {
-    text.count <= 10 ? text + "T00:00" : text
-  }
-
-  private static func unknown(_ text: String) -> HistoryQueryError {
-    HistoryQueryError("\(quoted(text)) names no moment; it can be \(forms)")
   }
 
   /// Parses `-15m`, `15m`, `now-15m` or `1h30m` as seconds. An overflow becomes the maximum.

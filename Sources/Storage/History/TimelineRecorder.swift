@@ -29,7 +29,7 @@ package struct TimelineRecorder: Sendable {
     let line = EventLine(recorded, hash: "", before: before, after: after)
     var fields: [(String, Document)] = [
       ("i", .number(recorded.index)), ("t", .number(envelope.time.milliseconds)),
-      ("a", .text(line.actorName ?? envelope.actor)),
+      ("a", .text(line.actor)),
       ("y", .text(envelope.event.type.name)), ("e", .text(line.effect ?? "")),
     ]
     if !envelope.reason.isEmpty { fields.append(("r", .text(envelope.reason))) }
@@ -112,15 +112,12 @@ package struct TimelineRecorder: Sendable {
 
   /// Returns the first lines of `muster status`.
   private static func words(_ available: HighAvailability, _ nodes: DatastoreNodes) -> String {
-    func list(_ addresses: [Address]) -> String {
-      addresses.isEmpty ? "none" : addresses.map(\.description).joined(separator: " ")
-    }
-    return """
-      high-availability: \(available.isHighlyAvailable ? "yes" : "no")
-        datastore master nodes: \(list(nodes.masters))
-        datastore standby nodes: \(list(nodes.standbys))
-      \(available.sentence)
-      """
+    """
+    high-availability: \(available.isHighlyAvailable ? "yes" : "no")
+      datastore master nodes: \(listOrNone(nodes.masters.map(\.description)))
+      datastore standby nodes: \(listOrNone(nodes.standbys.map(\.description)))
+    \(available.sentence)
+    """
   }
 }
 

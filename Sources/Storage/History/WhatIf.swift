@@ -171,7 +171,7 @@ package struct WhatIf: Sendable {
     if let leaderMoves { text += "  \(leaderMoves)\n" }
     for step in steps { text += "  - \(step)\n" }
     if before.endpoints != after.endpoints {
-      text += "  provider.yaml: \(Self.list(before.endpoints)) → \(Self.list(after.endpoints))\n"
+      text += "  provider.yaml: \(listOrNone(before.endpoints)) → \(listOrNone(after.endpoints))\n"
     } else {
       text += "  provider.yaml: unchanged\n"
     }
@@ -185,10 +185,6 @@ package struct WhatIf: Sendable {
     return text
   }
 
-  private static func list(_ values: [String]) -> String {
-    values.isEmpty ? "none" : values.joined(separator: " ")
-  }
-
   package var document: Document {
     func scene(_ scene: ClusterSummary) -> Document {
       .object([
@@ -198,17 +194,13 @@ package struct WhatIf: Sendable {
         ("endpoints", .texts(scene.endpoints)),
       ])
     }
+    let refusals = Document.objects(refusals) {
+      [("code", .text($0.code)), ("message", .text($0.message))]
+    }
     return .answer([
       ("supposed", .text(changeText)), ("basis", .text(basis)), ("before", scene(before)),
       ("meanwhile", meanwhile.map(scene) ?? .null), ("after", scene(after)),
-      ("steps", .texts(steps)), ("leader", .text(leaderMoves)),
-      (
-        "refusals",
-        .list(
-          refusals.map {
-            .object([("code", .text($0.code)), ("message", .text($0.message))])
-          })
-      ),
+      ("steps", .texts(steps)), ("leader", .text(leaderMoves)), ("refusals", refusals),
       ("losesQuorum", .bool(losesQuorum)),
     ])
   }

@@ -70,13 +70,13 @@ struct WhatIfSimulation {
     guard holdsQuorum else { return }
     let plain = Command.removeNode(.init(target: member.id.description, force: false))
     switch decide(plain) {
-    case .success: return
-    case .failure(.nodeAlive(let name)):
+    case nil: return
+    case .nodeAlive(let name)?:
       steps.append(
         "muster remove-node \(name) would be refused, because \(name) is alive: muster leave there "
           + "does the same")
       depart(member.id)
-    case .failure(let refusal): refusals.append(refusal)
+    case let refusal?: refusals.append(refusal)
     }
   }
 
@@ -85,7 +85,7 @@ struct WhatIfSimulation {
     guard holdsQuorum else { return }
     let command = Command.removeNode(.init(target: member.id.description, force: forced))
     if forced { noteLeaderChange(without: member.id) }
-    if case .failure(let refusal) = decide(command, by: origin) {
+    if let refusal = decide(command, by: origin) {
       refusals.append(refusal)
       leaderMoves = nil
     }
@@ -94,14 +94,14 @@ struct WhatIfSimulation {
   mutating func depart(_ id: NodeID) {
     guard holdsQuorum else { return }
     noteLeaderChange(without: id)
-    if case .failure(let refusal) = decide(.leave(id)) { refusals.append(refusal) }
+    if let refusal = decide(.leave(id)) { refusals.append(refusal) }
   }
 
   mutating func demote(_ member: Member) {
     guard holdsQuorum, !alreadyHas(member, .worker) else { return }
     if member.isControlPlane { noteLeaderChange(without: member.id) }
     let command = Command.changeRole(.init(target: member.id.description, role: .worker))
-    if case .failure(let refusal) = decide(command) { refusals.append(refusal) }
+    if let refusal = decide(command) { refusals.append(refusal) }
   }
 
   /// Promotes a worker, at its own address and on the default ports.
@@ -117,13 +117,16 @@ struct WhatIfSimulation {
     endpoints.apiserver = free(16443, of: host, for: member.id)
     let command = Command.changeRole(
       .init(target: member.id.description, role: .controlPlane, endpoints: endpoints))
-    if case .failure(let refusal) = decide(command) { return refusals.append(refusal) }
+    if let refusal = decide(command) { return refusals.append(refusal) }
+    startAPIServer(of: member.id, at: endpoints, version: member.record.versionField)
+  }
+
+  /// Lets the roles settle, and then reports a node's API server as ready.
+  private mutating func startAPIServer(of id: NodeID, at endpoints: Endpoints, version: String) {
     settle()
-    _ = decide(
-      .refreshEndpoints(
-        EndpointRefreshed(
-          node: member.id, endpoints: endpoints, apiserverReady: true,
-          version: member.record.versionField)), addsStep: false)
+    let report = EndpointRefreshed(
+      node: id, endpoints: endpoints, apiserverReady: true, version: version)
+    decide(.refreshEndpoints(report), addsStep: false)
   }
 
   /// Whether a node already has a role and keeps it. If so, a step says it.
@@ -170,7 +173,7 @@ struct WhatIfSimulation {
       elect()
     }
     for member in members where member.isActive && member.isControlPlane && !member.isSuspected {
-      if case .failure(let refusal) = decide(.suspect(member.id)) {
+      if let refusal = decide(.suspect(member.id)) {
         steps.append("\(member.name) is not suspected: \(refusal.message)")
       }
     }
@@ -187,7 +190,7 @@ struct WhatIfSimulation {
     guard holdsQuorum else { return }
     if let leader = cluster.leader, !reachable.contains(leader) { elect() }
     for member in members where cluster.node(member.id)?.isSuspected == true {
-      if case .failure(let refusal) = decide(.recover(member.id)) {
+      if let refusal = decide(.recover(member.id)) {
         steps.append("\(member.name) stays suspected: \(refusal.message)")
       }
     }
@@ -195,12 +198,11 @@ struct WhatIfSimulation {
 
   mutating func join(_ count: Int, _ role: NodeRole) {
     guard cluster.isFormed, holdsQuorum else { return }
-    let token = TokenID(0xff_ffff_ff00)
-    let secret = Digest(bytes: Array(repeating: 0xab, count: 32))
-    guard let secret else { return }
+    guard let secret = Digest(bytes: Array(repeating: 0xab, count: 32)) else { return }
     let issued = TokenIssued(
-      id: token, secrets: [.init(hash: secret, roles: [role])], uses: 0, expires: nil)
-    if case .failure(let refusal) = decide(.issueToken(issued), addsStep: false) {
+      id: TokenID(0xff_ffff_ff00), secrets: [.init(hash: secret, roles: [role])], uses: 0,
+      expires: nil)
+    if let refusal = decide(.issueToken(issued), addsStep: false) {
       return refusals.append(refusal)
     }
     for number in 1...count {
@@ -219,23 +221,16 @@ struct WhatIfSimulation {
           apiserver: isControlPlane ? exampleAddress(number, 16443) : nil),
         key: digest, failureDomain: "1", version: "0")
       reachable.insert(id)
-      switch decide(.join(.init(node: record, secret: secret))) {
-      case .failure(let refusal): return refusals.append(refusal)
-      case .success: break
+      if let refusal = decide(.join(.init(node: record, secret: secret))) {
+        return refusals.append(refusal)
       }
-      guard isControlPlane else { continue }
-      settle()
-      _ = decide(
-        .refreshEndpoints(
-          EndpointRefreshed(
-            node: id, endpoints: record.endpoints, apiserverReady: true, version: "0")),
-        addsStep: false)
+      if isControlPlane { startAPIServer(of: id, at: record.endpoints, version: "0") }
     }
   }
 
   mutating func change(_ policy: PolicyChanged) {
     guard holdsQuorum else { return }
-    if case .failure(let refusal) = decide(.changePolicy(policy)) { refusals.append(refusal) }
+    if let refusal = decide(.changePolicy(policy)) { refusals.append(refusal) }
   }
 
   // MARK: What a leader does by itself
@@ -245,13 +240,13 @@ struct WhatIfSimulation {
     guard holdsQuorum else { return }
     for _ in 0..<50 {
       if cluster.joint != nil || cluster.departure != nil {
-        guard case .success = decide(.settle, waits: false) else { return }
+        guard decide(.settle, waits: false) == nil else { return }
         continue
       }
       guard let leader = cluster.leader,
         let next = RolePolicy.next(cluster, leader: leader, observation: observation)
       else { return }
-      guard case .success = decide(.assignRoles(next), waits: false) else { return }
+      guard decide(.assignRoles(next), waits: false) == nil else { return }
     }
   }
 
@@ -269,10 +264,11 @@ struct WhatIfSimulation {
   /// Decides a command and applies the event that follows.
   /// - Parameter waits: whether to complete pending changes first if the command has to wait for
   ///   them, as a leader does.
+  /// - Returns: the refusal; nil if the command was accepted.
   @discardableResult
   private mutating func decide(
     _ command: Command, addsStep: Bool = true, by origin: NodeID? = nil, waits: Bool = true
-  ) -> Result<Void, Refusal> {
+  ) -> Refusal? {
     requestCount += 1
     let request = Request(
       id: CommandID(at: cluster.lastTime, random: (0xffff, requestCount)), command: command,
@@ -280,9 +276,9 @@ struct WhatIfSimulation {
     do throws(Refusal) {
       let decision = try cluster.decide(
         request, fingerprint: requestCount, at: cluster.lastTime, observation: observation)
-      guard case .append(let envelope, _) = decision else { return .success(()) }
+      guard case .append(let envelope, _) = decision else { return nil }
       if !apply(envelope, addsStep: addsStep) {
-        return .failure(.requestInvalid("the event does not fit the state"))
+        return .requestInvalid("the event does not fit the state")
       }
       // A leader that lost its vote leads until the joint configuration ends.
       if let leader = cluster.leader, cluster.node(leader)?.datastoreRole != .voter,
@@ -290,9 +286,9 @@ struct WhatIfSimulation {
       {
         elect()
       }
-      return .success(())
+      return nil
     } catch {
-      guard waits, error.isTransient else { return .failure(error) }
+      guard waits, error.isTransient else { return error }
       settle()
       return decide(command, addsStep: addsStep, by: origin, waits: false)
     }

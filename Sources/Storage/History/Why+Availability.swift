@@ -37,9 +37,7 @@ extension Why {
             ? "; three must: join \(counted(more, "more control-plane node"))"
             : "; three must vote"))
     }
-    var citations: [(index: UInt64?, words: String)] = [
-      (change?.index, "the last change of what can be lost")
-    ]
+    var citations: [Citation] = [(change?.index, "the last change of what can be lost")]
     // The loss that has a sentence of its own.
     var describedLoss: UInt64?
     if available.isHighlyAvailable, let change,
@@ -73,14 +71,14 @@ extension Why {
       citations.append((silence.election.index, "the first event after a silence"))
     }
     citations += try votes(history, state, available)
-    return Why(verdict: verdict, chain: try chain(history, citations, depth: 1))
+    return try Why(history, verdict: verdict, citing: citations, depth: 1)
   }
 
   /// Returns since when each voter votes and, if it matters, what last changed the set of voters.
   private static func votes(
     _ history: History, _ state: Cluster, _ available: HighAvailability
-  ) throws -> [(index: UInt64?, words: String)] {
-    var citations: [(index: UInt64?, words: String)] = []
+  ) throws -> [Citation] {
+    var citations: [Citation] = []
     if !available.isHighlyAvailable {
       let vote = try history.last(
         atOrBefore: state.lastIndex,
@@ -93,7 +91,7 @@ extension Why {
       citations.append((roles[voter.id] ?? voter.joinIndex, "\(voter.name) votes from here on"))
       if voter.isSuspected {
         let suspected = try history.lastSuspicion(of: voter.id, before: state.lastIndex + 1)
-        citations.append((suspected?.index, "\(voter.name) does not count from here on"))
+        citations.append((suspected, "\(voter.name) does not count from here on"))
       }
     }
     return citations

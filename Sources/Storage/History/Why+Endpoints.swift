@@ -8,9 +8,7 @@ extension Why {
     let serving = Set(state.servingAPIServers.map(\.id))
     let since = try history.listingOrigins(state)
     var verdict: [String] = []
-    var citations: [(index: UInt64?, words: String)] = [
-      (state.endpointIndex, "the last change of what workers are told")
-    ]
+    var citations: [Citation] = [(state.endpointIndex, "the last change of what workers are told")]
     for member in state.controlPlane {
       guard let address = member.record.endpoints.apiserver else {
         verdict.append("\(member.name) has no api server")
@@ -32,27 +30,25 @@ extension Why {
       } else if member.isSuspected {
         verdict.append("\(address) (\(member.name)) is not listed: it is suspected")
         let found = try history.lastSuspicion(of: member.id, before: state.lastIndex + 1)
-        citations.append((found?.index, "put \(member.name) under suspicion"))
+        citations.append((found, "put \(member.name) under suspicion"))
       } else {
         verdict.append("\(address) (\(member.name)) is not listed: its api server is not ready")
         citations.append((member.endpointIndex, "\(member.name) told that it does not serve"))
       }
     }
     citations += gone(since, state)
-    return Why(verdict: verdict, chain: try chain(history, citations, depth: 1))
+    return try Why(history, verdict: verdict, citing: citations, depth: 1)
   }
 
   /// Returns the newest nodes that were listed and have left the control plane.
-  private static func gone(
-    _ since: [NodeID: UInt64], _ state: Cluster
-  ) -> [(index: UInt64?, words: String)] {
+  private static func gone(_ since: [NodeID: UInt64], _ state: Cluster) -> [Citation] {
     let here = Set(state.controlPlane.map(\.id))
     // The nodes of a previous cluster are covered by one sentence.
     let importIndex = state.departed.last { $0.how == .clusterSuperseded }?.index ?? 0
     let gone = since.filter { !here.contains($0.key) && $0.value >= importIndex }.sorted {
       ($0.value, $0.key) > ($1.value, $1.key)
     }
-    return gone.prefix(departedLimit).flatMap { id, index -> [(index: UInt64?, words: String)] in
+    return gone.prefix(departedLimit).flatMap { id, index -> [Citation] in
       let tombstone = state.departed(id)
       if tombstone?.how == .clusterSuperseded, tombstone?.index == index {
         return [(index, "nobody of the cluster before is listed from here on")]

@@ -36,12 +36,10 @@ extension Why {
         "\(name) admits " + (token.remaining.map { counted($0, "more node") } ?? "any node")
           + (token.issued.expires.map { ", until \($0.rfc3339)" } ?? ""))
     }
-    let citations =
-      [(index: Optional(token.index), words: "\(name) was issued")]
-      + token.redemptions.map {
-        (index: Optional($0.index), words: "\($0.name) joined with \(name)")
-      }
-      + [(index: token.revocation?.index, words: "\(name) was revoked")]
-    return Why(verdict: verdict, chain: try chain(history, citations, depth: 0))
+    let citations: [Citation] =
+      [(token.index, "\(name) was issued")]
+      + token.redemptions.map { ($0.index, "\($0.name) joined with \(name)") }
+      + [(token.revocation?.index, "\(name) was revoked")]
+    return try Why(history, verdict: verdict, citing: citations, depth: 0)
   }
 }

@@ -11,9 +11,9 @@ extension Why {
     else {
       let beginning = try history.last(
         atOrBefore: state.lastIndex, types: [.clusterFormed, .clusterImported, .clusterRecovered])
-      return Why(
-        verdict: ["no leader is recorded: nobody was elected yet"],
-        chain: try chain(history, [(beginning?.index, "the cluster begins here")], depth: 0))
+      return try Why(
+        history, verdict: ["no leader is recorded: nobody was elected yet"],
+        citing: [(beginning?.index, "the cluster begins here")], depth: 0)
     }
     let name = state.name(of: leader)
     let isHere = state.node(leader)?.isActive == true
@@ -23,12 +23,10 @@ extension Why {
         + (isHere ? "" : "; \(name) is no member any more, and nobody was elected since"),
       try history.count(ofElectionsThrough: state),
     ]
-    var citations: [(index: UInt64?, words: String)] = [
-      (election.index, "\(name) leads from here on")
-    ]
+    var citations: [Citation] = [(election.index, "\(name) leads from here on")]
     guard election.index > history.first, try history.knowsState(at: election.index - 1) else {
       verdict.append("\(history.source.name) holds nothing that was before that election")
-      return Why(verdict: verdict, chain: try chain(history, citations, depth: 0))
+      return try Why(history, verdict: verdict, citing: citations, depth: 0)
     }
     let before = try history.state(at: election.index - 1)
     if let old = before.leader {
@@ -37,15 +35,12 @@ extension Why {
       var reasons = try history.reasons(for: election, before, old)
       if old != leader {
         reasons += try history.suspicion(of: old, after: election, through: state)
-      } else if reasons.isEmpty {
-        reasons = [
-          (nil, "", "no event says why \(name), which led before as well, was elected anew")
-        ]
       }
       if reasons.isEmpty {
-        reasons = [
-          (nil, "", "no event says why the leadership changed from \(before.name(of: old))")
-        ]
+        verdict.append(
+          old == leader
+            ? "no event says why \(name), which led before as well, was elected anew"
+            : "no event says why the leadership changed from \(before.name(of: old))")
       }
       verdict += reasons.map(\.verdict)
       citations += reasons.map { ($0.index, $0.words) }
@@ -53,12 +48,12 @@ extension Why {
       verdict.append("nobody led before that election: no other is recorded of this cluster")
       citations.append((election.index - 1, "the cluster begins here"))
     }
-    return Why(verdict: verdict, chain: try chain(history, citations, depth: 1))
+    return try Why(history, verdict: verdict, citing: citations, depth: 1)
   }
 }
 
 /// An event, how it relates to the question, and a sentence about it.
-private typealias Reason = (index: UInt64?, words: String, verdict: String)
+private typealias Reason = (index: UInt64, words: String, verdict: String)
 
 extension History {
   /// Describes how many elections there were, without reading all of a long history.

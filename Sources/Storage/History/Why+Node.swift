@@ -16,10 +16,10 @@ extension Why {
     let story = try milestones(history, state, id)
     let earlier = earlier(state, member?.name ?? gone?.name ?? name, before: id)
     if let member, member.isActive {
-      return Why(verdict: active(state, member) + earlier, chain: try chain(history, story))
+      return try Why(history, verdict: active(state, member) + earlier, citing: story)
     }
     var verdict = ["\(name) is no member"]
-    var citations: [(index: UInt64?, words: String)] = [(gone?.index, "\(gone?.name ?? name) went")]
+    var citations: [Citation] = [(gone?.index, "\(gone?.name ?? name) went")]
     if let gone {
       verdict = [
         "\(gone.name) is no member: \(gone.how.words) at \(position(gone.index, gone.time)) "
@@ -35,7 +35,7 @@ extension Why {
         citations.append((closing.index, "closed the record of \(gone.name)"))
       }
     }
-    return Why(verdict: verdict + earlier, chain: try chain(history, citations + story))
+    return try Why(history, verdict: verdict + earlier, citing: citations + story)
   }
 
   /// Describes the newest earlier node with the same name; empty if there was none.
@@ -85,23 +85,16 @@ extension Why {
   }
 
   /// Returns the events with which the node joined, got its role and changed since.
-  private static func milestones(
-    _ history: History, _ state: Cluster, _ id: NodeID
-  ) throws -> [(index: UInt64?, words: String)] {
+  private static func milestones(_ history: History, _ state: Cluster, _ id: NodeID) throws
+    -> [Citation]
+  {
     let name = state.name(of: id)
-    let found = try history.newest(atOrBefore: state.lastIndex, NodeMilestone.allCases) {
-      milestone, recorded in milestone.applies(recorded, id)
-    }
-    let milestones = NodeMilestone.allCases.compactMap {
-      milestone -> (index: UInt64?, words: String)? in
+    let found = try history.milestones(of: id, atOrBefore: state.lastIndex)
+    let milestones = NodeMilestone.allCases.compactMap { milestone -> Citation? in
       found[milestone].map { ($0.index, milestone.words(name, $0.envelope.event.type)) }
     }
-    let certificates = (state.node(id)?.certificates ?? []).map { certificate in
-      (
-        index: Optional(certificate.index),
-        words: "\(name) got the certificate for \(certificate.subject), good until "
-          + certificate.expires.rfc3339
-      )
+    let certificates: [Citation] = (state.node(id)?.certificates ?? []).map {
+      ($0.index, "\(name) got the certificate for \($0.subject), good until \($0.expires.rfc3339)")
     }
     return milestones + certificates
   }
@@ -153,16 +146,16 @@ private enum NodeMilestone: CaseIterable {
 
 extension History {
   /// Returns the newest event of each kind up to an index, in one pass backwards.
-  fileprivate func newest(
-    atOrBefore index: UInt64, _ milestones: [NodeMilestone],
-    where isMatch: (NodeMilestone, RecordedEvent) -> Bool
+  fileprivate func milestones(
+    of id: NodeID, atOrBefore index: UInt64
   ) throws -> [NodeMilestone: RecordedEvent] {
     var found: [NodeMilestone: RecordedEvent] = [:]
-    let types = milestones.reduce(into: Set()) { $0.formUnion($1.types) }
+    let kinds = NodeMilestone.allCases
+    let types = kinds.reduce(into: Set()) { $0.formUnion($1.types) }
     try readBackwards(from: index, types: types) { events in
       for recorded in events.reversed() {
-        for milestone in milestones where found[milestone] == nil && isMatch(milestone, recorded) {
-          found[milestone] = recorded
+        for kind in kinds where found[kind] == nil && kind.applies(recorded, id) {
+          found[kind] = recorded
         }
       }
       // Nothing happened to the node before it joined.

@@ -7,7 +7,7 @@ extension Why {
   static func policy(_ history: History, _ state: Cluster) throws -> Why {
     let origins = try history.policyOrigins(state)
     var verdict: [String] = []
-    var citations: [(index: UInt64?, words: String)] = []
+    var citations: [Citation] = []
     for fact in Facts.settings(state.policy) {
       let words = "\(fact.path.dropFirst("policy.".count)) is \(fact.value)"
       guard let index = origins[fact.path] else {
@@ -22,7 +22,7 @@ extension Why {
     if citations.isEmpty {
       citations.append((1, "the settings of a new cluster hold from here on"))
     }
-    return Why(verdict: verdict, chain: try chain(history, citations, depth: 0))
+    return try Why(history, verdict: verdict, citing: citations, depth: 0)
   }
 }
 

@@ -11,6 +11,8 @@ package struct Why: Sendable {
     /// How this event relates to the question.
     package var words: String
   }
+  /// An event to cite, if there is one, and how it relates to the question.
+  typealias Citation = (index: UInt64?, words: String)
   /// The situation, in sentences.
   package var verdict: [String]
   /// The events that led to it, in order.
@@ -53,15 +55,8 @@ package struct Why: Sendable {
     }
   }
 
-  init(verdict: [String], chain: [CitedEvent]) {
-    self.verdict = verdict
-    self.chain = chain
-  }
-
-  /// Returns the given events and those that led to them, in order, each once.
-  static func chain(
-    _ history: History, _ citations: [(index: UInt64?, words: String)], depth: Int = 4
-  ) throws -> [CitedEvent] {
+  /// Cites the given events and those that led to them, in order, each once.
+  init(_ history: History, verdict: [String], citing citations: [Citation], depth: Int = 4) throws {
     var steps: [UInt64: CitedEvent] = [:]
     var reasons: [UInt64: [String]] = [:]
     for citation in citations {
@@ -87,7 +82,8 @@ package struct Why: Sendable {
         return false
       }
     }
-    return steps.sorted { $0.key < $1.key }.map(\.value)
+    self.verdict = verdict
+    chain = steps.sorted { $0.key < $1.key }.map(\.value)
   }
 
   // MARK: Words
@@ -98,21 +94,16 @@ package struct Why: Sendable {
         let envelope = step.line.recorded.envelope
         let effect = step.line.effect ?? envelope.event.type.name
         return EventText.printable(
-          "  \(step.line.recorded.index)  \(envelope.time.rfc3339)  "
-            + "\(step.line.actorName ?? envelope.actor)  "
+          "  \(step.line.recorded.index)  \(envelope.time.rfc3339)  \(step.line.actor)  "
             + "\(envelope.event.type.name): \(effect) (\(step.words))"
             + (envelope.reason.isEmpty ? "" : " (reason: \(envelope.reason))")) + "\n"
       }.joined()
   }
 
   package var document: Document {
-    .answer([
-      ("verdict", .texts(verdict)),
-      (
-        "chain",
-        .list(
-          chain.map { .object([("event", $0.line.document), ("words", .text($0.words))]) })
-      ),
-    ])
+    let chain = Document.objects(chain) {
+      [("event", $0.line.document), ("words", .text($0.words))]
+    }
+    return .answer([("verdict", .texts(verdict)), ("chain", chain)])
   }
 }
