@@ -140,6 +140,7 @@ package final class Daemon: Sendable {
   /// answered, and the node stops last.
   private func stop() async {
     agent.beginStopping()
+    services.cancel()
     // A change in progress may wait for a hook, which is killed below.
     await TimeLimit.run(.seconds(1)) { await self.services.stop() }
     await roles.releaseComponents(withdraws: true)

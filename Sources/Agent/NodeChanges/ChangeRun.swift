@@ -34,7 +34,8 @@ struct ChangeRun {
     case .log(let text, let metadata): runner.logger.notice("\(text)", metadata: metadata)
     case .optional(let step):
       do { try await take(step, isOptional: true) } catch {
-        runner.logger.warning("\(error); this node serves anyway")
+        let verb = if case .removal = change { "stops" } else { "serves" }
+        runner.logger.warning("\(error); this node \(verb) anyway")
       }
     case .commit: try commit(into: directory.identity, isOptional)
     case .commitIdentity: try commit(into: directory.newIdentity, isOptional)

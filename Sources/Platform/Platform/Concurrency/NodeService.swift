@@ -30,6 +30,9 @@ package final class ServiceStack: Sendable {
     }
   }
 
+  /// Cancels all at once, for a caller that cannot wait long for `stop`.
+  package func cancel() { for (_, task) in running.withLock({ $0 }).reversed() { task.cancel() } }
+
   package func stop() async {
     while let (service, task) = running.withLock({ $0.popLast() }) {
       task.cancel()
