@@ -20,6 +20,8 @@ package struct DatastoreExport: Sendable {
   private(set) var apiServer: String?
 
   private var hash = SHA256()
+  /// The pieces that are not written yet.
+  private var page: [UInt8] = []
   /// For how many seconds each lease was granted; nil if it is over.
   private var leases: [LeaseID: Int64?] = [:]
   private var writtenLeases: Set<LeaseID> = []
@@ -33,18 +35,14 @@ package struct DatastoreExport: Sendable {
     var export = DatastoreExport()
     try export.begin(at: try await datastore.revision(), write)
     try await datastore.forEachPage(at: export.revision) { records in
-      var bytes: [UInt8] = []
       for record in records {
         let lease = record.fields.lease
         if lease != 0, export.leases[lease] == nil {
           export.leases[lease] = .some(try await datastore.seconds(of: lease))
         }
-        bytes += export.pieces(of: record)
-        guard bytes.count > pageSize else { continue }
-        try export.add(bytes, write)
-        bytes = []
+        try export.add(record, write)
       }
-      try export.add(bytes, write)
+      try export.flush(write)
     }
     return try export.finish(write)
   }
@@ -60,14 +58,8 @@ package struct DatastoreExport: Sendable {
     export.damage = damage
     for (id, lease) in store.leases { export.leases[id] = lease.terms.seconds }
     try export.begin(at: store.revision, write)
-    var bytes: [UInt8] = []
-    export.damagedKeys = try store.forEachReadable { record in
-      bytes += export.pieces(of: record)
-      guard bytes.count > pageSize else { return }
-      try export.add(bytes, write)
-      bytes = []
-    }
-    try export.add(bytes, write)
+    export.damagedKeys = try store.forEachReadable { try export.add($0, write) }
+    try export.flush(write)
     return try export.finish(write)
   }
 
@@ -76,8 +68,8 @@ package struct DatastoreExport: Sendable {
 
   private mutating func begin(at revision: Revision, _ write: ([UInt8]) throws -> Void) throws {
     self.revision = revision
-    try add(
-      ExportFormat.firstLine + ExportFormat.piece(.start, ExportFormat.bytes(revision)), write)
+    page = ExportFormat.firstLine + ExportFormat.piece(.start, ExportFormat.bytes(revision))
+    try flush(write)
   }
 
   private mutating func finish(_ write: ([UInt8]) throws -> Void) throws -> DatastoreExport {
@@ -88,19 +80,19 @@ package struct DatastoreExport: Sendable {
     return self
   }
 
-  private mutating func add(_ bytes: [UInt8], _ write: ([UInt8]) throws -> Void) rethrows {
-    hash.update(data: bytes)
-    try write(bytes)
+  private mutating func flush(_ write: ([UInt8]) throws -> Void) rethrows {
+    hash.update(data: page)
+    try write(page)
+    page = []
   }
 
-  /// Returns a record, after its lease if that is new; empty if the lease is over.
-  private mutating func pieces(of record: Record) -> [UInt8] {
+  /// Adds a record, after its lease if that is new; nothing if the lease is over.
+  private mutating func add(_ record: Record, _ write: ([UInt8]) throws -> Void) rethrows {
     let lease = record.fields.lease
-    var pieces: [UInt8] = []
     if lease != 0 {
-      guard let seconds = leases[lease] ?? nil else { return [] }
+      guard let seconds = leases[lease] ?? nil else { return }
       if writtenLeases.insert(lease).inserted {
-        pieces = ExportFormat.piece(
+        page += ExportFormat.piece(
           .lease,
           ExportFormat.bytes(UInt64(bitPattern: lease))
             + ExportFormat.bytes(UInt64(bitPattern: seconds)))
@@ -111,6 +103,7 @@ package struct DatastoreExport: Sendable {
     countedSize += record.countedSize
     let encoded = ExportFormat.encode(record)
     content.add(encoded, hasLease: lease != 0)
-    return pieces + ExportFormat.piece(.record, encoded)
+    page += ExportFormat.piece(.record, encoded)
+    if page.count > Self.pageSize { try flush(write) }
   }
 }

@@ -31,7 +31,7 @@ package struct DatastoreMigration: Sendable {
     }
     try file.rewind()
     let exported = try ExportedFile(checking: file)
-    var check = SourceCheck(source: source, export: export)
+    var check = SourceCheck(source: source, export: export, checked: export.revision)
     try await check.requireNoChange("Nothing was changed here.")
     let loading = DatastoreImport(exported, into: target, replacesKeys: replacesKeys) {
       progress($0, export.content.records)
@@ -50,13 +50,7 @@ private struct SourceCheck {
   let source: RemoteDatastore
   let export: DatastoreExport
   /// The newest revision up to which nothing changed that counts.
-  private var checked: Revision
-
-  init(source: RemoteDatastore, export: DatastoreExport) {
-    self.source = source
-    self.export = export
-    checked = export.revision
-  }
+  var checked: Revision
 
   /// - Parameter consequence: What the operator must know for the next attempt.
   /// - Throws: `Failure` with exit code 3 if something changed. The ends of leases do not count,

@@ -47,11 +47,6 @@ package struct RemoteDatastore: Sendable {
     return datastore
   }
 
-  private init(client: EtcdClient, name: String) {
-    self.client = client
-    self.name = name
-  }
-
   package func close() async { await client.close() }
 
   private func call(_ method: String, _ request: [UInt8]) async throws -> [UInt8] {

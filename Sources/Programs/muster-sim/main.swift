@@ -38,7 +38,7 @@ func seconds(since start: ContinuousClock.Instant) -> Double {
 }
 
 let words = Array(CommandLine.arguments.dropFirst())
-if let request = ScenarioRequest(words) { exit(request.run()) }
+if let code = runScenarios(words) { exit(code) }
 if runCoreBenchmark(words[...]) { exit(0) }
 let arguments = Arguments(words)
 let start = ContinuousClock.now

@@ -11,8 +11,7 @@ enum ClientScenarios {
       "A leader commits an entry and dies before the others know. The next leader must not answer "
         + "a read before it has applied that entry."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       let index = try cores.propose(1, "x")
       cores.holds = { $0.kind == .append && $0.carriesAny { _ in true } == false }
       try cores.settle()
@@ -37,8 +36,7 @@ enum ClientScenarios {
       "A leader gets two reads with the same context, and late heartbeat responses for the first. "
         + "They must confirm the first read only."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       cores.holds = { $0.kind == .heartbeatResponse }
       try cores.step(1, .readIndex(context: 7))
       try cores.settle()
@@ -62,14 +60,12 @@ enum ClientScenarios {
     ) { cores in
       try cores.expect(
         Machine.Options(id: 1, seed: 1).readOnly == .safe, "reads need a quorum, not a lease")
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       try cores.step(1, .transferLeader(to: 2))
       cores.holds = { $0.to == 1 }
       try cores.settle()
       try cores.expect(cores.leaders == [1, 2], "1 does not know of 2")
-      try cores.propose(2, "x")
-      try cores.settle()
+      try cores.replicate(2, "x")
       try cores.step(1, .readIndex(context: 5))
       try cores.settle()
       cores.holds = { _ in false }
@@ -81,8 +77,7 @@ enum ClientScenarios {
       "The target of a handover is cut off while reads go on. The leader must give up after an "
         + "election timeout and accept proposals again."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       cores.cut = [3]
       try cores.step(1, .transferLeader(to: 3))
       let refused = try cores.rejection { try cores.propose(1, "x") }
@@ -93,8 +88,7 @@ enum ClientScenarios {
       }
       try cores.expect(
         cores[1].transferTarget == nil && cores.leaders == [1], "1 gives up the handover")
-      let index = try cores.propose(1, "x")
-      try cores.settle()
+      let index = try cores.replicate(1, "x")
       try cores.expect(cores[1].commitIndex == index, "1 commits again")
     },
     .withCores(
@@ -102,8 +96,7 @@ enum ClientScenarios {
       "The leader may order a handover only once the target has all entries. A late, repeated or "
         + "misdirected order must not elect a node that lacks committed entries."
     ) { cores in
-      try cores.form([1, 2, 3], learners: [4])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], learners: [4], electing: 1)
       cores.holds = { $0.to == 2 }
       try cores.propose(1, "x")
       try cores.step(1, .transferLeader(to: 2))
@@ -114,8 +107,7 @@ enum ClientScenarios {
       let order = try cores.intercept(.timeoutNow, from: 1, to: 2)
       try cores.advance(12)
       try cores.expect(cores[1].transferTarget == nil, "1 gives up the handover")
-      let index = try cores.propose(1, "y")
-      try cores.settle()
+      let index = try cores.replicate(1, "y")
       cores.dropInFlight()
       try cores.inject(order)
       cores.holds = { _ in false }
@@ -136,13 +128,10 @@ enum ClientScenarios {
       "A leader's process is paused while another leader commits, and resumes with a pending read "
         + "and an old clock. It must not confirm the read."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       cores.cut = [1]
-      cores.now += 30
-      try cores.elect(2)
-      let index = try cores.propose(2, "x")
-      try cores.settle()
+      try cores.elect(2, after: 30)
+      let index = try cores.replicate(2, "x")
       try cores.expect(cores[2].commitIndex == index, "2 commits")
       cores.cut = []
       cores.now = 1
@@ -158,8 +147,7 @@ enum ClientScenarios {
       "Two joiners show the same single-use invitation, one to a leader that is cut off and one to "
         + "its successor. Only one may be admitted. An invitation must also expire if the leader's "
         + "clock is slow."
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let token = world.drawToken(uses: 1)
       try script.expect(script.isCommitted(.issueToken(token)), "the invitation is issued")
       let old = try script.leader()
@@ -180,7 +168,9 @@ enum ClientScenarios {
         script.answer(to: atOld) == .refused(code: "token-used"), "one joiner is refused")
       try script.expect(
         world.truth.token(token.id)?.redemptions.map(\.index) == [index], "one joiner is admitted")
-      world.askAgain(atNew)
+      // The client has missed the answer, and asks again under the same id.
+      world.workload.note(.open, of: atNew)
+      world.attempt(atNew)
       try script.expect(script.answer(to: atNew) == state, "a retry gives the same answer")
       try script.settle()
 
@@ -188,9 +178,7 @@ enum ClientScenarios {
       let brief = world.workload.drawToken(uses: 0, expires: ends)
       try script.expect(script.isCommitted(.issueToken(brief)), "an invitation for 20 s is issued")
       world.run(for: 25 * second)
-      try script.expect(
-        script.isCommitted(.issueToken(world.drawToken(uses: 1))),
-        "a later event moves the log's time on")
+      try script.expectService("a later event moves the log's time on")
       let leader = try script.leader()
       for node in world.nodes where node.id != leader.id { node.clock.offset = -8_000 }
       world.isolate(leader)
@@ -200,12 +188,4 @@ enum ClientScenarios {
       world.restoreLinks()
     },
   ]
-}
-
-extension World {
-  /// Sends the request again under the same id, as a client does that missed the answer.
-  fileprivate func askAgain(_ number: Int) {
-    workload.note(.open, of: number)
-    attempt(number)
-  }
 }

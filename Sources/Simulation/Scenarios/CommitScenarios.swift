@@ -13,8 +13,7 @@ enum CommitScenarios {
       "An append arrives again, long after longer ones were acknowledged. It must neither truncate "
         + "the log nor lower the match index."
     ) { cores in
-      try cores.form([1, 2, 3, 4, 5])
-      try cores.elect(1)
+      try cores.form([1, 2, 3, 4, 5], electing: 1)
       cores.cut = [3, 4, 5]
       cores.holds = { $0.to == 2 }
       try cores.propose(1, "a")
@@ -22,11 +21,9 @@ enum CommitScenarios {
       let late = try cores.intercept(.append, from: 1, to: 2)
       cores.holds = { _ in false }
       try cores.inject(late)
-      for text in ["b", "c"] { try cores.propose(1, text) }
-      try cores.settle()
+      try cores.replicate(1, "b", "c")
       try cores.expect(cores.disk(2).lastIndex == 4, "2 has 4 entries")
-      try cores.inject(late)
-      try cores.settle()
+      try cores.settle(after: late)
       try cores.expect(cores.disk(2).lastIndex == 4, "2 still has 4 entries")
       try cores.expect(cores[1].progress(of: 2)?.match == 4, "1 knows that 2 has 4 entries")
     },
@@ -35,17 +32,14 @@ enum CommitScenarios {
       "A follower with entries of an old leader receives a commit index beyond what the append "
         + "verifies. It must not commit further than that."
     ) { cores in
-      try cores.add(1, three, log: [1, 2, 2, 2], commit: 1)
-      try cores.add(2, three, log: [1, 3, 3, 3], commit: 1)
-      try cores.add(3, three, log: [1, 3, 3, 3], commit: 1)
+      try cores.form(logs: [[1, 2, 2, 2], [1, 3, 3, 3], [1, 3, 3, 3]], commit: 1)
       cores.cut = [1]
       try cores.elect(2)
       try cores.expect(cores[2].commitIndex == 5, "2 commits entry 5")
       cores.cut = []
       cores.loses = { $0.to == 1 && $0.carriesAny { _ in true } }
       let empty = Message.Append(previousIndex: 1, previousTerm: 1, commit: 5)
-      try cores.inject(.init(from: 2, to: 1, term: 4, .append(empty)))
-      try cores.settle()
+      try cores.settle(after: .init(from: 2, to: 1, term: 4, .append(empty)))
       try cores.expect(cores[1].commitIndex == 1, "1 has verified entry 1 and no more")
       cores.loses = { _ in false }
       try cores.advance(3)
@@ -56,9 +50,7 @@ enum CommitScenarios {
       "The leader sends heartbeats to a follower whose log conflicts. They must not carry a commit "
         + "index beyond what the follower has acknowledged."
     ) { cores in
-      try cores.add(1, three, log: [1, 3, 3], commit: 1)
-      try cores.add(2, three, log: [1, 3, 3], commit: 1)
-      try cores.add(3, three, log: [1, 2, 2, 2], commit: 1)
+      try cores.form(logs: [[1, 3, 3], [1, 3, 3], [1, 2, 2, 2]], commit: 1)
       cores.loses = { $0.to == 3 && $0.kind == .append }
       try cores.elect(1)
       try cores.advance(5)
@@ -105,18 +97,15 @@ enum CommitScenarios {
       "Acknowledgements arrive late, after their entries were overwritten and their leader has "
         + "returned. Those of an earlier term must not count."
     ) { cores in
-      try cores.form([1, 2, 3, 4, 5])
-      try cores.elect(1)
+      try cores.form([1, 2, 3, 4, 5], electing: 1)
       cores.cut = [3, 4, 5]
       cores.holds = { $0.from == 2 }
-      for text in ["a", "b", "c"] { try cores.propose(1, text) }
-      try cores.settle()
+      try cores.replicate(1, "a", "b", "c")
       var acks: [Message] = []
       for _ in 0..<3 { acks.append(try cores.intercept(.appendResponse, from: 2, to: 1)) }
       cores.holds = { _ in false }
       cores.cut = [1, 2]
-      cores.now += 30
-      try cores.elect(3)
+      try cores.elect(3, after: 30)
       cores.cut = []
       try cores.advance(3)
       try cores.expect(cores.terms(2) == cores.terms(3), "2 has lost the three entries")
@@ -134,12 +123,10 @@ enum CommitScenarios {
       "A follower acknowledges an entry, then its disk is restored from before that, and it "
         + "abstains. The old acknowledgement must not count for a majority."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       cores.cut = [3]
       cores.stalled = [1]
-      let index = try cores.propose(1, "x")
-      try cores.settle()
+      let index = try cores.replicate(1, "x")
       try cores.expect(cores[1].progress(of: 2)?.match == index, "2 has acknowledged the entry")
       cores.crash(2)
       cores.disk(2).change { _ = $0.entries.removeLast() }
@@ -162,7 +149,7 @@ enum CommitScenarios {
     ) { cores in
       for id in [1, 2] as [PeerID] { try cores.add(id, three, log: [1, 1, 1, 1]) }
       try cores.add(3, three)
-      cores.disk(1).makeUnreadable()
+      cores.disk(1).change { $0.isReadable = false }
       cores.mayHalt = [1]
       cores.holds = { $0.acknowledged > 0 }
       try cores.elect(1)
@@ -184,12 +171,9 @@ enum CommitScenarios {
       "An empty append follows an entry that the follower has with another term. The follower must "
         + "reject it, like any other conflict."
     ) { cores in
-      try cores.add(1, three, log: [1, 3, 3], commit: 1)
-      try cores.add(2, three, log: [1, 2, 2], commit: 1)
-      try cores.add(3, three, log: [1, 3, 3], commit: 1)
+      try cores.form(logs: [[1, 3, 3], [1, 2, 2], [1, 3, 3]], commit: 1)
       let empty = Message.Append(previousIndex: 3, previousTerm: 3, commit: 3)
-      try cores.inject(.init(from: 1, to: 2, term: 4, .append(empty)))
-      try cores.settle()
+      try cores.settle(after: .init(from: 1, to: 2, term: 4, .append(empty)))
       let answer = cores.sent.last { $0.kind == .appendResponse && $0.from == 2 }
       try cores.expect(answer?.isRejection == true, "the append is rejected")
       try cores.expect(cores[2].commitIndex == 1, "2 commits nothing")
@@ -201,10 +185,8 @@ enum CommitScenarios {
     ) { cores in
       let common = [Term](repeating: 1, count: 10)
       let long = common + [Term](repeating: 4, count: 290)
-      try cores.add(1, three, log: long, commit: 1)
-      try cores.add(2, three, log: long, commit: 1)
       let tail = [Term](repeating: 2, count: 150) + [Term](repeating: 3, count: 150)
-      try cores.add(3, three, log: common + tail, commit: 1)
+      try cores.form(logs: [long, long, common + tail], commit: 1)
       try cores.elect(1)
       try cores.advance(2)
       let probes = cores.sent.count { $0.kind == .append && $0.to == 3 }
@@ -216,11 +198,9 @@ enum CommitScenarios {
       "All appends in flight to a follower are lost, and its window is full. A heartbeat response "
         + "must allow one probe, which resumes replication."
     ) { cores in
-      try cores.form([1, 2, 3]) { $0.maxInflightMessages = 3 }
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1) { $0.maxInflightMessages = 3 }
       cores.loses = { $0.kind == .append && $0.to == 2 }
-      for text in ["a", "b", "c", "d", "e"] { try cores.propose(1, text) }
-      try cores.settle()
+      try cores.replicate(1, "a", "b", "c", "d", "e")
       try cores.expect(cores[1].progress(of: 2)?.inflightIsFull == true, "the window is full")
       cores.loses = { _ in false }
       try cores.advance(3)
@@ -231,8 +211,7 @@ enum CommitScenarios {
       "A follower that has all entries is reported unreachable. The next heartbeats must return it "
         + "from probing to replication."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       try cores.step(1, .unreachable(2))
       try cores.expect(cores[1].progress(of: 2)?.state == .probe, "2 is probed")
       try cores.advance(2)
@@ -243,12 +222,10 @@ enum CommitScenarios {
       "A follower's window is full when an entry is committed, and it acknowledges late, without "
         + "any heartbeat. It must still learn the commit index, so that its reads do not wait."
     ) { cores in
-      try cores.form([1, 2, 3]) { $0.maxInflightMessages = 1 }
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1) { $0.maxInflightMessages = 1 }
       cores.loses = { $0.kind == .heartbeat }
       cores.stalled = [3]
-      let index = try cores.propose(1, "a")
-      try cores.settle()
+      let index = try cores.replicate(1, "a")
       try cores.expect(cores[1].commitIndex == index, "1 and 2 commit")
       try cores.expect(cores.applied(3).last?.index != index, "3 does not know of the commit")
       cores.stalled = []
@@ -259,8 +236,7 @@ enum CommitScenarios {
       "27-retries-without-quorum",
       "A client repeats a request to a leader without a quorum, under one command id. The leader's "
         + "log must grow by one entry only."
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let old = try script.leader()
       world.isolate(old)
       let before = old.lastIndex
@@ -279,8 +255,7 @@ enum CommitScenarios {
       "28-unknown-is-not-failed",
       "A leader accepts a request and is cut off, and its followers commit the entry. When the "
         + "client asks again, the answer must name that event."
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let old = try script.leader()
       let last = world.truth.lastIndex
       let number = world.ask(.issueToken(world.drawToken(uses: 1)), at: old.id)
@@ -297,8 +272,7 @@ enum CommitScenarios {
       "29-callers-below-a-truncation",
       "A request is in a part of an isolated leader's log that another leader overwrites. Its "
         + "caller must still be answered by its deadline."
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let old = try script.leader()
       world.isolate(old)
       let number = world.ask(.issueToken(world.drawToken(uses: 1)), at: old.id)
@@ -306,9 +280,7 @@ enum CommitScenarios {
         old.disk.lastIndex > world.truth.lastIndex
       }
       let place = Int(old.disk.lastIndex)
-      try script.expect(
-        script.isCommitted(.issueToken(world.drawToken(uses: 1)), at: script.followers()[0].id),
-        "the others go on")
+      try script.expectService("the others go on", at: script.followers()[0].id)
       world.restoreLinks()
       let state = script.answer(to: number)
       try script.expect(

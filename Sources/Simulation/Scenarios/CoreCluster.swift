@@ -62,14 +62,22 @@ final class CoreCluster {
 
   // MARK: Cores
 
-  /// Adds cores that share a configuration and start with empty logs.
+  /// Adds cores that share a configuration and start with empty logs, and elects `leader`, if any.
   func form(
-    _ voters: [PeerID], learners: [PeerID] = [],
-    _ adjust: (inout Machine.Options) -> Void = { _ in
-    }
-  ) throws(Violation) {
+    _ voters: [PeerID], learners: [PeerID] = [], electing leader: PeerID? = nil,
+    _ adjust: (inout Machine.Options) -> Void = { _ in }
+  ) throws {
     for id in voters + learners {
       try add(id, Configuration(voters: voters, learners: learners), adjust)
+    }
+    if let leader { try elect(leader) }
+  }
+
+  /// Adds a voter for each log, numbered from 1.
+  func form(logs: [[Term]], commit: Index = 0) throws(Violation) {
+    let voters = Array(1...PeerID(logs.count))
+    for (id, log) in zip(voters, logs) {
+      try add(id, Configuration(voters: voters), log: log, commit: commit)
     }
   }
 
@@ -160,6 +168,14 @@ final class CoreCluster {
     return try propose(id, [Entry(kind: .change, change: change)])
   }
 
+  /// Proposes each text, then settles. Returns the index of the last one.
+  @discardableResult
+  func replicate(_ id: PeerID, _ texts: String...) throws -> Index {
+    let indexes = try texts.map { try propose(id, $0) }
+    try settle()
+    return indexes.last ?? 0
+  }
+
   /// Returns why the body's request was rejected; nil if it was not.
   func rejection(_ body: () throws -> Void) throws -> Rejection? {
     do { try body() } catch let refused as Rejection { return refused }
@@ -171,10 +187,17 @@ final class CoreCluster {
     try step(id, .campaign)
   }
 
-  /// Makes a core campaign and win.
-  func elect(_ id: PeerID) throws {
+  /// Makes a core campaign, then settles, whether it wins or not.
+  func holdElection(_ id: PeerID) throws {
     try campaign(id)
     try settle()
+  }
+
+  /// Makes a core campaign and win.
+  /// - Parameter ticks: The time that passes first, in which no core runs.
+  func elect(_ id: PeerID, after ticks: UInt64 = 0) throws {
+    now += ticks
+    try holdElection(id)
     try expect(self[id].role == .leader, "\(id) leads term \(self[id].term)")
   }
 
@@ -193,6 +216,11 @@ final class CoreCluster {
     report("\(id) starts: \(new.machine.text)")
     hosts[id] = new
     try check(at: id)
+  }
+
+  func restart(_ id: PeerID) throws(Violation) {
+    crash(id)
+    try start(id)
   }
 
   /// Sets the time from the last contact with a leader to the core's next election.
@@ -225,8 +253,8 @@ final class CoreCluster {
   }
 
   /// Takes a core's effects: sends its messages and queues the rest.
-  /// - Parameter heedless: Whether the host still applies entries that a snapshot in the job
-  ///   replaces.
+  /// - Parameter ignoringSnapshot: Whether the host still applies entries that a snapshot in the
+  ///   job replaces.
   func collectEffects(_ id: PeerID, ignoringSnapshot: Bool = false) throws(Violation) {
     let host = host(id)
     let effects = host.machine.takeEffects()
@@ -283,7 +311,9 @@ final class CoreCluster {
   }
 
   /// Lets all cores work and delivers all messages that are not held, until nothing is left to do.
-  func settle() throws {
+  /// - Parameter first: A message to inject before that.
+  func settle(after first: Message? = nil) throws {
+    if let first { try inject(first) }
     for _ in 0..<10_000 {
       var isQuiet = true
       for id in running where try work(id) { isQuiet = false }

@@ -18,6 +18,7 @@ final class CoreDisk: StableLog {
     var applied: Index = 0
     /// The configuration as of `applied`.
     var configuration = Configuration()
+    var isReadable = true
 
     var lastIndex: Index { base + Index(entries.count) }
 
@@ -42,7 +43,6 @@ final class CoreDisk: StableLog {
   }
 
   private let image: Mutex<Image>
-  private let unreadable = Mutex(false)
 
   init(_ image: Image) { self.image = Mutex(image) }
 
@@ -52,9 +52,6 @@ final class CoreDisk: StableLog {
   func change<Result>(_ body: (inout Image) -> Result) -> Result {
     image.withLock { image in body(&image) }
   }
-
-  /// Makes the entries unreadable from now on.
-  func makeUnreadable() { unreadable.withLock { $0 = true } }
 
   /// Removes all entries up to `index`, which must be applied.
   func trim(to index: Index) {
@@ -74,9 +71,8 @@ final class CoreDisk: StableLog {
   func term(at index: Index) -> Term? { now.term(at: index) }
 
   func entries(from index: Index, to end: Index, maxBytes: Int) -> [Entry]? {
-    guard !unreadable.withLock({ $0 }) else { return nil }
     let image = now
-    guard index > image.base, index <= image.lastIndex else { return nil }
+    guard image.isReadable, index > image.base, index <= image.lastIndex else { return nil }
     var result: [Entry] = []
     var bytes = 0
     for entry in image.entries[Int(index - image.base - 1)...] where entry.index < end {

@@ -33,9 +33,7 @@ struct CoreInvariants {
     for entry in entries {
       let key = EntryKey(index: entry.index, term: entry.term)
       let new = WrittenEntry(previous: image.term(at: entry.index - 1) ?? 0, entry: entry)
-      let old = written[key] ?? new
-      written[key] = new
-      if old != new {
+      if let old = written.updateValue(new, forKey: key), old != new {
         throw Violation(
           .logMatching,
           "\(id) wrote \(entry.text) after term \(new.previous), and another wrote "
@@ -49,9 +47,7 @@ struct CoreInvariants {
     switch message.body {
     case .voteResponse(let response) where !response.isPreVote && !response.rejected:
       let vote = VoteKey(voter: message.from, term: message.term)
-      let before = votes[vote] ?? message.to
-      votes[vote] = message.to
-      guard before == message.to else {
+      if let before = votes.updateValue(message.to, forKey: vote), before != message.to {
         throw Violation(
           .oneVote, "\(message.from) votes for \(before) and \(message.to) in \(message.term)")
       }
@@ -103,8 +99,8 @@ struct CoreInvariants {
   private mutating func compare(
     _ id: PeerID, _ machine: Machine, from commit: Index
   ) throws(Violation) {
-    var index = max(commit + 1, machine.firstIndex)
-    while index <= machine.commitIndex {
+    let first = max(commit + 1, machine.firstIndex)
+    for index in stride(from: first, through: machine.commitIndex, by: 1) {
       // With an unreadable disk there is nothing to compare.
       guard let entry = machine.entries(from: index, to: index + 1)?.first else { return }
       let position = Int(index) - 1
@@ -117,7 +113,6 @@ struct CoreInvariants {
         history.append(entry)
         commitTerms.append(machine.term)
       }
-      index += 1
     }
   }
 }

@@ -9,8 +9,7 @@ enum DiskScenarios {
       "53-disk-put-back",
       "A voter's disk is restored to a state from before its last acknowledgement, and the leader "
         + "dies. The two remaining nodes must not elect a leader that lacks an acknowledged event."
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let leader = try script.leader()
       let voter = script.followers()[0]
       let old = voter.disk.synced
@@ -33,8 +32,7 @@ enum DiskScenarios {
       "54-answer-and-own-disk",
       "A single node gets a request while its disk is full, and then slow. It must not confirm the "
         + "request before its disk has the event, which must survive a crash.", size: 1
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let node = try script.leader()
       node.diskFullUntil = world.now + 3 * second
       let token = world.drawToken(uses: 1)
@@ -57,8 +55,7 @@ enum DiskScenarios {
       "61-disk-full-while-overwritten",
       "A former leader's disk is full when its uncommitted entries should be replaced. The log "
         + "must keep all old entries until it can write all new ones."
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let old = try script.leader()
       world.isolate(old)
       let number = world.ask(.issueToken(world.drawToken(uses: 1)), at: old.id)
@@ -66,9 +63,7 @@ enum DiskScenarios {
         old.disk.syncedLast > world.truth.lastIndex
       }
       let tail = old.disk.synced.entries
-      try script.expect(
-        script.isCommitted(
-          .issueToken(world.drawToken(uses: 1)), at: script.followers()[0].id), "others go on")
+      try script.expectService("others go on", at: script.followers()[0].id)
       old.diskFullUntil = world.now + 20 * second
       world.restoreLinks()
       world.run(for: 10 * second)

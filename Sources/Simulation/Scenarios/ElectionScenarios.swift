@@ -40,8 +40,7 @@ enum ElectionScenarios {
       try cores.form([1, 2, 3]) { $0.preVote = false }
       cores.stalled = [2]
       cores.cut = [3]
-      try cores.campaign(1)
-      try cores.settle()
+      try cores.holdElection(1)
       try cores.expect(!cores.jobs(2).isEmpty, "2 has voted for 1, but not durably")
       try cores.expect(!cores.sent.contains { $0.kind == .voteResponse }, "2 has not sent its vote")
       cores.crash(2)
@@ -50,8 +49,8 @@ enum ElectionScenarios {
       try cores.start(2)
       try cores.elect(3)
       try cores.expect(cores[3].term == 1 && cores[2].vote == 3, "2 votes for 3 in that term")
-      try cores.inject(.init(from: 1, to: 2, term: 1, .vote(.request(lastIndex: 9, lastTerm: 1))))
-      try cores.settle()
+      let request = Message.Vote(isPreVote: false, lastIndex: 9, lastTerm: 1)
+      try cores.settle(after: .init(from: 1, to: 2, term: 1, .vote(request)))
       let granted = cores.sent.filter { $0.kind == .voteResponse && $0.from == 2 && $0.grants }
       try cores.expect(granted.map(\.to) == [3], "2 has sent no other vote")
     },
@@ -63,12 +62,10 @@ enum ElectionScenarios {
       try cores.add(1, three, log: [1, 1, 1, 1, 1], term: 9)
       try cores.add(2, three, log: [1, 2], term: 2)
       try cores.add(3, three, log: [1, 2, 2], term: 2)
-      try cores.campaign(1)
-      try cores.settle()
+      try cores.holdElection(1)
       try cores.expect(cores.leaders == [], "nobody votes for five entries of term 1")
       cores.cut = [3]
-      try cores.campaign(2)
-      try cores.settle()
+      try cores.holdElection(2)
       try cores.elect(2)
       try cores.expect(
         cores.terms(1).prefix(2) == [1, 2], "two entries win if the last one has term 2")
@@ -80,8 +77,7 @@ enum ElectionScenarios {
     ) { cores in
       try cores.form([1, 2, 3, 4, 5])
       cores.holds = { $0.to == 1 }
-      try cores.campaign(1)
-      try cores.settle()
+      try cores.holdElection(1)
       for id in [2, 3] as [PeerID] { try cores.deliver(.preVoteResponse, from: id, to: 1) }
       try cores.settle()
       try cores.deliver(.voteResponse, from: 2, to: 1)
@@ -109,8 +105,7 @@ enum ElectionScenarios {
       try cores.form([1, 2, 3])
       cores.stalled = [1]
       cores.loses = { $0.kind == .append && $0.to == 3 }
-      try cores.campaign(1)
-      try cores.settle()
+      try cores.holdElection(1)
       cores.crash(1)
       cores.stalled = []
       cores.loses = { message in
@@ -119,8 +114,7 @@ enum ElectionScenarios {
       }
       try cores.start(1)
       cores.now += 1
-      try cores.campaign(1)
-      try cores.settle()
+      try cores.holdElection(1)
       if cores.leaders == [1] { try cores.propose(1, "y") }
       cores.loses = { _ in false }
       try cores.advance(60)
@@ -133,27 +127,22 @@ enum ElectionScenarios {
       "A candidate receives votes, then loses power and the unsynced end of its log. When it asks "
         + "again, the old votes must not make it the leader without committed entries."
     ) { cores in
-      try cores.form([1, 2, 3]) { $0.preVote = false }
-      try cores.elect(2)
+      try cores.form([1, 2, 3], electing: 2) { $0.preVote = false }
       cores.stalled = [1]
-      let index = try cores.propose(2, "x")
-      try cores.settle()
+      let index = try cores.replicate(2, "x")
       try cores.expect(cores[2].commitIndex == index, "2 and 3 have committed the entry")
       try cores.expect(cores[1].lastIndex == index, "1 has the entry in memory")
-      cores.crash(2)
-      try cores.start(2)
+      try cores.restart(2)
       cores.now += 30
       cores.holds = { $0.kind == .voteResponse && $0.to == 1 }
-      try cores.campaign(1)
-      try cores.settle()
+      try cores.holdElection(1)
       let grants = cores.inFlight.filter(\.grants)
       cores.crash(1)
       cores.stalled = []
       cores.loses = { $0.kind == .voteResponse && !$0.grants }
       try cores.start(1)
       try cores.expect(cores[1].lastIndex < index, "1 has lost the entry")
-      try cores.campaign(1)
-      try cores.settle()
+      try cores.holdElection(1)
       for grant in grants { try cores.inject(grant) }
       try cores.settle()
       try cores.expect(cores[1].role != .leader, "1 does not lead")
@@ -179,8 +168,7 @@ enum ElectionScenarios {
       "Without pre-vote, an isolated node returns with a high term, for which nobody votes while "
         + "there is a leader. Its response to a heartbeat must bring it back into the cluster."
     ) { cores in
-      try cores.form([1, 2, 3]) { $0.preVote = false }
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1) { $0.preVote = false }
       cores.cut = [3]
       try cores.advance(60)
       let high = cores[3].term
@@ -197,15 +185,12 @@ enum ElectionScenarios {
       "One of three nodes is dead, and the leader, which has the longest log, restarts. The "
         + "follower still believes in that leader, but must let it win within a few timeouts."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       cores.loses = { $0.carriesAny { _ in true } }
-      let index = try cores.propose(1, "x")
-      try cores.settle()
+      let index = try cores.replicate(1, "x")
       cores.loses = { _ in false }
       cores.crash(3)
-      cores.crash(1)
-      try cores.start(1)
+      try cores.restart(1)
       try cores.expect(cores[2].leader == 1, "2 still believes that 1 leads")
       try cores.advance(50)
       try cores.expect(cores.leaders == [1], "1 leads")
@@ -216,13 +201,12 @@ enum ElectionScenarios {
       "A misconfigured node asks for pre-votes all the time and gets them. Granting one must not "
         + "delay a node's own election."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       cores.crash(1)
       for _ in 0..<100 where cores.leaders.isEmpty {
         let term = cores[2].term + 1
         for id in [2, 3] as [PeerID] {
-          let request = Message.Vote.request(isPreVote: true, lastIndex: 99, lastTerm: 1)
+          let request = Message.Vote(isPreVote: true, lastIndex: 99, lastTerm: 1)
           try cores.inject(.init(from: 9, to: id, term: term, .vote(request)))
         }
         try cores.advance(1)
@@ -236,13 +220,10 @@ enum ElectionScenarios {
       "Two nodes ask for pre-votes at the same moment. The one with the longer log must win "
         + "without waiting for a timeout."
     ) { cores in
-      try cores.add(1, three, log: [1, 1])
-      try cores.add(2, three, log: [1, 1])
-      try cores.add(3, three, log: [1, 1, 1])
+      try cores.form(logs: [[1, 1], [1, 1], [1, 1, 1]])
       cores.crash(1)
       try cores.campaign(2)
-      try cores.campaign(3)
-      try cores.settle()
+      try cores.holdElection(3)
       try cores.expect(cores.leaders == [3] && cores.now == 0, "3 leads at once")
     },
     .withCores(
@@ -251,8 +232,7 @@ enum ElectionScenarios {
         + "Terms must not keep rising, no entry may be lost, and a leader must return once the "
         + "links work."
     ) { cores in
-      try cores.form([1, 2, 3, 4, 5])
-      try cores.elect(1)
+      try cores.form([1, 2, 3, 4, 5], electing: 1)
       func play(_ name: String, _ links: Set<Set<PeerID>>, stable: Bool) throws {
         cores.loses = { !links.contains([$0.from, $0.to]) }
         try cores.advance(100)
@@ -266,20 +246,18 @@ enum ElectionScenarios {
         cores.loses = { _ in false }
         try cores.advance(60)
         try cores.expect(cores.leaders.count == 1, "\(name), healed: there is one leader")
-        try cores.propose(cores.leaders[0], name)
-        try cores.settle()
+        try cores.replicate(cores.leaders[0], name)
       }
-      try play("chained", [[1, 2], [2, 3], [3, 4], [4, 5]].asLinks, stable: true)
-      try play("quorum loss", [[3, 1], [3, 2], [3, 4], [3, 5]].asLinks, stable: true)
+      try play("chained", [[1, 2], [2, 3], [3, 4], [4, 5]], stable: true)
+      try play("quorum loss", [[3, 1], [3, 2], [3, 4], [3, 5]], stable: true)
       // The only node with links to a majority lacks the newest entry. This known limit of Raft
       // costs availability, not safety.
       try cores.step(cores.leaders[0], .transferLeader(to: 1))
       try cores.settle()
       cores.cut = [3]
-      try cores.propose(1, "z")
-      try cores.settle()
+      try cores.replicate(1, "z")
       cores.cut = []
-      try play("constrained", [[3, 2], [3, 4], [3, 5]].asLinks, stable: false)
+      try play("constrained", [[3, 2], [3, 4], [3, 5]], stable: false)
     },
     .withCores(
       "12-self-vote-in-the-old-half",
@@ -303,8 +281,7 @@ enum ElectionScenarios {
       try cores.campaign(1)
       try cores.deliver(.preVoteResponse, from: 3, to: 1)
       try cores.deliver(.voteResponse, from: 3, to: 1)
-      try cores.inject(.init(from: 2, to: 1, term: term, .timeoutNow))
-      try cores.settle()
+      try cores.settle(after: .init(from: 2, to: 1, term: term, .timeoutNow))
       try cores.expect(
         cores[1].role == .leader && cores[1].term == term, "1 still leads in the same term")
     },
@@ -313,8 +290,7 @@ enum ElectionScenarios {
       "A removed node and an unknown one send responses and requests with a far higher term. The "
         + "leader must stay."
     ) { cores in
-      try cores.form([1, 2, 3, 4])
-      try cores.elect(1)
+      try cores.form([1, 2, 3, 4], electing: 1)
       try cores.change(1, [.remove(4)])
       try cores.settle()
       try cores.expect(!cores[1].configuration.contains(4), "4 is removed")
@@ -323,8 +299,8 @@ enum ElectionScenarios {
         .heartbeatResponse(.init()), .voteResponse(.init(isPreVote: false)),
         .voteResponse(.init(isPreVote: true, rejected: true)),
         .readIndexResponse(index: 1, context: 1),
-        .vote(.request(lastIndex: 99, lastTerm: 99)),
-        .vote(.request(isPreVote: true, lastIndex: 99, lastTerm: 99)),
+        .vote(.init(isPreVote: false, lastIndex: 99, lastTerm: 99)),
+        .vote(.init(isPreVote: true, lastIndex: 99, lastTerm: 99)),
       ]
       for from in [4, 9] as [PeerID] {
         for body in bodies {
@@ -366,17 +342,4 @@ enum ElectionScenarios {
       try cores.expect(waits.count > 3, "timeouts are random: \(waits.sorted())")
     },
   ]
-}
-
-extension Message.Vote {
-  fileprivate static func request(
-    isPreVote: Bool = false, lastIndex: Index, lastTerm: Term
-  ) -> Message.Vote {
-    Message.Vote(isPreVote: isPreVote, lastIndex: lastIndex, lastTerm: lastTerm)
-  }
-}
-
-extension [[PeerID]] {
-  /// The pairs of nodes that are connected.
-  fileprivate var asLinks: Set<Set<PeerID>> { Set(map(Set.init)) }
 }

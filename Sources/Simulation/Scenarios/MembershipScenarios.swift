@@ -51,8 +51,7 @@ enum MembershipScenarios {
       try cores.settle()
       try cores.expect(cores[1].configuration.voters == [1, 2, 3, 4], "1 still counts four voters")
       cores.cut = [1]
-      cores.now += 30
-      try cores.elect(2)
+      try cores.elect(2, after: 30)
       try cores.change(2, [.remove(1)])
       try cores.settle()
       try cores.expect(cores[2].configuration.voters == [2, 3, 4], "the others count three voters")
@@ -92,8 +91,7 @@ enum MembershipScenarios {
       "A second configuration change is proposed while one is uncommitted, while one is committed "
         + "but not applied, and in one batch with another. It must always be rejected."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       cores.busy = [1]
       cores.loses = { $0.acknowledged > 1 }
       let index = try cores.change(1, [.addLearner(4)])
@@ -120,8 +118,7 @@ enum MembershipScenarios {
       "The next leader overwrites an uncommitted configuration change. No node may have used it, "
         + "so that there is nothing to roll back, not even in a snapshot."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       cores.cut = [2, 3]
       let index = try cores.change(1, [.remove(3)])
       try cores.settle()
@@ -129,8 +126,7 @@ enum MembershipScenarios {
       try cores.expect(
         cores.disk(1).snapshot()?.configuration == three, "the snapshot of 1 does not contain it")
       cores.cut = [1]
-      cores.now += 30
-      try cores.elect(2)
+      try cores.elect(2, after: 30)
       cores.cut = []
       try cores.advance(2)
       try cores.expect(cores[1].term(at: index) == cores[2].term, "the change is overwritten")
@@ -142,8 +138,7 @@ enum MembershipScenarios {
       "A learner has become a voter and does not know it when the leader dies. It must vote when "
         + "it is asked, or there is no quorum."
     ) { cores in
-      try cores.form([1, 2], learners: [3])
-      try cores.elect(1)
+      try cores.form([1, 2], learners: [3], electing: 1)
       cores.cut = [3]
       try cores.change(1, [.addVoter(3)])
       try cores.advance(1)
@@ -151,16 +146,14 @@ enum MembershipScenarios {
       try cores.expect(cores[3].configuration.learners == [3], "3 does not know that it is a voter")
       cores.crash(1)
       cores.cut = []
-      cores.now += 30
-      try cores.elect(2)
+      try cores.elect(2, after: 30)
     },
     .withCores(
       "35-leader-removes-itself",
       "A leader removes itself. It must lead until the others have committed that, then step down "
         + "and not disturb the next election."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       try cores.change(1, [.remove(1)])
       try cores.settle()
       try cores.expect(cores[1].role == .follower, "1 has stepped down")
@@ -176,8 +169,7 @@ enum MembershipScenarios {
         + "it. It must have handed over before, so that the other node knows this and goes on "
         + "alone.",
       size: 2
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let old = try script.leader()
       world.ask(.leave(old.id), at: old.id)
       try script.wait(until: "the configuration is joint") { $0.truth.joint != nil }
@@ -188,20 +180,16 @@ enum MembershipScenarios {
       let elected = events.lastIndex { $0.leader.map { $0 != old.id } ?? false } ?? .max
       let settled = events.lastIndex { if case .rolesSettled = $0 { true } else { false } } ?? 0
       try script.expect(elected < settled, "the successor led before the joint configuration ended")
-      try script.expect(
-        script.isCommitted(.issueToken(world.drawToken(uses: 1))),
-        "the successor carries out requests")
+      try script.expectService("the successor carries out requests")
     },
     .withCores(
       "37-who-counts",
       "Learners acknowledge entries, which must not count. In a joint configuration that makes "
         + "them voters, both halves must have a majority."
     ) { cores in
-      try cores.form([1, 2, 3], learners: [4, 5])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], learners: [4, 5], electing: 1)
       cores.cut = [2, 3]
-      let index = try cores.propose(1, "x")
-      try cores.settle()
+      let index = try cores.replicate(1, "x")
       try cores.expect(cores[1].progress(of: 4)?.match == index, "the learners have the entry")
       try cores.expect(cores[1].commitIndex < index, "the entry is not committed")
       cores.cut = []
@@ -209,8 +197,7 @@ enum MembershipScenarios {
       try cores.change(1, [.addVoter(4), .addVoter(5)], .jointExplicit)
       try cores.advance(1)
       cores.cut = [2, 3]
-      let second = try cores.propose(1, "y")
-      try cores.settle()
+      let second = try cores.replicate(1, "y")
       try cores.expect(cores[1].commitIndex < second, "a majority of one half is not enough")
       cores.cut = [2, 4]
       cores.loses = { $0.to == 4 || $0.to == 2 }
@@ -222,8 +209,7 @@ enum MembershipScenarios {
       "An isolated leader proposes to remove the other nodes. The change must count in the old "
         + "configuration, and so not be committed."
     ) { cores in
-      try cores.form([1, 2])
-      try cores.elect(1)
+      try cores.form([1, 2], electing: 1)
       cores.cut = [2]
       let index = try cores.change(1, [.remove(2)])
       try cores.advance(5)
@@ -235,10 +221,8 @@ enum MembershipScenarios {
       "A node is removed, and its id returns with an empty disk. Its old acknowledgements must not "
         + "count. (Muster never uses an id again: see 42.)"
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
-      for text in ["a", "b", "c"] { try cores.propose(1, text) }
-      try cores.settle()
+      try cores.form([1, 2, 3], electing: 1)
+      try cores.replicate(1, "a", "b", "c")
       try cores.change(1, [.remove(3)])
       try cores.settle()
       cores.crash(3)
@@ -253,8 +237,7 @@ enum MembershipScenarios {
       "40-joint-configuration-left-behind",
       "The leader dies just after the configuration became joint. The next leader must leave the "
         + "joint configuration.", size: 2
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let record = world.drawRecord(.controlPlane)
       let number = world.ask(.join(.init(node: record, secret: script.secret)))
       try script.wait(until: "the configuration is joint") { $0.truth.joint != nil }
@@ -272,8 +255,7 @@ enum MembershipScenarios {
       "One of three voters is dead and a fourth node joins. It must become a learner first and "
         + "then replace the dead voter in one joint change, so that no step needs three of four "
         + "votes."
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let leader = try script.leader()
       guard let dead = script.followers().first else {
         throw Violation(.expectation, "it is alone")
@@ -299,8 +281,7 @@ enum MembershipScenarios {
       "42-one-store-of-members",
       "A node is removed and all others restart. The log is the only record of the members, so the "
         + "node must stay removed, and its id and key must not be accepted again.", size: 4
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let gone = script.followers()[0]
       world.lose(gone)
       world.run(for: 8 * second)
@@ -326,8 +307,7 @@ enum MembershipScenarios {
       "43-one-role-keeper",
       "A node waits for its first role when the leader is cut off. The old leader and its "
         + "successor both assign one, each in its own log. Only one assignment may be committed."
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let record = world.drawRecord(.controlPlane)
       world.ask(.join(.init(node: record, secret: script.secret)))
       try script.wait(until: "it has joined") { $0.truth.node(record.id) != nil }
@@ -358,8 +338,7 @@ enum MembershipScenarios {
       "44-one-handover",
       "A leader in a cluster with standbys is told twice to hand over. One voter must take over, "
         + "once, and never a standby.", size: 5
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let old = try script.leader()
       let term = old.running?.raft.term ?? 0
       for _ in 0..<2 { world.post(.handOver, to: old) }

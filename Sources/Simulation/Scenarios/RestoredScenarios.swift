@@ -12,8 +12,7 @@ enum RestoredScenarios {
       "A follower with amnesia stores entries. Its acknowledgements must not commit anything until "
         + "it has caught up."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       cores.cut = [3]
       try cores.step(2, .abstain(true))
       try cores.advance(1)
@@ -54,8 +53,7 @@ enum RestoredScenarios {
       "53-two-of-three-put-back",
       "Two of three voters are restored from older snapshots. All nodes must elect the third one, "
         + "and no acknowledged event may be lost."
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let restored = script.followers()
       let copies = restored.map { world.copyDisk(of: $0) }
       let token = try issueToken(script)
@@ -68,8 +66,7 @@ enum RestoredScenarios {
       "53-only-voter-put-back",
       "The only voter is restored from an older snapshot, while its standby has every event. The "
         + "voter must fetch them before it leads again.", size: 2
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let voter = try script.leader()
       let copy = world.copyDisk(of: voter)
       let token = try issueToken(script)
@@ -82,8 +79,7 @@ enum RestoredScenarios {
       "53-put-back-to-when-it-was-alone",
       "The only voter is restored from a snapshot that was taken before its standby joined. The "
         + "standby must tell it that it lacks events.", size: 1
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let voter = try script.leader()
       let copy = world.copyDisk(of: voter)
       try script.addNode()
@@ -97,10 +93,10 @@ enum RestoredScenarios {
       "The only voter is restored from a snapshot that lacks nothing. It must lead again without "
         + "help.",
       size: 2
-    ) { script in
+    ) { script, world in
       let voter = try script.leader()
       _ = try issueToken(script)
-      script.world.restoreDisk(of: voter, to: script.world.copyDisk(of: voter))
+      world.restoreDisk(of: voter, to: world.copyDisk(of: voter))
       try script.wait(10 * second, until: "it leads") { $0.leader === voter }
       try script.settle()
     },
@@ -108,8 +104,7 @@ enum RestoredScenarios {
       "53-who-remembers-is-gone",
       "One voter is restored and another is gone. The third may lack an event, so there must be no "
         + "leader until an operator accepts that loss."
-    ) { script in
-      let world = script.world
+    ) { script, world in
       let gone = try script.leader()
       let (restored, third) = (script.followers()[0], script.followers()[1])
       let copy = world.copyDisk(of: restored)
@@ -121,9 +116,7 @@ enum RestoredScenarios {
       try script.expect(third.running?.replica.stalledElection != nil, "the third node reports why")
       world.acceptLoss(at: restored)
       try script.wait(until: "the third one leads") { $0.leader === third }
-      try script.expect(
-        script.isCommitted(.issueToken(world.drawToken(uses: 1)), at: third.id),
-        "the third node carries out requests")
+      try script.expectService("the third node carries out requests", at: third.id)
       world.restart(gone)
       try script.settle()
     },

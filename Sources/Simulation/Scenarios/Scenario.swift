@@ -38,11 +38,11 @@ package struct Scenario: Sendable {
   /// must settle afterwards.
   static func withReplicas(
     _ name: String, _ summary: String, size: Int = 3, seed: UInt64 = 1,
-    _ body: @escaping @Sendable (ScriptedWorld) throws -> Void
+    _ body: @escaping @Sendable (ScriptedWorld, World) throws -> Void
   ) -> Scenario {
     Scenario(name, summary) { trace in
       let script = try ScriptedWorld(seed: seed, size: size, trace: trace)
-      try body(script)
+      try body(script, script.world)
       try script.healAndSettle()
     }
   }
@@ -54,10 +54,8 @@ package struct Scenario: Sendable {
     do {
       try body(trace)
       return nil
-    } catch let violation as Violation {
-      return violation
     } catch {
-      return Violation(.expectation, "\(error)")
+      return error as? Violation ?? Violation(.expectation, "\(error)")
     }
   }
 

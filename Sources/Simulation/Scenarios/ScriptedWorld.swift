@@ -96,11 +96,8 @@ package struct ScriptedWorld {
 
   /// The number of members of each role.
   package var roles: [DatastoreRole: Int] {
-    var counts: [DatastoreRole: Int] = [:]
-    for member in world.truth.controlPlane {
-      if let role = member.datastoreRole { counts[role, default: 0] += 1 }
-    }
-    return counts
+    Dictionary(grouping: world.truth.controlPlane.compactMap(\.datastoreRole)) { $0 }
+      .mapValues(\.count)
   }
 
   /// Checks an expectation of the scenario.
@@ -110,6 +107,11 @@ package struct ScriptedWorld {
       throw world.violation ?? Violation(.expectation, "failed: \(claim)")
     }
     report("ok: \(claim)")
+  }
+
+  /// Checks that the cluster carries out a new request.
+  func expectService(_ claim: String, at node: NodeID? = nil) throws(Violation) {
+    try expect(isCommitted(.issueToken(world.drawToken(uses: 1)), at: node), claim)
   }
 
   /// Checks that a request is carried out once, and that its client is told of that event.

@@ -8,14 +8,10 @@ enum StorageScenarios {
   private static let four = Configuration(voters: [1, 2, 3, 4])
 
   /// Creates three cores and trims entries that the third one has not received.
-  private static func behind(
-    _ cores: CoreCluster, entries: Int = 3, change: [ConfigurationChange.Step] = []
-  ) throws {
-    try cores.form([1, 2, 3])
-    try cores.elect(1)
+  private static func behind(_ cores: CoreCluster, change: [ConfigurationChange.Step] = []) throws {
+    try cores.form([1, 2, 3], electing: 1)
     cores.cut = [3]
-    for number in 0..<entries { try cores.propose(1, "\(number)") }
-    try cores.settle()
+    try cores.replicate(1, "0", "1", "2")
     if !change.isEmpty { try cores.change(1, change) }
     try cores.advance(1)
     cores.disk(1).trim(to: cores[1].appliedIndex)
@@ -33,8 +29,7 @@ enum StorageScenarios {
       cores.disk(1).trim(to: 3)
       for index in 1...4 as ClosedRange<Index> {
         let old = Snapshot(index: index, term: index < 4 ? 1 : 2, configuration: four)
-        try cores.inject(.init(from: 2, to: 1, term: 2, .snapshot(old)))
-        try cores.settle()
+        try cores.settle(after: .init(from: 2, to: 1, term: 2, .snapshot(old)))
         try cores.expect(cores[1].appliedIndex == 4, "the state is as of 4")
         try cores.expect(
           cores.terms(1) == [2, 2] && cores[1].configuration == three,
@@ -42,8 +37,7 @@ enum StorageScenarios {
       }
       try cores.add(3, three, log: [1, 1, 1, 2, 2], commit: 2)
       let inside = Snapshot(index: 4, term: 2, configuration: three)
-      try cores.inject(.init(from: 2, to: 3, term: 2, .snapshot(inside)))
-      try cores.settle()
+      try cores.settle(after: .init(from: 2, to: 3, term: 2, .snapshot(inside)))
       try cores.expect(cores.terms(3) == [1, 1, 1, 2, 2], "entries after the snapshot stay")
       try cores.expect(cores[3].commitIndex == 4, "entries up to the snapshot are committed")
     },
@@ -62,8 +56,7 @@ enum StorageScenarios {
       try cores.expect(
         cores.sent.contains { $0.kind == .snapshot && $0.to == 3 }, "3 was sent a snapshot")
       try cores.expect(cores[3].configuration == four, "3 has four voters")
-      cores.crash(3)
-      try cores.start(3)
+      try cores.restart(3)
       try cores.expect(cores[3].configuration == four, "3 has four voters after a restart")
     },
     .withCores(
@@ -71,8 +64,7 @@ enum StorageScenarios {
       "A snapshot arrives while the host still applies older entries. These must have no effect: "
         + "neither the state nor the voters may go back."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       cores.busy = [3]
       try cores.change(1, [.addLearner(9)])
       try cores.advance(1)
@@ -112,8 +104,7 @@ enum StorageScenarios {
     ) { cores in
       try behind(cores)
       let base = cores[1].firstIndex - 1
-      try cores.propose(1, "more")
-      try cores.settle()
+      try cores.replicate(1, "more")
       cores.holds = { $0.kind == .snapshot }
       cores.cut = []
       try cores.advance(2)
@@ -121,8 +112,7 @@ enum StorageScenarios {
       try cores.expect(pending > base, "a snapshot at \(pending) is in flight")
       cores.dropInFlight()
       let old = Snapshot(index: base, term: 1, configuration: three)
-      try cores.inject(.init(from: 1, to: 3, term: 1, .snapshot(old)))
-      try cores.settle()
+      try cores.settle(after: .init(from: 1, to: 3, term: 1, .snapshot(old)))
       try cores.expect(cores[1].progress(of: 3)?.state == .replicate, "1 replicates to 3 again")
       try cores.expect(cores[3].lastIndex == cores[1].lastIndex, "3 has all entries")
     },
@@ -140,8 +130,7 @@ enum StorageScenarios {
       cores.loses = { _ in false }
       try cores.step(1, .snapshotReported(3, failed: false))
       try cores.advance(2)
-      try cores.propose(1, "more")
-      try cores.settle()
+      try cores.replicate(1, "more")
       try cores.expect(cores[3].lastIndex == cores[1].lastIndex, "3 has all entries")
     },
     .withCores(
@@ -150,11 +139,9 @@ enum StorageScenarios {
         + "The first must keep its tail; the second must halt instead of leaving a gap."
     ) { cores in
       try behind(cores)
-      try cores.propose(1, "tail")
-      try cores.settle()
+      try cores.replicate(1, "tail")
       let before = cores.terms(1)
-      cores.crash(1)
-      try cores.start(1)
+      try cores.restart(1)
       try cores.expect(cores.terms(1) == before && before.count == 1, "the tail is there")
       cores.crash(2)
       cores.disk(2).change { $0.entries.removeLast(2) }
@@ -194,11 +181,9 @@ enum StorageScenarios {
       "Two of three nodes lose power before entries are synced. They must not have acknowledged "
         + "them, so that nothing committed is lost."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       cores.stalled = [2, 3]
-      let index = try cores.propose(1, "x")
-      try cores.settle()
+      let index = try cores.replicate(1, "x")
       try cores.expect(cores[2].lastIndex == index, "2 and 3 have it in memory")
       try cores.expect(cores[1].commitIndex < index, "the entry is not committed")
       for id in [2, 3] as [PeerID] { cores.crash(id) }
@@ -213,8 +198,7 @@ enum StorageScenarios {
       "The only voter takes a proposal while its disk is slow. The entry must not be committed "
         + "before it is durable there."
     ) { cores in
-      try cores.form([1])
-      try cores.elect(1)
+      try cores.form([1], electing: 1)
       cores.stalled = [1]
       let index = try cores.propose(1, "x")
       try cores.advance(3)
@@ -230,18 +214,13 @@ enum StorageScenarios {
       "A sync fails and the process ends. No acknowledgement may have relied on the lost data, and "
         + "the restarted node must receive it again."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       cores.stalled = [2]
-      for text in ["a", "b"] {
-        try cores.propose(1, text)
-        try cores.settle()
-      }
+      for text in ["a", "b"] { try cores.replicate(1, text) }
       let words = cores.sent.count { $0.from == 2 && $0.acknowledged > 1 }
       try cores.expect(
         cores.jobs(2).count > 1 && words == 0, "2 acknowledged nothing in several jobs")
-      cores.crash(2)
-      try cores.start(2)
+      try cores.restart(2)
       try cores.expect(cores[2].lastIndex == 1, "2 has lost the entries")
       cores.stalled = []
       try cores.advance(3)
@@ -252,10 +231,8 @@ enum StorageScenarios {
       "All nodes lose power after entries and votes are synced, but before the commit index is. "
         + "They restart with a lower one, and must commit the same entries again."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
-      try cores.propose(1, "x")
-      try cores.settle()
+      try cores.form([1, 2, 3], electing: 1)
+      try cores.replicate(1, "x")
       for id in three.voters {
         cores.crash(id)
         cores.disk(id).change {
@@ -298,8 +275,7 @@ enum StorageScenarios {
       "Two writes are reported in the wrong order. The late report of the earlier one must not "
         + "lower the durable index."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       cores.stalled = [1]
       for text in ["a", "b"] {
         try cores.propose(1, text)
@@ -318,11 +294,9 @@ enum StorageScenarios {
       "The followers commit an entry before the leader's own disk has it. The leader must not "
         + "apply it yet, because a crash could still take it."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       cores.stalled = [1]
-      let index = try cores.propose(1, "x")
-      try cores.settle()
+      let index = try cores.replicate(1, "x")
       try cores.expect(cores[1].commitIndex == index, "the entry is committed")
       try cores.expect(cores[1].appliedIndex < index, "1 has not applied it")
       try cores.expect(cores[2].commitIndex == index, "2 knows of the commit")
@@ -343,8 +317,7 @@ enum StorageScenarios {
       try cores.expect(cores[1].halted != nil, "it stops: \(cores[1].halted ?? "")")
       let vote = Message.Vote(isPreVote: false, lastIndex: 1, lastTerm: 1)
       try cores.inject(.init(from: 2, to: 1, term: 2, .vote(vote)))
-      try cores.campaign(1)
-      try cores.settle()
+      try cores.holdElection(1)
       try cores.expect(cores.sent.isEmpty, "1 sends nothing")
     },
     .withCores(
@@ -352,9 +325,7 @@ enum StorageScenarios {
       "The disk is full while new entries replace old ones. The log must have either all old "
         + "entries or all new ones."
     ) { cores in
-      try cores.add(1, three, log: [1, 2, 2, 2], commit: 1)
-      try cores.add(2, three, log: [1, 3], commit: 1)
-      try cores.add(3, three, log: [1, 3], commit: 1)
+      try cores.form(logs: [[1, 2, 2, 2], [1, 3], [1, 3]], commit: 1)
       cores.holds = { $0.to == 1 && $0.carriesAny { $0.term == 3 } }
       try cores.elect(2)
       cores.stalled = [1]
@@ -363,8 +334,7 @@ enum StorageScenarios {
       try cores.expect(
         cores.jobs(1).contains { !$0.entries.isEmpty }, "1 has a job that replaces three entries")
       cores.holds = { _ in false }
-      cores.crash(1)
-      try cores.start(1)
+      try cores.restart(1)
       try cores.expect(cores.terms(1) == [1, 2, 2, 2], "the old entries are complete")
       cores.stalled = []
       try cores.advance(3)
@@ -378,8 +348,7 @@ enum StorageScenarios {
       try cores.add(1, three, log: [1, 2, 2], commit: 1)
       let new = [2, 3].map { Entry(index: $0, term: 3, payload: [7]) }
       let append = Message.Append(previousIndex: 1, previousTerm: 1, commit: 3, entries: new)
-      try cores.inject(.init(from: 2, to: 1, term: 3, .append(append)))
-      try cores.settle()
+      try cores.settle(after: .init(from: 2, to: 1, term: 3, .append(append)))
       try cores.expect(cores.applied(1).suffix(2) == new[...], "the new entries were applied")
       cores.mayHalt = [1]
       let late = Message.Append(

@@ -53,10 +53,8 @@ enum UnrecordedScenarios {
     ) { cores in
       try cores.add(1, three, log: [1], term: 1)
       try cores.add(2, three, log: [1], term: 8)
-      cores.crash(2)
-      try cores.start(2)
-      try cores.campaign(1)
-      try cores.settle()
+      try cores.restart(2)
+      try cores.holdElection(1)
       try cores.expect(cores[1].term == 8, "1 is in term 8")
     },
     .withCores(
@@ -67,8 +65,7 @@ enum UnrecordedScenarios {
       try cores.add(1, three, log: [1, 1, 2, 2], commit: 2)
       for term in [1, 2] as [Term] {
         let stale = Snapshot(index: 2, term: term, configuration: Configuration(voters: [1, 9]))
-        try cores.inject(.init(from: 2, to: 1, term: 2, .snapshot(stale)))
-        try cores.settle()
+        try cores.settle(after: .init(from: 2, to: 1, term: 2, .snapshot(stale)))
         try cores.expect(cores.terms(1) == [1, 1, 2, 2], "the log is unchanged")
         try cores.expect(cores[1].configuration == three, "the voters are unchanged")
       }
@@ -78,10 +75,8 @@ enum UnrecordedScenarios {
       "An old rejection arrives while a follower is probed. The leader must not lower the next "
         + "index to entries that the follower has acknowledged."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
-      for text in ["a", "b", "c"] { try cores.propose(1, text) }
-      try cores.settle()
+      try cores.form([1, 2, 3], electing: 1)
+      try cores.replicate(1, "a", "b", "c")
       let match = cores[1].progress(of: 2)?.match ?? 0
       for isProbe in [false, true] {
         if isProbe { try cores.step(1, .unreachable(2)) }
@@ -102,8 +97,7 @@ enum UnrecordedScenarios {
       "All voters except the leader are cut off, while its learners respond. Learners are no "
         + "quorum, so the leader must step down."
     ) { cores in
-      try cores.form([1, 2, 3], learners: [4, 5])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], learners: [4, 5], electing: 1)
       cores.cut = [2, 3]
       try cores.advance(25)
       try cores.expect(cores[1].role != .leader, "1 has stepped down")
@@ -130,8 +124,7 @@ enum UnrecordedScenarios {
       "An isolated leader receives a read. It must never confirm it, even while it still believes "
         + "that it leads."
     ) { cores in
-      try cores.form([1, 2, 3])
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1)
       cores.cut = [1]
       try cores.step(1, .readIndex(context: 7))
       try cores.advance(9, only: 1)
@@ -148,13 +141,10 @@ enum UnrecordedScenarios {
       try cores.form([1, 2, 3]) { $0.preVote = false }
       cores.cut = [3]
       cores.holds = { $0.kind == .voteResponse }
-      try cores.campaign(1)
-      try cores.settle()
-      cores.crash(2)
-      try cores.start(2)
+      try cores.holdElection(1)
+      try cores.restart(2)
       cores.cut = [1]
-      try cores.campaign(3)
-      try cores.settle()
+      try cores.holdElection(3)
       try cores.deliver(.voteResponse, from: 2, to: 3)
       try cores.expect(cores[3].term == 1 && cores[3].role != .leader, "3 is not elected")
       cores.cut = []
@@ -166,8 +156,7 @@ enum UnrecordedScenarios {
       "A leader without a quorum receives proposals. It must accept them up to its limit, reject "
         + "the rest, and accept more once it has committed some."
     ) { cores in
-      try cores.form([1, 2, 3]) { $0.maxUncommittedBytes = 100 }
-      try cores.elect(1)
+      try cores.form([1, 2, 3], electing: 1) { $0.maxUncommittedBytes = 100 }
       cores.cut = [2, 3]
       let text = String(repeating: "x", count: 40)
       var refused: Rejection?

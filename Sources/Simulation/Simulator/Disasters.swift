@@ -89,7 +89,7 @@ struct Disasters {
     guard let own = objects.dice.pick(runningMembers), let (plan, tail) = planRecovery(on: own)
     else { return "no member runs" }
     let part = objects.nodes[own.index]
-    guard own.writing.isEmpty, part.replica == nil || part.jobs.isEmpty else {
+    guard own.host.writing.isEmpty, part.replica == nil || part.jobs.isEmpty else {
       return "a disk writes"
     }
     switch plan.finding {

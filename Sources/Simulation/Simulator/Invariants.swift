@@ -237,9 +237,8 @@ struct Invariants {
     }
     leaders[leading] = node.id
     // Terms never decrease along a log, so the last entry committed before this term is enough.
-    var last = history.count
-    while last > 0, committedBy[last - 1] >= leading { last -= 1 }
-    guard last > 0 else { return }
+    guard let position = committedBy.lastIndex(where: { $0 < leading }) else { return }
+    let last = position + 1
     let term = running.raft.term(at: Index(last))
     if term != history[last - 1].term {
       throw Violation(
@@ -256,10 +255,7 @@ struct Invariants {
   ) throws(Violation) {
     guard let term = running.raft.term(at: index) else { return }
     let holds = configurations.contains { configuration in
-      Quorum.vote(configuration) { id in
-        guard let at = world.indexes[NodeID(id)] else { return false }
-        return world.nodes[at].holds(index, of: term)
-      } == .won
+      Quorum.vote(configuration) { world.node(NodeID($0))?.holds(index, of: term) ?? false } == .won
     }
     if !holds {
       throw Violation(

@@ -27,13 +27,13 @@ package final class SimulatedDisk: StableLog {
       return index <= lastIndex ? entries[Int(index - 1)].term : nil
     }
 
-    /// Replaces all entries from the first new one on. Returns false if that would leave a gap.
-    mutating func write(_ new: [Entry]) -> Bool {
-      guard let first = new.first else { return true }
+    /// Writes a job, which replaces all entries from its first one on. Returns false if that would
+    /// leave a gap.
+    mutating func write(_ job: AppendJob) -> Bool {
+      if let state = job.hardState { hardState = state }
+      guard let first = job.entries.first else { return true }
       guard first.index > 0, first.index <= lastIndex + 1 else { return false }
-      let start = Int(first.index - 1)
-      entries.removeSubrange(start...)
-      entries.append(contentsOf: new)
+      entries.replaceSubrange(Int(first.index - 1)..., with: job.entries)
       return true
     }
   }
@@ -65,7 +65,7 @@ package final class SimulatedDisk: StableLog {
 
   /// Makes a job visible to readers.
   func show(_ job: AppendJob) -> Bool {
-    visible.withLock { Self.write(job, to: &$0) }
+    visible.withLock { $0.write(job) }
   }
 
   /// Makes a job durable, together with the last visible hard state.
@@ -73,24 +73,15 @@ package final class SimulatedDisk: StableLog {
     let shown = visible.withLock { $0.hardState }
     return durable.withLock { image in
       image.hardState = shown
-      return Self.write(job, to: &image)
+      return image.write(job)
     }
-  }
-
-  private static func write(
-    _ job: AppendJob, to image: inout Image
-  ) -> Bool {
-    if let state = job.hardState { image.hardState = state }
-    return image.write(job.entries)
   }
 
   /// Drops everything that was not synced.
   func crash(forgettingVote: Bool = false) {
-    let image = durable.withLock { image in
-      if forgettingVote { image.hardState.vote = 0 }
-      return image
-    }
-    visible.withLock { $0 = image }
+    var image = synced
+    if forgettingVote { image.hardState.vote = 0 }
+    install(image)
   }
 
   // MARK: StableLog

@@ -5,7 +5,7 @@ import Raft
 import Schema
 
 /// A frame in flight.
-final class FrameInFlight {
+struct FrameInFlight {
   let from: NodeID
   /// The start of the sender that sent it.
   let boot: Int
@@ -14,14 +14,6 @@ final class FrameInFlight {
   let bytes: [UInt8]?
   /// The link's epoch when the frame was sent. A link that was closed since does not deliver it.
   let epoch: UInt64
-
-  init(from: NodeID, boot: Int, frame: Frame, bytes: [UInt8]?, epoch: UInt64) {
-    self.from = from
-    self.boot = boot
-    self.frame = frame
-    self.bytes = bytes
-    self.epoch = epoch
-  }
 }
 
 /// Directed links between nodes, by their indexes in the world.

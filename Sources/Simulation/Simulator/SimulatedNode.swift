@@ -33,32 +33,19 @@ package final class SimulatedNode {
   var diskBeforeLoss: SimulatedDisk.Image?
   /// The last index that the node had acknowledged, as the repair of its log recorded it.
   var lostUpTo: UInt64?
-  /// The peer records on the disk, and those to be stored with the next write.
+  /// The peer records on the disk.
   var peerRecords: [PeerRecord] = []
-  var unstoredPeerRecords: [PeerRecord]?
-  /// By peer: the start from which its record of this node has arrived. Never iterated.
-  var openStarts: [Int: Int] = [:]
   /// Whether the machine is gone for good.
   package internal(set) var isGone = false
 
   package var clock: NodeClock
   var dice: SplitMix64
-  var inbox: [ReplicaInput] = []
-  var runDue = false
-  var pausedUntil: UInt64 = 0
-  var wakeDue = UInt64.max
+  var host = HostState()
   /// Callers that wait for an answer, with their deadlines by this node's clock, in order of
   /// arrival.
   var calls: [(caller: Caller, deadline: UInt64)] = []
-
-  // The disk's queue.
-  var waiting: [AppendJob] = []
-  var writing: [AppendJob] = []
-  /// Jobs that a disk with a planted bug reported as durable too early.
-  var unsynced: [AppendJob] = []
   package var diskFullUntil: UInt64 = 0
   package var diskSlowUntil: UInt64 = 0
-  var isStalled = false
 
   // What the invariants have noted about this node.
   var seen = Seen()
@@ -66,8 +53,26 @@ package final class SimulatedNode {
   var abstainerViolation: Violation?
   /// Since when its datastore can acknowledge nothing.
   var brokenSince: UInt64?
-  /// Consecutive wakes without time passing.
-  var idleWakes = 0
+
+  /// What the host keeps in memory, and a crash resets.
+  struct HostState {
+    var inbox: [ReplicaInput] = []
+    var runDue = false
+    var pausedUntil: UInt64 = 0
+    var wakeDue = UInt64.max
+    /// Consecutive wakes without time passing.
+    var idleWakes = 0
+    /// The peer records to be stored with the next write.
+    var unstoredPeerRecords: [PeerRecord]?
+    /// By peer: the start from which its record of this node has arrived. Never iterated.
+    var openStarts: [Int: Int] = [:]
+    // The disk's queue.
+    var waiting: [AppendJob] = []
+    var writing: [AppendJob] = []
+    /// Jobs that a disk with a planted bug reported as durable too early.
+    var unsynced: [AppendJob] = []
+    var isStalled = false
+  }
 
   /// Holds the replica, which is large, so that it is never copied.
   package final class Running {
@@ -112,6 +117,7 @@ package final class SimulatedNode {
   package var lastIndex: UInt64 { running?.raft.lastIndex ?? 0 }
   /// The state that its replica has applied; the empty state while it is down.
   package var cluster: Cluster { running?.replica.cluster ?? Cluster() }
+  var roleAndTerm: String { running.map { "\($0.raft.role) in \($0.raft.term)" } ?? "down" }
 
   /// Returns whether an entry is on its disk, or was there before the disk was restored or damaged.
   func holds(_ index: Index, of term: Term) -> Bool {

@@ -46,10 +46,6 @@ package struct Workload {
     case operation(Int, known: UInt64)
     case read(known: UInt64, begun: UInt64)
   }
-  struct Invitation {
-    var id: TokenID
-    var secret: Digest
-  }
 
   var dice: SplitMix64
   private(set) var operations: [ClientOperation] = []
@@ -57,7 +53,7 @@ package struct Workload {
   private(set) var operationIndexes: [CommandID: Int] = [:]
   var calls: [Caller: Call] = [:]
   var nextCaller: Caller = 1
-  var invitations: [Invitation] = []
+  var invitations: [(id: TokenID, secret: Digest)] = []
   /// Nodes that will not come back.
   var lostNodes: [NodeID] = []
   /// The confirmed reads.
@@ -99,29 +95,19 @@ package struct Workload {
     names += 1
     let host = Host.ipv4(0x7f00_0000 | UInt32(names))
     let isServer = role == .controlPlane
-    func address(_ port: UInt16) -> Address {
-      guard let address = Address(host: host, port: port) else {
-        preconditionFailure("port \(port) is not 0")
-      }
-      return address
-    }
+    guard let cluster = Address(host: host, port: 25_000) else { preconditionFailure("port is 0") }
     return NodeRecord(
       id: NodeID(dice.next() | 1), name: "n\(names)", role: role,
       endpoints: Endpoints(
-        cluster: address(25_000),
-        datastore: isServer ? address(19_001) : nil,
-        apiserver: isServer ? address(16_443) : nil),
+        cluster: cluster,
+        datastore: isServer ? Address(host: host, port: 19_001) : nil,
+        apiserver: isServer ? Address(host: host, port: 16_443) : nil),
       key: drawDigest(), failureDomain: "zone-\(dice.below(4))", version: "1.0")
   }
 
   mutating func drawDigest() -> Digest {
-    var bytes: [UInt8] = []
-    for _ in 0..<4 {
-      let word = dice.next()
-      for shift in stride(from: UInt64(0), to: 64, by: 8) {
-        bytes.append(UInt8(truncatingIfNeeded: word >> shift))
-      }
-    }
+    let words = (0..<4).map { _ in dice.next() }
+    let bytes = (0..<32).map { UInt8(truncatingIfNeeded: words[$0 / 8] >> ($0 % 8 * 8)) }
     guard let digest = Digest(bytes: bytes) else { preconditionFailure("32 bytes are a digest") }
     return digest
   }
@@ -136,16 +122,17 @@ package struct Workload {
       id: TokenID(dice.next()),
       secrets: [.init(hash: drawDigest(), roles: [.controlPlane, .worker])], uses: uses,
       expires: expires)
-    invitations.append(Invitation(id: issued.id, secret: issued.secrets[0].hash))
+    invitations.append((issued.id, issued.secrets[0].hash))
     return issued
   }
 
   // MARK: Random commands
 
+  /// A command, and the only node to send it to, if any.
+  typealias Drawn = (command: Command, target: NodeID?)
+
   /// Returns a command that makes sense in this state; nil for a read.
-  mutating func drawCommand(
-    _ truth: Cluster, _ options: WorldOptions, at time: UInt64
-  ) -> (command: Command, target: NodeID?)? {
+  mutating func drawCommand(_ truth: Cluster, _ options: WorldOptions, at time: UInt64) -> Drawn? {
     let servers = truth.controlPlane
     let active = truth.nodes.filter(\.isActive)
     if dice.chance(percent: options.readShare) { return nil }
@@ -177,7 +164,7 @@ package struct Workload {
     case ..<85:
       return options.upkeep ? drawUpkeep(active, options) : drawRefresh(active)
     default:
-      return drawDeparture(truth, servers, active)
+      return drawDeparture(truth, active)
     }
   }
 
@@ -189,9 +176,7 @@ package struct Workload {
     return dice.chance(percent: 5) ? dice.pick(active)?.name : nil
   }
 
-  private mutating func drawUpkeep(
-    _ active: [Member], _ options: WorldOptions
-  ) -> (command: Command, target: NodeID?)? {
+  private mutating func drawUpkeep(_ active: [Member], _ options: WorldOptions) -> Drawn? {
     if dice.chance(percent: 10) { return (.foundDatastore, nil) }
     if dice.chance(percent: 40) { return drawRole(active, options) }
     if dice.chance(percent: 15) {
@@ -207,9 +192,7 @@ package struct Workload {
   }
 
   /// Promotes a worker while the control plane may grow, else demotes a control-plane node.
-  private mutating func drawRole(
-    _ active: [Member], _ options: WorldOptions
-  ) -> (command: Command, target: NodeID?)? {
+  private mutating func drawRole(_ active: [Member], _ options: WorldOptions) -> Drawn? {
     let present = active.filter { !lostNodes.contains($0.id) }
     let servers = present.filter(\.isControlPlane)
     let workers = present.filter { !$0.isControlPlane }
@@ -228,23 +211,17 @@ package struct Workload {
     }
   }
 
-  private mutating func drawRefresh(_ active: [Member]) -> (command: Command, target: NodeID?)? {
-    dice.pick(active).map { member in
-      (
-        .refreshEndpoints(
-          EndpointRefreshed(
-            node: member.id, endpoints: member.record.endpoints,
-            apiserverReady: member.isControlPlane && dice.chance(percent: 50),
-            version: "1.\(dice.below(5))")), nil
-      )
-    }
+  private mutating func drawRefresh(_ active: [Member]) -> Drawn? {
+    guard let member = dice.pick(active) else { return nil }
+    let refreshed = EndpointRefreshed(
+      node: member.id, endpoints: member.record.endpoints,
+      apiserverReady: member.isControlPlane && dice.chance(percent: 50),
+      version: "1.\(dice.below(5))")
+    return (.refreshEndpoints(refreshed), nil)
   }
 
-  private mutating func drawDeparture(
-    _ truth: Cluster, _ servers: [Member], _ active: [Member]
-  ) -> (command: Command, target: NodeID?)? {
-    let gone = lostNodes.filter { truth.node($0)?.isActive == true }
-    if let dead = gone.first {
+  private mutating func drawDeparture(_ truth: Cluster, _ active: [Member]) -> Drawn? {
+    if let dead = lostNodes.first(where: { truth.node($0)?.isActive == true }) {
       // Nobody else departs while a lost machine still counts.
       let force = dice.chance(percent: 30)
       return (.removeNode(.init(target: dead.description, force: force)), nil)

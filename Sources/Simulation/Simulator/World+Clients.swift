@@ -36,7 +36,7 @@ extension World {
     if command.removesControlPlaneNode, isCatchingUp() { return }
     // A worker can be promoted only after it has stopped as a control-plane node.
     if case .changeRole(let change) = command, change.role == .controlPlane,
-      let index = NodeID(change.target).flatMap({ indexes[$0] }), !nodes[index].isGone
+      NodeID(change.target).flatMap(node)?.isGone == false
     {
       return
     }
@@ -73,11 +73,8 @@ extension World {
     if let patience = operation.maxAttempts, operation.attempts >= patience {
       return workload.note(.abandoned, of: number, at: now)
     }
-    let up = nodes.filter(\.isUp)
-    var node = workload.dice.pick(up)
-    if let index = operation.target.flatMap({ indexes[$0] }), !nodes[index].isGone {
-      node = nodes[index]
-    }
+    var node = workload.dice.pick(nodes.filter(\.isUp))
+    if let target = operation.target.flatMap(self.node), !target.isGone { node = target }
     guard let node, node.isUp else {
       return schedule(.attempt(number), after: 200 * millisecond)
     }
@@ -207,10 +204,9 @@ extension World {
   /// Breaks the connections of a crashed node's callers.
   func dropCalls(of node: SimulatedNode) {
     for call in node.calls {
-      guard let known = workload.calls.removeValue(forKey: call.caller),
-        case .operation(let number, _) = known
-      else { continue }
-      retry(number)
+      if case .operation(let number, _) = workload.calls.removeValue(forKey: call.caller) {
+        retry(number)
+      }
     }
     node.calls = []
   }

@@ -8,45 +8,41 @@ import Schema
 extension World {
   func submit(_ job: AppendJob, of node: SimulatedNode) {
     invariants.queued(job, by: node)
-    node.waiting.append(job)
+    node.host.waiting.append(job)
     startWriting(node)
   }
 
   private func startWriting(_ node: SimulatedNode) {
-    guard node.writing.isEmpty, !node.waiting.isEmpty, !node.isStalled else { return }
-    node.writing = node.waiting
-    node.waiting = []
-    guard node.writing.contains(where: \.mustSync) else {
+    guard node.host.writing.isEmpty, !node.host.waiting.isEmpty, !node.host.isStalled else {
+      return
+    }
+    node.host.writing = node.host.waiting
+    node.host.waiting = []
+    guard node.host.writing.contains(where: \.mustSync) else {
       // Without a sync, a job is done as soon as the disk is free.
-      return schedule(.diskDone(node.index, boot: node.boot), after: 5 * microsecond)
+      return schedule(.diskDone, at: node, after: 5 * microsecond)
     }
     var time = node.dice.between(options.diskTime.lowerBound, options.diskTime.upperBound)
     if node.dice.chance(perMillion: 2_000) {
       time += node.dice.spread(millisecond, 200 * millisecond)
     }
     if node.diskSlowUntil > now { time += node.dice.spread(50 * millisecond, 2 * second) }
-    schedule(.diskDone(node.index, boot: node.boot), after: time)
+    schedule(.diskDone, at: node, after: time)
     if injectsFaults, node.dice.chance(perMillion: options.crashAtWriteRate) {
-      schedule(.crash(node.index, boot: node.boot), after: node.dice.below(time + 2 * millisecond))
+      schedule(.crash, at: node, after: node.dice.below(time + 2 * millisecond))
     }
   }
 
-  func diskDone(_ node: SimulatedNode, boot: Int) throws(Violation) {
-    guard node.boot == boot else { return }
-    let jobs = node.writing
-    node.writing = []
+  func diskDone(_ node: SimulatedNode) throws(Violation) {
+    let jobs = node.host.writing
+    node.host.writing = []
     if node.diskFullUntil > now { return stall(node, jobs) }
-    if let memory = node.unstoredPeerRecords {
-      node.peerRecords = memory
-      node.unstoredPeerRecords = nil
-    }
+    if let memory = node.host.unstoredPeerRecords.take() { node.peerRecords = memory }
     // A new commit index alone needs no sync: the next one makes it durable.
     let syncs = jobs.contains(where: \.mustSync)
     if options.plantedBug == .acknowledgesBeforeSync {
-      node.unsynced += jobs
-      schedule(
-        .syncedLate(node.index, boot: boot),
-        after: node.dice.between(millisecond, 500 * millisecond))
+      node.host.unsynced += jobs
+      schedule(.syncedLate, at: node, after: node.dice.between(millisecond, 500 * millisecond))
     }
     for job in jobs {
       let fits =
@@ -73,22 +69,20 @@ extension World {
 
   /// Puts the jobs back in order and retries, because the disk has no space and wrote nothing.
   private func stall(_ node: SimulatedNode, _ jobs: [AppendJob]) {
-    if options.plantedBug != .dropsWhenFull { node.waiting = jobs + node.waiting }
-    node.isStalled = true
+    if options.plantedBug != .dropsWhenFull { node.host.waiting = jobs + node.host.waiting }
+    node.host.isStalled = true
     post(.disk(full: true), to: node)
-    schedule(.diskRetry(node.index, boot: node.boot), after: second)
+    schedule(.diskRetry, at: node, after: second)
   }
 
-  func diskRetry(_ node: SimulatedNode, boot: Int) {
-    guard node.boot == boot else { return }
-    node.isStalled = false
+  func diskRetry(_ node: SimulatedNode) {
+    node.host.isStalled = false
     post(.disk(full: false), to: node)
     startWriting(node)
   }
 
-  func syncLate(_ node: SimulatedNode, boot: Int) {
-    guard node.boot == boot, !node.unsynced.isEmpty else { return }
-    for job in node.unsynced { _ = node.disk.sync(job) }
-    node.unsynced = []
+  func syncLate(_ node: SimulatedNode) {
+    for job in node.host.unsynced { _ = node.disk.sync(job) }
+    node.host.unsynced = []
   }
 }

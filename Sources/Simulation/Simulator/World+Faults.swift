@@ -30,7 +30,7 @@ extension World {
       try crashForAWhile(victim)
     case .loss: try loseIfTolerable(victim)
     case .pause:
-      victim.pausedUntil = now + faultDice.spread(5 * millisecond, 5 * second)
+      victim.host.pausedUntil = now + faultDice.spread(5 * millisecond, 5 * second)
     case .partition: partition(round: victim)
     case .oneWay:
       guard let other = faultDice.pick(nodes.filter { $0.index != victim.index }) else { return }
@@ -56,8 +56,7 @@ extension World {
   /// Isolates this node, alone or with the leader and all nodes without a vote, splits the nodes at
   /// random, or makes this node the only bridge between two halves.
   func partition(round victim: SimulatedNode) {
-    var inside = [Bool](repeating: false, count: nodes.count)
-    inside[victim.index] = true
+    var inside = nodes.map { $0 === victim }
     let kind = faultDice.below(100)
     switch kind {
     case ..<40: break
@@ -83,9 +82,8 @@ extension World {
       network.cut(from, to)
       network.close(from, to)
       guard noticed, nodes[to].isUp else { continue }
-      schedule(
-        .linkClosed(at: to, boot: nodes[to].boot, peer: from),
-        after: faultDice.spread(millisecond, 2 * second))
+      let delay = faultDice.spread(millisecond, 2 * second)
+      schedule(.linkClosed(peer: nodes[from].id), at: nodes[to], after: delay)
     }
     let length =
       faultDice.chance(percent: 20)
@@ -102,7 +100,6 @@ extension World {
 
   /// Loses a machine for good, if the other nodes can go on without it in any case.
   private func loseIfTolerable(_ victim: SimulatedNode) throws(Violation) {
-    let truth = invariants.truth
     let members = nodes.filter { truth.isControlPlaneMember($0.id) }
     guard members.count >= 4, truth.isControlPlaneMember(victim.id),
       members.allSatisfy({ $0.isUp && $0.running?.replica.cluster.lastIndex == truth.lastIndex }),
@@ -139,7 +136,6 @@ extension World {
   /// Restores an old state of a disk or damages its log, if other nodes have everything that is
   /// committed and all earlier losses are known.
   private func damageDiskIfTolerable(_ victim: SimulatedNode, _ kind: FaultKind) throws(Violation) {
-    let truth = invariants.truth
     guard !isCatchingUp() || options.restoresMoreDisks && kind == .restoredDisk && areLossesKnown,
       victim.diskBeforeLoss == nil
     else { return }
@@ -168,14 +164,10 @@ extension World {
       image.entries.removeSubrange(good...)
       image.hardState.commit = min(image.hardState.commit, Index(good))
       victim.lostUpTo = whole.lastIndex
-    } else if faultDice.chance(percent: 25) || victim.earlierDisks.isEmpty {
-      image = SimulatedDisk.Image()
-      victim.diskBoot = 0
-      victim.peerRecords = []
     } else {
-      let older = victim.earlierDisks[faultDice.below(victim.earlierDisks.count)]
-      image = older.image
-      victim.diskBoot = older.boot
+      let older = faultDice.chance(percent: 25) ? nil : faultDice.pick(victim.earlierDisks)
+      image = older?.image ?? SimulatedDisk.Image()
+      victim.diskBoot = older?.boot ?? 0
       victim.peerRecords = []
     }
     victim.earlierDisks = []
@@ -205,7 +197,7 @@ extension World {
     for node in nodes {
       node.diskFullUntil = 0
       node.diskSlowUntil = 0
-      node.pausedUntil = 0
+      node.host.pausedUntil = 0
       if !node.isUp, !node.isGone, !absent.contains(where: { $0 === node }) {
         schedule(.start(node.index), after: 0)
       }

@@ -56,20 +56,15 @@ extension World {
     statistics.recovery = now - healed
     statistics.longestRecovery = now - healed
     guard let member = truth.controlPlane.first else { return }
-    let number = askForChange(of: member)
     // A removed node that does not know it may hold the request until its deadline.
-    run(for: 60 * second) { $0.workload.operations[number].state != .open }
+    let state = askForChange(of: member, within: 60 * second)
     if violation == nil {
-      let state = workload.operations[number].state
       // If most clocks are a year ahead, the ids of a client with a correct clock look too old.
       let isBehind = truth.lastTime > NodeClock.wall(at: now).adding(seconds: 3600)
-      if case .committed = state {
-        settle(within: 10 * second)
-      } else if isBehind, case .refused(let code) = state, code == "command-forgotten" {
-        settle(within: 10 * second)
-      } else {
-        violation = Violation(
-          .liveness, "a request of a recovered cluster: \(workload.operations[number].state)")
+      switch state {
+      case .committed: settle(within: 10 * second)
+      case .refused(code: "command-forgotten") where isBehind: settle(within: 10 * second)
+      default: violation = Violation(.liveness, "a request of a recovered cluster: \(state)")
       }
     }
     recoverObjects()
@@ -82,13 +77,15 @@ extension World {
     } catch { violation = error }
   }
 
-  /// Makes a request that any working cluster commits, and returns its number.
-  func askForChange(of member: Member) -> Int {
-    ask(
+  /// Makes a request that any working cluster commits, and waits for its outcome.
+  func askForChange(of member: Member, within limit: UInt64) -> ClientOperation.State {
+    let number = ask(
       .refreshEndpoints(
         EndpointRefreshed(
           node: member.id, endpoints: member.record.endpoints,
           apiserverReady: !member.apiserverReady, version: member.record.versionField)))
+    run(for: limit) { $0.operations[number].state != .open }
+    return operations[number].state
   }
 
   /// Runs until the cluster has settled.
@@ -105,7 +102,6 @@ extension World {
 
   /// Why the cluster has not settled yet; nil if it has.
   package var unsettledReason: String? {
-    let truth = invariants.truth
     if let open = workload.operations.first(where: { $0.state == .open }) {
       return "\(open.request.command) is open after \(open.attempts) attempts"
     }
@@ -113,19 +109,14 @@ extension World {
       node.isLeader && nodes.allSatisfy { ($0.running?.raft.term ?? 0) <= node.cluster.term }
     }
     guard let leader = leaders.first, leaders.count == 1 else {
-      let terms = nodes.map {
-        $0.running.map { "\($0.raft.role) in \($0.raft.term)" } ?? "down"
-      }
-      return "there are \(leaders.count) leaders: \(terms)"
+      return "there are \(leaders.count) leaders: \(nodes.map(\.roleAndTerm))"
     }
     if truth.joint != nil { return "the configuration is joint" }
     if let departure = truth.departure { return "\(truth.name(of: departure.node)) is departing" }
     for member in truth.controlPlane where !workload.lostNodes.contains(member.id) {
-      guard let index = indexes[member.id], nodes[index].isUp else {
-        return "\(member.name) is down"
-      }
-      guard nodes[index].cluster.lastIndex == truth.lastIndex else {
-        return "\(member.name) has applied \(nodes[index].cluster.lastIndex) of \(truth.lastIndex)"
+      guard let node = node(member.id), node.isUp else { return "\(member.name) is down" }
+      guard node.cluster.lastIndex == truth.lastIndex else {
+        return "\(member.name) has applied \(node.cluster.lastIndex) of \(truth.lastIndex)"
       }
     }
     let alive = Set(truth.nodes.map(\.id)).subtracting(workload.lostNodes)
@@ -173,20 +164,13 @@ private struct Absence {
 
   /// Checks that the other nodes serve requests without the absent ones.
   func checkServiceWithout(_ absent: [SimulatedNode]) {
-    guard
-      let member = truth.controlPlane.first(where: { one in
-        !absent.contains { $0.id == one.id }
-      })
-    else { return }
-    let number = world.askForChange(of: member)
-    world.run(for: world.recoveryTimeout) { $0.workload.operations[number].state != .open }
-    guard world.violation == nil, world.workload.operations[number].state == .open else { return }
-    let terms = world.nodes.map {
-      $0.running.map { "\($0.raft.role) in \($0.raft.term)" } ?? "down"
-    }
+    let ids = absent.map(\.id)
+    guard let member = truth.controlPlane.first(where: { !ids.contains($0.id) }) else { return }
+    let state = world.askForChange(of: member, within: world.recoveryTimeout)
+    guard world.violation == nil, state == .open else { return }
     world.violation = Violation(
       .liveness,
-      "without \(absent.map(\.name)) no request is served, \(world.recoveryTimeout / second) s after "
-        + "healing: \(terms)")
+      "without \(absent.map(\.name)) no request is served, \(world.recoveryTimeout / second) s "
+        + "after healing: \(world.nodes.map(\.roleAndTerm))")
   }
 }

@@ -68,14 +68,14 @@ extension World {
   private func mayDeliver(
     _ packet: FrameInFlight, at node: SimulatedNode, from peer: SimulatedNode
   ) -> Bool {
-    let opened = node.openStarts[peer.index] ?? 0
+    let opened = node.host.openStarts[peer.index] ?? 0
     let isFirst = if case .peerRecord = packet.frame { true } else { false }
     // The record from an earlier start was lost with its link.
     if isFirst, peer.isUp, peer.boot != packet.boot { return false }
     if opened == packet.boot { return true }
     guard packet.boot > opened else { return false }
     if isFirst {
-      node.openStarts[peer.index] = packet.boot
+      node.host.openStarts[peer.index] = packet.boot
       return true
     }
     guard peer.isUp, peer.boot == packet.boot else { return false }
@@ -104,9 +104,8 @@ extension World {
   func reset(_ a: SimulatedNode, _ b: SimulatedNode) {
     network.close(a.index, b.index)
     for (node, peer) in [(a, b), (b, a)] where node.isUp {
-      schedule(
-        .linkClosed(at: node.index, boot: node.boot, peer: peer.index),
-        after: networkDice.between(50 * microsecond, 20 * millisecond))
+      let delay = networkDice.between(50 * microsecond, 20 * millisecond)
+      schedule(.linkClosed(peer: peer.id), at: node, after: delay)
     }
   }
 

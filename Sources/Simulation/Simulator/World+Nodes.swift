@@ -28,7 +28,6 @@ extension World {
   }
 
   /// Creates a machine that is not started yet.
-  @discardableResult
   func addNode(_ record: NodeRecord) -> SimulatedNode {
     let index = nodes.count
     var dice = SplitMix64(seed: options.seed, stream: 5, of: UInt64(index))
@@ -85,14 +84,13 @@ extension World {
     }
     if running.replica.isOnlyVoter { post(.campaign, to: node) }
     post(.tick, to: node)
-    schedule(.datastoreFollows(node.index, boot: node.boot), after: second / 4)
+    schedule(.datastoreFollows, at: node, after: second / 4)
   }
 
   /// Tells a node that its datastore has the members of the newest applied roles.
-  func reportDatastore(_ node: SimulatedNode, boot: Int) {
-    guard objects == nil, node.boot == boot, let cluster = node.running?.replica.cluster,
-      cluster.datastore != nil
-    else { return }
+  func reportDatastore(_ node: SimulatedNode) {
+    guard objects == nil, node.cluster.datastore != nil else { return }
+    let cluster = node.cluster
     let members = cluster.controlPlane.map(\.id.rawValue)
     post(.datastore(DatastoreProgress(rolesIndex: cluster.lastIndex, caughtUp: members)), to: node)
   }
@@ -101,36 +99,25 @@ extension World {
   func crash(_ node: SimulatedNode) throws(Violation) {
     guard node.isUp else { return }
     note(2, UInt64(node.index), 0, 0) { "\(node.name) crashes" }
-    if !node.writing.isEmpty, node.diskFullUntil <= now, node.dice.chance(percent: 50) {
-      for var job in node.writing where options.plantedBug != .acknowledgesBeforeSync {
+    if !node.host.writing.isEmpty, node.diskFullUntil <= now, node.dice.chance(percent: 50) {
+      for var job in node.host.writing where options.plantedBug != .acknowledgesBeforeSync {
         if options.plantedBug == .tearsTransactions { job.entries = [] }
         _ = node.disk.write(job)
         try invariants.wrote(node, job.entries, job.hardState)
       }
-      if let memory = node.unstoredPeerRecords { node.peerRecords = memory }
+      if let memory = node.host.unstoredPeerRecords { node.peerRecords = memory }
     }
     node.disk.crash(forgettingVote: options.plantedBug == .forgetsVote)
     objects?.crash(node.index)
     node.running = nil
     node.boot += 1
-    node.inbox = []
-    node.runDue = false
-    node.wakeDue = .max
-    node.waiting = []
-    node.writing = []
-    node.unsynced = []
-    node.isStalled = false
-    node.pausedUntil = 0
-    node.idleWakes = 0
-    node.unstoredPeerRecords = nil
-    node.openStarts = [:]
+    node.host = SimulatedNode.HostState()
     dropCalls(of: node)
     for peer in nodes where peer.index != node.index {
       network.close(node.index, peer.index)
       if peer.isUp, networkDice.chance(percent: 85) {
-        schedule(
-          .linkClosed(at: peer.index, boot: peer.boot, peer: node.index),
-          after: networkDice.between(100 * microsecond, 50 * millisecond))
+        let delay = networkDice.between(100 * microsecond, 50 * millisecond)
+        schedule(.linkClosed(peer: node.id), at: peer, after: delay)
       }
     }
   }
@@ -146,23 +133,23 @@ extension World {
   /// Queues an input for a node that is up. It handles all queued inputs together.
   package func post(_ input: ReplicaInput, to node: SimulatedNode) {
     guard node.isUp else { return }
-    node.inbox.append(input)
+    node.host.inbox.append(input)
     scheduleRun(node)
   }
 
   private func scheduleRun(_ node: SimulatedNode) {
-    guard !node.runDue else { return }
-    node.runDue = true
+    guard !node.host.runDue else { return }
+    node.host.runDue = true
     let delay = node.dice.below(100 * microsecond)
-    queue.push(.run(node.index, boot: node.boot), at: max(now + delay, node.pausedUntil))
+    schedule(.run, at: node, after: max(now + delay, node.host.pausedUntil) - now)
   }
 
-  func wake(_ node: SimulatedNode, boot: Int) throws(Violation) {
-    guard node.boot == boot, node.wakeDue <= now else { return }
-    node.wakeDue = .max
-    if node.pausedUntil > now { return scheduleRun(node) }
-    node.idleWakes += 1
-    if node.idleWakes > 200 {
+  func wake(_ node: SimulatedNode) throws(Violation) {
+    guard node.host.wakeDue <= now else { return }
+    node.host.wakeDue = .max
+    if node.host.pausedUntil > now { return scheduleRun(node) }
+    node.host.idleWakes += 1
+    if node.host.idleWakes > 200 {
       throw Violation(
         .noSpin, "\(node.name) wakes over and over (\(node.running?.raft.role as Any))")
     }
@@ -172,9 +159,9 @@ extension World {
   /// Runs a node once: its queued inputs, a due deadline, then the effects.
   func run(_ node: SimulatedNode) throws(Violation) {
     guard let running = node.running else { return }
-    if node.pausedUntil > now { return scheduleRun(node) }
-    let inputs = node.inbox
-    node.inbox = []
+    if node.host.pausedUntil > now { return scheduleRun(node) }
+    let inputs = node.host.inbox
+    node.host.inbox = []
     let clock = node.clock.clock(at: now)
     invariants.countLeadingTime(node, at: clock.monotonic)
     for input in inputs {
@@ -223,13 +210,13 @@ extension World {
   }
 
   private func scheduleWake(_ node: SimulatedNode, _ deadline: UInt64, _ reading: UInt64) {
-    if deadline > reading + millisecond { node.idleWakes = 0 }
+    if deadline > reading + millisecond { node.host.idleWakes = 0 }
     let due = node.clock.time(of: deadline)
     guard due != .max else { return }
     let time = max(due, now + microsecond)
-    if time < node.wakeDue || node.wakeDue <= now {
-      node.wakeDue = time
-      queue.push(.wake(node.index, boot: node.boot), at: time)
+    if time < node.host.wakeDue || node.host.wakeDue <= now {
+      node.host.wakeDue = time
+      schedule(.wake, at: node, after: time - now)
     }
   }
 
@@ -243,11 +230,11 @@ extension World {
       }
     }
     if effects.events.contains(where: { $0.envelope.event.type != .leaderElected }) {
-      schedule(.datastoreFollows(node.index, boot: node.boot), after: second / 20)
+      schedule(.datastoreFollows, at: node, after: second / 20)
     }
     wireDatastore(of: node, effects)
     if let memory = effects.peerRecords {
-      node.unstoredPeerRecords = memory
+      node.host.unstoredPeerRecords = memory
       if effects.abstentionMessage != nil { node.peerRecords = memory }
     }
     if effects.hasRefetched {
@@ -302,7 +289,7 @@ extension World {
   /// demotion, it just goes on.
   private func startPromoted(_ id: NodeID) {
     guard let record = truth.node(id)?.record else { return }
-    let node = indexes[id].map { nodes[$0] } ?? addNode(record)
+    let node = self.node(id) ?? addNode(record)
     if node.isGone {
       node.isGone = false
       node.eraseDisk()

@@ -73,7 +73,7 @@ extension World {
     guard !broken.isEmpty,
       let datastore = objects.history.states[objects.history.newestIndex]?.position.configuration
     else { return }
-    for node in nodes where node.pausedUntil + Self.noticeTime < now {
+    for node in nodes where node.host.pausedUntil + Self.noticeTime < now {
       guard let running = node.running, running.replica.cluster.lastIndex == truth.lastIndex,
         HighAvailability(truth, observedHealth: running.replica.observedHealth).canLose > 0
       else { continue }

@@ -47,17 +47,10 @@ package final class World {
   package internal(set) var injectsFaults = true
 
   enum Occurrence {
-    /// A node's deadline is due.
-    case wake(Int, boot: Int)
-    /// A node handles its queued inputs.
-    case run(Int, boot: Int)
-    case arrival(Int, FrameInFlight)
-    case linkClosed(at: Int, boot: Int, peer: Int)
-    case diskDone(Int, boot: Int)
-    case diskRetry(Int, boot: Int)
-    case syncedLate(Int, boot: Int)
+    /// Ignored if the node has crashed or started since.
+    case local(LocalOccurrence, at: Int, boot: Int)
+    indirect case arrival(Int, FrameInFlight)
     case start(Int)
-    case crash(Int, boot: Int)
     /// A departed node is switched off.
     case stop(Int)
     case fault(FaultKind)
@@ -65,8 +58,17 @@ package final class World {
     case newRequest
     case attempt(Int)
     case workerContact
-    /// In a world without objects: a node's datastore has followed the roles.
-    case datastoreFollows(Int, boot: Int)
+  }
+
+  enum LocalOccurrence {
+    /// The node's deadline is due.
+    case wake
+    /// The node handles its queued inputs.
+    case run
+    case linkClosed(peer: NodeID)
+    case diskDone, diskRetry, syncedLate, crash
+    /// In a world without objects: the node's datastore has followed the roles.
+    case datastoreFollows
   }
 
   /// Creates a world with one node, which has just formed a cluster and is about to start.
@@ -90,6 +92,10 @@ package final class World {
 
   func schedule(_ occurrence: Occurrence, after delay: UInt64) {
     queue.push(occurrence, at: now + delay)
+  }
+
+  func schedule(_ occurrence: LocalOccurrence, at node: SimulatedNode, after delay: UInt64) {
+    schedule(.local(occurrence, at: node.index, boot: node.boot), after: delay)
   }
 
   /// Runs until the condition is true, an invariant is broken, or the limit is reached.
@@ -137,24 +143,10 @@ package final class World {
 
   private func handle(_ occurrence: Occurrence) throws(Violation) {
     switch occurrence {
-    case .wake(let index, let boot): try wake(nodes[index], boot: boot)
-    case .run(let index, let boot):
-      guard nodes[index].boot == boot else { return }
-      nodes[index].runDue = false
-      try run(nodes[index])
+    case .local(let local, let index, let boot):
+      if nodes[index].boot == boot { try handle(local, at: nodes[index]) }
     case .arrival(let index, let packet): try arrive(packet, at: nodes[index])
-    case .linkClosed(let index, let boot, let peer):
-      guard nodes[index].boot == boot else { return }
-      post(.linkClosed(nodes[peer].id), to: nodes[index])
-      objects?.input(.linkClosed(nodes[peer].id.rawValue), to: index)
-    case .diskDone(let index, let boot): try diskDone(nodes[index], boot: boot)
-    case .diskRetry(let index, let boot): diskRetry(nodes[index], boot: boot)
-    case .syncedLate(let index, let boot): syncLate(nodes[index], boot: boot)
     case .start(let index): try start(nodes[index])
-    case .crash(let index, let boot):
-      guard nodes[index].boot == boot, injectsFaults, !faultsPause else { return }
-      statistics.faults[FaultKind.crash.rawValue] += 1
-      try crashForAWhile(nodes[index])
     case .stop(let index):
       if !truth.isControlPlaneMember(nodes[index].id) { try switchOff(nodes[index]) }
     case .fault(let kind): try inject(kind)
@@ -164,7 +156,26 @@ package final class World {
     case .newRequest: newRequest()
     case .attempt(let number): attempt(number)
     case .workerContact: reportWorkerContacts()
-    case .datastoreFollows(let index, let boot): reportDatastore(nodes[index], boot: boot)
+    }
+  }
+
+  private func handle(_ occurrence: LocalOccurrence, at node: SimulatedNode) throws(Violation) {
+    switch occurrence {
+    case .wake: try wake(node)
+    case .run:
+      node.host.runDue = false
+      try run(node)
+    case .linkClosed(let peer):
+      post(.linkClosed(peer), to: node)
+      objects?.input(.linkClosed(peer.rawValue), to: node.index)
+    case .diskDone: try diskDone(node)
+    case .diskRetry: diskRetry(node)
+    case .syncedLate: syncLate(node)
+    case .crash:
+      guard injectsFaults, !faultsPause else { return }
+      statistics.faults[FaultKind.crash.rawValue] += 1
+      try crashForAWhile(node)
+    case .datastoreFollows: reportDatastore(node)
     }
   }
 

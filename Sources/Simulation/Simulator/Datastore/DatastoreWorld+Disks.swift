@@ -12,7 +12,7 @@ extension DatastoreWorld {
     var records: SimulatedRecords.State
     var isDoubtful: Bool
     var hasLostFiles: Bool
-    var lastIndex: Index { log.base.index + Index(log.entries.count) }
+    var lastIndex: Index { log.lastIndex }
   }
 
   /// The key that no client writes again.
@@ -42,7 +42,7 @@ extension DatastoreWorld {
     nodes[place].log.state.withLock { log in
       guard index >= log.base.index else { return }
       log.entries = Array(log.entries.prefix(Int(index - log.base.index)))
-      log.hardState.commit = min(log.hardState.commit, log.base.index + Index(log.entries.count))
+      log.hardState.commit = min(log.hardState.commit, log.lastIndex)
     }
   }
 

@@ -121,20 +121,19 @@ extension DatastoreWorld {
       return install(snapshot, place)
     }
     let jobs = nodes[place].jobs.prefix { $0.snapshot.map { $0.index == installed } ?? true }
-    if bug == .acknowledgesBeforeWriting || !jobs.contains(where: \.mustSync) {
+    let syncs = jobs.contains(where: \.mustSync)
+    if bug == .acknowledgesBeforeWriting || !syncs {
       acknowledge(jobs, place)
       after(0, on: place) { [unowned self] in run(place) }
     }
     nodes[place].isWriting = true
     let isSlow = now < nodes[place].slowUntil
     let delay = dice.time(upTo: isSlow ? 500 * millisecond : 3 * millisecond)
-    after(jobs.contains(where: \.mustSync) ? delay : 0, on: place) { [unowned self] in
+    after(syncs ? delay : 0, on: place) { [unowned self] in
       nodes[place].jobs.removeFirst(jobs.count)
       nodes[place].isWriting = false
       for job in jobs { nodes[place].log.write(job, bug) }
-      if bug != .acknowledgesBeforeWriting, jobs.contains(where: \.mustSync) {
-        acknowledge(jobs, place)
-      }
+      if bug != .acknowledgesBeforeWriting, syncs { acknowledge(jobs, place) }
       run(place)
       write(place)
     }

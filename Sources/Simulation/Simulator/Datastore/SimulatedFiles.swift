@@ -12,20 +12,19 @@ final class SimulatedLog: StableLog {
     var entries: [Entry] = []
     var hardState = HardState()
     var snapshot: Snapshot?
+    var lastIndex: Index { base.index + Index(entries.count) }
   }
   let state = Mutex(State())
 
   var hardState: HardState { state.withLock { $0.hardState } }
   var firstIndex: Index { state.withLock { $0.base.index + 1 } }
-  var lastIndex: Index { state.withLock { $0.base.index + Index($0.entries.count) } }
+  var lastIndex: Index { state.withLock { $0.lastIndex } }
   func snapshot() -> Snapshot? { state.withLock { $0.snapshot } }
 
   func term(at index: Index) -> Term? {
     state.withLock { state in
       if index == state.base.index { return state.base.term }
-      guard index > state.base.index, index <= state.base.index + Index(state.entries.count) else {
-        return nil
-      }
+      guard index > state.base.index, index <= state.lastIndex else { return nil }
       return state.entries[Int(index - state.base.index) - 1].term
     }
   }
@@ -33,9 +32,7 @@ final class SimulatedLog: StableLog {
   func entries(from index: Index, to end: Index, maxBytes: Int) -> [Entry]? {
     state.withLock { state in
       let first = state.base.index + 1
-      guard index >= first, index < end, index < first + Index(state.entries.count) else {
-        return nil
-      }
+      guard index >= first, index < end, index <= state.lastIndex else { return nil }
       var size = 0
       let last = min(state.entries.count, Int(end - first))
       return Array(
