@@ -1,6 +1,6 @@
 // swift-tools-version:6.2
-// The layers of muster, the lowest first. Each is a folder of Sources/ and Tests/. A target uses only
-// targets that stand before it, and imports only what it lists here: TidyTests check both.
+// The layers of muster, the lowest first. Each is a folder of Sources/ and Tests/. A target uses
+// only targets that stand before it, and imports only what it lists here: TidyTests check both.
 import PackageDescription
 
 let settings: [SwiftSetting] = [

@@ -87,7 +87,7 @@ enum DoctorProcesses {
     var rest = hex
     while !rest.isEmpty {
       guard let word = UInt32(rest.prefix(8), radix: 16) else { return nil }
-      bytes += withUnsafeBytes(of: word.littleEndian, Array.init)
+      bytes += [0, 8, 16, 24].map { UInt8(truncatingIfNeeded: word >> $0) }
       rest = rest.dropFirst(8)
     }
     if bytes.count == 4 { return bytes.map(String.init).joined(separator: ".") }
