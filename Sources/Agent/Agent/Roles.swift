@@ -86,14 +86,14 @@ final class Roles: RoleHost {
         agent.enter(.worker(worker))
         agent.hooks.start(.worker(worker), agent.hookContext)
         try writeKubeconfig(as: .worker)
-        jobs.start(services.of(worker))
+        jobs.start(services.ofWorker(worker))
       } else {
         let node = try await ControlPlane.start(agent.context, notify: notify)
         agent.enter(.controlPlane(node))
         agent.hooks.start(.controlPlane(node), agent.hookContext)
         await Supervisor.endOrphanedAPIServer(agent.directory, host: ComponentCluster(agent))
         try await startServers(node)
-        jobs.start(services.of(node))
+        jobs.start(services.ofControlPlane(node))
       }
     } catch {
       await stopNode(keepsKubernetes: true)

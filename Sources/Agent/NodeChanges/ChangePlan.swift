@@ -1,10 +1,11 @@
 // The steps of each change. Their order is a format: a change that an earlier release began must
 // end well in this one.
 //
-// If power fails, the next start does two things (`Daemon.run`):
-//   1. `Formation.settle` moves a complete `identity.new` or `log.new` into place. The node is then
-//      as before the step `commit` or `commitIdentity`, or as after it.
-//   2. `NodeChange.interrupted` finds `join.json` or `leave.json`, and their plan runs again.
+// Nothing is rolled back. If power fails, the next start does two things before a role runs:
+//   1. `Daemon.run` has `Formation.settle` move a complete `identity.new` or `log.new` into place.
+//   2. `Daemon.start` runs the plan of `NodeChange.interrupted` again: a `join.json` with an answer
+//      or a `leave.json` with `departed`, which are the points of no return. Without these, the old
+//      role starts, and `IntentSettler` asks the cluster what became of the request.
 // Other changes have no such file. Before their commit they have not happened: peers repeat their
 // notice, or the operator the command.
 

@@ -64,7 +64,11 @@ struct ChangeRun {
     case .useNewLog: try directory.move(directory.newLog, to: directory.log)
     case .noteRevision:
       guard directory.exists(directory.datastoreMark) else { return }
-      datastore = .awaitsCopy(after: StoredObjects.examinedRevision(in: directory) ?? 0)
+      var intent = try LeaveIntent.load(directory)
+      let revision = intent?.revision ?? StoredObjects.examinedRevision(in: directory) ?? 0
+      intent?.revision = revision
+      try intent?.save(directory)
+      datastore = .awaitsCopy(after: revision)
     case .formCluster(let folder):
       try Formation.form(try next, settings, identity: folder, datastore: datastore)
     case .fill(let fill): try fill()

@@ -36,7 +36,7 @@ enum ChangeStep {
   case createRecoveredLog(RecoveredLog)
   /// Moves `log.new` to `log`.
   case useNewLog
-  /// Notes the revision that clients of the datastore may know, for `formCluster`.
+  /// Notes the revision that clients of the datastore may know in `leave.json`, for `formCluster`.
   case noteRevision
   /// Creates keys in a folder, and `log.new` with the first events of a cluster.
   case formCluster(identity: String)

@@ -86,6 +86,8 @@ package struct LeaveIntent: Intent {
   package var keepsAuthority: Bool?
   /// The change that archives the log; nil for a leave.
   package var change: LogChange?
+  /// The last revision of the old datastore, noted before that is archived.
+  package var revision: UInt64?
 
   package init(
     cluster: String, departed: Bool, actor: String? = nil, keepsAuthority: Bool? = nil,

@@ -70,7 +70,8 @@ struct IntentSettler: NodeService {
       missingSince = since
       guard clock.now - since >= Self.grace, intents.isWaiting(kind) else { return }
       try intents.drop(kind)
-      logger.notice("dropped \(kind.noun) that the cluster never accepted")
+      let advice = kind == .leave ? ". If its drain had begun: kubectl uncordon NODE" : ""
+      logger.notice("dropped \(kind.noun) that the cluster never accepted\(advice)")
     }
   }
 }

@@ -59,7 +59,7 @@ package struct Services: Sendable {
   }
 
   /// For as long as a control-plane node runs.
-  package func of(_ node: ControlPlane) -> [(any NodeService)?] {
+  package func ofControlPlane(_ node: ControlPlane) -> [(any NodeService)?] {
     let (state, file, settings, client) = (
       node.appliedState, agent.file, agent.settings, agent.client
     )
@@ -109,7 +109,7 @@ package struct Services: Sendable {
   }
 
   /// For as long as a worker runs.
-  package func of(_ worker: WorkerNode) -> [(any NodeService)?] {
+  package func ofWorker(_ worker: WorkerNode) -> [(any NodeService)?] {
     [
       WorkerAuthorityFollower(
         notice: { worker.endpoints.rotation }, listChanges: worker.listChanges,

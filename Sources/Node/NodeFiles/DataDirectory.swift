@@ -1,5 +1,5 @@
-// The folder that holds all files of a node. Moving a node to another cluster is a sequence of
-// steps; after a crash between any two of them, the node is in either the old or the new cluster.
+// The folder that holds all files of a node. `ChangePlan.swift` says in which order they change, and
+// what a crash leaves.
 
 import Glibc
 package import Platform

@@ -239,6 +239,20 @@ struct ChangeTests {
     #expect(steps > 1)
   }
 
+  @Test("A repeated leave begins its datastore above the revision that the first run noted")
+  func notedRevision() async throws {
+    try await withDataDirectory { settings in
+      let (directory, noted) = (settings.dataDirectory, UInt64(1) << 61)
+      try await prepare(.leave, settings)
+      try directory.write([], to: directory.datastoreMark)
+      var intent = LeaveIntent(cluster: Self.first.cluster, departed: true)
+      intent.revision = noted
+      try intent.save(directory)
+      try await restart(settings)
+      #expect(StoredObjects.revision(in: directory) > noted)
+    }
+  }
+
   @Test("A promise that is given during another change stays in node.json")
   func promiseStays() async throws {
     try await withDataDirectory { settings in

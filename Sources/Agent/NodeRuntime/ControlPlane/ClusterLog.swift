@@ -11,6 +11,7 @@ import Transport
 
 /// The log of a control-plane node, as services use it. Every wait ends if the task is cancelled.
 package protocol ClusterLog: Sendable {
+  /// The members and their addresses. Unlike `cluster()`, it does not wait for the replica.
   var memberDirectory: MemberDirectory { get }
   /// Has the index of the last applied event.
   var applied: VersionSignal { get }
