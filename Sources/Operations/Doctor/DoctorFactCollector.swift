@@ -364,9 +364,13 @@ extension Array where Element: Sendable {
   fileprivate func mapAtOnce<Value: Sendable>(
     _ transform: @escaping @Sendable (Element) async -> Value
   ) async -> [Value] {
-    let tasks = map { element in Task { await transform(element) } }
-    var values: [Value] = []
-    for task in tasks { values.append(await task.value) }
-    return values
+    await withTaskGroup(of: (Int, Value).self) { group in
+      for (position, element) in enumerated() {
+        group.addTask { (position, await transform(element)) }
+      }
+      var found: [(Int, Value)] = []
+      for await value in group { found.append(value) }
+      return found.sorted { $0.0 < $1.0 }.map(\.1)
+    }
   }
 }
