@@ -1,5 +1,5 @@
-// The folder that holds all files of a node. `ChangePlan.swift` says in which order they change, and
-// what a crash leaves.
+// The folder that holds all files of a node. `ChangePlan.swift` says in which order they change,
+// and what a crash leaves.
 
 import Glibc
 package import Platform
