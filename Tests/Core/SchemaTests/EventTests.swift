@@ -54,7 +54,7 @@ import Testing
   /// Returns all addresses and texts in a value, each with the name of its property.
   private static func content(of value: Any, _ property: String) -> [(String, Any)] {
     if value is Address || value is String { return [(property, value)] }
-    if value is Digest { return [] }
+    if value is Digest || value is NodeVersion { return [] }
     return Mirror(reflecting: value).children.flatMap { child in
       content(of: child.value, child.label ?? property)
     }

@@ -20,7 +20,7 @@ import time
 from client import LIMIT, Fields, Refusal, Server, WatchCall, message
 from generator import KEYS, Generator, edge_cases
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 PORT = 2379
 OPERATIONS = {1: "KV/Range", 2: "KV/Put", 3: "KV/DeleteRange", 4: "KV/Txn"}
 # The faults of a transaction that depend on the state. etcd looks at puts first, muster goes in order.

@@ -225,10 +225,9 @@ extension Program {
           leader = zip(nodes, status).first { $1[4] == "true" }?.0
           other = status.filter { $0[4] == "false" }.map { $0[1] }
           let outcome = try await etcdctl.run(["move-leader", other[0]])
-          try #require(outcome.code != 0, "\(outcome)")
           // It stays only with the leader of the membership.
           let preferred = try await nodes[0].status().leader
-          return leader != nil && leader?.name == preferred
+          return leader != nil && leader?.name == preferred && outcome.code != 0
             && outcome.err.contains("muster maintenance enter")
         }
         try await checkMetrics(nodes, leader: try #require(leader), followers: other)
@@ -245,7 +244,8 @@ extension Program {
       #expect(try await node.etcdMetric("etcd_server_quota_backend_bytes ") == Double(2 << 30))
       #expect(try await node.etcdMetric("etcd_disk_wal_fsync_duration_seconds_count") > 0)
       try await eventually("the leader has timed a heartbeat") {
-        _ = try await etcdctl("get", "a")
+        // A follower's read needs none: the leader and it are a majority.
+        _ = try await Etcdctl([leader])("get", "a")
         return try await leader.etcdMetric(
           #"etcd_network_peer_round_trip_time_seconds_count{To="\#(followers[0])"}"#) > 0
       }
