@@ -2,10 +2,6 @@
 package struct InconsistentEvent: Error, Hashable, Sendable, CustomStringConvertible {
   package var index: UInt64
   package var description: String
-  package init(index: UInt64, description: String) {
-    self.index = index
-    self.description = description
-  }
 }
 
 extension Cluster {

@@ -118,10 +118,6 @@ extension Replica {
     /// What the leader observes of the other nodes, the same for the whole batch.
     let observation: Observation
 
-    init(next: UInt64, observation: Observation) {
-      self.next = next
-      self.observation = observation
-    }
   }
 
   private mutating func decide(

@@ -7,11 +7,6 @@ package struct LMDBError: Error, Equatable, Sendable, CustomStringConvertible {
   /// LMDB's own code (negative) or an `errno` (positive).
   package let code: Int32
 
-  package init(operation: String, code: Int32) {
-    self.operation = operation
-    self.code = code
-  }
-
   /// LMDB's or the system's description of `code`.
   package var text: String { String(cString: mdb_strerror(code)) }
   package var description: String { "\(operation): \(text) (\(code))" }
