@@ -165,7 +165,8 @@ extension Program {
         _ = try machine.run("kubeadm", "formed", about: "n2", isSelf: true)
         #expect(
           try machine.takeCommands() == [
-            "systemctl enable --now kubelet", "kubeadm token create --ttl 0",
+            "systemctl enable --now kubelet",
+            "kubeadm token create --ttl 0 --description muster:n2",
           ])
       }
     }
@@ -236,6 +237,11 @@ extension Program {
             "kubectl --kubeconfig \(machine.path("kubernetes/admin.conf")) delete node n3 "
               + "--ignore-not-found"
           ])
+        try makeAuthority(machine, "kubernetes/pki")
+        try machine.write("oldone.0123456789abcdef\n", "data/bundle/worker/token")
+        #expect(try machine.run("kubeadm", "removed", about: "n3", isSelf: false).code == 0)
+        #expect(try machine.takeCommands().contains("kubeadm token delete oldone"))
+        #expect(machine.text("data/bundle/worker/token") == "abcdef.0123456789abcdef\n")
         for hook in ["role-changed", "endpoints-changed", "quorum-lost", "quorum-back"] {
           #expect(try machine.run("kubeadm", hook, about: "", isSelf: false).code == 0)
         }
@@ -247,10 +253,12 @@ extension Program {
     func k3s() throws {
       try withMachine { machine in
         try machine.write("server token\n", "k3s/server/token")
-        try machine.write("agent token\n", "k3s/server/node-token")
+        try machine.write("agent token\n", "k3s/server/agent-token")
         #expect(try machine.run("k3s", "formed", about: "n2", isSelf: true).code == 0)
         let file = "k3s-etc/config.yaml.d/50-muster.yaml"
-        #expect(machine.text(file) == "node-name: \"n2\"\ncluster-init: true\n")
+        let agentToken = "agent-token-file: \"\(machine.path("k3s-etc/muster-agent-token"))\"\n"
+        #expect(machine.text(file) == "node-name: \"n2\"\ncluster-init: true\n" + agentToken)
+        #expect(machine.text("data/bundle/control-plane/agent-token").count == 64)
         #expect(machine.text("data/bundle/control-plane/token") == "server token\n")
         #expect(machine.text("data/bundle/worker/token") == "agent token\n")
         #expect(try machine.takeCommands() == ["systemctl enable --now k3s"])
@@ -267,8 +275,9 @@ extension Program {
         #expect(machine.text("k3s/server.left/db/etcd") == "own")
         #expect(try machine.takeCommands() == ["systemctl stop k3s", "systemctl enable --now k3s"])
         try machine.write("server token\n", "k3s/server/token")
-        try machine.write("agent token\n", "k3s/server/node-token")
+        try machine.write("server token\n", "k3s/server/agent-token")
         #expect(try machine.run("k3s", "joined", about: "n2", isSelf: true).code == 0)
+        #expect(!machine.exists("data/bundle/worker/token"), "no worker gets the servers' token")
         #expect(try machine.takeCommands() == ["systemctl enable --now k3s"])
 
         #expect(try machine.run("k3s", "left", about: "n2", isSelf: true).code == 0)
