@@ -303,7 +303,7 @@ let layers: [Target] = [
     [
       "Agent", "AgentAPI", "Backup", "Components", "DatastoreCopy", "Doctor", "History",
       "Membership", "NodeChanges", "NodeFiles", "NodeOptions", "Platform", "Projections", "Reports",
-      "WorkerProxy", "ArgumentParser",
+      "WorkerProxy", "YAML", "ArgumentParser",
     ]),
   program("Sources/Programs/muster-sim", ["Raft", "Scenarios", "Simulator"]),
   // Without package access, it sees Raft as other packages do.

@@ -177,21 +177,24 @@ final class Roles: RoleHost {
   // MARK: The components of Kubernetes
 
   private func startComponents() async {
-    guard let node = agent.componentNode, let folder = agent.settings.kubernetes else { return }
+    guard let node = agent.componentNode, let folder = agent.settings.kubernetes else {
+      return besideComponents.start([services.settingsFollower()])
+    }
     let supervisor = Supervisor(
       node, folder: folder, host: ComponentCluster(agent), group: agent.httpGroup,
       logger: agent.logger)
     if let release = await supervisor.release { agent.setKubernetesRelease(release) }
     await supervisor.begin()
-    besideComponents.start(services.beside(supervisor))
     agent.supervisor.replace(by: supervisor)
+    besideComponents.start(services.beside(supervisor))
   }
 
   /// Stops supervising the components, which go on.
   /// - Parameter withdraws: whether the API server ends if another one is ready.
   func releaseComponents(withdraws: Bool = false) async {
-    guard let supervisor = agent.supervisor.replace(by: nil) else { return }
+    let released = agent.supervisor.replace(by: nil)
     await besideComponents.stop()
+    guard let supervisor = released else { return }
     if withdraws, case .controlPlane(let node) = agent.mode {
       // Agents that stop at the same moment take turns, so that the last API server stays.
       let turn = await node.cluster().apiServers.firstIndex { $0.id == agent.file.nodeID } ?? 0

@@ -1,6 +1,7 @@
 // Old logs in `archive/`. A folder's name says which cluster the log is of, why it was replaced and
 // when: `log-CLUSTER-before-rejoin-20261024T031200Z`.
 
+import FoundationEssentials
 import Membership
 import NodeFiles
 import Platform
@@ -26,6 +27,12 @@ extension DataDirectory {
   ) throws(Failure) -> String? {
     let name = "log-\(cluster)-before-\(change.rawValue)-\(Timestamp.now.compact)"
     let archived = try archive(log, as: name)
+    // The archived Secrets may be encrypted with them.
+    if let archived, keepsAuthority || change == .join {
+      for name in (try? FileManager.default.contentsOfDirectory(atPath: settingFiles)) ?? [] {
+        try write(try read("\(settingFiles)/\(name)") ?? [], to: "\(archived)/files/\(name)")
+      }
+    }
     guard keepsAuthority, let key = try read(kubernetes + "/ca.key") else { return archived }
     let folder = archived ?? unusedPath("\(archive)/\(name)")
     try write(key, to: folder + "/ca.key")

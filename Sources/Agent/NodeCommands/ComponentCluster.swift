@@ -15,9 +15,10 @@ package struct ComponentCluster: NodeOperation, ComponentHost {
 
   package init(_ agent: RunningNode) { self.agent = agent }
 
-  package func certificate(_ kind: CertificateKind) async throws -> String {
+  package func certificate(_ kind: CertificateKind, addresses: [Host]) async throws -> String {
     guard case .worker(let worker) = mode else { throw CancellationError() }
-    return try await worker.ask(API.certificate.of(kind.rawValue))
+    let list = percentEncoded(addresses.map(\.description).joined(separator: ","))
+    return try await worker.ask(API.certificate.of(kind.rawValue).query("addresses=\(list)"))
   }
 
   package func skewViolation(of release: KubernetesRelease) async throws -> String? {

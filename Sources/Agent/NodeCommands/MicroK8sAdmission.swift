@@ -68,6 +68,7 @@ package struct MicroK8sAdmission: NodeOperation {
           + "kubelet could register. The cluster's operator finds the solution in the log of "
           + "\(settings.name)")
     }
+    try requireHarmless(request.name, in: await node.cluster())
     let source = try Self.source(channel, contacted: settings.address)
     let id = NodeID(Random.number())
     guard let address = Address(host: source, port: request.port) else {
@@ -81,6 +82,26 @@ package struct MicroK8sAdmission: NodeOperation {
       refused: { .refusedJoin(code: $0, message: $1, of: request, from: source) })
     logger.info("\(request.name) joined as a MicroK8s worker", metadata: ["address": "\(address)"])
     return try joinReply(node, address: source).document
+  }
+
+  /// Its kubelet gets a server's certificate of the Kubernetes CA, which nothing can revoke.
+  private func requireHarmless(_ name: String, in cluster: Cluster) throws(MicroK8sRefusal) {
+    guard settings.acceptsMicroK8s || !cluster.setup.isHardened else {
+      throw MicroK8sRefusal(
+        501,
+        "not possible to join: the certificates of a MicroK8s worker cannot be revoked. Install "
+          + "muster on it, or have the agent of \(settings.name) started with --accept-microk8s")
+    }
+    let names =
+      (cluster.setup[SettingKey.apiNames] ?? "").split(separator: ",").map(String.init)
+      + cluster.controlPlane.compactMap { $0.record.endpoints.apiserver?.host.description }
+      + KubernetesAuthority.serverNames + settings.chosenAddresses.map(\.description)
+    let name = name.lowercased()
+    if name.hasPrefix("kubernetes.default.") || names.contains(where: { $0.lowercased() == name }) {
+      throw MicroK8sRefusal(
+        400,
+        "not possible to join: \(quoted(name)) is a name of the API servers; rename the machine")
+    }
   }
 
   private func joinReply(_ node: ControlPlane, address: Host) throws -> MicroK8sJoinReply {

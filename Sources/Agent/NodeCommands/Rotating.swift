@@ -1,5 +1,6 @@
 package import AgentAPI
 import Certificates
+import Components
 import Membership
 import NodeFiles
 package import NodeRuntime
@@ -44,6 +45,12 @@ package struct Rotating: NodeOperation {
         try await record(rotation.at(.finished))
       }
       try await roll(cluster, "trusts only the new CA", report)
+      if cluster.runsKubernetes {
+        do { try await Administering(agent).insisting { try await $0.resetExtensionTrust() } } catch
+        {
+          throw Failure("extensions still trust the previous CA: \(error). Repeat the command")
+        }
+      }
       return report(ProgressLine(output: "The previous CA is retired. Take a new backup."))
     }
     var rotation = cluster.rotation.flatMap { $0.stage == .finished ? nil : $0 }
@@ -71,6 +78,7 @@ package struct Rotating: NodeOperation {
   private static let rotatedText = """
     The new CA signs, and the previous one is still trusted. Before you retire it:
       - replace copies of the kubeconfig (muster config), and of muster datastore credentials
+      - give each user a new kubeconfig (muster user revoke, then add)
       - restart pods that call the Kubernetes API, and renew tokens that you made by hand
     Then: muster kubernetes rotate-ca --finish
     """

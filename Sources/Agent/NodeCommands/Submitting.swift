@@ -92,6 +92,8 @@ package struct Submitting: NodeOperation {
       ? "Workloads on \(member.name) run until the machine is stopped."
       : "Its Node is deleted and its kubelet's certificate revoked once an API server is ready. "
         + "Containers that are left there run until the machine is stopped, or muster leave is run."
+        + " Watches that it has open go on; before you change Secrets, end them: muster restart "
+        + "--all kube-apiserver"
     return [workloads]
       + credentials(of: member.name, isControlPlane: member.isControlPlane)
       + (member.certificate(.kubelet).map {

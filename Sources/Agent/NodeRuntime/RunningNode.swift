@@ -62,6 +62,8 @@ package final class RunningNode: Sendable {
   package let reportedDeparture = Shared<NodeFile.DepartureRecord?>(nil)
   package let invitations = Shared(InvitationDrafts())
   package let componentAlerts = Shared(ComponentAlerts())
+  /// This node's last turn in a rollout; it has no outcome while it is being taken.
+  package let step = Shared<(request: StepRequest, outcome: StepOutcome?)?>(nil)
   package let succession = Shared(SuccessionState())
   /// Lost nodes that still run a control plane.
   package let rivals = Shared<[Alert]>([])

@@ -2,6 +2,7 @@ import Components
 import Datastore
 import EtcdAPI
 import Logging
+import Membership
 import NIOCore
 import NodeFiles
 import NodeRuntime

@@ -96,6 +96,7 @@ package struct Services: Sendable {
       AuthorityFollower(
         ownID: file.nodeID, log: node, resume: { try await Rotating(agent).resumeRotation(node) },
         adopt: { try await Rotating(agent).adoptRotation() }, clock: clock, logger: logger),
+      rolloutDriver(node),
       EndpointReporter(
         announcements: agent.announcements, after: agent.announcements.version,
         report: {
@@ -176,11 +177,57 @@ package struct Services: Sendable {
           known: agent.componentAlerts,
           servers: otherControlPlaneNodes, client: agent.client, clock: clock)
       },
+      settingsFollower(),
+      agent.file.nodeID.map { id in
+        OwnFlagsReporter(
+          changes: supervisor.changes, flags: { await supervisor.ownFlags },
+          report: {
+            try await Configuring(agent).append(.flagsReported(id, $0), actor: agent.settings.name)
+          }, clock: clock)
+      },
       RegistrationWatch(supervisor: supervisor, group: agent.httpGroup),
       agent.localProxy.map {
         PodFailover(supervisor: supervisor, proxy: $0, context: agent.context, clock: clock)
       },
     ]
+  }
+
+  /// Follows the settings of Kubernetes. A control-plane node without components keeps their files,
+  /// since it may be the only one to survive.
+  package func settingsFollower() -> (any NodeService)? {
+    let configuring = Configuring(agent)
+    switch agent.mode {
+    case .worker(let worker):
+      guard agent.componentNode != nil else { return nil }
+      return SettingsFollower(
+        changes: worker.listChanges, index: { nil },
+        refresh: {
+          try await configuring.refresh()
+          return true
+        }, clock: clock, logger: logger)
+    case .controlPlane(let node):
+      let hasComponents = agent.componentNode != nil
+      return SettingsFollower(
+        changes: node.applied, index: { await node.driver.withReplica { $0.cluster.setup.index } },
+        refresh: {
+          if !hasComponents, await node.cluster().setup.since == nil { return true }
+          try await configuring.refresh()
+          return hasComponents ? try await configuring.recordExisting() : true
+        }, clock: clock, logger: logger)
+    case .starting, .departed: return nil
+    }
+  }
+
+  private func rolloutDriver(_ node: ControlPlane) -> RolloutDriver {
+    let name = agent.settings.name
+    return RolloutDriver(
+      log: node,
+      leading: { await node.driver.withReplica(\.isLeader) ? await node.observed() : nil },
+      ask: StepTaking(agent).ask, drain: Administering(agent).drain,
+      rewriteSecrets: Administering(agent).rewriteSecrets,
+      beginWithSecrets: { try await RollingOut(agent).beginWithSecrets(actor: name) { _ in } },
+      append: { try await Configuring(agent).append(.rolloutAdvanced($0), actor: name) },
+      clock: clock, logger: logger)
   }
 
   private func otherControlPlaneNodes() -> [NodeAddress] {

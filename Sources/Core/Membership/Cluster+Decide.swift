@@ -17,7 +17,8 @@ extension Cluster {
     // It finishes a change that was accepted under another id, so the checks below do not apply.
     if case .settle = request.command { return settle(at: at) }
     let context = DecisionContext(
-      request: request, fingerprint: fingerprint, at: at, observation: observation)
+      request: request, fingerprint: fingerprint, at: at, observation: observation,
+      format: eventFormat)
     if let answer = try priorDecision(context) { return answer }
     for (what, text) in [("actor", request.actor), ("reason", request.reason)] {
       guard text.utf8.count <= 1024, !hasControlCharacters(text) else {
@@ -46,6 +47,7 @@ extension Cluster {
       case .foundDatastore: try foundDatastore(context)
       case .recordBackup(let taken): try record(taken, context)
       case .rotateAuthority(let step): try rotate(step, context)
+      case .setUp(let event): try setup.decide(event, in: self, context)
       }
     if case .append(let envelope, _) = decision {
       try requireReaders(of: envelope.event.format, context)
@@ -67,6 +69,7 @@ extension Cluster {
     let fingerprint: UInt64
     let at: Timestamp
     let observation: Observation
+    let format: Int
 
     /// The leader's clock, which decides what has expired. `at` may be later: if an earlier
     /// leader's clock was ahead, `at` stands still until the clocks have caught up.
@@ -76,7 +79,7 @@ extension Cluster {
       .append(
         Envelope(
           time: at, command: request.id, fingerprint: fingerprint, actor: request.actor,
-          reason: request.reason, event: event), finishes: finishes)
+          reason: request.reason, event: event.written(in: format)), finishes: finishes)
     }
   }
 
@@ -144,18 +147,7 @@ extension Cluster {
   }
 
   private func issue(_ token: TokenIssued, _ context: DecisionContext) throws(Refusal) -> Decision {
-    guard !token.secrets.isEmpty, Set(token.secrets.map(\.hash)).count == token.secrets.count else {
-      throw .tokenInvalid("it needs one or more different secrets")
-    }
-    for secret in token.secrets {
-      let raw = secret.roles.map(\.rawValue)
-      guard !raw.isEmpty, raw == Set(raw).sorted() else {
-        throw .tokenInvalid("each secret must admit one or more roles, in order")
-      }
-    }
-    if let expires = token.expires, expires <= context.clock {
-      throw .tokenInvalid("its expiry at \(expires.rfc3339) is in the past")
-    }
+    try token.requireValid(at: context.clock)
     if self.token(token.id) != nil { throw .tokenTaken(token.id) }
     for secret in token.secrets {
       if let (known, _) = self.token(secret: secret.hash),

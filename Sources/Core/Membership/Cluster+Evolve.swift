@@ -98,6 +98,7 @@ extension Cluster {
     case .backupTaken(let taken): return contradiction(taken)
     case .clusterRecovered(let recovered): return contradiction(recovered)
     case .datastoreFounded(let founded): return contradiction(founded)
+    case .setup(let event): return setup.contradiction(event)
     }
   }
 
@@ -229,6 +230,7 @@ extension Cluster {
     case .backupTaken: lastBackup = recorded.envelope.time
     case .clusterRecovered(let recovered): apply(recovered, recorded)
     case .datastoreFounded(let founded): apply(founded, recorded)
+    case .setup(let event): setup.apply(event, at: index)
     }
   }
 
@@ -326,6 +328,7 @@ extension Cluster {
         reason: recorded.envelope.reason))
     tombstonesByNode.set(id, to: member.record.key)
     if departure?.node == id { departure = nil }
+    if setup.ownFlags[id] != nil { setup.ownFlags[id] = nil }
   }
 
   /// Returns whether the event changes what workers are sent: the records in `controlPlane`, or

@@ -31,6 +31,7 @@ package struct Cluster: Equatable, Sendable {
   package internal(set) var recovery: RecoveryMark?
   /// The newest step in replacing the Kubernetes CA; nil if it was never replaced.
   package internal(set) var rotation: AuthorityRotation?
+  package internal(set) var setup: KubernetesSetup
   /// The event schema that a version of muster needs to read this log, imported events included.
   package internal(set) var eventFormat: Int
   /// The index and time of the last applied event; 0 before the first.
@@ -59,7 +60,7 @@ package struct Cluster: Equatable, Sendable {
     joint: JointConfiguration? = nil, departure: Departure? = nil, policy: Policy = Policy(),
     policyIndex: UInt64 = 1, datastore: DatastoreFounding? = nil, lastBackup: Timestamp? = nil,
     recovery: RecoveryMark? = nil, rotation: AuthorityRotation? = nil,
-    eventFormat: Int = EventType.formatVersion,
+    setup: KubernetesSetup = KubernetesSetup(), eventFormat: Int = EventType.formatVersion,
     lastIndex: UInt64 = 0, lastTime: Timestamp = Timestamp(milliseconds: 0),
     endpointIndex: UInt64 = 0,
     recentCommands: RecentCommands = RecentCommands(),
@@ -85,6 +86,7 @@ package struct Cluster: Equatable, Sendable {
     self.lastBackup = lastBackup
     self.recovery = recovery
     self.rotation = rotation
+    self.setup = setup
     self.eventFormat = eventFormat
     self.lastIndex = lastIndex
     self.lastTime = lastTime

@@ -34,6 +34,8 @@ package indirect enum Command: Hashable, Sendable {
   case recordBackup(BackupTaken)
   /// The next step in replacing the Kubernetes CA.
   case rotateAuthority(AuthorityRotation)
+  /// A change of the settings or the users of Kubernetes, or a step of a rollout.
+  case setUp(SetupEvent)
 
   /// A node asks to join.
   package struct Join: Hashable, Sendable {

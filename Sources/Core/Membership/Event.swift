@@ -34,6 +34,12 @@ package enum EventType: Int, Sendable, CaseIterable {
   case clusterRecovered = 28
   case formatRaised = 29
   case datastoreFounded = 30
+  case settingsRecorded = 31
+  case rolloutBegun = 32
+  case rolloutAdvanced = 33
+  case flagsReported = 34
+  case userAdded = 35
+  case userRevoked = 36
 
   /// The frozen name, the first event schema that has the type, and what its events may change. A
   /// reserved type has a name and a number, but no schema yet.
@@ -70,6 +76,12 @@ package enum EventType: Int, Sendable, CaseIterable {
       ("cluster.recovered", 2, [.members, .datastoreRoles, .endpoints, .health, .roleCriteria])
     case .formatRaised: ("format.raised", nil, [])
     case .datastoreFounded: ("datastore.founded", 2, [])
+    case .settingsRecorded: ("settings.recorded", 3, [])
+    case .rolloutBegun: ("rollout.begun", 3, [])
+    case .rolloutAdvanced: ("rollout.advanced", 3, [])
+    case .flagsReported: ("flags.reported", 3, [])
+    case .userAdded: ("user.added", 3, [])
+    case .userRevoked: ("user.revoked", 3, [])
     }
   }
 
@@ -138,6 +150,7 @@ package indirect enum Event: Hashable, Sendable {
   case backupTaken(BackupTaken)
   case clusterRecovered(ClusterRecovered)
   case datastoreFounded(DatastoreFounded)
+  case setup(SetupEvent)
 
   package var type: EventType {
     switch self {
@@ -167,6 +180,7 @@ package indirect enum Event: Hashable, Sendable {
     case .backupTaken: .backupTaken
     case .clusterRecovered: .clusterRecovered
     case .datastoreFounded: .datastoreFounded
+    case .setup(let event): event.type
     }
   }
 }
@@ -175,6 +189,8 @@ extension Event {
   /// The first event schema that has all that the event says.
   package var format: Int {
     if case .policyChanged(let change) = self, change.datastoreLimit != nil { return 3 }
+    if case .endpointRefreshed(let refreshed) = self, refreshed.hasDetails { return 3 }
+    if joined?.hasDetails == true { return 3 }
     return type.format ?? EventType.formatVersion
   }
 
@@ -204,6 +220,7 @@ extension Event {
     case .certificateIssued(let issued): [issued.node]
     case .backupTaken(let taken): [taken.node]
     case .datastoreFounded(let founded): founded.voters
+    case .setup(let event): event.nodes
     case .clusterRecovered(let recovered): [recovered.voter] + recovered.followers + recovered.lost
     case .tokenIssued, .tokenRevoked, .rolesSettled, .policyChanged, .kubernetesCARotated: []
     }
@@ -221,7 +238,7 @@ extension Event {
     case .leaderElected, .tokenIssued, .tokenRevoked, .nodeJoined, .nodeLeft, .nodeRemoved,
       .nodePromoted, .nodeDemoted, .endpointRefreshed, .nodeSuspected, .nodeRecovered, .replicaLost,
       .replicaRefetched, .maintenanceEntered, .maintenanceExited, .policyChanged,
-      .certificateIssued, .kubernetesCARotated, .backupTaken, .datastoreFounded:
+      .certificateIssued, .kubernetesCARotated, .backupTaken, .datastoreFounded, .setup:
       nil
     }
   }
@@ -254,11 +271,29 @@ extension Event {
     case .backupTaken(var event):
       event.destination = Envelope.redactedText
       return .backupTaken(event)
+    case .setup(let event): return .setup(event.redacted)
     case .leaderElected, .tokenIssued, .tokenRevoked, .nodeLeft, .nodeRemoved, .roleAssigned,
       .rolesSettled, .nodeSuspected, .nodeRecovered, .replicaLost, .replicaRefetched,
       .maintenanceEntered, .maintenanceExited, .policyChanged, .certificateIssued,
       .kubernetesCARotated, .clusterRecovered, .datastoreFounded:
       return self
+    }
+  }
+
+  /// Returns the event in the form that a log of that event schema has.
+  func written(in format: Int) -> Event {
+    func hasDetails(_ field: String) -> Bool { format >= 3 && NodeVersion(field: field).isComposed }
+    switch self {
+    case .nodeJoined(var event):
+      event.hasDetails = hasDetails(event.node.versionField)
+      return .nodeJoined(event)
+    case .nodeReplaced(var event):
+      event.joined.hasDetails = hasDetails(event.joined.node.versionField)
+      return .nodeReplaced(event)
+    case .endpointRefreshed(var event):
+      event.hasDetails = hasDetails(event.version)
+      return .endpointRefreshed(event)
+    default: return self
     }
   }
 

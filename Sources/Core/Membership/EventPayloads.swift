@@ -79,6 +79,8 @@ package struct NodeJoined: Hashable, Sendable {
   package var token: TokenID
   /// SHA-256 of the files that the node received; nil if there were none.
   package var bundle: Digest?
+  /// Whether the parts of the version have fields of their own, as from event schema 3 on.
+  package var hasDetails: Bool = false
   package init(node: NodeRecord, token: TokenID, bundle: Digest? = nil) {
     self.node = node
     self.token = token
@@ -128,6 +130,8 @@ package struct EndpointRefreshed: Hashable, Sendable {
   package var endpoints: Endpoints
   package var apiserverReady: Bool
   package var version: String
+  /// Whether the parts of the version have fields of their own, as from event schema 3 on.
+  package var hasDetails: Bool = false
   package init(node: NodeID, endpoints: Endpoints, apiserverReady: Bool, version: String) {
     self.node = node
     self.endpoints = endpoints

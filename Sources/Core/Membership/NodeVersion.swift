@@ -1,5 +1,6 @@
-// What a node reports about its programs. All of it shares one field of the log, in the form of
-// build metadata in semantic versions, because release 0.1.0 must be able to read the events:
+// What a node reports about its programs. From event schema 3 on, events have a field for each
+// part. Earlier ones, and requests, have all of it in one field that release 0.1.0 can read, in the
+// form of build metadata in semantic versions:
 //
 //   0.2.0+kubernetes          the operator runs an API server on this node
 //   0.2.0+kubernetes.1.34.3   muster runs a control plane and a kubelet of that release
@@ -33,6 +34,12 @@ package struct NodeVersion: Hashable, Sendable {
 
   package var field: String { failureDomain.map { "\(text)@\(FailureDomain.encoded($0))" } ?? text }
 
+  /// Whether its parts say all that the field does.
+  package var isComposed: Bool {
+    !text.utf8.contains(UInt8(ascii: "+"))
+      || NodeVersion(release, duty: duty, kubernetes: kubernetes).text == text
+  }
+
   private var suffix: Substring.UTF8View { text.utf8.drop { $0 != UInt8(ascii: "+") } }
 
   /// The release of muster.
@@ -40,6 +47,9 @@ package struct NodeVersion: Hashable, Sendable {
 
   /// Whether it is 0.1.0, which reports no duty, and knows neither arbiters nor a new CA.
   package var isFirstRelease: Bool { release == "0.1.0" }
+
+  /// Whether it knows the settings of Kubernetes and their rollouts.
+  package var hasSettings: Bool { !isFirstRelease && release != "0.2.0" }
 
   package var duty: Duty? {
     if suffix.starts(with: Duty.apiServer.rawValue.utf8) { return .apiServer }

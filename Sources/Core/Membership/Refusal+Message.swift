@@ -161,7 +161,7 @@ extension Refusal: CustomStringConvertible {
     case .suspectedTooOften(let name, let since):
       "\(name) was suspected \(Member.suspicionLimit) times since \(since.rfc3339)"
     case .rolesInvalid(let why): "these roles cannot be assigned: \(why)"
-    case .policyInvalid(let why): why
+    case .policyInvalid(let why), .setupRefused(let why): why
     case .notInMaintenance(let name):
       "\(name) is not in maintenance, and nothing was changed. See: muster nodes -o wide"
     case .notFormed: "there is no cluster yet"

@@ -61,6 +61,8 @@ package enum Refusal: Error, Hashable, Sendable {
   case requestInvalid(String)
   /// These control-plane nodes cannot read the event, as far as the leader knows.
   case versionTooOld([String], format: Int)
+  /// The settings or users of Kubernetes cannot change like that now.
+  case setupRefused(String)
 
   // Command ids.
   case commandReused(CommandID, first: UInt64)
@@ -100,7 +102,7 @@ package enum Refusal: Error, Hashable, Sendable {
     case .tokenUnknown, .tokenMissing, .tokenExpired, .tokenUsedUp, .tokenRevoked, .tokenRole,
       .tokenTaken,
       .nameInvalid, .nameTaken, .addressTaken, .recordInvalid, .keyDeparted, .identityTaken,
-      .certificateRefused, .nodeUnknown, .nodeAmbiguous, .versionTooOld:
+      .certificateRefused, .nodeUnknown, .nodeAmbiguous, .versionTooOld, .setupRefused:
       .refused
     case .nodeUnreachable: .unreachable
     case .nodeAlive, .replacedNodeAlive, .nodeItself, .lastControlPlane, .quorumLoss, .noSuccessor:
@@ -150,6 +152,7 @@ package enum Refusal: Error, Hashable, Sendable {
     case .notFormed: "not-formed"
     case .requestInvalid: "request-invalid"
     case .versionTooOld: "version-too-old"
+    case .setupRefused: "setup-refused"
     case .commandReused: "command-reused"
     case .commandForgotten: "command-forgotten"
     case .commandFromFuture: "command-from-future"

@@ -80,3 +80,20 @@ package struct Token: Hashable, Sendable, Identifiable {
     state(at: recorded > time ? max(clock, recorded) : clock)
   }
 }
+
+extension TokenIssued {
+  func requireValid(at now: Timestamp) throws(Refusal) {
+    guard !secrets.isEmpty, Set(secrets.map(\.hash)).count == secrets.count else {
+      throw .tokenInvalid("it needs one or more different secrets")
+    }
+    for secret in secrets {
+      let raw = secret.roles.map(\.rawValue)
+      guard !raw.isEmpty, raw == Set(raw).sorted() else {
+        throw .tokenInvalid("each secret must admit one or more roles, in order")
+      }
+    }
+    if let expires, expires <= now {
+      throw .tokenInvalid("its expiry at \(expires.rfc3339) is in the past")
+    }
+  }
+}

@@ -45,6 +45,11 @@ extension StatusReport {
     }
     text += "kubernetes: \(kubernetesText)\n"
     for reason in nodes.reasons { text += "  \(reason)\n" }
+    if let rollout { text += "  \(rollout)\n" }
+    if !differences.isEmpty {
+      text += "  differs by args/: \(differences.prefix(5).joined(separator: "; "))"
+      text += differences.count > 5 ? "; more in muster get\n" : "\n"
+    }
     text += backup?.line(on: screen) ?? ""
     if let pending { text += "under way: \(pending)\n" }
     let table =

@@ -52,6 +52,10 @@ package struct StatusReport: Hashable, Sendable {
   /// The milliseconds that recorded time is ahead of this clock; nil within usual differences.
   package var timeAhead: Int64?
   /// Nil for a replayed state.
+  /// The rollout that has not ended, or that has left work to do, in a sentence.
+  package private(set) var rollout: String?
+  /// The flags in `args/` by which nodes differ.
+  package private(set) var differences: [String] = []
   package var backup: BackupReport?
 
   /// From this many milliseconds on, an earlier leader's clock must have been ahead.
@@ -105,6 +109,12 @@ package struct StatusReport: Hashable, Sendable {
         ?? NextStep(state, highAvailability, nodes, health.unhealthyReasons, now: now).advice
       let ahead = state.lastTime.milliseconds - now.milliseconds
       timeAhead = ahead > StatusReport.timeAheadLimit ? ahead : nil
+    }
+    let shown = state.setup.hasUnfinishedKey ? state.setup.rollout : state.setup.openRollout
+    rollout = shown.map { RolloutView($0, in: state, health: health).sentence }
+    differences = state.setup.differences(in: state)
+    if state.setup.openRollout?.isMoving == false, health != nil {
+      next = next ?? "muster rollout resume, or muster rollout abort"
     }
     if let departure = state.departure {
       pending =

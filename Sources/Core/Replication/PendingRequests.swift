@@ -102,7 +102,7 @@ extension Command {
     switch self {
     case .issueToken, .revokeToken, .join, .leave, .removeNode, .changeRole, .refreshEndpoints,
       .loseReplica, .refetchReplica, .enterMaintenance, .exitMaintenance, .changePolicy,
-      .issueCertificate, .foundDatastore, .recordBackup, .rotateAuthority:
+      .issueCertificate, .foundDatastore, .recordBackup, .rotateAuthority, .setUp:
       true
     case .assignRoles, .settle, .suspect, .recover: false
     }
@@ -116,7 +116,7 @@ extension Command {
     case .join(let join): join.replaces != nil
     case .issueToken, .revokeToken, .refreshEndpoints, .suspect, .recover, .loseReplica,
       .refetchReplica, .enterMaintenance, .exitMaintenance, .changePolicy, .issueCertificate,
-      .foundDatastore, .recordBackup, .rotateAuthority:
+      .foundDatastore, .recordBackup, .rotateAuthority, .setUp:
       false
     }
   }

@@ -6,7 +6,7 @@ package import Membership
 
 /// The version of the format. Raise it whenever the bytes or the meaning of an event change:
 /// checkpoints of other versions are not used.
-private let checkpointVersion: UInt64 = 9
+private let checkpointVersion: UInt64 = 10
 
 extension Cluster {
   /// Returns the state without its commands. Reading it takes about a tenth of the time that
@@ -75,6 +75,7 @@ extension PackedWriter {
       out.put(rotation.previous)
       out.put(rotation.expires)
     }
+    put(cluster.setup)
     put(UInt64(cluster.eventFormat))
     put(cluster.lastIndex)
     put(cluster.lastTime)
@@ -227,6 +228,7 @@ extension PackedReader {
     let lastBackup = try flag() ? try time() : nil
     let recovery = try flag() ? try self.recovery() : nil
     let rotation = try flag() ? try self.rotation() : nil
+    let setup = try self.setup()
     let eventFormat = try self.eventFormat()
     let lastIndex = try number()
     let lastTime = try time()
@@ -241,8 +243,9 @@ extension PackedReader {
       departed: commands ? try records(departed) : [],
       tokens: commands ? try records(tokens) : [], leader: leader, term: term, joint: joint,
       departure: departure, policy: policy, policyIndex: policyIndex, datastore: datastore,
-      lastBackup: lastBackup, recovery: recovery, rotation: rotation, eventFormat: eventFormat,
-      lastIndex: lastIndex, lastTime: lastTime, endpointIndex: endpointIndex,
+      lastBackup: lastBackup, recovery: recovery, rotation: rotation, setup: setup,
+      eventFormat: eventFormat, lastIndex: lastIndex, lastTime: lastTime,
+      endpointIndex: endpointIndex,
       recentCommands: sessions,
       unread: commands ? nil : (unread(departed), unread(tokens)))
   }

@@ -21,7 +21,7 @@ extension WireEnvelope.OneOf_Event {
     case .nodeJoined(let event):
       self = .nodeJoined(
         .with {
-          $0.node = WireNodeRecord(event.node)
+          $0.node = WireNodeRecord(event)
           $0.token = event.token.rawValue
           if let bundle = event.bundle { $0.bundle = blob(bundle.bytes) }
         })
@@ -67,6 +67,7 @@ extension WireEnvelope.OneOf_Event {
     case .clusterRecovered(let event): self = .clusterRecovered(WireClusterRecovered(event))
     case .datastoreFounded(let event):
       self = .datastoreFounded(.with { $0.voters = event.voters.map(\.rawValue) })
+    case .setup(let event): self.init(event)
     }
   }
 }
@@ -121,6 +122,14 @@ extension Event {
     case .kubernetesCaRotated(let wire): self = .kubernetesCARotated(try AuthorityRotation(wire))
     case .clusterRecovered(let wire): self = .clusterRecovered(try ClusterRecovered(wire))
     case .datastoreFounded(let wire): self = .datastoreFounded(try DatastoreFounded(wire))
+    case .settingsRecorded(let wire): self = .setup(.settingsRecorded([Setting](wire.settings)))
+    case .rolloutBegun(let wire): self = .setup(.rolloutBegun(try RolloutPlan(wire)))
+    case .rolloutAdvanced(let wire): self = .setup(.rolloutAdvanced(try RolloutPosition(wire)))
+    case .flagsReported(let wire):
+      self = .setup(
+        .flagsReported(try nodeID(wire.node, "FlagsReported.node"), [Setting](wire.flags)))
+    case .userAdded(let wire): self = .setup(.userAdded(try KubernetesUser(wire)))
+    case .userRevoked(let wire): self = .setup(.userRevoked(name: wire.name))
     // The catalogue reserves these kinds; this version does not implement them.
     case .endpointPinned: throw MalformedData.unknown(.endpointPinned)
     case .endpointUnpinned: throw MalformedData.unknown(.endpointUnpinned)
@@ -177,6 +186,7 @@ extension NodeJoined {
     self.init(
       node: try NodeRecord(wire.node), token: try tokenID(wire.token, "NodeJoined.token"),
       bundle: wire.bundle.isEmpty ? nil : try digest(wire.bundle, "NodeJoined.bundle"))
+    hasDetails = wire.node.hasDetails
   }
 }
 
@@ -217,6 +227,7 @@ extension WireEndpointRefreshed {
     endpoints = WireEndpoints(event.endpoints)
     apiserverReady = event.apiserverReady
     version = event.version
+    if event.hasDetails { details = WireNodeDetails(from: &version) }
   }
 }
 
@@ -226,7 +237,8 @@ extension EndpointRefreshed {
     self.init(
       node: try nodeID(wire.node, "EndpointRefreshed.node"),
       endpoints: try Endpoints(wire.endpoints), apiserverReady: wire.apiserverReady,
-      version: wire.version)
+      version: wire.hasDetails ? try wire.details.field(withRelease: wire.version) : wire.version)
+    hasDetails = wire.hasDetails
   }
 }
 
@@ -267,7 +279,7 @@ extension WireNodeReplaced {
   init(_ event: NodeReplaced) {
     self.init()
     node = event.node.rawValue
-    replacement = WireNodeRecord(event.joined.node)
+    replacement = WireNodeRecord(event.joined)
     token = event.joined.token.rawValue
     if let files = event.joined.bundle { bundle = blob(files.bytes) }
     assignments = event.assignments.map(WireRoleAssigned.Assignment.init)
@@ -288,6 +300,7 @@ extension NodeReplaced {
         try RoleAssigned.Assignment(wire)
       },
       joint: wire.joint)
+    joined.hasDetails = wire.replacement.hasDetails
   }
 }
 

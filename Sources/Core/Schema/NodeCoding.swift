@@ -66,7 +66,7 @@ extension NodeRecord {
       role: try enumValue(wire.role, as: NodeRole.self, "NodeRecord.role"),
       endpoints: try Endpoints(wire.endpoints),
       key: try digest(wire.key, "NodeRecord.key"), failureDomain: wire.failureDomain,
-      version: wire.version)
+      version: wire.hasDetails ? try wire.details.field(withRelease: wire.version) : wire.version)
   }
 }
 
@@ -87,5 +87,44 @@ extension WireDatastoreRole {
     case .spare: self = .spare
     case nil: self = .none
     }
+  }
+}
+
+extension WireNodeDetails {
+  /// Takes a version field apart, and leaves only the release of muster in it.
+  init(from field: inout String) {
+    self.init()
+    let version = NodeVersion(field: field)
+    duty =
+      switch version.duty {
+      case .apiServer: .apiServer
+      case .kubelet: .kubelet
+      case .arbiter: .arbiter
+      case nil: .none
+      }
+    kubernetes = version.kubernetes?.description ?? ""
+    if let domain = version.failureDomain { failureDomain = domain }
+    field = version.release
+  }
+
+  func field(withRelease release: String) throws(MalformedData) -> String {
+    let known: NodeVersion.Duty?
+    switch duty {
+    case .apiServer: known = .apiServer
+    case .kubelet: known = .kubelet
+    case .arbiter: known = .arbiter
+    case .none: known = nil
+    case .UNRECOGNIZED: throw .invalid("NodeDetails.duty", why: "is unknown")
+    }
+    var version = NodeVersion(release, duty: known, kubernetes: KubernetesRelease(kubernetes))
+    version.failureDomain = hasFailureDomain ? failureDomain : nil
+    return version.field
+  }
+}
+
+extension WireNodeRecord {
+  init(_ joined: NodeJoined) {
+    self.init(joined.node)
+    if joined.hasDetails { details = WireNodeDetails(from: &version) }
   }
 }

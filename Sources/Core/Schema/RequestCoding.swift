@@ -48,6 +48,7 @@ extension Request {
     case .issueCertificate(let issued): try issued.checkLimits()
     case .recordBackup(let taken):
       try checkText(taken.destination, upTo: Limit.path, "BackupTaken.destination")
+    case .setUp(let event): try event.checkLimits()
     case .revokeToken, .leave, .settle, .suspect, .recover, .loseReplica, .refetchReplica,
       .changePolicy, .foundDatastore, .rotateAuthority:
       break
@@ -205,6 +206,7 @@ extension WireCommand {
     case .foundDatastore: command = .foundDatastore(WireCommand.FoundDatastore())
     case .recordBackup(let taken): command = .recordBackup(WireBackupTaken(taken))
     case .rotateAuthority(let step): command = .rotateAuthority(WireKubernetesCARotated(step))
+    case .setUp(let event): command = .setUp(WireEnvelope(bare: event))
     }
   }
 }
@@ -254,6 +256,7 @@ extension Command {
     case .foundDatastore: self = .foundDatastore
     case .recordBackup(let wire): self = .recordBackup(try BackupTaken(wire))
     case .rotateAuthority(let wire): self = .rotateAuthority(try AuthorityRotation(wire))
+    case .setUp(let wire): self = .setUp(try SetupEvent(bare: wire))
     case nil: throw .missing("Command.command")
     }
   }

@@ -28,8 +28,8 @@ package enum CertificateKind: String, CaseIterable, Sendable {
 
   private static let day: Int64 = 86_400
   static let apiserverNames = KubernetesAuthority.serverNames + ["127.0.0.1", "::1"]
-  static func kubeletNames(_ name: String, _ address: Host) -> [String] {
-    Set([name, address.description]).sorted()
+  static func kubeletNames(_ name: String, _ addresses: [Host]) -> [String] {
+    Set([name] + addresses.map(\.description)).sorted()
   }
 
   /// Returns the certificate with which a component calls the API servers.
@@ -39,6 +39,10 @@ package enum CertificateKind: String, CaseIterable, Sendable {
 
   var issuer: Issuer {
     self == .frontProxy ? .frontProxy : self == .kubelet ? .kubelet : .kubernetes
+  }
+
+  func signer(_ root: KubernetesAuthority) throws -> KubernetesAuthority {
+    try self == .apiserver ? root.serving : issuer.authority(root)
   }
 
   /// Returns the common name, which Kubernetes takes for the user.
@@ -57,19 +61,21 @@ package enum CertificateKind: String, CaseIterable, Sendable {
   func issue(
     by root: KubernetesAuthority, for node: NodeID, names: [String], now: Timestamp
   ) throws -> String {
-    try issuer.authority(root).certify(
+    try signer(root).certify(
       user(node), names: names, until: now.milliseconds / 1000 + 365 * Self.day)
   }
 
   /// Returns a new certificate with its key, for the name and address that the log has of a worker.
+  /// - Parameter addresses: those of its kubelet's `--node-ip`.
   /// - Throws: `Failure` if it is one that only control-plane nodes may have.
   package func issue(
-    by root: KubernetesAuthority, forWorker worker: NodeRecord, now: Timestamp
+    by root: KubernetesAuthority, forWorker worker: NodeRecord, addresses: [Host] = [],
+    now: Timestamp
   ) throws -> String {
     guard self == .kubelet || self == .node else {
       throw Failure("a worker gets no certificate \(rawValue)", .refused)
     }
-    let names = Self.kubeletNames(worker.name, worker.endpoints.cluster.host.resolved)
+    let names = Self.kubeletNames(worker.name, [worker.endpoints.cluster.host.resolved] + addresses)
     return try issue(by: root, for: worker.id, names: self == .node ? [] : names, now: now)
   }
 

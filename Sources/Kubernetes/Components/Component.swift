@@ -4,20 +4,6 @@ import NIOCore
 package import NodeFiles
 package import NodeOptions
 
-/// A program of Kubernetes. They start in this order.
-package enum Component: String, CaseIterable, Codable, CodingKeyRepresentable, Sendable {
-  case apiserver = "kube-apiserver"
-  case controllers = "kube-controller-manager"
-  case scheduler = "kube-scheduler"
-  case kubelet
-  case proxy = "kube-proxy"
-
-  /// Returns the components of a node with that role.
-  static func all(for role: NodeRole) -> [Component] {
-    role == .worker ? [.kubelet, .proxy] : allCases
-  }
-}
-
 /// The node on which components run.
 package struct ComponentNode: Sendable {
   var directory: DataDirectory
@@ -25,11 +11,13 @@ package struct ComponentNode: Sendable {
   package private(set) var name: String
   var role: NodeRole
   /// The IP address at which other nodes reach it, and the one that its servers bind to.
-  var address: Host
+  package internal(set) var address: Host
   var listen: Host
   /// The port of its API server, and further names and addresses of that server.
   var port = 6443
   var serverNames: [String] = []
+  /// The host at which the other nodes call its API server.
+  var endpoint: Host?
   /// Its proxy to all API servers; nil if it has none.
   var proxy: Address?
 
@@ -41,7 +29,7 @@ package struct ComponentNode: Sendable {
 
   /// Where components answer clients on this machine only. Nodes on loopback share a machine.
   var loopback: Host { address.isLoopback ? address : .ipv4(0x7f00_0001) }
-  var isIPv6: Bool { if case .ipv6 = address { true } else { false } }
+  package var isIPv6: Bool { if case .ipv6 = address { true } else { false } }
 
   /// The node's own API server.
   var apiserver: Address? {
@@ -64,6 +52,7 @@ extension ComponentNode {
       listen: settings.listen.resolved, port: Int(endpoint.port),
       serverNames: ([settings.address, endpoint.host] + settings.chosenAddresses).map(
         \.description),
+      endpoint: endpoint.host.resolved,
       proxy: hasProxy ? settings.proxyAddress : nil,
       scope: "\(file.cluster)/\(file.node)/\(file.role.rawValue)")
     if case .name(let name) = settings.address, name != "localhost",
@@ -88,7 +77,7 @@ extension Host {
 
 extension DataDirectory {
   /// The same directory, by the one path that does not depend on how it was typed.
-  var canonical: DataDirectory {
+  package var canonical: DataDirectory {
     DataDirectory(URL(filePath: Self.absolute(path)).resolvingSymlinksInPath().path)
   }
 }

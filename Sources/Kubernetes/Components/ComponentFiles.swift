@@ -61,6 +61,10 @@ struct ComponentFiles: Sendable {
     case .certificate(let kind): return try await certificate(kind, old: old)
     case .kubeconfig(let component): return kubeconfig(component)
     case .kubeletConfiguration: return kubeletConfiguration
+    case .encryption:
+      return try SettingFiles(directory, as: node.role).encryptionConfiguration(plan.settings)
+    case .authentication: return Hardening.authentication
+    case .auditPolicy: return Hardening.auditPolicy
     }
   }
 
@@ -86,7 +90,7 @@ struct ComponentFiles: Sendable {
       key.names == plan.names(of: kind)
     else { return nil }
     if node.role == .controlPlane {
-      return key.isSigned(by: try kind.issuer.authority(root()).signerPEM()) ? key : nil
+      return key.isSigned(by: try kind.signer(root()).signerPEM()) ? key : nil
     }
     return try kind == .kubelet || key.isSigned(by: trusted()) ? key : nil
   }
@@ -138,7 +142,7 @@ struct ComponentFiles: Sendable {
     return """
       apiVersion: kubelet.config.k8s.io/v1beta1
       kind: KubeletConfiguration
-      address: \(quoted(node.listen))
+      address: \(quoted(plan.kubeletAddress))
       healthzBindAddress: \(quoted(node.loopback))
       tlsCertFile: \(path(.certificate(.kubelet)))
       tlsPrivateKeyFile: \(path(.certificate(.kubelet)))
@@ -147,14 +151,14 @@ struct ComponentFiles: Sendable {
         webhook: {enabled: true}
         x509: {clientCAFile: \(path(.authority(.kubernetes)))}
       authorization: {mode: Webhook}
-      clusterDomain: cluster.local
-      clusterDNS: [\(quoted(plan.dnsAddress))]
+      clusterDomain: \(plan.domain == "cluster.local" ? plan.domain : quoted(plan.domain))
+      clusterDNS: [\(plan.ranges.dnsAddress.map(quoted) ?? "")]
       resolvConf: \(directory.exists(upstream) ? upstream : "/etc/resolv.conf")
       containerRuntimeEndpoint: unix://\(ComponentPlan.defaultRuntime)
       cgroupDriver: \(Self.cgroupDriver)
       failSwapOn: false
       failCgroupV1: false
-
+      \(plan.isHardened ? Hardening.kubelet(for: node.role) : "")
       """
   }
 

@@ -13,6 +13,7 @@ struct ComponentFlags: Codable, Equatable, Sendable, ExpressibleByDictionaryLite
     var value: String?
   }
   private var flags: [Flag] = []
+  var all: [Flag] { flags }
 
   /// The largest file, in bytes.
   static let limit = 64 << 10
@@ -21,6 +22,25 @@ struct ComponentFlags: Codable, Equatable, Sendable, ExpressibleByDictionaryLite
   init(dictionaryLiteral elements: (String, String?)...) {
     flags = elements.filter { $0.1 != nil }.map { Flag(name: $0, value: $1) }
   }
+
+  /// Takes the flags of a component from the cluster's settings.
+  /// - Parameter path: returns where a file of theirs is.
+  init(of component: Component, in settings: [String: String], path: (Digest) -> String) {
+    flags = Setting.list(settings).compactMap { setting in
+      guard let (owner, name) = SettingKey.flag(setting.key), owner == component else { return nil }
+      return Flag(name: name, value: SettingKey.file(setting.value).map(path) ?? setting.value)
+    }
+  }
+
+  func has(_ name: String) -> Bool { flags.contains { $0.name == name } }
+
+  /// Returns the elements of a flag that is a list, and may be repeated.
+  func list(_ name: String) -> [String] {
+    flags.filter { $0.name == name }.flatMap { ($0.value ?? "").split(separator: ",") }
+      .map(String.init)
+  }
+
+  mutating func remove(_ name: String) { flags.removeAll { $0.name == name } }
 
   /// The last value of a flag.
   subscript(name: String) -> String? { flags.last { $0.name == name }?.value }

@@ -1,5 +1,6 @@
 // How each component is run: its flags, the files that it reads and the ports that it opens. A pure
-// function of the node and the operator's flags.
+// function of the node, the cluster's settings and the node's own flags, each of which overrides
+// what comes before it.
 
 import Membership
 import NodeFiles
@@ -14,6 +15,7 @@ enum ComponentFile: Hashable, Sendable {
   case certificate(CertificateKind)
   case kubeconfig(Component)
   case kubeletConfiguration
+  case encryption, authentication, auditPolicy
 
   func path(in directory: DataDirectory) -> String {
     let name =
@@ -25,6 +27,9 @@ enum ComponentFile: Hashable, Sendable {
       case .certificate(let kind): "\(kind.rawValue).pem"
       case .kubeconfig(let component): "\(component.rawValue).conf"
       case .kubeletConfiguration: "kubelet.yaml"
+      case .encryption: "encryption.yaml"
+      case .authentication: "authentication.yaml"
+      case .auditPolicy: "audit-policy.yaml"
       }
     return "\(Self.folder(in: directory))/\(name)"
   }
@@ -37,7 +42,9 @@ enum ComponentFile: Hashable, Sendable {
 struct ComponentPlan: Sendable {
   let component: Component
   let node: ComponentNode
-  /// The operator's flags.
+  let settings: [String: String]
+  /// The flags among the settings, and those in this node's `args/`.
+  let shared: ComponentFlags
   let overrides: ComponentFlags
   private(set) var flags: ComponentFlags = [:]
   /// The files of muster that it reads.
@@ -45,17 +52,66 @@ struct ComponentPlan: Sendable {
 
   static let defaultRuntime = "/run/containerd/containerd.sock"
 
-  init(_ component: Component, on node: ComponentNode, overrides: ComponentFlags) {
+  /// - Parameter minor: the minor version of the component.
+  init(
+    _ component: Component, on node: ComponentNode, settings: [String: String] = [:],
+    overrides: ComponentFlags, minor: Int = .max
+  ) {
     (self.component, self.node, self.overrides) = (component, node, overrides)
+    self.settings = settings
+    shared = ComponentFlags(
+      of: component, in: settings, path: SettingFiles(node.directory, as: node.role).path)
     let own =
       switch component {
-      case .apiserver: apiserver()
+      case .apiserver: apiserver().overridden(by: safeguards(minor))
       case .controllers: controllers()
       case .scheduler: leaderElected()
       case .kubelet: kubelet()
       case .proxy: proxy()
       }
-    flags = own.overridden(by: overrides)
+    flags = own.overridden(by: chosen)
+    if component == .apiserver { keepRestrictions() }
+  }
+
+  /// All flags of the operator.
+  private var chosen: ComponentFlags { shared.overridden(by: overrides) }
+  var isHardened: Bool { settings[SettingKey.hardening] == "on" }
+
+  /// Returns where a flag comes from.
+  func origin(of name: String) -> String {
+    let key = SettingKey.behind(name, of: component)
+    return overrides.has(name)
+      ? "args/\(component.rawValue)" : settings[key] == nil ? "muster" : "setting \(key)"
+  }
+
+  /// Without NodeRestriction, any kubelet could take over the cluster. So one more plugin does not
+  /// replace it; only `--disable-admission-plugins` ends it.
+  private mutating func keepRestrictions() {
+    let (name, plugin) = ("enable-admission-plugins", "NodeRestriction")
+    var plugins = [plugin] + flags.list(name).filter { $0 != plugin }
+    if flags.list("disable-admission-plugins").contains(plugin) { plugins.removeFirst() }
+    if Set(plugins) != Set(flags.list(name)) {
+      flags = flags.overridden(by: [name: plugins.joined(separator: ",")])
+    }
+    if flags.has("authorization-config") { flags.remove("authorization-mode") }
+  }
+
+  private mutating func safeguards(_ minor: Int) -> ComponentFlags {
+    let hasKeys = settings.contains { $0.key.hasPrefix("secrets.") }
+    let flags: ComponentFlags = ["encryption-provider-config": hasKeys ? use(.encryption) : nil]
+    guard isHardened else { return flags }
+    let isOwn = chosen.has("anonymous-auth") || chosen.has("authentication-config")
+    // Kubernetes takes either that file or flags for OIDC. Without it, anonymous requests get 401.
+    let hasPaths = minor >= 32 && !chosen.all.contains { $0.name.hasPrefix("oidc-") }
+    return flags.overridden(by: [
+      "authentication-config": !isOwn && hasPaths ? use(.authentication) : nil,
+      "anonymous-auth": isOwn || hasPaths ? nil : "false",
+      "audit-policy-file": use(.auditPolicy),
+      "audit-log-path": node.directory.components + "/audit/audit.log",
+      "audit-log-maxage": "30", "audit-log-maxbackup": "10", "audit-log-maxsize": "100",
+      "audit-log-compress": "true",
+      "service-account-extend-token-expiration": "false",
+    ])
   }
 
   /// Returns the path of a file, and notes that the component reads it.
@@ -69,10 +125,12 @@ struct ComponentPlan: Sendable {
     return use(.kubeconfig(component))
   }
 
-  // The ranges that the manifests of common network plugins and DNS servers expect.
-  private var services: String { node.isIPv6 ? "fd00:10:96::/112" : "10.96.0.0/16" }
-  private var pods: String { node.isIPv6 ? "fd00:10:244::/56" : "10.244.0.0/16" }
-  var dnsAddress: String { node.isIPv6 ? "fd00:10:96::a" : "10.96.0.10" }
+  var ranges: ClusterRanges {
+    ClusterRanges(
+      pods: settings[SettingKey.podRange], services: settings[SettingKey.serviceRange],
+      isIPv6: node.isIPv6)
+  }
+  var domain: String { settings[SettingKey.domain] ?? "cluster.local" }
 
   private mutating func apiserver() -> ComponentFlags {
     [
@@ -82,7 +140,7 @@ struct ComponentPlan: Sendable {
       "secure-port": "\(node.port)",
       // Kubernetes refuses a loopback address as an endpoint of its own service.
       "endpoint-reconciler-type": node.address.isLoopback ? "none" : nil,
-      "service-cluster-ip-range": services,
+      "service-cluster-ip-range": ranges.services,
       "tls-cert-file": use(.certificate(.apiserver)),
       "tls-private-key-file": use(.certificate(.apiserver)),
       "client-ca-file": use(.authority(.kubernetes)),
@@ -135,14 +193,18 @@ struct ComponentPlan: Sendable {
       "service-account-private-key-file": use(.serviceAccountKey),
       "use-service-account-credentials": "true",
       "allocate-node-cidrs": "true",
-      "cluster-cidr": pods,
-      "service-cluster-ip-range": services,
+      "cluster-cidr": ranges.pods,
+      "service-cluster-ip-range": ranges.services,
     ])
   }
 
   private mutating func kubelet() -> ComponentFlags {
     defer { _ = use(.certificate(.kubelet)) }
+    // Another configuration lacks the certificates for calls from API servers.
+    let certificate = chosen.has("config") ? use(.certificate(.kubelet)) : nil
     return [
+      "tls-cert-file": certificate, "tls-private-key-file": certificate,
+      "client-ca-file": certificate.map { _ in use(.authority(.kubernetes)) },
       "kubeconfig": kubeconfig(),
       "config": use(.kubeletConfiguration),
       "hostname-override": node.name,
@@ -154,13 +216,58 @@ struct ComponentPlan: Sendable {
     [
       "kubeconfig": kubeconfig(),
       "hostname-override": node.name,
-      "cluster-cidr": pods,
+      "cluster-cidr": ranges.pods,
       "healthz-bind-address": "\(node.listen.bracketed):10256",
       "metrics-bind-address": "\(node.loopback.bracketed):10249",
     ]
   }
 
   // MARK: What follows from the flags
+
+  /// The addresses that the operator gives the Node in place of the node's own.
+  var nodeAddresses: [Host] {
+    chosen.list("node-ip").compactMap { try? Host(parsing: $0) }
+      .filter { !$0.isUnspecified && $0 != node.address }
+  }
+
+  /// Where the kubelet listens: at the Node's first address, where API servers call it.
+  var kubeletAddress: Host {
+    let first = chosen.list("node-ip").first.flatMap { try? Host(parsing: $0) }
+    return first.flatMap { nodeAddresses.contains($0) && !node.listen.isUnspecified ? $0 : nil }
+      ?? node.listen
+  }
+
+  /// Why the node's own flags would break it; nil if they would not.
+  var refusal: String? {
+    overrides.all.lazy.compactMap { flag in
+      let value = flag.value ?? "true"
+      return
+        (SettingKey.problem(ofFlag: flag.name, value, of: component) ?? refusal(flag.name, value))
+        .map { "--\(escapedForDisplay(flag.name)) cannot be followed: \($0)" }
+    }.first
+  }
+
+  private func refusal(_ name: String, _ value: String) -> String? {
+    let host = try? Host(parsing: value)
+    let bound = flags["bind-address"].flatMap { try? Host(parsing: $0) }
+    let moved = "give the agent that address with --address, or 0.0.0.0 with --listen"
+    switch (component, name) {
+    case (.apiserver, "secure-port"):
+      return value == "\(node.port)" ? nil : "it follows the agent's option --apiserver-endpoint"
+    case (.apiserver, "bind-address"):
+      return host?.isUnspecified == true || [node.listen, node.endpoint].contains(host)
+        ? nil : moved
+    case (.apiserver, "advertise-address"):
+      return bound?.isUnspecified == true || [node.address, bound].contains(host) ? nil : moved
+    case (.apiserver, "encryption-provider-config"):
+      return files.contains(.encryption)
+        ? "muster encrypts the Secrets with the cluster's key" : nil
+    case (.kubelet, "hostname-override"), (.proxy, "hostname-override"):
+      return value.lowercased() == node.name
+        ? nil : "a Node has its member's name; to change that, join again with --name"
+    default: return nil
+    }
+  }
 
   /// Where it listens. The first address answers whether it is ready.
   var listeners: [Address] {
@@ -176,7 +283,7 @@ struct ComponentPlan: Sendable {
       case .kubelet:
         [
           at(flags["healthz-bind-address"] ?? "\(node.loopback)", flags["healthz-port"] ?? "10248"),
-          at(flags["address"] ?? "\(node.listen)", flags["port"] ?? "10250"),
+          at(flags["address"] ?? "\(kubeletAddress)", flags["port"] ?? "10250"),
         ]
       case .proxy:
         [flags["healthz-bind-address"].flatMap { Address($0) ?? at($0, "10256") }]
@@ -205,22 +312,21 @@ struct ComponentPlan: Sendable {
 
   /// Returns the names that a certificate of this component must have.
   func names(of kind: CertificateKind) -> [String] {
-    if kind == .kubelet { return CertificateKind.kubeletNames(node.name, node.address) }
-    guard kind == .apiserver else { return [] }
-    let ranges = (flags["service-cluster-ip-range"] ?? "").split(separator: ",")
-    let hosts = [node.address, node.listen] + ranges.compactMap(Self.firstAddress)
-    let own = hosts.filter { !$0.isUnspecified }.map(\.description) + [node.name] + node.serverNames
-    return Set(CertificateKind.apiserverNames + own).sorted()
-  }
-
-  /// Returns the address of the service `kubernetes` in a range like `10.96.0.0/16`.
-  private static func firstAddress(of range: Substring) -> Host? {
-    let parts = range.split(separator: "/")
-    guard parts.count == 2, let bits = UInt8(parts[1]).map(Int.init) else { return nil }
-    return switch try? Host(parsing: String(parts[0])) {
-    case .ipv4(let value): .ipv4(value & (.max << (32 - bits)) | 1)
-    case .ipv6(let high, let low): .ipv6(high: high, low: low & (.max << (128 - bits)) | 1)
-    case .name, nil: nil
+    if kind == .kubelet {
+      return CertificateKind.kubeletNames(node.name, [node.address] + nodeAddresses)
     }
+    guard kind == .apiserver else { return [] }
+    let ranges = flags.list("service-cluster-ip-range").compactMap { AddressRange($0) }
+    let given =
+      flags.list("advertise-address")
+      + (settings[SettingKey.apiNames] ?? "").split(separator: ",").map(String.init)
+    let hosts =
+      [node.address, node.listen] + ranges.map { $0[1] }
+      + given.compactMap { try? Host(parsing: $0) }
+    let own =
+      hosts.filter { !$0.isUnspecified }.map(\.description) + [
+        node.name, "kubernetes.default.svc.\(domain)",
+      ] + node.serverNames
+    return Set(CertificateKind.apiserverNames + own).sorted()
   }
 }

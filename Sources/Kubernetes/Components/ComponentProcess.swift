@@ -4,6 +4,7 @@
 
 import FoundationEssentials
 import Glibc
+import Membership
 import NodeFiles
 import Platform
 
@@ -47,10 +48,8 @@ struct ComponentProcess: Sendable {
 /// Starts and finds the components of one data directory.
 struct ComponentLauncher: Sendable {
   let directory: DataDirectory
-  /// Whether systemd runs this agent as root. It then ends all of the agent's children with it.
-  private let usesSystemd =
-    getppid() == 1 && getenv("INVOCATION_ID") != nil && geteuid() == 0
-    && FileStatus("/run/systemd/system") != nil
+  /// systemd ends all of the agent's children with it.
+  private let usesSystemd = ServiceNotification.isRunBySystemd
 
   /// A log file of more bytes is emptied.
   private static let logLimit = 16 << 20

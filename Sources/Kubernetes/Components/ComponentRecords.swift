@@ -1,3 +1,4 @@
+import Membership
 import NodeFiles
 import Platform
 
@@ -17,6 +18,12 @@ struct ComponentRecords: Codable, Equatable, Sendable {
   /// The folder that the agent's option names, and the one in use. They differ after an upgrade.
   var option: String?
   var folder: String?
+  /// The components that run from another folder, in the middle of an upgrade.
+  var pinned: [Component: String]?
+  /// The cluster's settings for each component; nil if it has none.
+  var settings: [Component: [String: String]]?
+  /// Whether they are not known yet. No component starts then: it might store Secrets in the clear.
+  var awaitsSettings: Bool?
   var isStopped = false
   /// How many starts of the agent in a row have neither lasted nor ended in an orderly way.
   var unsteadyStarts: Int?
@@ -42,6 +49,13 @@ struct ComponentRecords: Codable, Equatable, Sendable {
 }
 
 extension DataDirectory {
+  /// The files of muster's keys with which this node's API server reads Secrets.
+  package var secretsKeyFiles: [String] {
+    let settings = ComponentRecords.load(self).settings?[.apiserver] ?? [:]
+    return Setting.list(settings).filter { $0.key.hasPrefix("secrets.") }
+      .compactMap { SettingKey.file($0.value) }.map { "\(settingFiles)/\($0)" }
+  }
+
   /// The folder from which muster last ran Kubernetes on this node.
   package var programFolder: String? { ComponentRecords.load(self).folder }
 }

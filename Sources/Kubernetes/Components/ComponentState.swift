@@ -1,4 +1,5 @@
 import AgentAPI
+import Membership
 import Transport
 
 /// Something that an operator has to know about a component.
@@ -20,6 +21,8 @@ final class ComponentState {
   var isOrphan = false
   /// Whether an API server is kept from starting.
   var isHeld = false
+  /// Whether something kept it from starting when its settings last changed.
+  var wasBlocked = false
   /// Whether a kubelet may have registered its Node, and since when that is gone.
   var mayBeRegistered = false
   var unregisteredSince: Duration?

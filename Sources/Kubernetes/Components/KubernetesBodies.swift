@@ -4,9 +4,9 @@
 struct ObjectHead: Encodable {
   var name: String?
   var resourceVersion: String?
-  /// In a patch, nil removes a label.
+  /// In a patch, nil removes a label or an annotation.
   var labels: [String: String?]?
-  var annotations: [String: String]?
+  var annotations: [String: String?]?
 
   static func managed(_ name: String) -> ObjectHead {
     ObjectHead(name: name, labels: ["app.kubernetes.io/managed-by": "muster"])

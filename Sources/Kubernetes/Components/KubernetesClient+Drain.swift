@@ -45,6 +45,17 @@ extension KubernetesClient {
     return true
   }
 
+  /// Cordons a Node for a maintenance or a rollout, after which `NodeAccess` uncordons it. One that
+  /// the operator has cordoned stays theirs.
+  package func cordonForAWhile(_ node: String) async throws {
+    let path = "/api/v1/nodes/\(node)"
+    guard let object: NodeObject = try await get(path), object.spec?.unschedulable != true else {
+      return
+    }
+    let head = ObjectHead(annotations: [NodeAccess.cordonAnnotation: "true"])
+    try await send(.PATCH, path, NodePatch(metadata: head, spec: .init(unschedulable: true)))
+  }
+
   /// Adds or removes the taint that keeps the pods of DaemonSets off a node.
   package func markLeaving(_ node: String, _ isLeaving: Bool) async throws {
     let path = "/api/v1/nodes/\(node)"
@@ -64,7 +75,9 @@ extension KubernetesClient {
   ///   - deadline: when to stop, by the monotonic clock.
   ///   - mustStop: ends the wait with a `CancellationError`.
   /// - Returns: the number of pods that are left, without those of DaemonSets.
-  package func evictPods(of node: String, until deadline: UInt64, mustStop: () -> Bool) async throws
+  package func evictPods(
+    of node: String, until deadline: UInt64, endsDaemonSets: Bool = true, mustStop: () -> Bool
+  ) async throws
     -> Int
   {
     var (evicted, isMarked): (Set<String>, Bool) = ([], false)
@@ -76,7 +89,8 @@ extension KubernetesClient {
       }.map(\.metadata)
       guard MonotonicClock.now() < deadline else { return pods.count }
       if pods.isEmpty {
-        guard all.contains(where: { $0.isOfDaemonSet && !$0.toleratesLeaving }) else { return 0 }
+        guard endsDaemonSets, all.contains(where: { $0.isOfDaemonSet && !$0.toleratesLeaving })
+        else { return 0 }
         if !isMarked { try await markLeaving(node, true) }
         isMarked = true
       }

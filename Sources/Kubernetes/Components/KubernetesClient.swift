@@ -102,10 +102,12 @@ package struct KubernetesClient: Sendable {
   @discardableResult
   func send(
     _ method: HTTPMethod, _ path: String, _ object: (any Encodable)? = nil,
+    accepting type: String? = nil,
     tolerating tolerated: [UInt] = []
   ) async throws -> [UInt8]? {
     var request = request(path)
     request.method = method
+    if let type { request.headers.replaceOrAdd(name: "accept", value: type) }
     if let object {
       let patch = object is [PatchStep] ? "json-patch+json" : "merge-patch+json"
       request.headers.add(

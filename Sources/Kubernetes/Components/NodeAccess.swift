@@ -4,9 +4,11 @@
 // `muster:node:ID`, and a role lets this user act as the node's kubelet and kube-proxy. Deleting
 // the role's binding revokes the certificate, also if another machine takes the node's name.
 //
+// A user's certificate is revoked in the same way.
+//
 // Every control-plane node makes the same changes, and each can be repeated.
 
-import Membership
+package import Membership
 import NIOHTTP1
 
 /// What Kubernetes has of the members.
@@ -14,6 +16,10 @@ struct NodeAccess: Equatable {
   enum Change: Hashable {
     /// Ends the rights of a former member.
     case revoke(NodeID)
+    case revokeUser(binding: String)
+    case grantUser(KubernetesUser)
+    /// Ends a cordon of muster's, whose maintenance or turn in a rollout is over.
+    case uncordon(node: String)
     /// Deletes its role, and before that the Node with that name, if one is given.
     case remove(NodeID, node: String?)
     case grant(NodeID, name: String)
@@ -34,6 +40,8 @@ struct NodeAccess: Equatable {
     /// Why it is not Ready; nil if it is.
     var unreadiness: String?
     var isCordoned = false
+    /// Whether muster cordoned it for a maintenance or a rollout.
+    var isCordonedForAWhile = false
     /// Whether it has the taint of a drain.
     var isLeaving = false
 
@@ -54,6 +62,8 @@ struct NodeAccess: Equatable {
   static let controlPlaneLabel = "node-role.kubernetes.io/control-plane"
   static let leavingTaint = "muster/leaving"
   static let addressAnnotation = "muster/address"
+  static let cordonAnnotation = "muster/cordoned"
+  static let userPrefix = "muster:user:"
 
   /// The objects by their names.
   var roles: [String: Bool] = [:]
@@ -74,6 +84,11 @@ struct NodeAccess: Equatable {
         .sorted()
     }
     var changes: [Change] = former(bindings.keys).map { .revoke($0) }
+    let users = cluster.setup.users.values.map(\.value).sorted { $0.name < $1.name }
+    changes += Set(bindings.keys).subtracting(users.map(\.binding)).sorted()
+      .filter { $0.hasPrefix(Self.userPrefix) }.map { .revokeUser(binding: $0) }
+    changes += users.filter { bindings[$0.binding] == nil }.map { .grantUser($0) }
+    let turn = cluster.setup.rollout.flatMap { $0.isMoving ? $0.position.step?.node : nil }
     for id in former(Array(roles.keys) + bindings.keys) {
       let name = cluster.name(of: id)
       let isTaken = cluster.node(named: name).map { $0.isActive && !$0.record.isArbiter } ?? false
@@ -88,6 +103,9 @@ struct NodeAccess: Equatable {
         changes.append(.label(node: member.name, isControlPlane: member.isControlPlane))
       }
       if node.isLeaving, !node.isCordoned { changes.append(.untaint(node: member.name)) }
+      if node.isCordonedForAWhile, member.maintenance == nil, member.id != turn {
+        changes.append(.uncordon(node: member.name))
+      }
       if let host = node.missingAddress(of: member.record.endpoints.cluster.host) {
         changes.append(.address(node: member.name, host))
       }
@@ -150,11 +168,27 @@ extension KubernetesClient {
           .init(type: "InternalIP", address: "\(host)"), .init(type: "Hostname", address: node),
         ]))
       try await send(.PATCH, "/api/v1/nodes/\(node)/status", patch, tolerating: [404])
+    case .grantUser(let user): try await grant(user)
+    case .revokeUser(let binding):
+      try await send(.DELETE, "\(Self.bindings)/\(binding)", tolerating: [404])
+    case .uncordon(let node):
+      let head = ObjectHead(annotations: [NodeAccess.cordonAnnotation: nil])
+      let patch = NodePatch(metadata: head, spec: .init(unschedulable: false))
+      try await send(.PATCH, "/api/v1/nodes/\(node)", patch, tolerating: [404])
     case .untaint(let node): try await markLeaving(node, false)
     case .admitAPIServers:
       let user = NodeAccess.apiserverUser
       try await bind("muster:" + user, user: user, role: "system:kubelet-api-admin")
     }
+  }
+
+  package func grant(_ user: KubernetesUser) async throws {
+    let role = user.role == .admin ? "cluster-admin" : user.role.rawValue
+    try await bind(user.binding, user: user.commonName, role: role)
+  }
+
+  package func revoke(_ user: KubernetesUser) async throws {
+    try await apply(.revokeUser(binding: user.binding))
   }
 
   private func bind(_ name: String, user: String, role: String) async throws {
@@ -163,4 +197,10 @@ extension KubernetesClient {
       subjects: [.init(kind: "User", name: user)])
     try await send(.POST, Self.bindings, binding, tolerating: [409])
   }
+}
+
+extension KubernetesUser {
+  /// The name in the user's certificate and in the audit log.
+  package var commonName: String { "\(NodeAccess.userPrefix)\(name):\(hex(id))" }
+  var binding: String { NodeAccess.userPrefix + hex(id) }
 }

@@ -42,6 +42,7 @@ struct WatchedNode: WatchedObject {
       givenAddress: metadata.annotations?[NodeAccess.addressAnnotation],
       unreadiness: ready?.status == "True" ? nil : words ?? "its kubelet has not reported yet",
       isCordoned: spec?.unschedulable == true,
+      isCordonedForAWhile: metadata.annotations?[NodeAccess.cordonAnnotation] != nil,
       isLeaving: spec?.taints?.contains { $0.key == NodeAccess.leavingTaint } == true)
   }
 }

@@ -43,6 +43,32 @@ struct ProgramFolder: Sendable {
   /// Whether a program was replaced, added or removed since they were asked.
   var hasChanged: Bool { Self.files(in: path) != files }
 
+  /// Has a program parse flags without running, and throws its objection.
+  func requireKnown(_ flags: ComponentFlags, by component: Component) async throws {
+    guard !flags.all.isEmpty else { return }
+    let program = "\(path)/\(component.rawValue)"
+    let (status, text) = try await ChildProcess.output(
+      of: [program] + flags.arguments + ["--version"])
+    guard status != 0 else { return }
+    let lines = text.split(separator: "\n")
+    let line = lines.last { $0.hasPrefix("Error: ") || $0.contains(" err=") } ?? lines.last ?? ""
+    let subject = "\(component.rawValue) \(release)"
+    guard let unknown = line.firstRange(of: "unknown flag: --") else {
+      let words = line[(line.firstRange(of: " err=")?.upperBound ?? line.startIndex)...]
+        .trimmingPrefix("Error: ").prefix(400)
+      throw Failure("\(subject) says: \(escapedForDisplay(String(words)))", .usage)
+    }
+    func name(_ text: Substring) -> String {
+      String(text.prefix { $0.isLetter || $0.isNumber || $0 == "-" })
+    }
+    let known = try await ChildProcess.output(of: [program, "--help"]).text.split(separator: "\n")
+      .map { $0.drop(while: \.isWhitespace) }.filter { $0.hasPrefix("-") }
+      .compactMap { line in line.firstRange(of: "--").map { name(line[$0.upperBound...]) } }
+    let typed = name(line[unknown.upperBound...])
+    let near = nearest(typed, in: known).first.map { "; did you mean \(component.rawValue).\($0)?" }
+    throw Failure("\(subject) has no flag --\(typed)\(near ?? "")", .usage)
+  }
+
   private static func files(in path: String) -> [FileStatus?] {
     Component.allCases.map { FileStatus("\(path)/\($0.rawValue)", followingLinks: true) }
   }

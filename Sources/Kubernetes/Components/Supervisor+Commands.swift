@@ -5,14 +5,24 @@ import Membership
 import Platform
 
 extension Supervisor {
-  /// Makes a change, and waits until each component that it concerns is ready or has failed.
-  package func change(_ change: ComponentsChange, report: ProgressHandler) async throws {
+  /// Runs a change between two rounds, and no other meanwhile.
+  func alone<Value>(_ change: () async throws -> Value) async throws -> Value {
     guard !isChanging else {
       throw Failure("another muster kubernetes command runs on this node; wait for it", .timedOut)
     }
     isChanging = true
     defer { isChanging = false }
     try await wait { !isInRound }
+    return try await change()
+  }
+
+  /// Makes a change, and waits until each component that it concerns is ready or has failed.
+  package func change(_ change: ComponentsChange, report: ProgressHandler) async throws {
+    report(ProgressLine(output: try await alone { try await result(of: change, report) }))
+  }
+
+  private func result(of change: ComponentsChange, _ report: ProgressHandler) async throws -> String
+  {
     let result: String
     switch change {
     case .stop:
@@ -29,7 +39,7 @@ extension Supervisor {
     case .restart(let names): result = try await restart(names, report)
     case .upgrade(let folder): result = try await upgrade(to: folder, report)
     }
-    report(ProgressLine(output: result))
+    return result
   }
 
   /// Restarts the components whose certificates or configuration have changed, and waits until they
@@ -43,7 +53,7 @@ extension Supervisor {
   }
 
   /// The components that nothing keeps from starting, such as a missing container runtime.
-  private var startableComponents: [Component] {
+  var startableComponents: [Component] {
     Component.allCases.filter {
       states[$0]?.obstacle == nil && ($0 != .proxy || states[.kubelet]?.obstacle == nil)
     }
@@ -56,12 +66,12 @@ extension Supervisor {
     }
   }
 
-  private func requireStarted() throws {
+  func requireStarted() throws {
     guard records.isStopped else { return }
     throw Failure("Kubernetes is stopped on \(node.name); run: muster kubernetes start", .dangerous)
   }
 
-  private func restart(_ names: [String], _ report: ProgressHandler) async throws -> String {
+  func restart(_ names: [String], _ report: ProgressHandler) async throws -> String {
     try requireStarted()
     let known = (programs?.components ?? Component.all(for: node.role)).map(\.rawValue)
     if let name = names.first(where: { !known.contains($0) }) {
@@ -104,17 +114,18 @@ extension Supervisor {
       return result
     }
     report(ProgressLine(progress: "start Kubernetes \(new.release)"))
+    let earlier = pinned
     use(new)
     do {
       try await settle(judges, report)
     } catch {
       report(ProgressLine(progress: "go back to the earlier programs"))
       try await wait { !isInRound }
-      use(old)
+      use(old, pinned: earlier)
       try? await settle(judges, report)
       throw Failure("the upgrade to \(new.release) failed and was undone. \(error)")
     }
-    records.folder = path
+    (records.folder, records.pinned) = (path, nil)
     await accept(new.release)
     try saveRecords()
     return result
@@ -127,7 +138,7 @@ extension Supervisor {
     try await wait { rounds >= end }
   }
 
-  private func wait(until isDone: () -> Bool) async throws {
+  func wait(until isDone: () -> Bool) async throws {
     while !isDone() {
       guard task?.isCancelled == false else {
         throw Failure("the node stops or changes its role; see: muster status", .timedOut)
@@ -136,8 +147,8 @@ extension Supervisor {
     }
   }
 
-  private func settle(_ components: [Component], _ report: ProgressHandler) async throws {
-    var open = components
+  func settle(_ components: [Component], _ report: ProgressHandler) async throws {
+    var (open, forgiven): ([Component], Set<Component>) = (components, [])
     let deadline = now + .seconds(300)
     while let first = open.first {
       guard now < deadline else {
@@ -146,11 +157,22 @@ extension Supervisor {
       }
       try await nextRound()
       if let folderProblem { throw Failure(folderProblem.text) }
+      if awaitsSettings, let settingsProblem { throw Failure(settingsProblem) }
       open.removeAll { programs?.components.contains($0) == false }
       for component in open {
         guard let state = states[component] else { continue }
+        // One that starts or holds a lease may end because its only API server restarts.
+        if state.failure != nil, [.controllers, .scheduler].contains(component),
+          components.contains(.apiserver), !forgiven.contains(component)
+        {
+          guard states[.apiserver]?.isSettled == true else { continue }
+          forgiven.insert(component)
+          state.retryNow()
+        }
         if let problem = state.obstacle ?? state.failure { throw failure(component, problem) }
-        guard state.isSettled else { continue }
+        guard state.isSettled, state.plan?.settings == records.settings?[component] ?? [:] else {
+          continue
+        }
         report(ProgressLine(progress: "\(component.rawValue) is ready"))
         open.removeAll { $0 == component }
       }

@@ -17,12 +17,14 @@ extension Supervisor {
     if component == .kubelet { checkRegistration(state) }
     if component == .proxy { await checkContact(state) }
     // What runs goes on while the programs are unusable.
-    guard let programs, folderProblem == nil else { return }
+    guard let programs = programs(of: component), folderProblem == nil, !awaitsSettings else {
+      return
+    }
     guard programs.components.contains(component) else { return await stop(state) }
     guard state.process != nil || now >= state.policy.nextStart else { return }
     do {
       if state.process == nil || state.mustRestart || now >= state.nextCheck {
-        try await plan(component, state, programs)
+        try await prepare(component, state, programs)
       }
       guard state.isOutdated, isDue(component, state), let plan = state.plan,
         let inputs = state.inputs, !Task.isCancelled
@@ -41,8 +43,7 @@ extension Supervisor {
       if problem != state.lastLogged { logger.error("\(component.rawValue): \(problem.text)") }
       (state.obstacle, state.lastLogged, state.mustRestart) = (problem, problem, false)
       // The operator's flags are its cause only if they name another port or runtime.
-      let proven = ComponentPlan(
-        component, on: node, overrides: records.provenFlags[component] ?? [:])
+      let proven = plan(of: component, with: records.provenFlags[component] ?? [:])
       guard error is ComponentProblem, let plan = state.plan,
         plan.listeners != proven.listeners || plan.runtime != proven.runtime
       else { return }
@@ -117,7 +118,13 @@ extension Supervisor {
 
   // MARK: What should run
 
-  private func plan(
+  private func plan(of component: Component, with overrides: ComponentFlags) -> ComponentPlan {
+    ComponentPlan(
+      component, on: node, settings: records.settings?[component] ?? [:], overrides: overrides,
+      minor: programs(of: component)?.release.minor ?? .max)
+  }
+
+  private func prepare(
     _ component: Component, _ state: ComponentState, _ programs: ProgramFolder
   ) async throws {
     state.nextCheck = now + Self.checkInterval
@@ -125,16 +132,20 @@ extension Supervisor {
     if state.overrides == nil || state.process == nil {
       state.overrides = try operatorFlags(component, state)
     }
-    let plan = ComponentPlan(component, on: node, overrides: state.overrides ?? [:])
+    let plan = plan(of: component, with: state.overrides ?? [:])
     let files = ComponentFiles(
       plan: plan, server: try await server(programs.release), now: .now,
-      fetch: { [host] in try await host.certificate($0) })
+      fetch: { [host] in try await host.certificate($0, addresses: plan.nodeAddresses) })
     let digest = try await files.update()
     let inputs = "\(programs.release),\(percentEncoded(programs.path)),\(digest)"
     if component == .apiserver, inputs != state.inputs {
       state.credentials = node.directory.readinessCredentials()
     }
+    // The next process is judged afresh: the change may be the cure.
+    if inputs != state.inputs { state.failure = nil }
     (state.plan, state.inputs) = (plan, inputs)
+    // The settings may have changed meanwhile.
+    if plan.settings != records.settings?[component] ?? [:] { state.nextCheck = .zero }
     if let runtime = plan.runtime, state.isOutdated, !node.directory.exists(runtime) {
       (state.inputs, state.nextCheck) = (nil, .zero)
       throw ComponentProblem(
@@ -181,10 +192,8 @@ extension Supervisor {
     var problem = ComponentProblem(
       text: "", fix: "correct the file, then: muster kubernetes restart \(component.rawValue)")
     do throws(Failure) {
-      let flags = try ComponentFlags(parsing: node.directory.read(path) ?? [], file: path)
-      if component == .apiserver, let port = flags["secure-port"], port != "\(node.port)" {
-        throw Failure("\(path): --secure-port follows the agent's option --apiserver-endpoint")
-      }
+      let flags = try node.directory.ownFlags(of: component)
+      if let why = plan(of: component, with: flags).refusal { throw Failure("\(path): \(why)") }
       guard let rejection = records.rejections[component], rejection.flags == flags else {
         (records.rejections[component], state.flagsProblem) = (nil, nil)
         return flags

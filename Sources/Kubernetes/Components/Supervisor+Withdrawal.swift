@@ -5,6 +5,7 @@
 // its clients elsewhere. It needs the datastore for that.
 
 import Logging
+import Membership
 package import NodeFiles
 
 extension Supervisor {

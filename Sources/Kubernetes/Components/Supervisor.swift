@@ -10,14 +10,14 @@ package import NIOCore
 import NIOHTTP1
 import NIOSSL
 package import NodeFiles
-import Platform
+package import Platform
 import Synchronization
 import Transport
 
 /// What the components of a node need from its cluster.
 package protocol ComponentHost: Sendable {
   /// Returns a new certificate with its key for this worker.
-  func certificate(_ kind: CertificateKind) async throws -> String
+  func certificate(_ kind: CertificateKind, addresses: [Host]) async throws -> String
   /// Returns why the cluster does not allow a release on this node; nil if it does.
   func skewViolation(of release: KubernetesRelease) async throws -> String?
   /// Returns whether another API server is a minor version behind this release.
@@ -45,6 +45,11 @@ package actor Supervisor {
   var records: ComponentRecords
   private var savedRecords: ComponentRecords
   var programs: ProgramFolder?
+  var pinned: [Component: ProgramFolder] = [:]
+  var settingsVersion: [UInt64] = []
+  var settingsProblem: String?
+  /// Grows when the records have changed.
+  package nonisolated let changes = VersionSignal()
   /// Whether they are accepted once the API server runs.
   private var isOnTrial = false
   /// Why no component is started, and when the programs are checked again.
@@ -79,8 +84,13 @@ package actor Supervisor {
     http = HTTPClient(eventLoopGroupProvider: .shared(group), configuration: configuration)
     var stored = ComponentRecords.load(node.directory)
     savedRecords = stored
-    if stored.scope != node.scope { (stored.scope, stored.release) = (node.scope, nil) }
-    if stored.option != folder { (stored.option, stored.folder) = (folder, folder) }
+    if stored.scope != node.scope {
+      (stored.scope, stored.release, stored.pinned) = (node.scope, nil, nil)
+      (stored.settings, stored.awaitsSettings) = (nil, true)
+    }
+    if stored.option != folder {
+      (stored.option, stored.folder, stored.pinned) = (folder, folder, nil)
+    }
     records = stored
   }
 
@@ -134,7 +144,9 @@ package actor Supervisor {
     guard node == nil || records.scope != node?.scope else { return }
     try? directory.removeTree(ComponentFile.folder(in: directory))
     // The other nodes may be upgraded before this one runs Kubernetes again.
-    if records.release.take() != nil { try? records.save(directory) }
+    let before = records
+    (records.release, records.settings, records.awaitsSettings) = (nil, nil, true)
+    if records != before { try? records.save(directory) }
   }
 
   /// Stops the components of a node whose agent does not run, until `muster kubernetes start`.
@@ -177,9 +189,12 @@ package actor Supervisor {
     guard records != savedRecords else { return }
     try records.save(node.directory)
     savedRecords = records
+    changes.raise()
   }
 
   // MARK: Programs
+
+  func programs(of component: Component) -> ProgramFolder? { pinned[component] ?? programs }
 
   /// Accepts the programs at the start, and again when they are replaced.
   private func checkPrograms() async {
@@ -187,7 +202,12 @@ package actor Supervisor {
     guard now >= folderProblem?.retry ?? .zero else { return }
     do {
       let found = try await checked(folder)
-      use(found)
+      var others: [Component: ProgramFolder] = [:]
+      for (component, path) in records.pinned ?? [:] {
+        others[component] = try? await ProgramFolder(path, for: node.role)
+      }
+      try Task.checkCancellation()
+      use(found, pinned: others)
       // The log has a new minor version only once it works, since there is no way back from it.
       let before = release ?? node.directory.inheritedRelease
       isOnTrial = node.role == .controlPlane && found.release.minor > before?.minor ?? .max
@@ -211,8 +231,8 @@ package actor Supervisor {
     return found
   }
 
-  func use(_ found: ProgramFolder) {
-    (programs, folderProblem) = (found, nil)
+  func use(_ found: ProgramFolder, pinned: [Component: ProgramFolder] = [:]) {
+    (programs, self.pinned, folderProblem) = (found, pinned, nil)
     for state in states.values {
       state.retryNow()
       (state.inputs, state.overrides) = (nil, nil)
@@ -251,7 +271,12 @@ package actor Supervisor {
   package var answer: ComponentsAnswer {
     var answer = ComponentsAnswer(folder: folder)
     answer.version = programs?.release.description ?? records.release
-    answer.problem = folderProblem?.text
+    answer.problem = folderProblem?.text ?? (awaitsSettings ? settingsProblem : nil)
+    if let settings = records.settings?[.apiserver] {
+      answer.isHardened = settings[SettingKey.hardening] == "on"
+      answer.encryptsSecrets =
+        settings[SettingKey.secretsKey] ?? settings[SettingKey.ownEncryption] != nil
+    }
     answer.runtime = states[.kubelet]?.plan?.runtime
     answer.components = (programs?.components ?? Component.all(for: node.role)).compactMap {
       states[$0]?.row($0, isStopped: records.isStopped)
@@ -263,6 +288,7 @@ package actor Supervisor {
 
   /// Returns the value that a component's flag has.
   package func flag(_ name: String, of component: Component) -> String? {
-    states[component]?.plan?.flags[name]
+    let plan = states[component]?.plan
+    return plan?.flags[name] ?? (name == "cluster-domain" ? plan?.domain : nil)
   }
 }

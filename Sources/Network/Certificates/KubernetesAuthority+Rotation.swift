@@ -61,6 +61,15 @@ extension KubernetesAuthority {
       certificatePEM: certificatePEM, privateKeyPEM: keys.joined(separator: Self.keySeparator))
   }
 
+  /// The authority that signs for servers. One that may sign no further authorities cannot vouch
+  /// for its successor, so it goes on with that until it is retired.
+  package var serving: KubernetesAuthority {
+    guard privateKeyPEM.contains(Self.keySeparator), let previous = succession?.previous,
+      case .isCertificateAuthority(0) = try? previous.certificate.extensions.basicConstraints
+    else { return self }
+    return previous
+  }
+
   /// Returns a certificate in which the previous authority vouches for the new one that signs, PEM;
   /// empty outside that stage. With it in the chain, clients that only know the previous one go on.
   func crossCertificatePEM() throws -> String {

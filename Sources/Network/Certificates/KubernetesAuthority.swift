@@ -123,7 +123,7 @@ extension KubernetesAuthority {
     var seen: Set<String> = []
     let names = (Self.serverNames + ["127.0.0.1", "::1"] + addresses)
       .filter { !$0.isEmpty && seen.insert($0).inserted }
-    return try issue(commonName, usage: .serverAuth, names: names)
+    return try serving.issue(commonName, usage: .serverAuth, names: names)
   }
 
   /// Issues a client certificate for a Kubernetes user.

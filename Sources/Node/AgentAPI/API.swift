@@ -1,6 +1,7 @@
 // Every route of an agent: its method, path and types, and who may call it. Servers and clients
 // know routes only from here, and the server checks the access before a handler runs.
 
+package import Membership
 import NIOHTTP1
 package import NodeOptions
 package import Projections
@@ -110,6 +111,23 @@ package enum API {
     .GET, "/v1/kubernetes/authority", .member, on: .cluster)
   package static let adoptAuthority = Route<Nothing, Nothing>(
     .POST, "/v1/kubernetes/authority", .controlPlane, on: .cluster)
+
+  // MARK: The settings, rollouts and users of Kubernetes
+
+  package static let rollOut = Route<RolloutRequest, ProgressLine>(.POST, "/v1/rollout", .local)
+  package static let storeSettingFile = Route<[UInt8], String>(.POST, "/v1/settings/files", .local)
+  package static let drain = Route<MaintenanceRequest, ProgressLine>(
+    .POST, "/v1/nodes/drain", .local)
+  package static let flags = Get<FlagList>(.GET, "/v1/kubernetes/flags", .local)
+  package static let addUser = Route<UserRequest, String>(.POST, "/v1/users", .local)
+  package static let revokeUser = Route<Nothing, String>(.POST, "/v1/users/revoke", .local)
+  package static let nodeSettings = Get<NodeSettings>(.GET, "/v1/settings", .member, on: .cluster)
+  package static let settingFile = Get<[UInt8]>(
+    .GET, "/v1/settings/files/:digest", .member, on: .cluster)
+  package static let checkRollout = Route<RolloutPlan, String>(
+    .POST, "/v1/rollout/check", .peer, on: .cluster)
+  package static let takeStep = Route<StepRequest, StepOutcome>(
+    .POST, "/v1/rollout/step", .peer, on: .cluster)
 
   // MARK: MicroK8s's client, which has no key: the secret of an invitation admits it
 

@@ -45,6 +45,10 @@ package struct ComponentsAnswer: Codable, Sendable {
   package var dnsAddress: String?
   /// Whether the log has this node's API server as ready. Only `?brief=1` tells, in place of DNS.
   package var isListed: Bool?
+  /// Whether the settings have `hardening`, and a key for Secrets; nil if the cluster has none, or
+  /// this node is a worker.
+  package var isHardened: Bool?
+  package var encryptsSecrets: Bool?
 
   package init(folder: String) { self.folder = folder }
 

@@ -32,6 +32,8 @@ package struct DataDirectory: Sendable {
   package var newIdentity: String { path + "/identity.new" }
   package var nodeFile: String { identity + "/node.json" }
   package var kubernetes: String { path + "/kubernetes" }
+  /// The files that settings name, on a control-plane node. The keys for Secrets are among them.
+  package var settingFiles: String { kubernetes + "/files" }
   /// What muster makes for the Kubernetes components that it runs.
   package var components: String { path + "/components" }
   package var socket: String { path + "/agent.sock" }

@@ -107,14 +107,15 @@ package struct KubernetesFiles {
     return (authority.certificatePEM, issued.certificatePEM, issued.privateKeyPEM)
   }
 
-  /// Removes the CA's key from a node that is no control-plane node.
+  /// Removes the CA's key and the files of the settings from a node that is no control-plane node.
   package func removeKey() throws(Failure) {
     if directory.exists(key) { try directory.remove(key) }
+    if directory.exists(directory.settingFiles) { try directory.removeTree(directory.settingFiles) }
   }
 
   package func remove() throws {
     guard directory.exists(directory.kubernetes) else { return }
-    try directory.remove(key)
+    try removeKey()
     try directory.remove(certificate)
   }
 
@@ -195,6 +196,17 @@ package struct KubernetesFiles {
       + (name.map { ["tls-server-name: \($0)"] } ?? [])
     let text = Self.kubeconfig(cluster: cluster, user: user)
     try directory.write(Array(text.utf8), to: directory.kubeconfig)
+  }
+
+  /// Returns a kubeconfig that needs no other file.
+  /// - Parameter pem: a certificate and its key.
+  package static func kubeconfig(server: Address, authority: String, pem: String) -> String {
+    let start = pem.ranges(of: "-----BEGIN").last?.lowerBound ?? pem.endIndex
+    return kubeconfig(
+      cluster: ["certificate-authority-data: \(base64(authority))", "server: https://\(server)"],
+      user: [
+        certificateField + base64(String(pem[..<start])), keyField + base64(String(pem[start...])),
+      ])
   }
 
   /// Returns a kubeconfig with these lines for its one cluster and its one user.

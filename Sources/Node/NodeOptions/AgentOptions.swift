@@ -28,6 +28,10 @@ package struct AgentOptions: Equatable, Sendable {
   package var metrics: String?
   /// The folder with the programs of Kubernetes.
   package var kubernetes: String?
+  /// For a new Kubernetes; later, the settings of these names count.
+  package var podRange: String?
+  package var serviceRange: String?
+  package var clusterDomain: String?
   /// A schedule like `every 6h, keep 12, to FOLDER`.
   package var backup: String?
   package var acceptsMicroK8s: Bool?
@@ -107,6 +111,16 @@ package struct AgentOptions: Equatable, Sendable {
     return settings
   }
 
+  private func requireValidFirstSettings() throws(Failure) {
+    let given = [
+      Setting(SettingKey.podRange, podRange), Setting(SettingKey.serviceRange, serviceRange),
+      Setting(SettingKey.domain, clusterDomain),
+    ]
+    for setting in given {
+      if let why = SettingKey.problem(setting) { throw Failure("--\(setting.key): \(why)", .usage) }
+    }
+  }
+
   /// Checks all options, but not whether this machine has the address.
   func settings(
     recorded: NodeFile?, among machineAddresses: [MachineAddress], takesVirtual: Bool
@@ -148,6 +162,7 @@ package struct AgentOptions: Equatable, Sendable {
       hookTimeout: try hookSeconds(), acceptsMicroK8s: acceptsMicroK8s ?? false,
       hasProxy: !(hasNoProxy ?? false), kubernetes: kubernetes,
       chosenAddresses: extraAddresses.isEmpty ? [] : extra)
+    try requireValidFirstSettings()
     let ports = [settings.clusterPort, settings.datastorePort, settings.apiserverPort]
     guard Set(ports).count == ports.count else {
       throw Failure(

@@ -101,6 +101,16 @@ package struct OptionDefinition: Sendable {
   private static let services: [OptionDefinition] = [
     Self("kubernetes", .folder(\.kubernetes), "Run Kubernetes from the programs in this folder"),
     Self(
+      "pod-range", .text(\.podRange, "range"),
+      "The addresses of a new cluster's pods; two ranges with a comma for dual stack",
+      default: "10.244.0.0/16"),
+    Self(
+      "service-range", .text(\.serviceRange, "range"), "Likewise, those of its services",
+      default: "10.96.0.0/16"),
+    Self(
+      "cluster-domain", .text(\.clusterDomain, "name"), "The DNS domain of a new cluster",
+      default: "cluster.local"),
+    Self(
       "backup", .text(\.backup, "schedule"),
       "Make backups on this schedule, like \"every 6h, keep 12, to FOLDER\""),
     Self(

@@ -57,6 +57,9 @@ struct StatusJSON: Encodable {
   var cluster: String
   var incarnation: UInt64
   var pending: String?
+  var rollout: String?
+  /// Left out if no node differs.
+  var differences: [String]?
   var troubles: [ProblemJSON]
   var alerts: [Alert]
   /// Left out for a past state.
@@ -95,6 +98,8 @@ struct StatusJSON: Encodable {
     cluster = report.cluster.description
     incarnation = report.incarnation
     pending = report.pending
+    rollout = report.rollout
+    differences = report.differences.isEmpty ? nil : report.differences
     troubles = report.problems.map {
       ProblemJSON(node: $0.name, recorded: $0.recorded, observed: $0.observed)
     }

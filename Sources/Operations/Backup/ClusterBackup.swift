@@ -59,6 +59,10 @@ package struct ClusterBackup {
         ? "no agent answers here, and other nodes may have gone on"
         : "no leader confirms that this node has the latest events"
     }
+    let saved = Set(files.map(\.file.name))
+    if let lacking = state.setup.files.first(where: { !saved.contains("kubernetes/files/\($0)") }) {
+      doubt = doubt ?? "this node lacks \(directory.settingFiles)/\(lacking), which a setting names"
+    }
     let source = state.datastore == nil ? nil : try await objects(isAlone)
     self.objects = source?.export
     manifest = BackupManifest(

@@ -93,6 +93,26 @@ extension DoctorCheck {
           "it is missing, so pods here keep their connections to an API server that fails",
           fix: "apt-get install conntrack")
     },
+    componentCheck("K8S-10", "safe defaults") { facts, found in
+      guard let isHardened = found.answer.isHardened else {
+        return .skip("this is a worker, or the cluster has no settings yet")
+      }
+      guard isHardened else {
+        return .warn(
+          "this cluster lacks what new ones have: encrypted Secrets, an audit log and more",
+          fix: facts.muster("set hardening=on"))
+      }
+      return found.answer.encryptsSecrets == true
+        ? .pass("Secrets are encrypted, and requests are audited")
+        : .warn("Secrets are not encrypted", fix: facts.muster("kubernetes rotate-secrets-key"))
+    },
+    componentCheck("K8S-11", "the same flags on all nodes") { facts, _ in
+      guard let status = facts.agentStatus else { return .skip("the agent reports no status") }
+      guard let differences = status.differences else { return .pass("no node differs") }
+      return .warn(
+        "nodes differ by their args/: \(differences.joined(separator: "; ")). What all should have "
+          + "belongs in muster set", next: facts.muster("get"))
+    },
   ]
 
   private static func componentCheck(

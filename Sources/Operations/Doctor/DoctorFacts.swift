@@ -133,6 +133,8 @@ struct DoctorFacts: Sendable {
     var alerts: [Alert]?
     /// Likewise.
     var datastore: DatastoreCondition?
+    /// The flags in `args/` by which nodes differ; nil if there are none.
+    var differences: [String]?
   }
   /// The process of the agent.
   struct AgentProcess: Sendable {

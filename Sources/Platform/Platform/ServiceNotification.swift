@@ -2,6 +2,11 @@ import Glibc
 
 /// Notifications to the service manager: datagrams to the socket in NOTIFY_SOCKET (sd_notify(3)).
 package enum ServiceNotification {
+  /// Whether systemd runs this process as root.
+  package static let isRunBySystemd: Bool =
+    getppid() == 1 && getenv("INVOCATION_ID") != nil && geteuid() == 0
+    && FileStatus("/run/systemd/system") != nil
+
   /// Sends `state`, such as `READY=1`; several lines are separated by newlines.
   ///
   /// Notifications are best effort, so a failure throws nothing.

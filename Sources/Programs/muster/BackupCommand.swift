@@ -1,6 +1,7 @@
 import AgentAPI
 import ArgumentParser
 import Backup
+import Components
 import DatastoreCopy
 import Glibc
 import Membership
@@ -62,6 +63,12 @@ struct BackupCommand: AsyncParsableCommand {
       "backed up cluster \(notice.cluster) to \(escapedForDisplay(notice.destination)): "
         + "\(counted(Int(notice.index), "event")), "
         + "\(counted(objects?.content.records ?? 0, "object")), keys and configuration")
+    for (setting, path) in agent.directory.filesOutsideBackups {
+      Terminal.note(
+        escapedForDisplay(
+          "warning: args/ names \(path), which is not in the backup. As a setting it would be: "
+            + "muster set \(setting)=\(shellQuoted(path))"))
+    }
     if let keep { try folder.prune(keeping: keep) }
     if let doubt = backup.doubt {
       _ = try? await agent.client.call(

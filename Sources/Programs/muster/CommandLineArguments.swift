@@ -3,6 +3,7 @@
 
 import ArgumentParser
 import History
+import Membership
 import Platform
 
 enum CommandLineArguments {

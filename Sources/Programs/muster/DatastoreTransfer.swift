@@ -2,6 +2,7 @@
 
 import AgentAPI
 import ArgumentParser
+import Components
 import DatastoreCopy
 import Glibc
 import Membership
@@ -38,6 +39,13 @@ struct ExportDatastore: AsyncParsableCommand {
     Terminal.note(
       "exported \(counted(export.content.records, "key")) at revision \(export.revision)"
         + (target == "-" ? "" : " to \(escapedForDisplay(target))"))
+    if case let paths = agent.directory.secretsKeyFiles, !paths.isEmpty {
+      Terminal.note(
+        escapedForDisplay(
+          "note: the Secrets in it are encrypted. Keep their keys: (umask 077; cat "
+            + "\(paths.map(shellQuoted).joined(separator: " ")) >KEYS). After an import into "
+            + "another cluster, or a new key: muster set secrets.previous-key=KEYS"))
+    }
     if case .files = source {
       Terminal.note("note: this is the newest revision on this node. Later changes may be missing")
     }
@@ -99,6 +107,28 @@ struct ImportDatastore: AsyncParsableCommand {
     LoadProgress.end()
     Terminal.out(
       "imported \(counted(count, "key")); the datastore goes on at revision \(revision).\n")
+    if let file, file != "-", agent.directory.programFolder != nil {
+      try warnOfMissingKeys(in: file)
+    }
+  }
+
+  private func warnOfMissingKeys(in path: String) throws {
+    let source = try ReadableFile(path)
+    var (names, tail): (Set<String>, [UInt8]) = ([], [])
+    while let bytes = try source.next() {
+      names.formUnion(SettingFiles.secretsKeyNames(in: tail + bytes))
+      tail = Array((tail + bytes).suffix(64))
+    }
+    for own in agent.directory.secretsKeyFiles {
+      names.subtract(
+        try SettingFiles.secretsKeys(in: try agent.directory.read(own) ?? []).map(\.name))
+    }
+    guard !names.isEmpty else { return }
+    let files = names.sorted().map { escapedForDisplay("kubernetes/files/\($0.dropFirst(7))*") }
+    Terminal.note(
+      "warning: no API server gets ready without the keys of these Secrets. In the data directory "
+        + "that the export came from, they are \(joinedList(files, "and")). Put them into one "
+        + "file, start Kubernetes, and run: muster set secrets.previous-key=FILE")
   }
 }
 

@@ -1,8 +1,10 @@
 import AgentAPI
 import ArgumentParser
 import Components
+import Membership
 import NodeFiles
 import Platform
+import Projections
 import Reports
 
 struct KubernetesCommand: AsyncParsableCommand {
@@ -20,7 +22,7 @@ struct KubernetesCommand: AsyncParsableCommand {
       """,
     subcommands: [
       ShowComponents.self, ShowCertificates.self, Restart.self, Stop.self, Start.self, Upgrade.self,
-      RotateCA.self,
+      RotateCA.self, RotateSecretsKey.self, ShowFlags.self,
     ])
 
   private static func request(_ change: ComponentsChange, of agent: LocalAgent) async throws {
@@ -142,7 +144,9 @@ struct KubernetesCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
       commandName: "upgrade", abstract: "Run another release of Kubernetes on this node.",
       discussion: """
-        Run it on node after node, the workers last. It is refused (exit code 6) if Kubernetes's \
+        muster upgrade does all nodes. With this command, the workers are last.
+
+        It is refused (exit code 6) if Kubernetes's \
         version skew policy forbids the release. If a component does not come up, the earlier \
         programs run again.
 
@@ -160,6 +164,49 @@ struct KubernetesCommand: AsyncParsableCommand {
     func run() async throws {
       try await request(
         .upgrade(folder: DataDirectory.absolute(DataDirectory(from).path)), of: agent)
+    }
+  }
+
+  struct ShowFlags: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "flags", abstract: "Show a component's flags here, and where each comes from.",
+      discussion: """
+        Examples:
+
+          muster kubernetes flags kube-apiserver
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @OptionGroup var output: OutputOptions
+    @Argument(help: "The component.")
+    var component: Component
+
+    func run() async throws {
+      let list = try await agent.client.call(API.flags.query("component=\(component.rawValue)"))
+      let rows = list.flags.map { [$0.origin, escapedForDisplay($0.flag)] }
+      let table = TextTable(header: ["ORIGIN", "FLAG"], rows: rows)
+      Terminal.out(try Rendering.text(list, pretty: table.render(), format: output.format.rawValue))
+    }
+  }
+
+  struct RotateSecretsKey: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "rotate-secrets-key", abstract: "Encrypt all Secrets with a new key.",
+      discussion: """
+        The API servers restart three times, one after another. The cluster goes on with it if the \
+        command or a node ends. After a failure or an abort, the same command continues.
+
+        Examples:
+
+          muster kubernetes rotate-secrets-key
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @Option(help: .reason)
+    var reason = ""
+
+    func run() async throws {
+      try await agent.follow(RolloutRequest(.rotateSecretsKey, reason: reason))
     }
   }
 

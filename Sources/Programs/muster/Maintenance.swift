@@ -37,10 +37,19 @@ struct Maintenance: AsyncParsableCommand {
     var reason = ""
     @Flag(help: "Only show the effects of its absence.")
     var dryRun = false
+    @Flag(help: "Also move its pods away. It takes new ones again when the maintenance ends.")
+    var drain = false
 
     func run() async throws {
       if dryRun { return try await ConfirmationOptions.printPreview("reboot", node, agent) }
       try await submit(node, enter: true, seconds: seconds, reason: reason, agent, patience)
+      guard drain else { return }
+      let request = MaintenanceRequest(
+        command: "", target: node, enter: true, seconds: nil, reason: "")
+      try await ProgressStream.follow(
+        API.drain(request), of: agent.client, timeout: 330,
+        lost: "the agent ended meanwhile. When it runs again, repeat the command",
+        interrupted: "the drain goes on until the maintenance ends: muster maintenance exit")
     }
   }
 

@@ -28,8 +28,14 @@ struct Muster: AsyncParsableCommand {
         name: "The cluster",
         subcommands: [
           Status.self, HealthCommand.self, Nodes.self, AddNode.self, RemoveNode.self,
-          RoleCommand.self, TokenCommand.self, Maintenance.self, PolicyCommand.self,
+          RoleCommand.self, TokenCommand.self, Maintenance.self, UserCommand.self,
           DatastoreCommand.self,
+        ]),
+      CommandGroup(
+        name: "All nodes at once",
+        subcommands: [
+          GetCommand.self, SetCommand.self, UnsetCommand.self, PolicyCommand.self,
+          UpgradeCommand.self, RestartCommand.self, RebootCommand.self, RolloutCommand.self,
         ]),
       CommandGroup(
         name: "What happened",

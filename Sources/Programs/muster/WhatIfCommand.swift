@@ -9,9 +9,9 @@ struct WhatIfCommand: AsyncParsableCommand {
     abstract: "Show what a change would lead to, without making it.",
     discussion: """
       Name one change: remove NODE, leave NODE, promote NODE, demote NODE, fail NODE,NODE, reboot \
-      NODE, join 2 voters, join 3 workers, lose-zone DOMAIN, policy voters 1. The answer follows \
-      the same rules as the cluster. Exit code 3 if the quorum or the last copy of the log is or \
-      would be lost.
+      NODE, join 2 voters, join 3 workers, lose-zone DOMAIN, set KEY=VALUE, unset KEY. The answer \
+      follows the same rules as the cluster. Exit code 3 if the quorum or the last copy of the \
+      log is or would be lost.
 
       Examples:
 

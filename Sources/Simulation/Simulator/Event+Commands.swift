@@ -7,6 +7,7 @@ extension Event {
   func fits(_ command: Command) -> Bool {
     switch (command, self) {
     case (.issueToken(let wanted), .tokenIssued(let issued)): wanted == issued
+    case (.setUp(let wanted), .setup(let event)): wanted == event
     case (.revokeToken(let id), .tokenRevoked(let revoked)): revoked.id == id
     case (.join(let join), .nodeJoined), (.join(let join), .nodeReplaced):
       joined?.node == join.node && (type == .nodeReplaced) == (join.replaces != nil)

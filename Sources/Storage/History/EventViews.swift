@@ -41,6 +41,7 @@ extension EventPhrasing {
       "\(name(event.node)) wrote a backup up to index \(event.index) to \(event.destination)"
     case .datastoreFounded(let event):
       "the datastore begins on \(joinedList(event.voters.map(name), "and"))"
+    case .setup(let event): event.phrase(in: after)
     }
   }
 }
@@ -104,6 +105,7 @@ extension Event {
         ]
       case .datastoreFounded(let founded):
         [("voters", .texts(founded.voters.map(\.description)))]
+      case .setup(let event): event.fields
       }
     return .object(fields.sorted { $0.0 < $1.0 })
   }
@@ -127,6 +129,9 @@ extension History {
     case .clusterFormed, .clusterImported, .leaderElected, .tokenIssued, .nodeSuspected,
       .replicaLost, .policyChanged, .backupTaken, .clusterRecovered, .datastoreFounded:
       break
+    case .setup(let event):
+      let (index, words) = event.cause(after: before.setup)
+      add(index, words)
     case .kubernetesCARotated(let step):
       guard step.stage != .trusted else { break }
       let earlier = try last(atOrBefore: recorded.index - 1, types: [.kubernetesCARotated])

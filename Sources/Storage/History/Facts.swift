@@ -49,6 +49,7 @@ package struct Facts: Hashable, Sendable {
     + CertificateUse.allCases.map { "nodes.*.\($0.rawValue)Certificate" }
     + ["name", "how", "index", "actor", "reason"].map { "departed.*." + $0 }
     + ["roles", "usesLeft", "expires", "issuer", "admitted", "revoked"].map { "tokens.*." + $0 }
+    + KubernetesSetup.factPatterns
 
   package init(_ cluster: Cluster) {
     guard cluster.isFormed else { return }
@@ -88,7 +89,7 @@ package struct Facts: Hashable, Sendable {
       add("ca.certificate", rotation.certificate, origin)
       add("ca.stage", rotation.stage.name, origin)
     }
-    all += Self.settings(cluster.policy)
+    all += Self.settings(cluster.policy) + cluster.setup.facts(in: cluster)
     for member in cluster.nodes { add(member, cluster) }
     for gone in cluster.departed { add(gone) }
     for token in cluster.tokens { add(token) }

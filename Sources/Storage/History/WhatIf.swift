@@ -21,6 +21,8 @@ package enum WhatIfChange: Hashable, Sendable {
   case loseZone(String)
   /// Changes settings of the cluster.
   case policy(PolicyChanged)
+  /// Changes settings of Kubernetes.
+  case settings([Setting])
 
   /// Parses words like `remove n2`, `fail n1,n3`, `join 2 voters`, `lose-zone a`.
   package init(_ words: [String]) throws(HistoryQueryError) {
@@ -33,6 +35,8 @@ package enum WhatIfChange: Hashable, Sendable {
     case ("fail", 1...): self = .fail(names)
     case ("reboot", 1...): self = .reboot(names)
     case ("lose-zone", 1): self = .loseZone(names[0])
+    case ("unset", 1...): self = .settings(names.map { Setting($0, nil) })
+    case ("set", 1...): self = try Self.setting(words.dropFirst())
     case ("policy", 2):
       guard let change = PolicyChanged(names[0], names[1]) else { throw Self.usageError }
       self = .policy(change)
@@ -49,11 +53,25 @@ package enum WhatIfChange: Hashable, Sendable {
     }
   }
 
+  private static func setting(_ words: ArraySlice<String>) throws(HistoryQueryError) -> Self {
+    let pairs = words.map {
+      $0.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+    }
+    guard pairs.allSatisfy({ $0.count == 2 }) else { throw usageError }
+    let changes = pairs.map { Setting(String($0[0]), String($0[1])) }
+    if changes.count == 1, let change = PolicyChanged(changes[0].key, String(pairs[0][1])) {
+      return .policy(change)
+    }
+    // The content of a file makes no difference here.
+    let file = SettingKey.value(ofFile: Digest(words: [0, 0, 0, 0]))
+    return .settings(changes.map { SettingKey.namesFile($0.key) ? Setting($0.key, file) : $0 })
+  }
+
   private static var usageError: HistoryQueryError {
     HistoryQueryError(
       "the change must be one of: remove NODE, leave NODE, promote NODE, demote NODE, "
         + "fail NODE,NODE, reboot NODE, join 2 voters, join 3 workers, lose-zone DOMAIN, "
-        + "policy voters 1")
+        + "policy voters 1, set KEY=VALUE, unset KEY")
   }
 }
 
@@ -156,6 +174,7 @@ package struct WhatIf: Sendable {
       simulation.lose(members)
     case .join(let count, let role): simulation.join(count, role)
     case .policy(let change): simulation.change(change)
+    case .settings(let changes): simulation.rollOut(RolloutPlan(changing: changes))
     }
   }
 
@@ -222,6 +241,7 @@ extension WhatIfChange {
     case .join(let count, let role): "\(counted(count, "\(role.name) node")) join"
     case .loseZone(let zone): "the failure domain \(zone) is lost"
     case .policy(let change): "the policy says \(change.words)"
+    case .settings(let changes): "\(RolloutPlan(changing: changes).title) is rolled out"
     }
   }
 }

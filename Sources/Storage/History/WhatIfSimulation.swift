@@ -233,6 +233,17 @@ struct WhatIfSimulation {
     if let refusal = decide(.changePolicy(policy)) { refusals.append(refusal) }
   }
 
+  mutating func rollOut(_ plan: RolloutPlan) {
+    guard holdsQuorum else { return }
+    if let refusal = decide(.setUp(.rolloutBegun(plan))) { return refusals.append(refusal) }
+    for step in cluster.setup.rollout?.steps(in: cluster) ?? [] {
+      guard reachable.contains(step.node) else {
+        return refusals.append(.nodeUnreachable(cluster.name(of: step.node)))
+      }
+      steps.append("\(step.title(in: cluster)) restarts")
+    }
+  }
+
   // MARK: What a leader does by itself
 
   /// Applies role changes until none is left to do.

@@ -46,7 +46,7 @@ import Testing
       .policyInvalid(Policy(suspectAfter: 5).invalidReason ?? ""), .notInMaintenance("n2"),
       .versionTooOld(["n2"], format: 2), .versionTooOld(["n2", "n3"], format: 2),
       .commandReused(id, first: 8), .commandForgotten(id),
-      .commandFromFuture(id),
+      .commandFromFuture(id), .setupRefused("there is no user \"deploy\""),
     ]
   }
 
@@ -76,7 +76,7 @@ import Testing
   func codes() {
     let byCode = Dictionary(grouping: everyKind, by: \.code)
     for (_, kinds) in byCode { #expect(Set(kinds.map(\.exitCode)).count == 1) }
-    #expect(byCode.count == 35)
+    #expect(byCode.count == 36)
     #expect(everyKind.allSatisfy { [1, 2, 3, 5, 6, 7].contains($0.exitCode.rawValue) })
   }
 }

@@ -72,12 +72,25 @@ struct CheckpointTests {
       policyIndex: 5,
       datastore: DatastoreFounding(index: 7, voters: [NodeID(2), NodeID(0xfeed)]),
       lastBackup: Timestamp(milliseconds: 1_700_000_000_123),
-      recovery: RecoveryMark(incarnation: 2, index: 8), rotation: Samples.rotation, eventFormat: 2,
+      recovery: RecoveryMark(incarnation: 2, index: 8), rotation: Samples.rotation,
+      setup: fullSetup,
+      eventFormat: 2,
       lastIndex: 1 << 40, lastTime: time, endpointIndex: 9,
       recentCommands: RecentCommands(
         restoring: [
           .init(command: Samples.command, fingerprint: .max, first: 2, latest: 3, time: time)
         ], forgottenUntil: time))
+  }
+
+  private var fullSetup: KubernetesSetup {
+    var setup = KubernetesSetup()
+    (setup.since, setup.settings) = (3, ["a": .init("1", at: 3), "b": .init("", at: 5)])
+    setup.rollout = Rollout(Samples.plan, at: 7)
+    setup.rollout?.position = Samples.position
+    setup.rollout?.positionIndex = 9
+    setup.ownFlags = [NodeID(2): .init([Setting("kubelet.v", "0a1b2c3d")], at: 4)]
+    setup.users = ["deploy": .init(Samples.user, at: 6)]
+    return setup
   }
 
   @Test("The full state has a value for every property, so that no test misses one")
@@ -88,6 +101,7 @@ struct CheckpointTests {
       }
     }
     #expect(unset(fullState, Cluster()) == [], "CheckpointTests.swift: set these in fullState")
+    #expect(unset(fullSetup, KubernetesSetup()) == [], "CheckpointTests.swift: set these, too")
     let member = try #require(fullState.nodes.first)
     let plain = Member(
       record: fullState.nodes[1].record, joined: Timestamp(milliseconds: 0), joinIndex: 0,

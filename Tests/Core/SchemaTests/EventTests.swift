@@ -48,7 +48,7 @@ import Testing
 
   /// The properties whose texts may be mailed: they name things.
   private static let names: Set<String> = [
-    "actor", "name", "failureDomain", "domainField", "version", "versionField", "subject",
+    "actor", "name", "failureDomain", "domainField", "version", "versionField", "subject", "key",
   ]
 
   /// Returns all addresses and texts in a value, each with the name of its property.

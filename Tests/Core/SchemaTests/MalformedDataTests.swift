@@ -19,8 +19,8 @@ import Testing
   @Test("An event of a newer version is reported by its number, whatever precedes it")
   func laterEventsAreNamed() {
     let later = Proto().varint(1, 5).varint(9, 300).fixed64(10, 2).bytes(11, [1, 2])
-      .message(16 + 31, Proto().string(1, "what"))
-    #expect(throws: MalformedData.unknownEvent(31)) { try Envelope(decoding: later.bytes) }
+      .message(16 + 99, Proto().string(1, "what"))
+    #expect(throws: MalformedData.unknownEvent(99)) { try Envelope(decoding: later.bytes) }
     let farAway = Proto().message(16 + 1000, Proto())
     #expect(throws: MalformedData.unknownEvent(1000)) { try Envelope(decoding: farAway.bytes) }
     let nothing = Proto().varint(1, 5).varint(9, 300)

@@ -74,93 +74,121 @@ enum Samples {
   }
 
   /// The file's name is the event's name; after `_` follows the variant.
-  static let events: [(name: String, event: Event)] = [
-    ("cluster.formed", .clusterFormed(ClusterFormed(cluster: cluster, first: controlPlane))),
-    ("cluster.imported", .clusterImported(imported(file: digest(0x90)))),
-    ("cluster.imported_log", .clusterImported(imported(file: nil))),
-    ("leader.elected", .leaderElected(LeaderElected(node: n1))),
-    ("token.issued", .tokenIssued(issued)),
-    (
-      "token.issued_unlimited",
-      .tokenIssued(
-        TokenIssued(id: token, secrets: [issued.secrets[1]], uses: 0, expires: nil))
-    ),
-    ("token.revoked", .tokenRevoked(TokenRevoked(id: token))),
-    ("node.joined", .nodeJoined(NodeJoined(node: controlPlane, token: token))),
-    (
-      "node.joined_bundle",
-      .nodeJoined(NodeJoined(node: controlPlane, token: token, bundle: digest(0xa0)))
-    ),
-    ("node.joined_worker", .nodeJoined(NodeJoined(node: worker, token: token))),
-    ("node.left", .nodeLeft(NodeLeft(node: n3))),
-    ("node.removed", .nodeRemoved(NodeRemoved(node: n3, forced: false))),
-    ("node.removed_forced", .nodeRemoved(NodeRemoved(node: n3, forced: true))),
-    (
-      "node.replaced",
-      .nodeReplaced(
-        NodeReplaced(
-          node: n3, joined: NodeJoined(node: controlPlane, token: token),
-          assignments: [
-            RoleAssigned.Assignment(node: n2, role: .voter),
-            RoleAssigned.Assignment(node: n3, role: nil),
-          ], joint: true))
-    ),
-    (
-      "node.replaced_worker",
-      .nodeReplaced(NodeReplaced(node: n3, joined: NodeJoined(node: worker, token: token)))
-    ),
-    (
-      "node.promoted", .nodePromoted(NodePromoted(node: n2, endpoints: controlPlane.endpoints))
-    ),
-    ("node.demoted", .nodeDemoted(NodeDemoted(node: n2, endpoints: worker.endpoints))),
-    ("endpoint.refreshed", .endpointRefreshed(refreshed)),
-    (
-      "role.assigned",
-      .roleAssigned(
-        RoleAssigned(
-          assignments: [RoleAssigned.Assignment(node: n2, role: .spare)], cause: .joined,
-          joint: false))
-    ),
-    ("role.assigned_departure", .roleAssigned(assigned)),
-    (
-      "role.assigned_demotion",
-      .roleAssigned(
-        RoleAssigned(
-          assignments: [RoleAssigned.Assignment(node: n2, role: nil)], cause: .departure,
-          departing: RoleAssigned.Departing(node: n2, kind: .demote, forced: false), joint: false))
-    ),
-    ("roles.settled", .rolesSettled(RolesSettled())),
-    ("node.suspected", .nodeSuspected(NodeSuspected(node: n2))),
-    ("node.recovered", .nodeRecovered(NodeRecovered(node: n2))),
-    (
-      "replica.lost",
-      .replicaLost(ReplicaLost(node: n2, acknowledged: 1045, found: 1040, boot: 4))
-    ),
-    ("replica.refetched", .replicaRefetched(ReplicaRefetched(node: n2, index: 1050))),
-    (
-      "maintenance.entered",
-      .maintenanceEntered(
-        MaintenanceEntered(node: n2, until: Timestamp(milliseconds: 1_760_000_060_000)))
-    ),
-    ("maintenance.entered_open", .maintenanceEntered(MaintenanceEntered(node: n2, until: nil))),
-    ("maintenance.exited", .maintenanceExited(MaintenanceExited(node: n2))),
-    ("policy.changed", .policyChanged(PolicyChanged(voters: 5))),
-    (
-      "policy.changed_all",
-      .policyChanged(
-        PolicyChanged(
-          voters: 5, standbys: 0, suspectAfter: 20_000, recoverAfter: 5000, spread: false))
-    ),
-    ("policy.changed_limit", .policyChanged(PolicyChanged(datastoreLimit: 8192))),
-    ("certificate.issued", .certificateIssued(certificate)),
-    ("kubernetes-ca.rotated", .kubernetesCARotated(rotation)),
-    ("backup.taken", .backupTaken(backup)),
-    (
-      "cluster.recovered",
-      .clusterRecovered(
-        ClusterRecovered(incarnation: 2, voter: n2, followers: [n1], lost: [n3], index: 1041))
-    ),
-    ("datastore.founded", .datastoreFounded(DatastoreFounded(voters: [n1, n2, n3]))),
+  static let events: [(name: String, event: Event)] =
+    [
+      ("cluster.formed", .clusterFormed(ClusterFormed(cluster: cluster, first: controlPlane))),
+      ("cluster.imported", .clusterImported(imported(file: digest(0x90)))),
+      ("cluster.imported_log", .clusterImported(imported(file: nil))),
+      ("leader.elected", .leaderElected(LeaderElected(node: n1))),
+      ("token.issued", .tokenIssued(issued)),
+      (
+        "token.issued_unlimited",
+        .tokenIssued(
+          TokenIssued(id: token, secrets: [issued.secrets[1]], uses: 0, expires: nil))
+      ),
+      ("token.revoked", .tokenRevoked(TokenRevoked(id: token))),
+      ("node.joined", .nodeJoined(NodeJoined(node: controlPlane, token: token))),
+      (
+        "node.joined_bundle",
+        .nodeJoined(NodeJoined(node: controlPlane, token: token, bundle: digest(0xa0)))
+      ),
+      ("node.joined_worker", .nodeJoined(NodeJoined(node: worker, token: token))),
+      ("node.left", .nodeLeft(NodeLeft(node: n3))),
+      ("node.removed", .nodeRemoved(NodeRemoved(node: n3, forced: false))),
+      ("node.removed_forced", .nodeRemoved(NodeRemoved(node: n3, forced: true))),
+      (
+        "node.replaced",
+        .nodeReplaced(
+          NodeReplaced(
+            node: n3, joined: NodeJoined(node: controlPlane, token: token),
+            assignments: [
+              RoleAssigned.Assignment(node: n2, role: .voter),
+              RoleAssigned.Assignment(node: n3, role: nil),
+            ], joint: true))
+      ),
+      (
+        "node.replaced_worker",
+        .nodeReplaced(NodeReplaced(node: n3, joined: NodeJoined(node: worker, token: token)))
+      ),
+      (
+        "node.promoted", .nodePromoted(NodePromoted(node: n2, endpoints: controlPlane.endpoints))
+      ),
+      ("node.demoted", .nodeDemoted(NodeDemoted(node: n2, endpoints: worker.endpoints))),
+      ("endpoint.refreshed", .endpointRefreshed(refreshed)),
+      (
+        "role.assigned",
+        .roleAssigned(
+          RoleAssigned(
+            assignments: [RoleAssigned.Assignment(node: n2, role: .spare)], cause: .joined,
+            joint: false))
+      ),
+      ("role.assigned_departure", .roleAssigned(assigned)),
+      (
+        "role.assigned_demotion",
+        .roleAssigned(
+          RoleAssigned(
+            assignments: [RoleAssigned.Assignment(node: n2, role: nil)], cause: .departure,
+            departing: RoleAssigned.Departing(node: n2, kind: .demote, forced: false), joint: false)
+        )
+      ),
+      ("roles.settled", .rolesSettled(RolesSettled())),
+      ("node.suspected", .nodeSuspected(NodeSuspected(node: n2))),
+      ("node.recovered", .nodeRecovered(NodeRecovered(node: n2))),
+      (
+        "replica.lost",
+        .replicaLost(ReplicaLost(node: n2, acknowledged: 1045, found: 1040, boot: 4))
+      ),
+      ("replica.refetched", .replicaRefetched(ReplicaRefetched(node: n2, index: 1050))),
+      (
+        "maintenance.entered",
+        .maintenanceEntered(
+          MaintenanceEntered(node: n2, until: Timestamp(milliseconds: 1_760_000_060_000)))
+      ),
+      ("maintenance.entered_open", .maintenanceEntered(MaintenanceEntered(node: n2, until: nil))),
+      ("maintenance.exited", .maintenanceExited(MaintenanceExited(node: n2))),
+      ("policy.changed", .policyChanged(PolicyChanged(voters: 5))),
+      (
+        "policy.changed_all",
+        .policyChanged(
+          PolicyChanged(
+            voters: 5, standbys: 0, suspectAfter: 20_000, recoverAfter: 5000, spread: false))
+      ),
+      ("policy.changed_limit", .policyChanged(PolicyChanged(datastoreLimit: 8192))),
+      ("certificate.issued", .certificateIssued(certificate)),
+      ("kubernetes-ca.rotated", .kubernetesCARotated(rotation)),
+      ("backup.taken", .backupTaken(backup)),
+      (
+        "cluster.recovered",
+        .clusterRecovered(
+          ClusterRecovered(incarnation: 2, voter: n2, followers: [n1], lost: [n3], index: 1041))
+      ),
+      ("datastore.founded", .datastoreFounded(DatastoreFounded(voters: [n1, n2, n3]))),
+      ("endpoint.refreshed_details", .endpointRefreshed(detailed)),
+    ] + setupEvents.map { ($0, .setup($1)) }
+
+  static let detailed = {
+    var event = EndpointRefreshed(
+      node: n2, endpoints: Endpoints(cluster: address("10.0.0.2:25000")), apiserverReady: false,
+      version: "0.3.0+kubelet.1.34.3@rack%207")
+    event.hasDetails = true
+    return event
+  }()
+
+  static let plan = {
+    var plan = RolloutPlan(changing: [Setting("api-names", nil), Setting("kubelet.v", "2")])
+    (plan.folder, plan.isForced) = ("/opt/kubernetes/1.35", true)
+    return plan
+  }()
+  static let position = RolloutPosition(
+    after: 7, stage: .reverting, step: RolloutStep(node: n2, joinIndex: 4, component: .kubelet),
+    problem: "it ended")
+  static let user = KubernetesUser(
+    id: 0x1234, name: "deploy", role: .edit, expires: Timestamp(milliseconds: 1_800_000_000_000))
+  static let setupEvents: [(String, SetupEvent)] = [
+    ("settings.recorded", .settingsRecorded([Setting("pod-range", "10.244.0.0/16")])),
+    ("rollout.begun", .rolloutBegun(plan)), ("rollout.advanced", .rolloutAdvanced(position)),
+    ("flags.reported", .flagsReported(n2, [Setting("kubelet.max-pods", "0a1b2c3d")])),
+    ("user.added", .userAdded(user)), ("user.revoked", .userRevoked(name: "deploy")),
   ]
 
   static func envelope(_ event: Event) -> Envelope {
@@ -207,6 +235,7 @@ enum Samples {
     ("found-datastore", request(.foundDatastore)),
     ("record-backup", request(.recordBackup(backup))),
     ("rotate-authority", request(.rotateAuthority(rotation))),
+    ("set-up", request(.setUp(.rolloutBegun(plan)))),
   ]
 
   static func request(_ command: Command, reason: String = "drill") -> Request {

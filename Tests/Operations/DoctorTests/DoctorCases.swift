@@ -26,6 +26,8 @@ extension DoctorTests {
     DoctorCase("K8S-07", .warn) { $0.components?.answer.hasDNS = false },
     DoctorCase("K8S-07", .warn) { $0.components?.answer.dnsAddress = nil },
     DoctorCase("K8S-08", .fail) { $0.agentStatus?.nodes[0].reason = "the Node is missing" },
+    DoctorCase("K8S-10", .warn) { $0.components?.answer.isHardened = false },
+    DoctorCase("K8S-11", .warn) { $0.agentStatus?.differences = ["kubelet.max-pods on n2"] },
     DoctorCase("K8S-09", .warn) {
       $0.components?.answer.components = [.init(name: "kube-proxy", state: .ready)]
       $0.components?.hasConntrack = false

@@ -37,6 +37,43 @@ extension ProgramInTrouble {
     }
 
     @Test(
+      "A Kubernetes of the last release is not hardened unasked, and records the ranges that it has"
+    )
+    func kubernetes() async throws {
+      try await withSandbox { sandbox in
+        let (n1, n2, w1) = (sandbox.addNode("n1"), sandbox.addNode("n2"), sandbox.addNode("w1"))
+        for node in sandbox.nodes {
+          node.flags = ["--kubernetes", try sandbox.standIns("1.34.0")]
+          try node.setFlags("--container-runtime-endpoint=unix:///dev/null", of: "kubelet")
+          try node.setFlags("--service-cluster-ip-range=10.43.0.0/16", of: "kube-apiserver")
+          try await node.start(.lastRelease)
+          if node !== n1 { try await n1.admit(node, worker: node === w1) }
+          try await node.readyComponents()
+        }
+        for node in [n1, n2] {
+          let early = try await n1.run("set", "kubelet.v=2")
+          #expect(early.code != 0 && (node === n1 || early.err.contains("0.3.0")), "\(early)")
+          _ = try await node.stop()
+          try await node.start(.new)
+          let flags = try await n1.arguments(of: "kube-apiserver").joined()
+          #expect(!["--audit", "--encryption", "--anonymous"].contains(where: flags.contains))
+        }
+        try await n1.waitUntil("get", "service-range", says: "10.43.0.0/16")
+        try await n1.waitUntil("doctor", says: "set hardening=on")
+        let refused = try await n1.run("set", "hardening=on")
+        #expect(refused.code == 6 && refused.err.contains("w1: it runs muster 0.2.0"), "\(refused)")
+        try await n1.succeed("set", "hardening=on", "--dry-run", "--force")
+        let command = ["set", "hardening=on", "--force", "--data-dir", n1.data]
+        let hardened = try await Program.MusterProcess(command, in: sandbox.folder)
+          .result(within: .seconds(300))
+        #expect(hardened.code == 0, "\(hardened)")
+        let keys = try await n2.file("encryption-provider-config", of: "kube-apiserver")
+        #expect(keys.contains("providers:\n  - secretbox"))
+        try await w1.readyComponents()
+      }
+    }
+
+    @Test(
       "Objects written through old and new nodes survive an upgrade and the way back",
       arguments: [false, true])
     func objects(isKilled: Bool) async throws {

@@ -152,6 +152,7 @@ extension Command {
     switch self {
     case .leave(let id): id == node
     case .refreshEndpoints(let refreshed): refreshed.node == node
+    case .setUp(.flagsReported(let id, _)): id == node
     default: false
     }
   }

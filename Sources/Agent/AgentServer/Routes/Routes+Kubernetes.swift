@@ -25,7 +25,8 @@ extension Routes {
           throw Failure("no control-plane node runs with --kubernetes; set it there", .refused)
         }
         let authority = try KubernetesFiles(agent.directory).authority()
-        let text = try kind.issue(by: authority, forWorker: record, now: .now)
+        let addresses = try furtherAddresses(call.query.text("addresses"), of: member.id, cluster)
+        let text = try kind.issue(by: authority, forWorker: record, addresses: addresses, now: .now)
         agent.logger.info("signed the certificate \(kind.rawValue) for \(member.name)")
         return text
       },
@@ -51,6 +52,21 @@ extension Routes {
         try await uncancelled { try await Rotating(agent).adoptRotation() }
       },
     ]
+  }
+
+  /// Returns the addresses of a worker's `--node-ip`. With another member's, it could pose as that
+  /// one's kubelet.
+  private func furtherAddresses(_ list: String?, of id: NodeID, _ cluster: Cluster) throws -> [Host]
+  {
+    try (list ?? "").split(separator: ",").prefix(2).map { text in
+      let host = try Host(parsing: String(text))
+      if case .name = host { throw Failure("--node-ip takes IP addresses", .usage) }
+      let owner = cluster.nodes.first {
+        $0.id != id && $0.isActive && $0.record.endpoints.cluster.host == host
+      }
+      if let owner { throw Failure("--node-ip \(host) is the address of \(owner.name)", .refused) }
+      return host
+    }
   }
 
   var componentCommands: [ServedRoute] {

@@ -242,6 +242,15 @@ nonisolated struct WireCommand: Sendable {
     set {command = .rotateAuthority(newValue)}
   }
 
+  /// Nothing but an event about the settings, rollouts or users of Kubernetes.
+  var setUp: WireEnvelope {
+    get {
+      if case .setUp(let v)? = command {return v}
+      return WireEnvelope()
+    }
+    set {command = .setUp(newValue)}
+  }
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   nonisolated enum OneOf_Command: Equatable, Sendable {
@@ -265,37 +274,48 @@ nonisolated struct WireCommand: Sendable {
     case foundDatastore(WireCommand.FoundDatastore)
     case recordBackup(WireBackupTaken)
     case rotateAuthority(WireKubernetesCARotated)
+    /// Nothing but an event about the settings, rollouts or users of Kubernetes.
+    case setUp(WireEnvelope)
 
   }
 
-  nonisolated struct Join: Sendable {
+  nonisolated struct Join: @unchecked Sendable {
     // SwiftProtobuf.Message conformance is added in an extension below. See the
     // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
     // methods supported on all messages.
 
     var node: WireNodeRecord {
-      get {_node ?? WireNodeRecord()}
-      set {_node = newValue}
+      get {_storage._node ?? WireNodeRecord()}
+      set {_uniqueStorage()._node = newValue}
     }
     /// Returns true if `node` has been explicitly set.
-    var hasNode: Bool {self._node != nil}
+    var hasNode: Bool {_storage._node != nil}
     /// Clears the value of `node`. Subsequent reads from it will return its default value.
-    mutating func clearNode() {self._node = nil}
+    mutating func clearNode() {_uniqueStorage()._node = nil}
 
     /// SHA-256 of the secret that was presented, 32 bytes.
-    var secret: Data = Data()
+    var secret: Data {
+      get {_storage._secret}
+      set {_uniqueStorage()._secret = newValue}
+    }
 
     /// The member to replace: a name, an id or an address; empty for none.
-    var replaces: String = String()
+    var replaces: String {
+      get {_storage._replaces}
+      set {_uniqueStorage()._replaces = newValue}
+    }
 
     /// SHA-256 of the files that the joiner will receive, 32 bytes; absent if there are none.
-    var bundle: Data = Data()
+    var bundle: Data {
+      get {_storage._bundle}
+      set {_uniqueStorage()._bundle = newValue}
+    }
 
     var unknownFields = SwiftProtobuf.UnknownStorage()
 
     init() {}
 
-    fileprivate var _node: WireNodeRecord? = nil
+    fileprivate var _storage = _StorageClass.defaultInstance
   }
 
   nonisolated struct RemoveNode: Sendable {
@@ -525,7 +545,7 @@ nonisolated extension WireRequest: SwiftProtobuf.Message, SwiftProtobuf._Message
 
 nonisolated extension WireCommand: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".Command"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}issue_token\0\u{3}revoke_token\0\u{1}join\0\u{1}leave\0\u{3}remove_node\0\u{3}refresh_endpoints\0\u{3}assign_roles\0\u{1}settle\0\u{1}suspect\0\u{1}recover\0\u{3}lose_replica\0\u{3}refetch_replica\0\u{3}enter_maintenance\0\u{3}exit_maintenance\0\u{3}change_policy\0\u{3}change_role\0\u{3}issue_certificate\0\u{3}found_datastore\0\u{3}record_backup\0\u{3}rotate_authority\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}issue_token\0\u{3}revoke_token\0\u{1}join\0\u{1}leave\0\u{3}remove_node\0\u{3}refresh_endpoints\0\u{3}assign_roles\0\u{1}settle\0\u{1}suspect\0\u{1}recover\0\u{3}lose_replica\0\u{3}refetch_replica\0\u{3}enter_maintenance\0\u{3}exit_maintenance\0\u{3}change_policy\0\u{3}change_role\0\u{3}issue_certificate\0\u{3}found_datastore\0\u{3}record_backup\0\u{3}rotate_authority\0\u{3}set_up\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -793,6 +813,19 @@ nonisolated extension WireCommand: SwiftProtobuf.Message, SwiftProtobuf._Message
           self.command = .rotateAuthority(v)
         }
       }()
+      case 21: try {
+        var v: WireEnvelope?
+        var hadOneofValue = false
+        if let current = self.command {
+          hadOneofValue = true
+          if case .setUp(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.command = .setUp(v)
+        }
+      }()
       default: break
       }
     }
@@ -884,6 +917,10 @@ nonisolated extension WireCommand: SwiftProtobuf.Message, SwiftProtobuf._Message
       guard case .rotateAuthority(let v)? = self.command else { preconditionFailure() }
       try visitor.visitSingularMessageField(value: v, fieldNumber: 20)
     }()
+    case .setUp?: try {
+      guard case .setUp(let v)? = self.command else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 21)
+    }()
     case nil: break
     }
     try unknownFields.traverse(visitor: &visitor)
@@ -900,46 +937,88 @@ nonisolated extension WireCommand.Join: SwiftProtobuf.Message, SwiftProtobuf._Me
   static let protoMessageName: String = WireCommand.protoMessageName + ".Join"
   static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}secret\0\u{1}replaces\0\u{1}bundle\0")
 
+  fileprivate class _StorageClass {
+    var _node: WireNodeRecord? = nil
+    var _secret: Data = Data()
+    var _replaces: String = String()
+    var _bundle: Data = Data()
+
+      // This property is used as the initial default value for new instances of the type.
+      // The type itself is protecting the reference to its storage via CoW semantics.
+      // This will force a copy to be made of this reference when the first mutation occurs;
+      // hence, it is safe to mark this as `nonisolated(unsafe)`.
+      static nonisolated(unsafe) let defaultInstance = _StorageClass()
+
+    private init() {}
+
+    init(copying source: _StorageClass) {
+      _node = source._node
+      _secret = source._secret
+      _replaces = source._replaces
+      _bundle = source._bundle
+    }
+  }
+
+  fileprivate mutating func _uniqueStorage() -> _StorageClass {
+    if !isKnownUniquelyReferenced(&_storage) {
+      _storage = _StorageClass(copying: _storage)
+    }
+    return _storage
+  }
+
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularMessageField(value: &self._node) }()
-      case 2: try { try decoder.decodeSingularBytesField(value: &self.secret) }()
-      case 3: try { try decoder.decodeSingularStringField(value: &self.replaces) }()
-      case 4: try { try decoder.decodeSingularBytesField(value: &self.bundle) }()
-      default: break
+    _ = _uniqueStorage()
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      while let fieldNumber = try decoder.nextFieldNumber() {
+        // The use of inline closures is to circumvent an issue where the compiler
+        // allocates stack space for every case branch when no optimizations are
+        // enabled. https://github.com/apple/swift-protobuf/issues/1034
+        switch fieldNumber {
+        case 1: try { try decoder.decodeSingularMessageField(value: &_storage._node) }()
+        case 2: try { try decoder.decodeSingularBytesField(value: &_storage._secret) }()
+        case 3: try { try decoder.decodeSingularStringField(value: &_storage._replaces) }()
+        case 4: try { try decoder.decodeSingularBytesField(value: &_storage._bundle) }()
+        default: break
+        }
       }
     }
   }
 
   func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    try { if let v = self._node {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
-    } }()
-    if !self.secret.isEmpty {
-      try visitor.visitSingularBytesField(value: self.secret, fieldNumber: 2)
-    }
-    if !self.replaces.isEmpty {
-      try visitor.visitSingularStringField(value: self.replaces, fieldNumber: 3)
-    }
-    if !self.bundle.isEmpty {
-      try visitor.visitSingularBytesField(value: self.bundle, fieldNumber: 4)
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every if/case branch local when no optimizations
+      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+      // https://github.com/apple/swift-protobuf/issues/1182
+      try { if let v = _storage._node {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
+      } }()
+      if !_storage._secret.isEmpty {
+        try visitor.visitSingularBytesField(value: _storage._secret, fieldNumber: 2)
+      }
+      if !_storage._replaces.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._replaces, fieldNumber: 3)
+      }
+      if !_storage._bundle.isEmpty {
+        try visitor.visitSingularBytesField(value: _storage._bundle, fieldNumber: 4)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   static func ==(lhs: WireCommand.Join, rhs: WireCommand.Join) -> Bool {
-    if lhs._node != rhs._node {return false}
-    if lhs.secret != rhs.secret {return false}
-    if lhs.replaces != rhs.replaces {return false}
-    if lhs.bundle != rhs.bundle {return false}
+    if lhs._storage !== rhs._storage {
+      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
+        let _storage = _args.0
+        let rhs_storage = _args.1
+        if _storage._node != rhs_storage._node {return false}
+        if _storage._secret != rhs_storage._secret {return false}
+        if _storage._replaces != rhs_storage._replaces {return false}
+        if _storage._bundle != rhs_storage._bundle {return false}
+        return true
+      }
+      if !storagesAreEqual {return false}
+    }
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

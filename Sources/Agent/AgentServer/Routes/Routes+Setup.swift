@@ -1,0 +1,48 @@
+// Routes about the settings, rollouts and users of Kubernetes.
+
+import AgentAPI
+import Components
+import Hummingbird
+import Membership
+import NIOCore
+import NodeCommands
+import NodeRuntime
+import Platform
+
+extension Routes {
+  var setup: [ServedRoute] {
+    [
+      answer(API.nodeSettings) { try await Configuring(agent).settings(of: $0.member.id) },
+      serve(API.settingFile) { call in
+        guard let digest = call.context.parameters.get("digest").flatMap({ Digest($0) }) else {
+          throw HTTPError(.notFound)
+        }
+        let bytes = try await Configuring(agent).file(digest, for: call.member)
+        return AgentResponse.bytes(bytes, type: "application/octet-stream")
+      },
+      answer(API.storeSettingFile) { call in
+        let body = try await call.request.body.collect(upTo: SettingKey.fileLimit)
+        return try Configuring(agent).store(Array(buffer: body))
+      },
+      answer(API.checkRollout) {
+        try await StepTaking(agent).check($0.body, withFiles: $0.query.flag("files"))
+      },
+      answer(API.takeStep) { try await StepTaking(agent).take($0.body) },
+      progress(API.rollOut) { try await RollingOut(agent).run($0, actor: $1, report: $2) },
+      progress(API.drain) {
+        try await Administering(agent).drainForMaintenance($0.target, report: $2)
+      },
+      answer(API.addUser) { try await Administering(agent).add($0.body, actor: $0.actor) },
+      answer(API.revokeUser) {
+        try await Administering(agent).revoke(
+          user: $0.query.text("name") ?? "", actor: $0.actor, reason: $0.query.text("reason") ?? "")
+      },
+      answer(API.flags) { call in
+        guard let component = call.query.text("component").flatMap(Component.init) else {
+          throw HTTPError(.notFound)
+        }
+        return try await ComponentCluster(agent).requireSupervisor().flags(of: component)
+      },
+    ]
+  }
+}

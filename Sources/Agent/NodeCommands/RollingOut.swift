@@ -1,0 +1,277 @@
+package import AgentAPI
+import Components
+import Membership
+import NodeFiles
+package import NodeRuntime
+import Platform
+import Projections
+import Replication
+import Schema
+
+/// Carries out `muster set`, `upgrade`, `restart`, `reboot` and `rollout`. It checks, appends one
+/// event and then only watches: the leader's `RolloutDriver` takes the steps.
+package struct RollingOut: NodeOperation {
+  let agent: RunningNode
+
+  package init(_ agent: RunningNode) { self.agent = agent }
+
+  private var configuring: Configuring { Configuring(agent) }
+
+  package func run(_ request: RolloutRequest, actor: String, report: ProgressHandler) async throws {
+    let (node, cluster) = try await configuring.confirmed(to: "change all nodes")
+    switch request.action {
+    case .begin(var plan, let isDryRun):
+      if plan.task != .set || !plan.changes.allSatisfy({ cluster.setup[$0.key] == $0.value }) {
+        plan.changes.removeAll { cluster.setup[$0.key] == $0.value }
+        if plan.task == .set { plan.components = RolloutPlan(changing: plan.changes).components }
+      } else if cluster.setup.openRollout == nil {
+        if let why = plan.changes.lazy.compactMap({ SettingKey.problem($0) }).first {
+          throw Failure(why, .usage)
+        }
+        return report(ProgressLine(output: "The cluster has these settings already."))
+      }
+      if plan.task == .upgrade { plan.folder = await folder(for: plan.folder) }
+      guard !isDryRun else { return try await describe(plan, report) }
+      try await begin(plan, actor: actor, reason: request.reason, report)
+    case .check(var plan):
+      plan.folder = await folder(for: plan.folder)
+      _ = try await check(plan, withFiles: false)
+      return
+    case .rotateSecretsKey:
+      try await beginWithSecrets(actor: actor, reason: request.reason, report)
+    case .follow: break
+    case .pause, .resume, .abort: try await steer(request, actor: actor)
+    }
+    // Otherwise the previous rollout might be taken for this one.
+    _ = try await configuring.confirmed(to: "follow the rollout, which goes on")
+    let isStopWanted =
+      switch request.action {
+      case .pause, .abort: true
+      default: false
+      }
+    try await follow(node, isStopWanted: isStopWanted, report)
+  }
+
+  /// A release like `1.35` stands for the folder of that name beside the one in use.
+  private func folder(for text: String) async -> String {
+    guard !text.hasPrefix("/") else { return text }
+    let current = await agent.supervisor.value?.answer.folder
+    return "\(current.map(FileSystem.parent) ?? "/opt/kubernetes")/\(text)"
+  }
+
+  /// Begins the next stage of a new key for Secrets, or the first.
+  package func beginWithSecrets(actor: String, reason: String = "", _ report: ProgressHandler)
+    async throws
+  {
+    let setup = try await configuring.confirmed(to: "change the key").cluster.setup
+    if let open = setup.openRollout, open.isMoving,
+      open.plan.changes.first?.key.hasPrefix("secrets.") == true
+    {
+      return
+    }
+    if let stage = setup.nextSecretsStage {
+      return try await begin(stage, actor: actor, reason: reason, report)
+    }
+    func plan(_ key: String) -> RolloutPlan {
+      RolloutPlan(changing: [Setting(SettingKey.nextSecretsKey, key)])
+    }
+    // No key is made for a change that is refused.
+    _ = try await check(plan("none"), withFiles: false)
+    let first = plan(try configuring.files.storeNewSecretsKey())
+    try await begin(first, actor: actor, reason: reason, report)
+  }
+
+  private func begin(_ plan: RolloutPlan, actor: String, reason: String, _ report: ProgressHandler)
+    async throws
+  {
+    for note in try await check(plan, withFiles: true) { report(ProgressLine(progress: note)) }
+    try await configuring.append(.rolloutBegun(plan), actor: actor, reason: reason)
+  }
+
+  private func describe(_ plan: RolloutPlan, _ report: ProgressHandler) async throws {
+    let notes = try await check(plan, withFiles: false)
+    let cluster = try await configuring.confirmed(to: "change all nodes").cluster
+    let changes = plan.changes.map {
+      "\($0.key): \(cluster.setup[$0.key] ?? "not set") → \($0.value ?? "not set")"
+    }
+    let steps = Rollout(plan, at: 0).steps(in: cluster).enumerated().map {
+      "  \($0 + 1). \($1.title(in: cluster))"
+    }
+    let first = plan.rewritesSecrets ? ["  0. write every Secret again"] : []
+    let head = "Nothing is changed. All nodes can take \(plan.title), in these steps:"
+    report(ProgressLine(output: (changes + notes + [head] + first + steps).joined(separator: "\n")))
+  }
+
+  // MARK: Checks
+
+  /// Asks the rules and every node that has a turn. All control-plane nodes store the files now,
+  /// so that none is used before it is everywhere.
+  /// - Returns: notes for the operator.
+  private func check(_ plan: RolloutPlan, withFiles: Bool) async throws -> [String] {
+    let (node, cluster) = try await configuring.confirmed(to: "change all nodes")
+    let request = Request(id: .generate(), command: .setUp(.rolloutBegun(plan)), actor: "")
+    do { try request.validate() } catch { throw Failure("cannot record that: \(error)", .usage) }
+    if let refusal = await node.driver.outdated(request) { throw refusal }
+    if let refusal = await Submitting(agent).expectedRefusal(of: request, on: node) {
+      throw refusal
+    }
+    let turns = Set(Rollout(plan, at: 0).steps(in: cluster).map(\.node))
+    let members = cluster.nodes.filter { $0.isActive && $0.isControlPlane || turns.contains($0.id) }
+    var (notes, releases): ([String], [String: String]) = ([], [:])
+    for (member, result) in await ask(members, about: plan, withFiles: withFiles) {
+      switch result {
+      case .success(let release): if !release.isEmpty { releases[release] = member.name }
+      case .failure(let error):
+        let isAway = [.unreachable, .timedOut].contains(error.exitCode) || error.code == "version"
+        guard isAway, plan.isForced, !member.isControlPlane else {
+          let advice = member.isControlPlane ? "Start or remove it" : "To leave it out, add --force"
+          throw Failure(
+            "nothing was changed, because of \(member.name): \(error.error)"
+              + (isAway ? ". \(advice)" : ""), error.exitCode)
+        }
+        notes.append("note: \(member.name) is left out: \(error.error)")
+      }
+    }
+    if plan.task == .upgrade { try requireFitting(releases, in: cluster) }
+    let foreign = cluster.nodes.filter { $0.isActive && $0.record.isKeyless }.map(\.name)
+    return notes
+      + (foreign.isEmpty ? [] : ["note: MicroK8s runs \(joinedList(foreign, "and")); left out"])
+      + overridden(by: plan, in: cluster)
+  }
+
+  private func overridden(by plan: RolloutPlan, in cluster: Cluster) -> [String] {
+    cluster.nodes.flatMap { member in
+      (cluster.setup.ownFlags[member.id]?.value ?? []).map(\.key)
+        .filter { key in plan.changes.contains { $0.key == key } }
+        .map { "note: \(member.name) keeps its own \($0), from args/" }
+    }
+  }
+
+  private func requireFitting(_ releases: [String: String], in cluster: Cluster) throws {
+    let found = releases.sorted { $0.key < $1.key }.map { "\($1) has \($0)" }
+    guard found.count == 1, let release = releases.keys.first.flatMap({ KubernetesRelease($0) })
+    else {
+      throw Failure(
+        "nothing was changed: in that folder, \(joinedList(found, "and")). Put one release on all "
+          + "nodes", .refused)
+    }
+    for server in cluster.controlPlane where server.runs(.apiserver) {
+      if let why = cluster.skewViolation(of: release, on: server.id, as: .controlPlane) {
+        throw Failure("nothing was changed: the folder has \(release), but \(why)", .refused)
+      }
+    }
+  }
+
+  /// Asks sixteen nodes at a time, and returns the answers in the order of joining.
+  private func ask(_ members: [Member], about plan: RolloutPlan, withFiles: Bool) async
+    -> [(Member, Result<String, APIError>)]
+  {
+    await withTaskGroup(of: (Member, Result<String, APIError>).self) { calls in
+      var (open, answers) = (members[...], [(Member, Result<String, APIError>)]())
+      func startNext() {
+        guard let member = open.popFirst() else { return }
+        calls.addTask {
+          guard member.record.reported.hasSettings else {
+            let text = "it runs muster \(member.record.reported.release), and needs 0.3.0 or later"
+            return (member, .failure(APIError(text, code: "version", .refused)))
+          }
+          do {
+            let route = API.checkRollout(plan).query("files=\(withFiles)")
+            return try await (
+              member,
+              .success(
+                member.id == file.nodeID
+                  ? StepTaking(agent).check(plan, withFiles: withFiles)
+                  : call(route, at: member, timeout: .seconds(60)))
+            )
+          } catch { return (member, .failure(APIError(describing: error))) }
+        }
+      }
+      for _ in 0..<16 { startNext() }
+      while let answer = await calls.next() {
+        answers.append(answer)
+        startNext()
+      }
+      return answers.sorted { $0.0.joinIndex < $1.0.joinIndex }
+    }
+  }
+
+  // MARK: A rollout that is under way
+
+  private func steer(_ request: RolloutRequest, actor: String) async throws {
+    // The leader may take a step in the same moment.
+    for attempt in 1... {
+      guard let open = try await configuring.confirmed(to: "steer it").cluster.setup.openRollout
+      else { throw Failure("no rollout is under way; see: muster rollout", .refused) }
+      let position: RolloutPosition
+      switch (request.action, open.position.stage) {
+      case (.pause, .running): position = open.paused("\(actor) paused it")
+      case (.resume, .paused): position = open.resumed
+      case (.abort, .reverting):
+        position = open.aborted("\(actor) had the rest go back at once. " + open.position.problem)
+      case (.abort, _): position = open.aborted("\(actor) aborted it")
+      case (.pause, .reverting):
+        throw Failure("it is being taken back; that has no pause", .refused)
+      default: return
+      }
+      do {
+        return try await configuring.append(
+          .rolloutAdvanced(position), actor: actor, reason: request.reason)
+      } catch let error as APIError where error.code == "setup-refused" && attempt < 10 {}
+    }
+  }
+
+  /// Reports each step until the rollout, and those that the leader adds to it, stand still.
+  private func follow(_ node: ControlPlane, isStopWanted: Bool, _ report: ProgressHandler)
+    async throws
+  {
+    var (said, since): (Set<String>, UInt64) = ([], MonotonicClock.now())
+    func say(_ text: String?, in rollout: Rollout) {
+      guard let text, said.insert("\(rollout.positionIndex) \(text)").inserted else { return }
+      since = MonotonicClock.now()
+      report(ProgressLine(progress: text))
+    }
+    while !Task.isCancelled, case .controlPlane(let current) = mode, current === node {
+      let version = node.applied.version
+      let (cluster, health) = await node.observed()
+      guard let rollout = cluster.setup.rollout else { throw Failure("there was no rollout yet") }
+      let view = RolloutView(rollout, in: cluster, health: health)
+      let waited = Duration.nanoseconds(MonotonicClock.now() - since)
+      if rollout.isMoving {
+        if said.insert("\(rollout.index)").inserted { say(rollout.plan.purpose, in: rollout) }
+        say(view.progress, in: rollout)
+        if waited > .seconds(30) { say(view.wait.map { "waiting: \($0)" }, in: rollout) }
+      } else if !cluster.setup.continuesWithSecrets {
+        return try conclude(rollout, view.sentence, isWanted: isStopWanted, report)
+      } else if waited > .seconds(180) {
+        throw Failure(
+          "\(view.sentence), but the key for Secrets is not in use yet. To see why, and to go on: "
+            + "muster kubernetes rotate-secrets-key", .timedOut)
+      }
+      await node.applied.wait(above: version, timeout: .seconds(2))
+    }
+    throw Failure(
+      "this node stops or changes its role. The others go on: muster rollout", .timedOut)
+  }
+
+  private func conclude(
+    _ rollout: Rollout, _ sentence: String, isWanted: Bool, _ report: ProgressHandler
+  ) throws {
+    let isPaused = rollout.position.stage == .paused
+    let text = sentence + (isPaused ? "\nnext: muster rollout resume, or muster rollout abort" : "")
+    guard rollout.position.stage == .finished || isWanted else { throw Failure(text) }
+    report(ProgressLine(output: "T" + text.dropFirst() + (isPaused ? "" : ".")))
+  }
+}
+
+extension RolloutPlan {
+  /// What a stage of a new key for Secrets is for; nil for other plans.
+  fileprivate var purpose: String? {
+    if rewritesSecrets { return "the previous key for Secrets is retired" }
+    if changes.contains(where: { $0.key == SettingKey.secretsKey }) {
+      return "the API servers write Secrets with the new key"
+    }
+    return changes.first?.key == SettingKey.nextSecretsKey
+      ? "the API servers learn a new key for Secrets" : nil
+  }
+}

@@ -1,0 +1,112 @@
+package import AgentAPI
+import Components
+import Logging
+package import Membership
+import NodeFiles
+package import NodeRuntime
+import Platform
+
+/// This node's part in a rollout. The leader only says when to look: what to do comes from a
+/// confirmed state, so a leader that was deposed cannot have a node restart or reboot.
+package struct StepTaking: NodeOperation {
+  let agent: RunningNode
+
+  package init(_ agent: RunningNode) { self.agent = agent }
+
+  /// Throws why this node could not take part.
+  /// - Returns: the release that it would run after an upgrade; else an empty text.
+  package func check(_ plan: RolloutPlan, withFiles: Bool) async throws -> String {
+    if withFiles, case .controlPlane(let node) = mode {
+      let (cluster, named) = (
+        await node.cluster(), plan.changes.compactMap { SettingKey.file($0.value) }
+      )
+      try await Configuring(agent).fetch(cluster.setup.files.union(named), in: cluster)
+    }
+    if plan.task == .reboot, !ServiceNotification.isRunBySystemd {
+      throw Failure("systemd does not run its agent, which would not come back", .refused)
+    }
+    guard agent.componentNode != nil else { return "" }
+    return try await ComponentCluster(agent).requireSupervisor().check(plan)?.description ?? ""
+  }
+
+  /// Begins this node's turn unless it has begun, and waits some seconds for its outcome.
+  package func take(_ request: StepRequest) async -> StepOutcome {
+    let isNew = agent.step.withLock { step in
+      if let step, step.outcome == nil || step.request == request && step.outcome != .pending {
+        return false
+      }
+      step = (request, nil)
+      return true
+    }
+    if isNew {
+      agent.tasks.start {
+        let outcome = await outcome(of: request)
+        agent.step.replace(by: (request, outcome))
+        agent.changed.raise()
+      }
+    }
+    _ = try? await agent.changed.wait(until: Deadline(after: .seconds(3))) {
+      agent.step.value?.outcome != nil
+    }
+    return agent.step.value.flatMap { $0.request == request ? $0.outcome : nil } ?? .pending
+  }
+
+  private func outcome(of request: StepRequest) async -> StepOutcome {
+    let supervisor = agent.supervisor.value
+    guard supervisor != nil || agent.componentNode == nil,
+      let turn = try? await Configuring(agent).refresh().turn, turn.index == request.index
+    else { return .pending }
+    do {
+      if turn.task == .reboot,
+        let outcome = try await reboot(for: turn, mayBegin: request.isDrained || supervisor == nil)
+      {
+        return outcome
+      }
+      return try await supervisor?.take(turn, isDrained: request.isDrained) ?? .done
+    } catch {
+      return error.exitStatus.mayPass || Task.isCancelled || isStopping
+        ? .pending : .failed(reason: Self.summary(of: "\(error)"))
+    }
+  }
+
+  /// The log has room for a failure's first line, and for the last error among the component's own.
+  private static func summary(of failure: String) -> String {
+    let lines = failure.split(separator: "\n")
+    let output = lines.filter { $0.hasPrefix(" ") }.map { $0.drop { $0 == " " } }
+    let telling = output.last { $0.hasPrefix("E") || $0.hasPrefix("F") } ?? output.last
+    let advice = lines.last { $0.hasPrefix("next: ") }.map { ". There: " + $0.dropFirst(6) }
+    return (lines.first ?? "") + (telling.map { ": \($0)" } ?? "") + (advice ?? "")
+  }
+
+  /// Reboots this machine once for a rollout. Returns nil once it has.
+  private func reboot(for turn: NodeSettings.Turn, mayBegin: Bool) async throws -> StepOutcome? {
+    guard ServiceNotification.isRunBySystemd else {
+      throw Failure("systemd does not run the agent, which would not come back")
+    }
+    let (path, rollout) = (directory.identity + "/reboot", "\(file.cluster) \(turn.rollout) ")
+    let mark = rollout + (ProcFiles.text("/proc/sys/kernel/random/boot_id") ?? "")
+    let noted = try directory.read(path).map { String(decoding: $0, as: UTF8.self) } ?? ""
+    if noted.hasPrefix(rollout), noted != mark { return nil }
+    guard mayBegin else { return .needsDrain }
+    try directory.write(Array(mark.utf8), to: path)
+    logger.notice("this machine reboots, for the rollout at index \(turn.rollout)")
+    do {
+      try await ChildProcess.run(["/usr/bin/env", "systemctl", "reboot"])
+    } catch {
+      // A second request fails while the first is carried out.
+      guard noted == mark || isStopping else {
+        try directory.remove(path)
+        throw error
+      }
+    }
+    return .pending
+  }
+
+  // MARK: On the leader
+
+  /// Returns how far a node is with its turn.
+  package func ask(_ member: Member, _ request: StepRequest) async -> StepOutcome {
+    if member.id == file.nodeID { return await take(request) }
+    return (try? await call(API.takeStep(request), at: member, timeout: .seconds(8))) ?? .pending
+  }
+}

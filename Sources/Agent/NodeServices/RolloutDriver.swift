@@ -1,0 +1,116 @@
+import AgentAPI
+import Logging
+import Membership
+import NodeRuntime
+import Platform
+import Projections
+
+/// Takes the steps of a rollout while this node leads. It remembers nothing that matters: the next
+/// leader repeats the step that the log has, which every step allows.
+struct RolloutDriver: NodeService {
+  let log: any ClusterLog
+  /// Returns the state and what this node observes; nil unless it leads.
+  let leading: @Sendable () async -> (cluster: Cluster, health: ObservedHealth)?
+  let ask: @Sendable (Member, StepRequest) async -> StepOutcome
+  /// Drains a Node for some seconds, and returns what is left to do; nil if nothing is.
+  let drain: @Sendable (String) async -> String?
+  /// Has a page of Secrets written again, and returns the next; nil after the last.
+  let rewriteSecrets: @Sendable (String?) async throws -> String?
+  let beginWithSecrets: @Sendable () async throws -> Void
+  let append: @Sendable (RolloutPosition) async throws -> Void
+  let clock: any ServiceClock
+  let logger: Logger
+
+  /// How far this leader is with the current step.
+  private struct StepProgress {
+    let index: UInt64
+    var since: UInt64
+    var isDrained = false
+    var page: String?
+    var outcome = StepOutcome.pending
+  }
+
+  func run() async {
+    var (progress, lastError) = (StepProgress(index: 0, since: 0), "")
+    repeat {
+      let version = log.applied.version
+      let setup = await log.cluster().setup
+      let isMoving = setup.rollout?.isMoving == true
+      guard isMoving || setup.continuesWithSecrets, let (cluster, health) = await leading() else {
+        await log.applied.wait(above: version)
+        continue
+      }
+      do {
+        guard let rollout = cluster.setup.rollout, rollout.isMoving else {
+          if cluster.setup.continuesWithSecrets { try await beginWithSecrets() }
+          continue
+        }
+        if progress.index != rollout.positionIndex {
+          progress = StepProgress(index: rollout.positionIndex, since: clock.now)
+        }
+        if let next = await position(after: rollout, cluster, health, &progress) {
+          try await append(next)
+        }
+      } catch {
+        if "\(error)" != lastError, !Task.isCancelled {
+          logger.warning("a rollout waits: \(error)")
+        }
+        lastError = "\(error)"
+        await clock.sleep(.seconds(2))
+      }
+    } while await clock.sleep(.milliseconds(250))
+  }
+
+  /// Works on the current step for some seconds. Returns the next position once it is due.
+  private func position(
+    after rollout: Rollout, _ cluster: Cluster, _ health: ObservedHealth,
+    _ progress: inout StepProgress
+  ) async -> RolloutPosition? {
+    let view = RolloutView(rollout, in: cluster, health: health)
+    let step = rollout.position.step
+    switch progress.outcome {
+    case .pending where step.map(view.skips) != true,
+      .needsDrain where step.map(view.skips) != true:
+      progress.outcome = await work(on: rollout, in: cluster, &progress)
+      if progress.outcome == .done { progress.since = clock.now }
+      // What was observed before the work is outdated.
+      return nil
+    case .failed(let reason) where !rollout.isReverting:
+      return rollout.failed(
+        step.map { "\(cluster.name(of: $0.node)): \(reason)" } ?? reason, in: cluster)
+    default: break
+    }
+    // The pods of the next node need a place.
+    if progress.isDrained || rollout.plan.task == .reboot, let step,
+      case .known(let problems) = health.kubernetes?.nodes,
+      let problem = problems[step.node], !NodeRow.isLackOfNetwork(problem),
+      clock.now - progress.since < Duration.seconds(90).nanoseconds
+    {
+      return nil
+    }
+    let next = rollout.advanced(in: cluster)
+    return next.step.flatMap(view.obstacle) == nil ? next : nil
+  }
+
+  private func work(on rollout: Rollout, in cluster: Cluster, _ progress: inout StepProgress) async
+    -> StepOutcome
+  {
+    guard let member = rollout.position.step.flatMap({ cluster.node($0.node) }) else {
+      guard rollout.plan.rewritesSecrets, !rollout.isReverting else { return .done }
+      do { progress.page = try await rewriteSecrets(progress.page) } catch {
+        return Task.isCancelled ? .pending : .failed(reason: "Secrets were not written: \(error)")
+      }
+      return progress.page == nil ? .done : .pending
+    }
+    if progress.outcome == .needsDrain {
+      if let left = await drain(member.name) {
+        guard clock.now - progress.since >= RolloutPlan.drainLimit.nanoseconds else {
+          return .needsDrain
+        }
+        guard rollout.plan.isForced else { return .failed(reason: "it is not drained: \(left)") }
+      }
+      progress.isDrained = true
+    }
+    return await ask(member, StepRequest(index: progress.index, isDrained: progress.isDrained))
+  }
+}

@@ -1,0 +1,94 @@
+/// A range of IP addresses, like `10.96.0.0/16`.
+package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
+  package let isIPv6: Bool
+  /// The length of the prefix.
+  package let bits: Int
+  private let first: UInt128
+
+  /// Parses a range. Bits of the address behind the prefix are ignored.
+  package init?(_ text: some StringProtocol) {
+    let parts = text.split(separator: "/", omittingEmptySubsequences: false)
+    guard parts.count == 2, let bits = UInt8(parts[1]).map(Int.init),
+      let (number, isIPv6) = (try? Host(parsing: String(parts[0])))?.number,
+      case let rest = (isIPv6 ? 128 : 32) - bits, rest >= 0
+    else { return nil }
+    (self.isIPv6, self.bits, first) = (isIPv6, bits, (number >> rest) << rest)
+  }
+
+  /// Parses one range, or one of each family with a comma between them.
+  package static func list(_ text: String) -> [AddressRange]? {
+    let parts = text.split(separator: ",", omittingEmptySubsequences: false)
+    let ranges = parts.compactMap { AddressRange($0) }
+    return Set(ranges.map(\.isIPv6)).count == parts.count ? ranges : nil
+  }
+
+  package var description: String { "\(self[0])/\(bits)" }
+
+  /// The address with that number, counted from the range's first.
+  package subscript(offset: UInt8) -> Host {
+    let number = first | UInt128(offset)
+    return isIPv6
+      ? .ipv6(high: UInt64(number >> 64), low: UInt64(truncatingIfNeeded: number))
+      : .ipv4(UInt32(number))
+  }
+
+  package func contains(_ host: Host) -> Bool {
+    guard let (number, family) = host.number, family == isIPv6 else { return false }
+    return (number ^ first) >> ((isIPv6 ? 128 : 32) - bits) == 0
+  }
+
+  package func overlaps(_ other: AddressRange) -> Bool {
+    contains(other[0]) || other.contains(self[0])
+  }
+}
+
+extension Host {
+  fileprivate var number: (UInt128, isIPv6: Bool)? {
+    switch self {
+    case .ipv4(let value): (UInt128(value), false)
+    case .ipv6(let high, let low): (UInt128(high) << 64 | UInt128(low), true)
+    case .name: nil
+    }
+  }
+}
+
+/// The ranges of a cluster's pods and services.
+package struct ClusterRanges: Hashable, Sendable {
+  package var pods: String
+  package var services: String
+
+  /// Takes for a missing range the one that manifests of common network plugins expect.
+  package init(pods: String?, services: String?, isIPv6: Bool) {
+    self.pods = pods ?? (isIPv6 ? "fd00:10:244::/56" : "10.244.0.0/16")
+    self.services = services ?? (isIPv6 ? "fd00:10:96::/112" : "10.96.0.0/16")
+  }
+
+  /// The address of the cluster's DNS.
+  package var dnsAddress: Host? { AddressRange.list(services)?[0][10] }
+
+  /// Returns why a new cluster with these nodes cannot have the ranges; nil if it can.
+  package func problem(beside hosts: [Host]) -> String? {
+    guard let pods = AddressRange.list(pods) else { return SettingKey.noRange(self.pods) }
+    guard let services = AddressRange.list(services) else {
+      return SettingKey.noRange(self.services)
+    }
+    guard pods.map(\.isIPv6) == services.map(\.isIPv6) else {
+      return "pod-range and service-range need the same families of addresses, in the same order"
+    }
+    for (pods, services) in zip(pods, services) {
+      if pods.overlaps(services) { return "the ranges \(pods) and \(services) overlap" }
+      if case let sizes = services.isIPv6 ? 108...124 : 12...28, !sizes.contains(services.bits) {
+        return "service-range \(services) must be a /\(sizes.lowerBound) to /\(sizes.upperBound)"
+      }
+    }
+    for host in hosts {
+      if let range = (pods + services).first(where: { $0.contains(host) }) {
+        return "the range \(range) has \(host), the address of a node"
+      }
+      if let family = host.number?.isIPv6, family != services[0].isIPv6 {
+        return "the first range must be of the family of \(host), the address of a node"
+      }
+    }
+    return nil
+  }
+}

@@ -1,0 +1,110 @@
+// A rollout takes one component after another, and for each the nodes in the order of joining. The
+// log has only the step that is under way. What each node has to run follows from it, also for
+// nodes that join or leave meanwhile.
+
+/// A change that goes from node to node.
+package struct Rollout: Hashable, Sendable {
+  package var plan: RolloutPlan
+  /// The index of `rollout.begun`.
+  package var index: UInt64
+  package var position: RolloutPosition
+  /// The index of its newest event.
+  package var positionIndex: UInt64
+
+  package init(_ plan: RolloutPlan, at index: UInt64) {
+    (self.plan, self.index, positionIndex) = (plan, index, index)
+    position = RolloutPosition(after: 0, stage: .running)
+  }
+
+  package var hasEnded: Bool { position.stage == .finished || position.stage == .aborted }
+  /// Whether the leader has to take steps.
+  package var isMoving: Bool { position.stage == .running || isReverting }
+  package var isReverting: Bool { position.stage == .reverting }
+  package var title: String { plan.title }
+
+  private func rank(_ step: RolloutStep) -> (Int, UInt64) {
+    (step.component.flatMap { plan.components.firstIndex(of: $0) } ?? 0, step.joinIndex)
+  }
+
+  /// Returns whether the component of a step has to run with the new settings.
+  package func hasReached(_ step: RolloutStep) -> Bool {
+    guard let current = position.step else { return false }
+    return isReverting ? rank(step) < rank(current) : rank(step) <= rank(current)
+  }
+
+  /// Returns all steps, in their order.
+  package func steps(in cluster: Cluster) -> [RolloutStep] {
+    let members = cluster.nodes
+    guard plan.task != .reboot else {
+      return members.filter { $0.isActive && !$0.record.isKeyless }.map { RolloutStep($0, nil) }
+    }
+    return plan.components.flatMap { component in
+      members.filter { $0.runs(component) }.map { RolloutStep($0, component) }
+    }
+  }
+
+  // MARK: The next position
+
+  func moved(to stage: RolloutPosition.Stage, _ step: RolloutStep?, because problem: String)
+    -> RolloutPosition
+  {
+    let text = escapedForDisplay(String(problem.unicodeScalars.prefix(700)))
+    return RolloutPosition(after: positionIndex, stage: stage, step: step, problem: text)
+  }
+
+  /// Returns the position after the current step has succeeded.
+  package func advanced(in cluster: Cluster) -> RolloutPosition {
+    let (all, current) = (steps(in: cluster), position.step.map(rank))
+    guard isReverting else {
+      let next = all.first { step in current.map { rank(step) > $0 } ?? true }
+      return moved(to: next == nil ? .finished : .running, next, because: "")
+    }
+    let next = all.last { step in current.map { rank(step) < $0 } ?? false }
+    return moved(to: next == nil ? .aborted : .reverting, next, because: position.problem)
+  }
+
+  /// Returns the position after the current step has failed. Settings are taken back. Anything else
+  /// waits for a person, since the node has undone the step itself.
+  package func failed(_ problem: String, in cluster: Cluster) -> RolloutPosition {
+    if isReverting { return advanced(in: cluster) }
+    return plan.task == .set && position.step != nil ? aborted(problem) : paused(problem)
+  }
+
+  package func paused(_ why: String) -> RolloutPosition {
+    moved(to: .paused, position.step, because: why)
+  }
+
+  package var resumed: RolloutPosition { moved(to: .running, position.step, because: "") }
+
+  /// Returns the position after an abort. A second one does not wait for the way back.
+  package func aborted(_ why: String) -> RolloutPosition {
+    let goesBack = plan.task == .set && position.step != nil && !isReverting
+    return moved(to: goesBack ? .reverting : .aborted, goesBack ? position.step : nil, because: why)
+  }
+}
+
+extension RolloutStep {
+  package init(_ member: Member, _ component: Component?) {
+    self.init(node: member.id, joinIndex: member.joinIndex, component: component)
+  }
+
+  /// Like `kubelet on n2`.
+  package func title(in cluster: Cluster) -> String {
+    (component.map { "\($0.rawValue) on " } ?? "") + cluster.name(of: node)
+  }
+}
+
+extension RolloutPlan {
+  /// Like `the change of kubelet.max-pods`.
+  package var title: String {
+    switch task {
+    case .set:
+      changes.allSatisfy { $0.key.hasPrefix("secrets.") }
+        ? "the change of the key for Secrets"
+        : "the change of \(joinedList(changes.map { escapedForDisplay($0.key) }, "and"))"
+    case .upgrade: "the upgrade to \(escapedForDisplay(folder))"
+    case .restart: "the restart of \(joinedList(components.map(\.rawValue), "and"))"
+    case .reboot: "the reboot of all nodes"
+    }
+  }
+}

@@ -1,0 +1,145 @@
+// The events about the Kubernetes that muster runs: its settings, their rollouts, and its users.
+// Each is its own command: a node proposes it, and `KubernetesSetup.refusal` judges it.
+
+/// A setting with its value, or a change of it.
+package struct Setting: Hashable, Codable, Sendable {
+  package var key: String
+  /// Nil removes it. A file is named by its digest: see `SettingKey.file`.
+  package var value: String?
+
+  package init(_ key: String, _ value: String?) { (self.key, self.value) = (key, value) }
+
+  /// Returns the settings sorted by key.
+  package static func list(_ values: [String: String]) -> [Setting] {
+    values.sorted { $0.key < $1.key }.map { Setting($0, $1) }
+  }
+}
+
+/// What all nodes are to do, one after another.
+package struct RolloutPlan: Hashable, Codable, Sendable {
+  package enum Purpose: String, Codable, CaseIterable, Sendable {
+    case set, upgrade, restart, reboot
+  }
+
+  package var task: Purpose
+  /// Whose turn it is, in this order. Empty for a reboot, which concerns whole machines.
+  package var components: [Component]
+  package var changes: [Setting] = []
+  /// Where each node has the programs of an upgrade.
+  package var folder: String = ""
+  /// Whether it leaves out workers that are down, and goes on where it would wait or pause for the
+  /// sake of clients and pods.
+  package var isForced: Bool = false
+
+  /// How long pods may take to leave a node.
+  package static let drainLimit: Duration = .seconds(300)
+
+  package init(_ task: Purpose, of components: [Component] = Component.allCases) {
+    self.task = task
+    self.components = task == .reboot ? [] : Component.rolloutOrder.filter(components.contains)
+  }
+
+  package init(changing changes: [Setting]) {
+    self.init(.set, of: changes.flatMap { SettingKey.components(of: $0.key) })
+    self.changes = changes.sorted { $0.key < $1.key }
+  }
+}
+
+/// One turn in a rollout.
+package struct RolloutStep: Hashable, Sendable {
+  package var node: NodeID
+  /// The node's `joinIndex`, which orders the turns also after it has gone.
+  package var joinIndex: UInt64
+  /// Nil for the whole machine.
+  package var component: Component?
+
+  package init(node: NodeID, joinIndex: UInt64, component: Component?) {
+    (self.node, self.joinIndex, self.component) = (node, joinIndex, component)
+  }
+}
+
+/// Where a rollout stands.
+package struct RolloutPosition: Hashable, Sendable {
+  package enum Stage: String, CaseIterable, Sendable {
+    case running, paused
+    /// The nodes get the earlier settings back, in reverse order.
+    case reverting
+    case finished, aborted
+  }
+
+  /// The index of the rollout's previous event. Of two that follow the same one, only one counts.
+  package var after: UInt64
+  package var stage: Stage
+  /// The turn that is under way; nil before the first and after the last.
+  package var step: RolloutStep?
+  /// Why it does not go on as planned.
+  package var problem: String
+
+  package init(after: UInt64, stage: Stage, step: RolloutStep? = nil, problem: String = "") {
+    (self.after, self.stage, self.step, self.problem) = (after, stage, step, problem)
+  }
+}
+
+/// A person with a kubeconfig.
+package struct KubernetesUser: Hashable, Sendable {
+  package enum Role: String, Codable, CaseIterable, Sendable { case admin, edit, view }
+
+  /// Random. It is in the certificate, so an earlier one for the same name stays revoked.
+  package var id: UInt64
+  package var name: String
+  package var role: Role
+  package var expires: Timestamp
+
+  package init(id: UInt64, name: String, role: Role, expires: Timestamp) {
+    (self.id, self.name, self.role, self.expires) = (id, name, role, expires)
+  }
+}
+
+/// An event that changes the `KubernetesSetup`.
+package enum SetupEvent: Hashable, Sendable {
+  /// The first settings: those of a new cluster, or what one of release 0.2.0 has.
+  case settingsRecorded([Setting])
+  case rolloutBegun(RolloutPlan)
+  case rolloutAdvanced(RolloutPosition)
+  /// What a node's `args/` change. In place of each value there is a short digest of it.
+  case flagsReported(NodeID, [Setting])
+  case userAdded(KubernetesUser)
+  case userRevoked(name: String)
+
+  var type: EventType {
+    switch self {
+    case .settingsRecorded: .settingsRecorded
+    case .rolloutBegun: .rolloutBegun
+    case .rolloutAdvanced: .rolloutAdvanced
+    case .flagsReported: .flagsReported
+    case .userAdded: .userAdded
+    case .userRevoked: .userRevoked
+    }
+  }
+
+  var nodes: [NodeID] {
+    switch self {
+    case .rolloutAdvanced(let position): position.step.map { [$0.node] } ?? []
+    case .flagsReported(let node, _): [node]
+    case .settingsRecorded, .rolloutBegun, .userAdded, .userRevoked: []
+    }
+  }
+
+  var redacted: SetupEvent {
+    func redacted(_ settings: [Setting]) -> [Setting] {
+      settings.map { Setting($0.key, $0.value.map { _ in Envelope.redactedText }) }
+    }
+    switch self {
+    case .settingsRecorded(let settings): return .settingsRecorded(redacted(settings))
+    case .flagsReported(let node, let flags): return .flagsReported(node, redacted(flags))
+    case .rolloutBegun(var plan):
+      plan.changes = redacted(plan.changes)
+      if !plan.folder.isEmpty { plan.folder = Envelope.redactedText }
+      return .rolloutBegun(plan)
+    case .rolloutAdvanced(var position):
+      if !position.problem.isEmpty { position.problem = Envelope.redactedText }
+      return .rolloutAdvanced(position)
+    case .userAdded, .userRevoked: return self
+    }
+  }
+}

@@ -1,0 +1,183 @@
+// Encodes the events about the settings, rollouts and users of Kubernetes, and their state.
+
+import Membership
+import SwiftProtobuf
+
+extension WireEnvelope.OneOf_Event {
+  init(_ event: SetupEvent) {
+    switch event {
+    case .settingsRecorded(let settings):
+      self = .settingsRecorded(.with { $0.settings = settings.map(WireSetting.init) })
+    case .rolloutBegun(let plan):
+      self = .rolloutBegun(
+        .with {
+          $0.task = plan.task.rawValue
+          $0.components = plan.components.map(\.rawValue)
+          $0.changes = plan.changes.map(WireSetting.init)
+          $0.folder = plan.folder
+          $0.forced = plan.isForced
+        })
+    case .rolloutAdvanced(let position):
+      self = .rolloutAdvanced(
+        .with {
+          $0.after = position.after
+          $0.stage = position.stage.rawValue
+          $0.node = position.step?.node.rawValue ?? 0
+          $0.joinIndex = position.step?.joinIndex ?? 0
+          $0.component = position.step?.component?.rawValue ?? ""
+          $0.problem = position.problem
+        })
+    case .flagsReported(let node, let flags):
+      self = .flagsReported(
+        .with {
+          $0.node = node.rawValue
+          $0.flags = flags.map(WireSetting.init)
+        })
+    case .userAdded(let user):
+      self = .userAdded(
+        .with {
+          $0.id = user.id
+          $0.name = user.name
+          $0.role = user.role.rawValue
+          $0.expires = user.expires.milliseconds
+        })
+    case .userRevoked(let name): self = .userRevoked(.with { $0.name = name })
+    }
+  }
+}
+
+extension WireSetting {
+  fileprivate init(_ setting: Setting) {
+    self.init()
+    key = setting.key
+    if let text = setting.value { value = text }
+  }
+}
+
+extension [Setting] {
+  init(_ wire: [WireSetting]) { self = wire.map { Setting($0.key, $0.hasValue ? $0.value : nil) } }
+}
+
+private func named<Value: RawRepresentable<String>>(_ name: String, _ field: String)
+  throws(MalformedData) -> Value
+{
+  guard let value = Value(rawValue: name) else { throw .invalid(field, why: "is unknown") }
+  return value
+}
+
+extension RolloutPlan {
+  init(_ wire: WireRolloutBegun) throws(MalformedData) {
+    self.init(try named(wire.task, "RolloutBegun.task"))
+    components = try wire.components.map { name throws(MalformedData) in
+      try named(name, "RolloutBegun.components")
+    }
+    (changes, folder, isForced) = ([Setting](wire.changes), wire.folder, wire.forced)
+  }
+}
+
+extension RolloutPosition {
+  init(_ wire: WireRolloutAdvanced) throws(MalformedData) {
+    let component: Component? =
+      wire.component.isEmpty
+      ? nil : try named(wire.component, "RolloutAdvanced.component") as Component
+    let step = RolloutStep(node: NodeID(wire.node), joinIndex: wire.joinIndex, component: component)
+    self.init(
+      after: wire.after, stage: try named(wire.stage, "RolloutAdvanced.stage"),
+      step: wire.node == 0 ? nil : step, problem: wire.problem)
+  }
+}
+
+extension KubernetesUser {
+  init(_ wire: WireUserAdded) throws(MalformedData) {
+    self.init(
+      id: wire.id, name: wire.name, role: try named(wire.role, "UserAdded.role"),
+      expires: Timestamp(milliseconds: wire.expires))
+  }
+}
+
+// MARK: As a command
+
+extension WireEnvelope {
+  /// Creates an envelope with nothing but the event.
+  init(bare event: SetupEvent) {
+    self.init()
+    self.event = OneOf_Event(event)
+  }
+}
+
+extension SetupEvent {
+  init(bare wire: WireEnvelope) throws(MalformedData) {
+    guard let content = wire.event, case .setup(let event) = try Event(content) else {
+      throw .missing("Command.set_up")
+    }
+    self = event
+  }
+
+  func checkLimits() throws(MalformedData) {
+    var (settings, texts): ([Setting], [String]) = ([], [])
+    switch self {
+    case .settingsRecorded(let list), .flagsReported(_, let list): settings = list
+    case .rolloutBegun(let plan):
+      (settings, texts) = (plan.changes, [plan.folder] + plan.components.map(\.rawValue))
+    case .rolloutAdvanced(let position): texts = [position.problem]
+    case .userAdded(let user): texts = [user.name]
+    case .userRevoked(let name): texts = [name]
+    }
+    guard zip(settings, settings.dropFirst()).allSatisfy({ $0.key < $1.key }) else {
+      throw .invalid("Setting.key", why: "is not sorted, or occurs twice")
+    }
+    texts += settings.flatMap { [$0.key, $0.value ?? ""] }
+    try checkText(texts.joined(separator: " "), upTo: 32 << 10, "Command.set_up")
+  }
+}
+
+// MARK: In a checkpoint
+
+extension PackedWriter {
+  /// Writes the state as the fewest events that lead to it, each with its index.
+  mutating func put(_ setup: KubernetesSetup) {
+    var events: [(index: UInt64, event: SetupEvent)] = []
+    for (key, dated) in setup.settings.sorted(by: { $0.key < $1.key }) {
+      events.append((dated.index, .settingsRecorded([Setting(key, dated.value)])))
+    }
+    if let rollout = setup.rollout {
+      events.append((rollout.index, .rolloutBegun(rollout.plan)))
+      events.append((rollout.positionIndex, .rolloutAdvanced(rollout.position)))
+    }
+    for (node, flags) in setup.ownFlags.sorted(by: { $0.key < $1.key }) {
+      events.append((flags.index, .flagsReported(node, flags.value)))
+    }
+    for (_, user) in setup.users.sorted(by: { $0.key < $1.key }) {
+      events.append((user.index, .userAdded(user.value)))
+    }
+    put(setup.since) { $0.put($1) }
+    put(events) { out, dated in
+      let bytes = serialized(WireEnvelope(bare: dated.event))
+      out.put(dated.index)
+      out.put(bytes.count)
+      out.put(raw: bytes[...])
+    }
+  }
+}
+
+extension PackedReader {
+  mutating func setup() throws(MalformedData) -> KubernetesSetup {
+    var setup = KubernetesSetup()
+    setup.since = try flag() ? try number() : nil
+    for _ in 0..<(try count()) {
+      let (index, size) = (try number(), try count())
+      switch try SetupEvent(bare: try WireEnvelope(parsing: Array(try raw(size)))) {
+      case .settingsRecorded(let list):
+        for one in list { setup.settings[one.key] = one.value.map { .init($0, at: index) } }
+      case .rolloutBegun(let plan): setup.rollout = Rollout(plan, at: index)
+      case .rolloutAdvanced(let position):
+        setup.rollout?.position = position
+        setup.rollout?.positionIndex = index
+      case .flagsReported(let node, let flags): setup.ownFlags[node] = .init(flags, at: index)
+      case .userAdded(let user): setup.users[user.name] = .init(user, at: index)
+      case .userRevoked: throw invalid("has a revocation")
+      }
+    }
+    return setup
+  }
+}

@@ -1,0 +1,109 @@
+// JSON types about the settings, rollouts and users of Kubernetes.
+
+package import Membership
+
+/// What one node has to run with, as a leader has confirmed it.
+package struct NodeSettings: Codable, Equatable, Sendable {
+  /// The step of a rollout that this node has to take.
+  package struct Turn: Codable, Equatable, Sendable {
+    /// The indexes of the rollout's first event, and of the one with this step.
+    package var rollout: UInt64
+    package var index: UInt64
+    package var task: RolloutPlan.Purpose
+    package var component: Component?
+    package var folder: String
+  }
+
+  /// The cluster's incarnation and `KubernetesSetup.index`: a later answer has no lower ones.
+  package var version: [UInt64] = []
+  /// Whether the log has settings at all.
+  package var isRecorded: Bool = false
+  package var components: [Component: [String: String]] = [:]
+  package var turn: Turn?
+
+  /// Creates those of a cluster that has none.
+  package init() {}
+
+  package init(of member: Member, in cluster: Cluster) {
+    let setup = cluster.setup
+    (version, isRecorded) = ([cluster.incarnation, setup.index], setup.since != nil)
+    for component in Component.all(for: member.record.role) {
+      components[component] = setup.settings(of: component, on: member)
+    }
+    guard let rollout = setup.rollout, rollout.isMoving, let step = rollout.position.step,
+      step.node == member.id
+    else { return }
+    turn = Turn(
+      rollout: rollout.index, index: rollout.positionIndex, task: rollout.plan.task,
+      component: step.component, folder: rollout.plan.folder)
+  }
+
+  package var files: Set<Digest> {
+    Set(components.values.flatMap(\.values).compactMap(SettingKey.file))
+  }
+}
+
+/// The leader's question about a node's turn. It is repeated until the answer is not `pending`.
+package struct StepRequest: Codable, Equatable, Sendable {
+  package var index: UInt64
+  package var isDrained: Bool
+
+  package init(index: UInt64, isDrained: Bool) { (self.index, self.isDrained) = (index, isDrained) }
+}
+
+/// How far a node is with its turn.
+package enum StepOutcome: Codable, Equatable, Sendable {
+  case pending
+  /// It takes the step once its pods have been moved.
+  case needsDrain
+  case done
+  case failed(reason: String)
+}
+
+/// A command about a rollout. Its answer follows the rollout to its end.
+package struct RolloutRequest: Codable, Sendable {
+  package enum Action: Codable, Sendable {
+    /// - Parameter isDryRun: whether it is only checked and described.
+    case begin(RolloutPlan, isDryRun: Bool)
+    /// Checks a plan, and says nothing if it is possible.
+    case check(RolloutPlan)
+    case rotateSecretsKey
+    case follow, pause, resume, abort
+  }
+
+  package var action: Action
+  package var reason: String
+
+  package init(_ action: Action, reason: String = "") {
+    (self.action, self.reason) = (action, reason)
+  }
+}
+
+/// What `muster user add` asks for.
+package struct UserRequest: Codable, Sendable {
+  package var name: String
+  package var role: KubernetesUser.Role
+  package var seconds: Int64
+  package var reason: String
+
+  package init(name: String, role: KubernetesUser.Role, seconds: Int64, reason: String) {
+    (self.name, self.role, self.seconds, self.reason) = (name, role, seconds, reason)
+  }
+}
+
+/// What `muster kubernetes flags -o json` prints.
+package struct FlagList: Codable, Sendable {
+  package struct Row: Codable, Sendable {
+    /// Like `--max-pods=200`.
+    package var flag: String
+    /// `muster`, `setting KEY` or `args/COMPONENT`.
+    package var origin: String
+
+    package init(flag: String, origin: String) { (self.flag, self.origin) = (flag, origin) }
+  }
+
+  package var schemaVersion: Int = 1
+  package var flags: [Row]
+
+  package init(_ flags: [Row]) { self.flags = flags }
+}

@@ -1,0 +1,178 @@
+// Commands that go from node to node. The leader takes the steps, so they outlive the command.
+
+import AgentAPI
+import ArgumentParser
+import History
+import Membership
+import NodeFiles
+import Platform
+import Projections
+import Reports
+
+extension Component: ExpressibleByArgument {}
+
+struct RolloutOptions: ParsableArguments {
+  @Flag(help: "Only check it on all nodes, and show its steps.")
+  var dryRun = false
+  @Flag(help: "Leave out workers that are down, and do not wait for other API servers or for pods.")
+  var force = false
+  @Option(help: .reason)
+  var reason = ""
+
+  func begin(_ plan: RolloutPlan, _ agent: LocalAgent, isDryRun: Bool? = nil) async throws {
+    var plan = plan
+    plan.isForced = force
+    try await agent.follow(
+      RolloutRequest(.begin(plan, isDryRun: isDryRun ?? dryRun), reason: reason))
+  }
+}
+
+extension LocalAgent {
+  func follow(_ request: RolloutRequest) async throws {
+    try await ProgressStream.follow(
+      API.rollOut(request), of: client, timeout: 7 * 86_400,
+      lost: "the agent here ended. A rollout that has begun goes on; see: muster rollout",
+      interrupted: "the cluster goes on with it; see: muster rollout")
+  }
+}
+
+struct UpgradeCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "upgrade", abstract: "Take every node to another release of Kubernetes.",
+    discussion: """
+      First unpack the programs into the same folder on all nodes. After checks and a backup come \
+      the API servers, controllers, schedulers, kube-proxy and kubelets, node by node. For a new \
+      minor version, each node is drained. If a component does not come up, it gets its earlier \
+      program back, and the upgrade pauses: see muster rollout.
+
+      Examples:
+
+        muster upgrade /opt/kubernetes/1.35
+      """)
+
+  @OptionGroup var agent: LocalAgent
+  @Argument(
+    help: ArgumentHelp(
+      "The folder with the programs. 1.35 stands for the folder 1.35 beside the one in use.",
+      valueName: "version-or-folder"), completion: .directory)
+  var target: String
+  @Option(file: "The file or folder for the backup (default: archive/ in the data directory).")
+  var backup: String?
+  @Flag(help: "Take no backup.")
+  var noBackup = false
+  @OptionGroup var secret: BackupSecretOptions
+  @OptionGroup var options: RolloutOptions
+
+  func run() async throws {
+    var plan = RolloutPlan(.upgrade)
+    let isVersion = target.hasPrefix("1.") && target.allSatisfy { $0 == "." || $0.isNumber }
+    plan.folder = isVersion ? target : DataDirectory.absolute(DataDirectory(target).path)
+    if !options.dryRun, !noBackup {
+      plan.isForced = options.force
+      try await agent.follow(RolloutRequest(.check(plan)))
+      if backup == nil { try agent.directory.makeFolder(agent.directory.archive) }
+      var command = try BackupCommand.parse([
+        "--data-dir", agent.directory.path, "--", backup ?? agent.directory.archive,
+      ])
+      command.secret = secret
+      try await command.run()
+    }
+    try await options.begin(plan, agent)
+  }
+}
+
+struct RestartCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "restart", abstract: "Restart components of Kubernetes on all nodes, one by one.",
+    discussion: """
+      Pods go on. For this node alone: muster kubernetes restart.
+
+      Examples:
+
+        muster restart --all kube-apiserver
+      """)
+
+  @OptionGroup var agent: LocalAgent
+  @Flag(help: "On all nodes.")
+  var all = false
+  @Argument(help: ArgumentHelp("Which ones (default: all).", valueName: "component"))
+  var components: [Component] = []
+  @OptionGroup var options: RolloutOptions
+
+  func validate() throws {
+    guard all else {
+      throw ValidationError("add --all; for this node alone: muster kubernetes restart")
+    }
+  }
+
+  func run() async throws {
+    try await options.begin(
+      RolloutPlan(.restart, of: components.isEmpty ? Component.allCases : components), agent)
+  }
+}
+
+struct RebootCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "reboot", abstract: "Drain and reboot all machines, one by one.",
+    discussion: """
+      Each has its turn once the one before it is back. The command ends with its own machine; the \
+      others go on.
+
+      Examples:
+
+        muster reboot --all
+      """)
+
+  @OptionGroup var agent: LocalAgent
+  @Flag(help: "All machines.")
+  var all = false
+  @OptionGroup var options: RolloutOptions
+
+  func validate() throws {
+    guard all else {
+      throw ValidationError("add --all; for one machine: muster maintenance enter NODE --drain")
+    }
+  }
+
+  func run() async throws { try await options.begin(RolloutPlan(.reboot), agent) }
+}
+
+struct RolloutCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "rollout", abstract: "Follow, pause, resume or abort what goes from node to node.",
+    discussion: """
+      Without an action it shows the newest rollout. An abort takes settings back; an upgrade \
+      stays where it is. No node stays cordoned. Exits with 1 if what it follows does not finish.
+
+      Examples:
+
+        muster rollout
+        muster rollout resume
+      """)
+
+  enum Steering: String, CaseIterable, ExpressibleByArgument {
+    case status, follow, pause, resume, abort
+  }
+
+  @OptionGroup var origin: HistoryOrigin
+  @Argument(help: "What to do.")
+  var action = Steering.status
+  @Option(help: .reason)
+  var reason = ""
+
+  func run() async throws {
+    let steered: RolloutRequest.Action
+    switch action {
+    case .follow: steered = .follow
+    case .pause: steered = .pause
+    case .resume: steered = .resume
+    case .abort: steered = .abort
+    case .status:
+      let history = try await origin.open().history
+      let cluster = try history.state(at: history.head)
+      let view = cluster.setup.rollout.map { RolloutView($0, in: cluster, health: nil) }
+      return Terminal.out((view?.sentence ?? "there was no rollout yet") + "\n")
+    }
+    try await origin.agent.follow(RolloutRequest(steered, reason: reason))
+  }
+}

@@ -1,0 +1,96 @@
+import AgentAPI
+import ArgumentParser
+import Membership
+import NodeOptions
+import Platform
+import Projections
+import Reports
+
+extension KubernetesUser.Role: ExpressibleByArgument {}
+
+struct UserCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "user", abstract: "Give people kubeconfigs that end and can be revoked.",
+    subcommands: [AddUser.self, ListUsers.self, RevokeUser.self])
+
+  struct AddUser: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "add", abstract: "Print a kubeconfig for a person.",
+      discussion: """
+        It has a key, and is printed only once. The roles hold in all namespaces: admin may do \
+        everything, edit may change workloads and read Secrets, view may read all but Secrets.
+
+        Examples:
+
+          muster user add backup-job --role view --ttl 90d > backup-job.conf
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @Argument(help: "A name for the audit log.")
+    var name: String
+    @Option(help: "What the user may do.")
+    var role: KubernetesUser.Role
+    @Option(help: ArgumentHelp("How long the kubeconfig works.", valueName: "duration"))
+    var ttl = "90d"
+    @Option(help: .reason)
+    var reason = ""
+
+    func run() async throws {
+      let request = UserRequest(
+        name: name, role: role, seconds: try DurationText.seconds(ttl), reason: reason)
+      Terminal.out(try await agent.client.call(API.addUser(request), timeout: .seconds(30)))
+    }
+  }
+
+  struct ListUsers: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "list", abstract: "List the users that were not revoked.",
+      discussion: """
+        Examples:
+
+          muster user list -o json
+        """)
+
+    private struct UserList: Encodable {
+      var schemaVersion = 1
+      var users: [[String: String]]
+    }
+
+    @OptionGroup var origin: HistoryOrigin
+    @OptionGroup var moment: AtOption
+    @OptionGroup var output: OutputOptions
+
+    func run() async throws {
+      let cluster = try moment.state(try await origin.open())
+      let now = moment.at == nil ? Timestamp.now : cluster.lastTime
+      let columns = ["name", "role", "state", "expires"]
+      let rows = cluster.setup.users.values.map(\.value).sorted { $0.name < $1.name }.map {
+        [$0.name, $0.role.rawValue, $0.expires > now ? "valid" : "expired", $0.expires.rfc3339]
+      }
+      let list = UserList(users: rows.map { Dictionary(uniqueKeysWithValues: zip(columns, $0)) })
+      let table = TextTable(header: columns.map { $0.uppercased() }, rows: rows)
+      Terminal.out(try Rendering.text(list, pretty: table.render(), format: output.format.rawValue))
+    }
+  }
+
+  struct RevokeUser: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "revoke", abstract: "End the rights of a user's kubeconfig.",
+      discussion: """
+        Examples:
+
+          muster user revoke backup-job
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @Argument(help: "The user's name.")
+    var name: String
+    @Option(help: .reason)
+    var reason = ""
+
+    func run() async throws {
+      let query = "name=\(percentEncoded(name))&reason=\(percentEncoded(reason))"
+      Terminal.out(try await agent.client.call(API.revokeUser.query(query), timeout: .seconds(30)))
+    }
+  }
+}

@@ -1,0 +1,100 @@
+// How the settings, rollouts and users of Kubernetes look as events and as facts.
+
+import Membership
+
+extension Setting {
+  /// `key=value`, or `no key`.
+  var words: String {
+    escapedForDisplay(
+      value.map { "\(key)=\(SettingKey.file($0) == nil ? $0[...] : $0.prefix(19))" }
+        ?? "no \(key)")
+  }
+}
+
+extension [Setting] {
+  var words: String { map(\.words).joined(separator: ", ") }
+  fileprivate var document: Document { .object(map { ($0.key, .text($0.value)) }) }
+}
+
+extension SetupEvent {
+  func phrase(in cluster: Cluster) -> String {
+    switch self {
+    case .settingsRecorded(let settings): return settings.words
+    case .rolloutBegun(let plan): return plan.task == .set ? plan.changes.words : plan.title
+    case .rolloutAdvanced(let position):
+      return position.stage.rawValue + (position.step.map { ": \($0.title(in: cluster))" } ?? "")
+        + (position.problem.isEmpty ? "" : " (\(position.problem))")
+    case .flagsReported(let node, let flags):
+      return "\(cluster.name(of: node)) has flags of its own: \(listOrNone(flags.map(\.key)))"
+    case .userAdded(let user):
+      return "\(user.name) has the role \(user.role.rawValue) until \(user.expires.rfc3339)"
+    case .userRevoked(let name): return "\(name) has no rights any more"
+    }
+  }
+
+  var fields: [(String, Document)] {
+    switch self {
+    case .settingsRecorded(let settings): [("settings", settings.document)]
+    case .rolloutBegun(let plan):
+      [
+        ("task", .text(plan.task.rawValue)), ("settings", plan.changes.document),
+        ("components", .texts(plan.components.map(\.rawValue))), ("folder", .text(plan.folder)),
+        ("forced", .bool(plan.isForced)),
+      ]
+    case .rolloutAdvanced(let position):
+      [
+        ("after", .number(position.after)), ("stage", .text(position.stage.rawValue)),
+        ("node", .text(position.step?.node.description)), ("problem", .text(position.problem)),
+        ("component", .text(position.step?.component?.rawValue)),
+      ]
+    case .flagsReported(let node, let flags):
+      [("node", .text(node.description)), ("flags", flags.document)]
+    case .userAdded(let user):
+      [
+        ("name", .text(user.name)), ("role", .text(user.role.rawValue)),
+        ("expires", .text(user.expires.rfc3339)),
+      ]
+    case .userRevoked(let name): [("name", .text(name))]
+    }
+  }
+
+  /// Returns the event that led to this one.
+  func cause(after setup: KubernetesSetup) -> (index: UInt64?, words: String) {
+    switch self {
+    case .rolloutAdvanced: (setup.rollout?.index, "began the rollout")
+    case .userRevoked(let name): (setup.users[name]?.index, "added the user")
+    case .settingsRecorded, .rolloutBegun, .flagsReported, .userAdded: (nil, "")
+    }
+  }
+}
+
+extension KubernetesSetup {
+  static let factPatterns = [
+    "settings.*", "rollout.task", "rollout.stage", "rollout.step", "nodes.*.ownFlags",
+    "users.*.role", "users.*.expires",
+  ]
+
+  func facts(in cluster: Cluster) -> [Fact] {
+    var facts: [Fact] = []
+    func add(_ path: String, _ value: String, _ index: UInt64) {
+      facts.append(Fact(path: path, value: value, origin: .index(index)))
+    }
+    for (key, dated) in settings { add("settings.\(key)", dated.value, dated.index) }
+    if let rollout = openRollout {
+      let task = SetupEvent.rolloutBegun(rollout.plan).phrase(in: cluster)
+      add("rollout.task", task, rollout.index)
+      add("rollout.stage", rollout.position.stage.rawValue, rollout.positionIndex)
+      add(
+        "rollout.step", rollout.position.step?.title(in: cluster) ?? "none", rollout.positionIndex)
+    }
+    for (node, flags) in ownFlags {
+      add(
+        "nodes.\(cluster.name(of: node)).ownFlags", listOrNone(flags.value.map(\.key)), flags.index)
+    }
+    for (name, user) in users {
+      add("users.\(name).role", user.value.role.rawValue, user.index)
+      add("users.\(name).expires", user.value.expires.rfc3339, user.index)
+    }
+    return facts
+  }
+}
