@@ -36,6 +36,7 @@ package struct Admission: NodeOperation {
         joinRequest.newestEventFormat, by: record.name, to: "join", on: node)
     }
     if !isMember { try await requireAllowedRelease(record, as: record.role, to: "join", on: node) }
+    if !isMember, joinRequest.follows == nil { try await requireApart(joinRequest, on: node) }
     let actor = token.map { "token \($0)" } ?? joinRequest.name
     // The bundle is checked first: a node joins with its whole bundle or not at all.
     let bundle = try bundle(for: record.role, action: "join")
@@ -90,6 +91,15 @@ package struct Admission: NodeOperation {
           + "\(joinRequest.eventFormat), this cluster writes \(Version.eventFormat); use the same "
           + "version of muster", code: "version", .refused)
     }
+  }
+
+  /// Refuses a machine whose neighbours would vanish behind pods or services.
+  private func requireApart(_ joinRequest: JoinRequest, on node: ControlPlane) async throws {
+    let networks = (joinRequest.networks ?? []).compactMap { AddressRange($0) }
+    guard let why = await node.cluster().setup.ranges?.overlap(with: networks) else { return }
+    throw APIError(
+      "cannot join: \(why). Move the machine to another network, or begin a cluster with another "
+        + "--pod-range and --service-range", code: "range", .refused)
   }
 
   /// Refuses a copy of a member's data directory: the member still answers with the same key

@@ -118,12 +118,14 @@ package struct Configuring: NodeOperation {
   /// Records the settings of a new Kubernetes. Flags in `args/` count where no option is given.
   private func found(_ cluster: Cluster) async throws {
     let (options, address) = (settings.options, agent.componentNode?.address)
+    let hosts = address.map { [$0] } ?? []
+    let networks = ThisMachine.networks(of: hosts)
     let ranges = ClusterRanges(
       pods: options.podRange ?? directory.ownFlag("cluster-cidr", of: .controllers),
       services: options.serviceRange
         ?? directory.ownFlag("service-cluster-ip-range", of: .apiserver),
-      isIPv6: agent.componentNode?.isIPv6 == true)
-    if let why = ranges.problem(beside: address.map { [$0] } ?? []) {
+      isIPv6: agent.componentNode?.isIPv6 == true, beside: networks)
+    if let why = ranges.problem(beside: hosts) ?? ranges.overlap(with: networks) {
       throw Failure("\(why). Give the agent another --pod-range or --service-range")
     }
     var values = try values(with: ranges)

@@ -188,7 +188,7 @@ package struct Joining: NodeOperation {
     var settings = settings
     settings.isArbiter = intent.arbiter == true
     let endpoints = settings.endpoints(for: role)
-    return JoinRequest(
+    var request = JoinRequest(
       command: intent.command, token: token, node: intent.node ?? file.node,
       name: intent.name ?? settings.name,
       role: role.name, clusterAddress: endpoints.cluster.description,
@@ -198,6 +198,8 @@ package struct Joining: NodeOperation {
       version: settings.version(for: role), eventFormat: Version.eventFormat,
       newestEventFormat: Version.newestEventFormat, clock: Timestamp.now.milliseconds,
       dryRun: dryRun, replaces: intent.replaces)
+    request.networks = ThisMachine.networks(of: [settings.address]).map(\.description)
+    return request
   }
 
   /// Waits until this node has applied the event that made it a member, and announces it.

@@ -117,7 +117,6 @@ extension Replica {
     var refusals: [(Origin, RequestOutcome)] = []
     /// What the leader observes of the other nodes, the same for the whole batch.
     let observation: Observation
-
   }
 
   private mutating func decide(

@@ -33,6 +33,8 @@ package struct JoinRequest: Codable, Sendable {
   /// The old cluster of a worker that moves to the cluster that succeeds it. The worker's agent
   /// does not use the key of this request yet.
   package var follows: String?
+  /// The networks of its machine, like `192.168.1.0/24`; nil from earlier releases.
+  package var networks: [String]?
 
   package init(
     command: String, token: String, node: String, name: String, role: String,

@@ -14,6 +14,8 @@ package struct MachineAddress: Hashable, Sendable {
   var isDefault = false
   /// Whether the kernel replaces the address within days, like private IPv6 addresses (RFC 8981).
   var isTemporary = false
+  /// The addresses that are on its link.
+  var network: AddressRange?
 
   /// Whether the interface belongs to containers, virtual machines or a VPN. Other nodes reach such
   /// an address only through that network, if at all.
@@ -76,9 +78,25 @@ package enum ThisMachine {
         MachineAddress(
           host: host, interface: device.name, isDefault: defaults.contains(host),
           // IFA_F_TEMPORARY and IFA_F_DEPRECATED.
-          isTemporary: flags & (0x01 | 0x20) != 0))
+          isTemporary: flags & (0x01 | 0x20) != 0,
+          network: device.netmask.flatMap { AddressRange("\(text)/\(bits(of: $0))") }))
     }
     return out
+  }
+
+  /// Returns the networks of a node's addresses and of the machine's default routes. Other links
+  /// may be what a network plugin has left behind.
+  package static func networks(of hosts: [Host]) -> [AddressRange] {
+    addresses().filter { !$0.host.isLoopback && ($0.isDefault || hosts.contains($0.host)) }
+      .compactMap(\.network)
+  }
+
+  private static func bits(of mask: SocketAddress) -> Int {
+    switch try? Host(parsing: mask.ipAddress ?? "") {
+    case .ipv4(let value): value.nonzeroBitCount
+    case .ipv6(let high, let low): high.nonzeroBitCount + low.nonzeroBitCount
+    case .name, nil: 128
+    }
   }
 
   /// Reads the flags of IPv6 addresses from the kernel's table. Its columns are address, index,

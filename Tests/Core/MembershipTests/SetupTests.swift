@@ -181,6 +181,18 @@ private struct SetupDice {
     #expect(reason.map { problem?.contains($0) == true } ?? (problem == nil), "\(problem ?? "")")
   }
 
+  @Test(
+    "The default ranges avoid the machine's network, and chosen ones must",
+    arguments: ["192.168.1.0/24", "10.96.0.0/24", "10.244.7.0/24", "10.0.0.0/8", "172.16.0.0/12"])
+  func rangesBesideNetwork(network: String) throws {
+    let networks = [try #require(AddressRange(network))]
+    let ranges = ClusterRanges(pods: nil, services: nil, isIPv6: false, beside: networks)
+    #expect(ranges.overlap(with: networks) == nil && ranges.problem(beside: []) == nil)
+    #expect((ranges.pods == "10.244.0.0/16") == !networks[0].contains(.ipv4(0x0af4_0701)))
+    let chosen = ClusterRanges(pods: network, services: nil, isIPv6: false, beside: networks)
+    #expect(chosen.overlap(with: networks)?.contains("overlaps \(network)") == true)
+  }
+
   @Test("A node whose address is in a range cannot join")
   func joinInRange() throws {
     var harness = try kubernetes(first: ["service-range": "127.0.0.64/26"])

@@ -57,10 +57,29 @@ package struct ClusterRanges: Hashable, Sendable {
   package var pods: String
   package var services: String
 
-  /// Takes for a missing range the one that manifests of common network plugins expect.
-  package init(pods: String?, services: String?, isIPv6: Bool) {
-    self.pods = pods ?? (isIPv6 ? "fd00:10:244::/56" : "10.244.0.0/16")
-    self.services = services ?? (isIPv6 ? "fd00:10:96::/112" : "10.96.0.0/16")
+  /// Takes for a missing range the one that manifests of common network plugins expect, or another
+  /// if that overlaps one of `networks`.
+  package init(pods: String?, services: String?, isIPv6: Bool, beside networks: [AddressRange] = [])
+  {
+    func free(_ ranges: [String]) -> String {
+      ranges.first { AddressRange($0).map { !networks.contains(where: $0.overlaps) } == true }
+        ?? ranges[0]
+    }
+    let forPods = ["10.244.0.0/16", "172.28.0.0/16", "198.18.0.0/16"]
+    let forServices = ["10.96.0.0/16", "172.29.0.0/16", "198.19.0.0/16"]
+    self.pods = pods ?? free(isIPv6 ? ["fd00:10:244::/56", "fd01:10:244::/56"] : forPods)
+    self.services =
+      services ?? free(isIPv6 ? ["fd00:10:96::/112", "fd01:10:96::/112"] : forServices)
+  }
+
+  /// Returns why a machine on these networks cannot be a node; nil if it can.
+  package func overlap(with networks: [AddressRange]) -> String? {
+    let ranges = [pods, services].flatMap { AddressRange.list($0) ?? [] }
+    return networks.lazy.compactMap { network in
+      ranges.first(where: network.overlaps).map {
+        "the range \($0) overlaps \(network), a network of the machine"
+      }
+    }.first
   }
 
   /// The address of the cluster's DNS.

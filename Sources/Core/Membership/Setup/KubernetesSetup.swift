@@ -45,6 +45,13 @@ package struct KubernetesSetup: Hashable, Sendable {
     return values.filter { SettingKey.components(of: $0.key).contains(component) }
   }
 
+  /// Nil until they are recorded.
+  package var ranges: ClusterRanges? {
+    self[SettingKey.podRange].map {
+      ClusterRanges(pods: $0, services: self[SettingKey.serviceRange], isIPv6: false)
+    }
+  }
+
   /// Returns the range of pods or services that has an address; nil if none does.
   func range(with host: Host) -> AddressRange? {
     [SettingKey.podRange, SettingKey.serviceRange].compactMap { self[$0] }
