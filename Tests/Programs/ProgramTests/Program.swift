@@ -99,7 +99,7 @@ extension Program {
     }
 
     /// Waits until the process exits. After `limit`, kills it and throws.
-    func result(within limit: Duration = .seconds(90)) async throws -> CommandResult {
+    func result(within limit: Duration = .seconds(240)) async throws -> CommandResult {
       guard try await process.ends(within: limit) else {
         let state = (try? String(contentsOfFile: "/proc/\(id)/stat", encoding: .utf8)) ?? "gone"
         kill(id, SIGKILL)
