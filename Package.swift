@@ -187,14 +187,18 @@ let layers: [Target] = [
       "Transport", "YAML", "AsyncHTTPClient", "Logging", "NIOCore", "NIOFoundationEssentialsCompat",
       "NIOHTTP1", "NIOPosix", "NIOSSL", "UnixSignals",
     ]),
+  // Fetches and keeps the programs of Kubernetes. Never knows a node or a log.
+  library("Sources/Kubernetes/Distribution", ["Membership", "NodeFiles", "Platform", "Crypto"]),
+  // Routes, tunnel and firewall for the pods of one node. Never knows the log, only a `RangeTable`.
+  library("Sources/Kubernetes/PodNetwork", ["AgentAPI", "Membership", "NodeFiles", "Platform"]),
   // Runs the programs of Kubernetes (`Supervisor`), and keeps its Nodes in line with the members.
   // Never knows the log or the datastore, only a `ComponentHost`.
   library(
     "Sources/Kubernetes/Components",
     [
       "AgentAPI", "Certificates", "Membership", "NodeFiles", "NodeOptions", "Platform",
-      "Projections", "Proxy", "Transport", "YAML", "AsyncHTTPClient", "Crypto", "Logging",
-      "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
+      "PodNetwork", "Projections", "Proxy", "Transport", "YAML", "AsyncHTTPClient", "Crypto",
+      "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
     ]),
   // Shows a state as objects of Kubernetes. Never knows a connection.
   library("Sources/Kubernetes/KubernetesAPI", ["History", "Membership", "Projections"]),
@@ -224,10 +228,11 @@ let layers: [Target] = [
   library(
     "Sources/Agent/NodeCommands",
     [
-      "AgentAPI", "Certificates", "Components", "DatastoreNode", "EventLog", "History", "Hooks",
-      "Membership", "MicroK8s", "Monitoring", "NodeChanges", "NodeFiles", "NodeOptions",
-      "NodeRuntime", "Platform", "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema",
-      "Transport", "WorkerProxy", "Logging", "NIOCore", "NIOPosix",
+      "AgentAPI", "Certificates", "Components", "DatastoreNode", "Distribution", "EventLog",
+      "History", "Hooks", "Membership", "MicroK8s", "Monitoring", "NodeChanges", "NodeFiles",
+      "NodeOptions", "NodeRuntime", "Platform", "PodNetwork", "Projections", "Proxy", "Raft",
+      "Replication", "Reports", "Schema", "Transport", "WorkerProxy", "Logging", "NIOCore",
+      "NIOPosix",
     ]),
   // The handlers of the routes, and the read-only Kubernetes API.
   library(
@@ -245,9 +250,9 @@ let layers: [Target] = [
     "Sources/Agent/NodeServices",
     [
       "AgentAPI", "Certificates", "Components", "Datastore", "EtcdAPI", "Hooks", "Membership",
-      "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "Platform", "Projections", "Proxy",
-      "Replication", "Schema", "Transport", "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore",
-      "NIOHTTP1", "NIOPosix", "NIOSSL",
+      "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "Platform", "PodNetwork",
+      "Projections", "Proxy", "Replication", "Schema", "Transport", "WorkerProxy",
+      "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
     ]),
   // Options, signals and wiring. Only `muster agent` imports it.
   library(
@@ -301,9 +306,9 @@ let layers: [Target] = [
   program(
     "Sources/Programs/muster",
     [
-      "Agent", "AgentAPI", "Backup", "Components", "DatastoreCopy", "Doctor", "History",
-      "Membership", "NodeChanges", "NodeFiles", "NodeOptions", "Platform", "Projections", "Reports",
-      "WorkerProxy", "YAML", "ArgumentParser",
+      "Agent", "AgentAPI", "Backup", "Components", "DatastoreCopy", "Distribution", "Doctor",
+      "History", "Membership", "NodeChanges", "NodeFiles", "NodeOptions", "Platform", "PodNetwork",
+      "Projections", "Reports", "WorkerProxy", "YAML", "ArgumentParser",
     ]),
   program("Sources/Programs/muster-sim", ["Raft", "Scenarios", "Simulator"]),
   // Without package access, it sees Raft as other packages do.
@@ -358,8 +363,8 @@ let laws: [Target] = [
     "Tests/Kubernetes/KubernetesTests",
     [
       "AgentAPI", "Certificates", "History", "KubernetesAPI", "Membership", "MicroK8s",
-      "NodeCommands", "NodeFiles", "Platform", "Projections", "Proxy", "Transport", "WorkerProxy",
-      "NIOSSL",
+      "NodeCommands", "NodeFiles", "Platform", "PodNetwork", "Projections", "Proxy", "Transport",
+      "WorkerProxy", "NIOSSL",
     ]),
   tests(
     "Tests/Agent/AgentTests",
@@ -379,7 +384,7 @@ let laws: [Target] = [
     "Tests/Operations/DoctorTests",
     [
       "AgentAPI", "Certificates", "Components", "Doctor", "Hooks", "Membership", "NodeFiles",
-      "NodeOptions", "Platform", "Projections", "Reports", "WorkerProxy",
+      "NodeOptions", "Platform", "PodNetwork", "Projections", "Reports", "WorkerProxy",
     ]),
   tests("Tests/Simulation/DatastoreTests", ["Datastore", "Raft", "Replication", "Simulator"]),
   tests(

@@ -1,13 +1,15 @@
-"""A cluster in the lab: forming it, its pod network, its application, and what Kubernetes says of it."""
+"""A cluster in the lab: forming it, its application, and what Kubernetes says of it."""
 
 import base64
 import json
 import re
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from machines import LAB, TOOLS, LabError, Machine, binaries, machines, wait_until, write
+import mirror
+from machines import DESK, LAB, TOOLS, LabError, Machine, binaries, wait_until, write
 from registry import add_image
 
 # An object of Kubernetes.
@@ -15,12 +17,10 @@ Object = dict[str, Any]
 CREDENTIALS = LAB / "credentials"
 
 
-def add_images() -> None:
-    busybox = Path("/bin/busybox")
-    add_image("registry.k8s.io/pause:3.6", [busybox], cmd=["sleep", "2147483647"])
-    add_image("busybox:lab", [busybox])
-    manifest = (TOOLS.parent / "package-files/dns.yaml").read_text()
-    add_image(re.findall(r"image: (\S+)", manifest)[0], [(binaries() / "coredns").resolve()])
+def stock_desk() -> str:
+    """Fills the registry and the mirror, and returns the release of Kubernetes."""
+    add_image("busybox:lab", [Path("/bin/busybox")])
+    return mirror.add_release(binaries())
 
 
 def objects(asked: Machine, what: str) -> list[Object]:
@@ -31,27 +31,6 @@ def objects(asked: Machine, what: str) -> list[Object]:
 def ready_condition(item: Object) -> Object:
     """Returns the condition Ready of a Node or a pod; it is empty if there is none."""
     return next((each for each in item["status"].get("conditions", []) if each["type"] == "Ready"), {})
-
-
-def route_pods() -> None:
-    """Gives the pods of machine nK the range 10.244.K.0/24, and routes between the machines."""
-    ranges = {machine.name: f"10.244.{machine.name[1:]}.0/24" for machine in machines()}
-    for machine in filter(lambda machine: machine.pid, machines()):
-        own = ranges[machine.name]
-        addresses = {"type": "host-local", "subnet": own, "dataDir": "/run/cni/networks"}
-        plugins = [
-            {"type": "bridge", "bridge": "cni0", "isDefaultGateway": True, "hairpinMode": True, "ipam": addresses},
-            {"type": "portmap", "capabilities": {"portMappings": True}},
-        ]
-        rule = f"POSTROUTING -t nat -s {own} ! -d 10.244.0.0/16 -j MASQUERADE"
-        script = [f"iptables -C {rule} 2>/dev/null || iptables -A {rule}"]
-        for name, pods in ranges.items():
-            if pods != own:
-                script.append(f"ip route replace {pods} via {Machine(name).address}")
-        write(machine.path("/etc/pod-network"), "\n".join(script) + "\n")
-        network = {"cniVersion": "0.4.0", "name": "lab", "plugins": plugins}
-        write(machine.path("/etc/cni/net.d/10-lab.conflist"), json.dumps(network))
-        machine.shell("systemctl restart pod-network")
 
 
 class Cluster:
@@ -74,21 +53,25 @@ class Cluster:
         """Returns another control-plane node."""
         return next(machine for machine in self.servers if machine.name != of.name)
 
-    def join(self, machine: Machine) -> None:
+    def join(self, machine: Machine, options: str = "") -> str:
         invitation = self.witness(machine).shell("muster add-node --format short").splitlines()[0]
-        role = "" if machine in self.servers else " --worker"
+        role = (("" if machine in self.servers else " --worker") + f" {options}").rstrip()
         # The invitation is a secret, so it is no argument.
         self.show(f"{machine.name}$ muster join ...{role}")
-        self.show(machine.shell(f"muster join -{role} 2>&1", stdin=invitation.split()[-1]))
+        output = machine.shell(f"muster join -{role} 2>&1", stdin=invitation.split()[-1])
+        self.show(output)
+        return output
 
-    def form(self, before_network: Callable[[], None]) -> None:
-        """Steps 2 and 3 of "Run Kubernetes", and the application."""
-        first = self.machines[0]
+    def form(self, release: str, first_pod: Callable[[Machine, Machine, float], float]) -> None:
+        """The steps of "Run Kubernetes", and the application. `first_pod` measures when a machine runs one."""
+        first, start = self.machines[0], time.monotonic()
+        self.type(first, f"muster init --version {release} --from {mirror.ADDRESS}")
+        self.type(first, f"muster set registry.docker.io=http://{DESK}:5000")
+        print(f"from init to a pod that has resolved a name: {first_pod(first, first, start):.0f} s")
         for machine in self.machines[1:]:
+            start = time.monotonic()
             self.join(machine)
-        before_network()
-        route_pods()
-        self.type(first, "muster kubectl apply -f /usr/share/doc/muster/examples/dns.yaml")
+            print(f"from the join of {machine.name} to such a pod there: {first_pod(first, machine, start):.0f} s")
         write(first.path("/root/web.yaml"), (TOOLS / "web.yaml").read_text())
         self.type(first, "muster kubectl apply -f /root/web.yaml")
         self.save_credentials()
@@ -119,8 +102,8 @@ class Cluster:
                 ),
                 "endpoints": sum(each["conditions"]["ready"] for item in slices for each in item["endpoints"] or []),
             }
-            # Each machine has a Node and a web pod, each server also DNS and an API server.
-            wanted = {"Nodes and pods": 4 + 4 + 3, "endpoints": 4 + 3 + 3}
+            # Each machine has a Node, a web pod and DNS, each server also an API server.
+            wanted = {"Nodes and pods": 4 + 4, "endpoints": 4 + 4 + 3}
             if found != wanted:
                 raise LabError(f"ready: {found}; wanted: {wanted}")
             asked.shell("muster health")

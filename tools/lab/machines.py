@@ -29,34 +29,10 @@ ENVIRONMENT = {
     "PYTHONDONTWRITEBYTECODE": "1",
 }
 
-# Step 1 of "Run Kubernetes", with a link in place of the unpacked release.
+# A program that was built without its libraries finds them in /shared.
 INSTALL = """
 [ ! -d /shared/libraries ] || { echo /shared/libraries >/etc/ld.so.conf.d/lab.conf; ldconfig; }
 dpkg --install --force-unsafe-io /shared/muster.deb >/dev/null
-mkdir -p /opt/kubernetes /opt/cni
-ln -s /media/kubernetes /opt/kubernetes/bin
-ln -s /usr/lib/cni /opt/cni/bin
-echo br_netfilter >/etc/modules-load.d/kubernetes.conf
-echo net.ipv4.ip_forward=1 >/etc/sysctl.d/90-kubernetes.conf
-systemctl restart systemd-modules-load systemd-sysctl
-install -d -m 700 /var/lib/muster
-echo 'kubernetes: /opt/kubernetes/bin' >/var/lib/muster/agent.yaml
-systemctl enable --quiet --now muster
-"""
-
-CONTAINERD = f"""version = 2
-[plugins."io.containerd.grpc.v1.cri"]
-  restrict_oom_score_adj = true # root may lack CAP_SYS_RESOURCE here
-  cni = {{bin_dir = "/usr/lib/cni", conf_dir = "/etc/cni/net.d"}}
-[plugins."io.containerd.grpc.v1.cri".registry.mirrors."*"]
-  endpoint = ["http://{DESK}:5000"]
-"""
-
-NETWORK_UNIT = """[Unit]
-ConditionPathExists=/etc/pod-network
-[Service]
-Type=oneshot
-ExecStart=sh -e /etc/pod-network
 """
 
 
@@ -157,12 +133,10 @@ class Machine:
             "machine-id": os.urandom(16).hex(),
             "hosts": f"127.0.0.1 localhost\n127.0.1.1 {self.name}",
             "resolv.conf": f"nameserver {DESK}",
-            "containerd/config.toml": CONTAINERD,
             "systemd/journald.conf": "[Journal]\nReadKMsg=no",
-            "systemd/system/pod-network.service": NETWORK_UNIT,
-            "systemd/system/multi-user.target.d/lab.conf": "[Unit]\nWants=pod-network.service",
         }.items():
             write(etc / path, text + "\n")
+        (etc / "systemd/system").mkdir()
         for unit in "sys-kernel-debug.mount", "sys-kernel-tracing.mount", "fstrim.timer":
             (etc / "systemd/system" / unit).symlink_to("/dev/null")
 
@@ -251,7 +225,7 @@ def remove_cgroup(path: str) -> None:
 
 
 def desk() -> Machine:
-    """Returns the running desk. It has the switch, the registry and a DNS server that knows no name."""
+    """Returns the running desk. It has the switch, the registry, the mirror and a DNS server that knows no name."""
     machine = Machine("desk")
     if not machine.pid:
         write(machine.folder / "resolv.conf", f"nameserver {DESK}\n")

@@ -2,6 +2,7 @@
 
 import subprocess
 
+from addons import require_clean
 from cluster import Cluster, objects, ready_condition
 from machines import ENVIRONMENT, LabError, wait_until
 from truth import expect
@@ -15,7 +16,7 @@ def rotate_ca(cluster: Cluster) -> None:
     worker.shell("umask 077; cat >/root/old.conf", stdin=server.shell("muster config"))
     token = server.shell("muster kubectl create token default").strip()
     worker.shell("umask 077; cat >/root/token", stdin=f"Authorization: Bearer {token}")
-    as_admin = "/opt/kubernetes/bin/kubectl --kubeconfig /root/old.conf --server https://127.0.0.1:16443 get node n4"
+    as_admin = "/media/kubernetes/kubectl --kubeconfig /root/old.conf --server https://127.0.0.1:16443 get node n4"
     as_pod = "curl --silent --insecure --header @/root/token https://127.0.0.1:16443/api"
     reads = f"rm -f /root/done; until [ -e /root/done ]; do {as_admin} >/dev/null; sleep 1; done"
     with subprocess.Popen([*worker.enter(), "sh", "-ec", reads], env=ENVIRONMENT) as client:
@@ -31,7 +32,6 @@ def rotate_ca(cluster: Cluster) -> None:
     expect("the old token is refused at the end", worker, as_pod, "Unauthorized")
     expect("the old kubeconfig is refused at the end", worker, f"{as_admin} || echo refused", "refused")
     expect("the API server reaches a kubelet at the end", server, KUBELET, "ok")
-    server.shell("muster kubectl --namespace kube-system delete pods --all")
     cluster.save_credentials()
     cluster.wait_until_whole(server)
 
@@ -61,7 +61,7 @@ def remove_node(cluster: Cluster) -> None:
     server, worker = cluster.machines[0], cluster.machines[3]
     if "n4 was drained." not in cluster.type(server, "muster remove-node n4 --force --reason test --timeout 80s"):
         raise LabError("remove-node did not drain n4")
-    wait_until("the end of n4's components", lambda: not worker.shell("systemctl show --property Id 'muster-*'"))
+    require_clean(worker, "remove-node")
     cluster.type(worker, "muster leave")
     cluster.join(worker)
     cluster.wait_until_whole(server)

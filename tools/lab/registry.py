@@ -1,4 +1,4 @@
-"""The lab's images. As a program, it serves them in place of every other registry, and answers DNS."""
+"""The lab's images. As a program, it serves them in place of other registries, the mirror, and DNS."""
 
 import contextlib
 import hashlib
@@ -13,6 +13,7 @@ import threading
 from collections.abc import Sequence
 from pathlib import Path
 
+import mirror
 from machines import DESK, ENVIRONMENT, LAB
 
 IMAGES = LAB / "images"
@@ -67,18 +68,23 @@ def add_image(
 
 class Registry(http.server.BaseHTTPRequestHandler):
     def do_GET(self) -> None:
+        if file := mirror.locate(self.path.removeprefix("/mirror/")):
+            return self.send_file(file, {})
         match = re.fullmatch(r"/v2/([\w./-]+)/(manifests|blobs)/([\w.:-]+)\?ns=([\w.-]+)", self.path)
         if not match or ".." in self.path:
             return self.send_error(404)
         name, kind, reference, host = match.groups()
         path = f"blobs/{reference}" if ":" in reference else f"tags/{host}/{name}:{reference}"
-        if not (file := (IMAGES / path).resolve()).exists():
+        file = (IMAGES / path).resolve()
+        headers = {"Content-Type": "application/vnd.oci.image.manifest.v1+json"} if kind == "manifests" else {}
+        return self.send_file(file, headers | {"Docker-Content-Digest": file.name})
+
+    def send_file(self, file: Path, headers: dict[str, str]) -> None:
+        if not file.is_file():
             return self.send_error(404)
         self.send_response(200)
-        if kind == "manifests":
-            self.send_header("Content-Type", "application/vnd.oci.image.manifest.v1+json")
-        self.send_header("Content-Length", str(file.stat().st_size))
-        self.send_header("Docker-Content-Digest", file.name)
+        for name, value in (headers | {"Content-Length": str(file.stat().st_size)}).items():
+            self.send_header(name, value)
         self.end_headers()
         if self.command == "GET":
             with open(file, "rb") as content:

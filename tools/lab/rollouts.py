@@ -4,17 +4,15 @@ import contextlib
 import json
 import os
 import re
-import shutil
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import mirror
 from cluster import Cluster, objects
-from machines import LAB, LabError, Machine, wait_until
+from machines import LabError, Machine, wait_until
 from traffic import Traffic
 from truth import expect
-
-PROGRAMS = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl"]
 
 
 @contextlib.contextmanager
@@ -81,23 +79,19 @@ def settings(cluster: Cluster) -> None:
 
 
 def upgrade(cluster: Cluster) -> None:
-    """All nodes get the programs in $KUBERNETES_UPGRADE, and the leader is killed at each step."""
+    """All nodes get the release in $KUBERNETES_UPGRADE, and the leader is killed at each step."""
     if "KUBERNETES_UPGRADE" not in os.environ:
         raise LabError("name the folder with a newer release in KUBERNETES_UPGRADE")
-    folder, server = LAB / "shared/upgrade", cluster.machines[0]
-    folder.mkdir(exist_ok=True)
-    for program in PROGRAMS:
-        shutil.copy(Path(os.environ["KUBERNETES_UPGRADE"], program), folder)
-    release = server.shell("/shared/upgrade/kubelet --version").split()[-1]
+    server, release = cluster.machines[0], mirror.add_release(Path(os.environ["KUBERNETES_UPGRADE"]))
     server.shell("umask 077; head -c 32 /dev/urandom | base64 >/var/lib/muster/backup.key")
     with requests(cluster, may_fail=True):
-        kill_leader_at_each_step(cluster, "muster upgrade /shared/upgrade", lambda: True)
+        kill_leader_at_each_step(cluster, f"muster upgrade {release.rpartition('.')[0]}", lambda: True)
     for machine in cluster.machines:
         running = machine.shell("systemctl show --property ExecStart --value 'muster-*'")
-        if "/opt/kubernetes" in running or "/shared/upgrade/kubelet" not in running:
+        if set(re.findall(r"/programs/([\d.]+)-", running)) != {release}:
             raise LabError(f"{machine.name} runs old programs: {running}")
     versions = "muster kubectl get nodes --output jsonpath='{.items[*].status.nodeInfo.kubeletVersion}'"
-    expect("every Node has the release", server, versions, " ".join([release] * 4))
+    expect("every Node has the release", server, versions, " ".join([f"v{release}"] * 4))
     expect("a backup was taken", server, "ls /var/lib/muster/archive", ".backup")
     require_uncordoned(cluster)
     cluster.wait_until_whole(server)
@@ -158,7 +152,7 @@ def users(cluster: Cluster) -> None:
     """A kubeconfig has the rights of its role until it is revoked, and nobody else has any."""
     server, worker = cluster.machines[0], cluster.machines[3]
     worker.shell("umask 077; cat >/root/user.conf", stdin=server.shell("muster user add reader --role view"))
-    kubectl = "/opt/kubernetes/bin/kubectl --kubeconfig /root/user.conf"
+    kubectl = "/media/kubernetes/kubectl --kubeconfig /root/user.conf"
     expect("the role view reads pods", worker, f"{kubectl} get pods", "web")
     expect("but no Secrets", worker, f"{kubectl} get secrets 2>&1 || true", "Forbidden")
     expect("which is audited", server, "cat /var/lib/muster/components/audit/audit.log", "muster:user:reader")

@@ -37,12 +37,12 @@ def expect(what: str, machine: Machine, command: str, *parts: str) -> None:
     print(f"holds: {what}")
 
 
-def check_before_network(cluster: Cluster) -> None:
+def check_without_network(cluster: Cluster) -> None:
     """All Nodes exist, and none is Ready."""
     server, worker = cluster.machines[1], cluster.machines[3]
     reason = "Network plugin returns error"
     expect("health fails without a network plugin", server, "muster health", "NOT HEALTHY: 1 of", reason)
-    expect("status says why no Node is Ready", worker, "muster status", "n1, n2, n3 and n4", reason)
+    expect("status says why no Node is Ready", worker, "muster status", "n1, n", " and n", "are not Ready", reason)
     expect("doctor says it on a worker", worker, "muster doctor --check K8S-06", "warn", reason)
     expect("the metrics count those Nodes", server, METRICS, "\nmuster_nodes_not_ready 4\n")
     statuses = [node["status"] for node in json.loads(cluster.type(server, "muster nodes -o json"))["nodes"]]
@@ -52,7 +52,7 @@ def check_before_network(cluster: Cluster) -> None:
     print("holds: --wait-ready and --wait-available return without a network plugin")
 
 
-def check_after_network(cluster: Cluster) -> None:
+def check_whole(cluster: Cluster) -> None:
     """The cluster is whole, and is so again afterwards."""
     server, worker = cluster.machines[1], cluster.machines[3]
     for machine in server, worker:
@@ -60,10 +60,9 @@ def check_after_network(cluster: Cluster) -> None:
         cluster.type(machine, "muster doctor")
     print("holds: doctor passes on a control-plane node and on a worker")
 
-    select = "muster kubectl --namespace kube-system set selector service kube-dns k8s-app="
-    server.shell(select + "nothing")
-    expect("doctor notices a DNS Service without pods", worker, "muster doctor --check K8S-07", "no answer")
-    server.shell(select + "kube-dns")
+    worker.shell("systemctl kill --signal STOP muster-coredns")
+    expect("doctor notices a DNS that hangs", worker, "muster doctor --check K8S-07", "no answer")
+    worker.shell("systemctl kill --signal CONT muster-coredns")
 
     expect("the API server reaches a kubelet", server, "muster kubectl get --raw /api/v1/nodes/n4/proxy/healthz", "ok")
     expect("a worker reads no Secrets", worker, "muster kubectl get secrets", "Forbidden")
@@ -88,7 +87,7 @@ def check_refusal(cluster: Cluster) -> None:
     expect("health quotes a refusal", server, "muster health", "refuses to label the Node n1", "no further labels")
     own = "clusterrolebindings --selector app.kubernetes.io/managed-by=muster"
     server.shell(f"muster kubectl delete {own}")
-    wait_until("a binding for each member and for the API servers", lambda: len(objects(server, own)) == 5, pause=1)
+    wait_until("a binding for each member, the API servers and DNS", lambda: len(objects(server, own)) == 6, pause=1)
     print("holds: rights are restored meanwhile")
     server.shell("muster kubectl delete -f -", stdin=POLICY)
 

@@ -47,6 +47,7 @@ final class Roles: RoleHost {
       }
     case .stopNode(let keepsKubernetes): await stopNode(keepsKubernetes: keepsKubernetes)
     case .startNode: try await startNode()
+    case .removePods: await PodRemoval.run(in: agent.directory)
     case .closeClusterPort: await listeners.closeClusterPort()
     case .openClusterPort: try await listeners.openClusterPort()
     case .restartKubernetes:
@@ -177,6 +178,9 @@ final class Roles: RoleHost {
   // MARK: The components of Kubernetes
 
   private func startComponents() async {
+    if agent.file.departed != nil || agent.settings.isArbiter {
+      await PodRemoval.run(in: agent.directory)
+    }
     guard let node = agent.componentNode, let folder = agent.settings.kubernetes else {
       return besideComponents.start([services.settingsFollower()])
     }

@@ -106,6 +106,8 @@ extension NodeChange {
         .remove(directory.datastoreMark), .remove(directory.datastoreDoubt),
       ]
     }
+    if isInOldCluster, !hasNewKey { steps += [.role(.removePods)] }
+    if let folder = intent.programs { steps += [.usePrograms(folder)] }
     steps += [.storeMembership(answer)]
     steps += [
       intent.worker
@@ -132,6 +134,7 @@ extension NodeChange {
     steps += [.role(.stopNode(keepsKubernetes: false)), .role(.closeClusterPort)]
     if isInOldCluster {
       if let farewell { steps += [.role(.storeHookTrigger(farewell))] }
+      steps += [.role(.removePods)]
       // The archive gets the objects. Clients that know them must not find an empty datastore. An
       // API server that muster runs has been stopped, and begins anew.
       if settings.kubernetes == nil { steps += [.noteRevision] }

@@ -81,6 +81,7 @@ struct ChangeRun {
     case .storeWorkerState(let bytes):
       try directory.write(try bytes(), to: directory.workerState)
       try ProxyArguments.writeDefaults(directory)
+    case .usePrograms(let folder): try directory.usePrograms(folder)
     case .removeAuthority: try KubernetesFiles(directory).remove()
     case .replaceAuthority(let new, let archivesRetired):
       if archivesRetired { try archiveAuthorities(except: new) }

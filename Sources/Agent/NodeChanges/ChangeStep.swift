@@ -46,6 +46,8 @@ enum ChangeStep {
   case storeMembership(JoinAnswer, withAuthority: Bool = true)
   case storeBundle(JoinAnswer)
   case storeWorkerState(() throws -> [UInt8])
+  /// Has the node run from a folder in `programs/`.
+  case usePrograms(String)
   case removeAuthority
   case replaceAuthority(KubernetesAuthority, archivesRetired: Bool)
   /// Tells `hooks.json` of the change before it happens, so that no crash loses its hooks.
@@ -61,6 +63,8 @@ package enum RoleStep: Sendable {
   case stopNode(keepsKubernetes: Bool)
   /// Starts the role that node.json names, with the keys beside it.
   case startNode
+  /// Ends the pods of a stopped node, and removes their network.
+  case removePods
   case closeClusterPort, openClusterPort
   /// Ends the components and all that serves them, and starts what an arbiter or its opposite
   /// needs.

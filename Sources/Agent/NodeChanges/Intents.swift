@@ -51,6 +51,8 @@ package struct JoinIntent: Intent {
   package var limit: CommandDeadline?
   /// The id of the identity in `identity.new` that joins; nil if the node keeps its identity.
   package var node: String?
+  /// The folder with the programs that it has fetched from the cluster.
+  package var programs: String?
   /// DER of the verified certificate, against which later calls are verified.
   package var certificate: [UInt8]
   /// Set once the node is a member; only the switch is left then.

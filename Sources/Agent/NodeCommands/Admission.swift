@@ -35,7 +35,11 @@ package struct Admission: NodeOperation {
       try await requireReadableLog(
         joinRequest.newestEventFormat, by: record.name, to: "join", on: node)
     }
-    if !isMember { try await requireAllowedRelease(record, as: record.role, to: "join", on: node) }
+    let setup = await node.cluster().setup
+    let offer = joinRequest.takesPrograms == true && !isMember ? setup.programs : nil
+    if !isMember, offer == nil {
+      try await requireAllowedRelease(record, as: record.role, to: "join", on: node)
+    }
     if !isMember, joinRequest.follows == nil { try await requireApart(joinRequest, on: node) }
     let actor = token.map { "token \($0)" } ?? joinRequest.name
     // The bundle is checked first: a node joins with its whole bundle or not at all.
@@ -44,15 +48,21 @@ package struct Admission: NodeOperation {
       .init(node: record, secret: secret, replaces: joinRequest.replaces, bundle: bundle.digest))
     let request = Membership.Request(id: id, command: command, actor: actor)
     let refusal = await Submitting(agent).expectedRefusal(of: request, on: node)
-    if joinRequest.dryRun, let refusal { throw refusal }
+    if joinRequest.dryRun || offer != nil, let refusal { throw refusal }
+    guard offer == nil || joinRequest.dryRun else {
+      throw APIError(
+        "cannot join: the cluster's programs were not fetched; repeat the command",
+        code: "programs", .unreachable)
+    }
     // A node that would be refused anyway gets that reason, not that its address is unreachable.
     let isNew = !isMember && joinRequest.follows == nil && refusal == nil
     let peers = isNew || joinRequest.dryRun ? await Reachability(agent).peersInContact(node) : []
     var warning = isNew ? try await Reachability(agent).reach(record, with: peers) : nil
-    if warning == nil { warning = await missingKubelet(record, on: node) }
+    if warning == nil, offer == nil { warning = await missingKubelet(record, on: node) }
     if joinRequest.dryRun {
       var answer = try joinAnswer(node, record: record, index: 0)
-      answer.warning = warning
+      (answer.warning, answer.programs) = (warning, offer?.description)
+      answer.hasNetwork = setup.has(.network) ? true : nil
       let inContact = Set(peers.map(\.id.description) + [file.node])
       for i in answer.members.indices {
         answer.members[i].isInContact = inContact.contains(answer.members[i].node)

@@ -132,6 +132,7 @@ package struct Configuring: NodeOperation {
     values[SettingKey.domain] =
       options.clusterDomain ?? directory.ownFlag("cluster-domain", of: .kubelet)
     values[SettingKey.hardening] = "on"
+    values.merge(await Provisioning(agent).firstSettings()) { $1 }
     // Beside nodes of release 0.2.0, Kubernetes begins as it does there.
     if let refusal = try await outdated(values) {
       let isChosen =

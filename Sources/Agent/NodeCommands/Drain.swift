@@ -102,7 +102,10 @@ package struct Drain: NodeOperation {
     do {
       if isInterrupted { throw Failure("the drain was interrupted; try again", .timedOut) }
       let value = try await change()
-      report(ProgressLine(progress: "note: reboot \(member.name) to end the containers left there"))
+      if case .controlPlane(let node) = mode, await node.cluster().setup.programs == nil {
+        report(
+          ProgressLine(progress: "note: reboot \(member.name) to end the containers left there"))
+      }
       return value
     } catch {
       await drain.undo()

@@ -83,14 +83,10 @@ extension Joining {
 
   /// Checks, before the token is spent, that this node reaches the control plane: every
   /// control-plane node if it joins as one, any of them if it joins as a worker.
+  /// - Parameter answer: that of a dry run.
   func requireReachableControlPlane(
-    _ intent: JoinIntent, _ connection: JoinString, report: ProgressHandler
+    _ intent: JoinIntent, _ answer: JoinAnswer, report: ProgressHandler
   ) async throws {
-    // A refusal is reported by the real request, which the leader decides.
-    guard
-      let answer = try? await requestAdmission(
-        intent, connection, dryRun: true, timeout: .seconds(10))
-    else { return }
     let targets = answer.members.filter { $0.isInContact != false }.map { member in
       ReachRequest.Target(
         name: member.name, key: member.key,

@@ -1,5 +1,6 @@
 package import AgentAPI
 import Components
+import Distribution
 import Hooks
 import Membership
 import NodeChanges
@@ -34,7 +35,7 @@ package struct Joining: NodeOperation {
       localJoin.name = name == settings.name ? nil : name
     }
     let digest = connection.digest
-    let deadline = Deadline(seconds: localJoin.timeoutSeconds)
+    var deadline = Deadline(seconds: localJoin.timeoutSeconds)
     if file.joinedBy != digest {
       report(ProgressLine(output: "Contacting cluster at \(connection.host)"))
       try await waitForSameJoin(digest, until: deadline, report: report)
@@ -69,13 +70,13 @@ package struct Joining: NodeOperation {
     var (intent, answer): (JoinIntent, JoinAnswer)
     do {
       (intent, answer) = try await requestMembership(
-        localJoin, connection, until: deadline, report: report)
+        localJoin, connection, until: &deadline, report: report)
     } catch let error as APIError where Self.copied.contains(error.code) && !localJoin.dryRun {
       report(
         ProgressLine(progress: "this node is a copy of another one, so it gets a new identity"))
       try await renewIdentity()
       (intent, answer) = try await requestMembership(
-        localJoin, connection, until: deadline, report: report)
+        localJoin, connection, until: &deadline, report: report)
     }
     if let warning = answer.warning { report(ProgressLine(progress: "warning: \(warning)")) }
     if localJoin.dryRun {
@@ -89,12 +90,25 @@ package struct Joining: NodeOperation {
 
   /// Checks the connection to the cluster, then asks for membership.
   private func requestMembership(
-    _ localJoin: LocalJoin, _ connection: JoinString, until deadline: Deadline,
-    report: ProgressHandler
+    _ localJoin: LocalJoin, _ connection: JoinString, until deadline: inout Deadline,
+    report: @escaping ProgressHandler
   ) async throws -> (JoinIntent, JoinAnswer) {
     await agent.supervisor.value?.waitForPrograms()
     var (intent, isRepeated) = try await prepare(localJoin, connection, report: report)
-    if !isRepeated { try await requireReachableControlPlane(intent, connection, report: report) }
+    // A refusal is reported by the real request, which the leader decides.
+    if !isRepeated,
+      let answer = try? await requestAdmission(
+        intent, connection, dryRun: true, timeout: .seconds(10))
+    {
+      try await requireReachableControlPlane(intent, answer, report: report)
+      // A slow link does not use up the time for the join.
+      let left = deadline.remaining
+      if intent.arbiter != true {
+        intent.programs = try await Provisioning(agent).prepare(
+          for: answer, connection, isDryRun: localJoin.dryRun, report: report)
+      }
+      deadline = Deadline(after: left)
+    }
     if changes.isCancelled { throw APIError.cancelled }
     if !localJoin.dryRun {
       intent.limit = CommandDeadline(deadline)
@@ -187,6 +201,10 @@ package struct Joining: NodeOperation {
     let role: NodeRole = intent.worker ? .worker : .controlPlane
     var settings = settings
     settings.isArbiter = intent.arbiter == true
+    if let folder = intent.programs {
+      settings.use(programs: folder)
+      settings.kubernetesRelease = ProgramStore(directory).set(in: folder)?.release
+    }
     let endpoints = settings.endpoints(for: role)
     var request = JoinRequest(
       command: intent.command, token: token, node: intent.node ?? file.node,
@@ -199,6 +217,9 @@ package struct Joining: NodeOperation {
       newestEventFormat: Version.newestEventFormat, clock: Timestamp.now.milliseconds,
       dryRun: dryRun, replaces: intent.replaces)
     request.networks = ThisMachine.networks(of: [settings.address]).map(\.description)
+    if settings.takesPrograms, !settings.isArbiter, intent.programs == nil, intent.node == nil {
+      request.takesPrograms = true
+    }
     return request
   }
 

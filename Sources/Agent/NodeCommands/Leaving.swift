@@ -1,4 +1,5 @@
 package import AgentAPI
+import Components
 import History
 import Hooks
 import Membership
@@ -31,6 +32,7 @@ package struct Leaving: NodeOperation {
     // If this node is just learning of its removal, the leave continues after that.
     try await changes.begin(.leave, after: .departure)
     defer { changes.end() }
+    if localLeave.reset == true, file.departed == nil { return try await reset(actor, report) }
     if localLeave.force != true, await !agent.isAlone {
       try await DatastoreQueries(agent).requireNoDatastoreClients(to: "leave")
       if case .controlPlane(let node) = mode, !localLeave.local {
@@ -72,6 +74,26 @@ package struct Leaving: NodeOperation {
     try await finishLeave(intent, before: before, report: report)
   }
 
+  /// Gives up a cluster that has no other member.
+  private func reset(_ actor: String, _ report: @escaping ProgressHandler) async throws {
+    guard await agent.isAlone else {
+      throw Failure(
+        "\(settings.name) is not alone in its cluster, and nothing was changed. To take it out: "
+          + "muster leave", .dangerous)
+    }
+    try await DatastoreQueries(agent).requireNoDatastoreClients(to: "reset")
+    try directory.requireRoomToArchive()
+    let intent = LeaveIntent(
+      cluster: file.cluster, departed: true, actor: actor, keepsAuthority: true, change: .newCluster
+    )
+    try intent.save(directory)
+    let kept = try await agent.apply(.leave(intent, file, settings, notifiesHooks: false))
+    let old = kept.map { " The old one's log, objects and CA are in \($0)." } ?? ""
+    let volumes =
+      directory.exists(directory.volumes) ? " Its volumes stay in \(directory.volumes)." : ""
+    report(ProgressLine(output: "This node is a new, empty cluster." + old + volumes))
+  }
+
   /// Gives up the cluster after this node's departure.
   func finishLeave(
     _ intent: LeaveIntent, before: Document?, report: @escaping ProgressHandler
@@ -85,7 +107,9 @@ package struct Leaving: NodeOperation {
     let workloads =
       settings.kubernetes == nil
       ? "Workloads on \(name) run until the machine is stopped."
-      : "A new Kubernetes starts here. Reboot the machine to clear the network of the old pods."
+      : PodRemoval.isComplete(in: directory)
+        ? "Its pods have ended, and a new Kubernetes starts here."
+        : "A new Kubernetes starts here. Reboot the machine to clear the network of the old pods."
     report(ProgressLine(progress: "give up the cluster: archive the log, make a new identity"))
     if intent.keepsAuthority == true {
       report(

@@ -1,4 +1,5 @@
 package import AgentAPI
+import Components
 import History
 import Membership
 import NodeOptions
@@ -26,6 +27,15 @@ package struct Previewing: NodeOperation {
     if let preview = await RoleChanging(agent).arbiterPreview(verb, of: target) { return preview }
     let verb = verb == RoleChanging.arbiterRole ? "promote" : verb
     var preview = try await simulate(verb, of: target, force: force)
+    if ["leave", "fail", "remove"].contains(verb), case .controlPlane(let node) = mode,
+      let name = await node.cluster().node(matching: target)?.name,
+      let claims = node.kubernetes.value?.addOns.claims(on: name), !claims.isEmpty
+    {
+      preview.text +=
+        "  WARNING: the data of \(shortList(claims)) is only on \(name); pods that use it cannot "
+        + "run elsewhere\n"
+      if verb != "fail" { preview.costsAvailability = true }
+    }
     guard ["leave", "fail", "demote", "remove"].contains(verb), case .controlPlane(let node) = mode,
       let member = await node.driver.withReplica({ replica in
         let cluster = replica.cluster

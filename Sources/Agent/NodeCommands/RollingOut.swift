@@ -22,19 +22,23 @@ package struct RollingOut: NodeOperation {
     switch request.action {
     case .begin(var plan, let isDryRun):
       if plan.task != .set || !plan.changes.allSatisfy({ cluster.setup[$0.key] == $0.value }) {
-        plan.changes.removeAll { cluster.setup[$0.key] == $0.value }
-        if plan.task == .set { plan.components = RolloutPlan(changing: plan.changes).components }
+        if plan.task == .set {
+          plan.changes.removeAll { cluster.setup[$0.key] == $0.value }
+          plan.components = RolloutPlan(changing: plan.changes).components
+        }
       } else if cluster.setup.openRollout == nil {
         if let why = plan.changes.lazy.compactMap({ SettingKey.problem($0) }).first {
           throw Failure(why, .usage)
         }
         return report(ProgressLine(output: "The cluster has these settings already."))
       }
-      if plan.task == .upgrade { plan.folder = await folder(for: plan.folder) }
+      if plan.task == .upgrade, plan.programs == nil {
+        plan.folder = await folder(for: plan.folder)
+      }
       guard !isDryRun else { return try await describe(plan, report) }
       try await begin(plan, actor: actor, reason: request.reason, report)
     case .check(var plan):
-      plan.folder = await folder(for: plan.folder)
+      if plan.programs == nil { plan.folder = await folder(for: plan.folder) }
       _ = try await check(plan, withFiles: false)
       return
     case .rotateSecretsKey:
@@ -92,7 +96,8 @@ package struct RollingOut: NodeOperation {
     let notes = try await check(plan, withFiles: false)
     let cluster = try await configuring.confirmed(to: "change all nodes").cluster
     let changes = plan.changes.map {
-      "\($0.key): \(cluster.setup[$0.key] ?? "not set") → \($0.value ?? "not set")"
+      let old = Setting($0.key, cluster.setup[$0.key] ?? "not set")
+      return "\($0.key): \(old.summary) → \($0.value == nil ? "not set" : $0.summary)"
     }
     let steps = Rollout(plan, at: 0).steps(in: cluster).enumerated().map {
       "  \($0 + 1). \($1.title(in: cluster))"
@@ -176,14 +181,7 @@ package struct RollingOut: NodeOperation {
             return (member, .failure(APIError(text, code: "version", .refused)))
           }
           do {
-            let route = API.checkRollout(plan).query("files=\(withFiles)")
-            return try await (
-              member,
-              .success(
-                member.id == file.nodeID
-                  ? StepTaking(agent).check(plan, withFiles: withFiles)
-                  : call(route, at: member, timeout: .seconds(60)))
-            )
+            return (member, .success(try await ask(member, about: plan, withFiles: withFiles)))
           } catch { return (member, .failure(APIError(describing: error))) }
         }
       }
@@ -193,6 +191,22 @@ package struct RollingOut: NodeOperation {
         startNext()
       }
       return answers.sorted { $0.0.joinIndex < $1.0.joinIndex }
+    }
+  }
+
+  private func ask(_ member: Member, about plan: RolloutPlan, withFiles: Bool) async throws
+    -> String
+  {
+    if member.id == file.nodeID {
+      return try await StepTaking(agent).check(plan, withFiles: withFiles)
+    }
+    let route = API.checkRollout(plan).query("files=\(withFiles)")
+    // An upgrade's check includes fetching the programs.
+    let timeout = Duration.seconds(plan.programs == nil ? 60 : 7200)
+    do { return try await call(route, at: member, timeout: timeout) } catch {
+      // A connection from before the node lost its power fails once.
+      guard error.exitStatus == .unreachable else { throw error }
+      return try await call(route, at: member, timeout: timeout)
     }
   }
 

@@ -26,6 +26,16 @@ package struct StepTaking: NodeOperation {
       throw Failure("systemd does not run its agent, which would not come back", .refused)
     }
     guard agent.componentNode != nil else { return "" }
+    if plan.changes.contains(Setting(AddOn.dns.rawValue, "on")), file.role == .controlPlane,
+      let supervisor = agent.supervisor.value,
+      (try? await ComponentCluster(agent).askDNS(supervisor))?.0 != nil
+    {
+      throw Failure(
+        "the cluster has a DNS already. First: muster kubectl -n kube-system delete "
+          + "service,deployment,daemonset -l k8s-app=kube-dns", .refused)
+    }
+    var plan = plan
+    if let set = plan.programs { plan.folder = try await Provisioning(agent).folder(of: set) }
     return try await ComponentCluster(agent).requireSupervisor().check(plan)?.description ?? ""
   }
 
@@ -54,9 +64,12 @@ package struct StepTaking: NodeOperation {
   private func outcome(of request: StepRequest) async -> StepOutcome {
     let supervisor = agent.supervisor.value
     guard supervisor != nil || agent.componentNode == nil,
-      let turn = try? await Configuring(agent).refresh().turn, turn.index == request.index
+      var turn = try? await Configuring(agent).refresh().turn, turn.index == request.index
     else { return .pending }
     do {
+      if let set = turn.programs.flatMap(ProgramSet.init), supervisor != nil {
+        turn.folder = try await Provisioning(agent).folder(of: set)
+      }
       if turn.task == .reboot,
         let outcome = try await reboot(for: turn, mayBegin: request.isDrained || supervisor == nil)
       {

@@ -91,7 +91,7 @@ package struct Submitting: NodeOperation {
       member.record.kubernetes == nil
       ? "Workloads on \(member.name) run until the machine is stopped."
       : "Its Node is deleted and its kubelet's certificate revoked once an API server is ready. "
-        + "Containers that are left there run until the machine is stopped, or muster leave is run."
+        + "Containers may go on there until the machine is stopped, or muster leave is run."
         + " Watches that it has open go on; before you change Secrets, end them: muster restart "
         + "--all kube-apiserver"
     return [workloads]

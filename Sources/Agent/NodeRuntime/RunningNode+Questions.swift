@@ -84,7 +84,7 @@ extension RunningNode {
     return succession.value.alerts(node.memberDirectory, at: now)
       + node.appliedState.duplicateAlerts
       + componentAlerts.withLock { $0.current(at: now) } + rivals.value
-      + (node.kubernetes.value?.reconciler.alerts ?? [])
+      + (node.kubernetes.value.map { $0.reconciler.alerts + $0.addOns.alerts } ?? [])
   }
 
   /// Whether this node is alone in its cluster, and cannot leave it. A worker, or a node without

@@ -125,12 +125,19 @@ package final class RunningNode: Sendable {
   /// Sets who takes the `RoleStep`s of changes. It is not retained.
   package func attach(_ host: any RoleHost) { state.withLock { $0.host = host } }
 
-  /// Takes the name and the role from node.json, and new keys from their files.
+  /// Takes the name and the role from node.json, and new keys and programs from their files.
   package func reload() async throws {
     let file = file
     state.withLock {
       $0.settings.name = file.name
       $0.settings.isArbiter = file.role == .controlPlane && file.isArbiter == true
+      let (before, folder) = ($0.settings.kubernetes, $0.settings.dataDirectory.managedPrograms)
+      $0.settings.use(programs: folder)
+      if $0.settings.kubernetes != before {
+        $0.settings.kubernetesRelease = folder?.split(separator: "/").last.flatMap {
+          KubernetesRelease($0)
+        }
+      }
     }
     let stored = try NodeIdentity.load(from: directory.identity)
     guard stored.keyDigest != identity.keyDigest else { return }

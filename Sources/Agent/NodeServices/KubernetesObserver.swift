@@ -40,9 +40,14 @@ struct KubernetesObserver: NodeService {
     }
   }
 
-  private func server() async -> Address? {
+  private func server() async -> Address? { await log.apiServer(through: proxy, context) }
+}
+
+extension ClusterLog {
+  /// Returns the address of this node's proxy if it has one, else that of a serving API server.
+  func apiServer(through proxy: Address?, _ context: NodeContext) async -> Address? {
     if let proxy { return proxy }
-    let servers = await log.cluster().servingAPIServers
+    let servers = await cluster().servingAPIServers
     let own = servers.first { $0.id == context.file.nodeID }
     return (own ?? Random.shuffled(servers).first)?.record.endpoints.apiserver
   }

@@ -165,6 +165,7 @@ package struct Services: Sendable {
       await DatastoreServer.start(agent.context, node.datastore),
       KubernetesObserver(
         observation: observation, log: node, proxy: proxy, context: agent.context, clock: clock),
+      addOnKeeper(node, observation.addOns, proxy: proxy),
     ]
   }
 
@@ -186,6 +187,11 @@ package struct Services: Sendable {
           }, clock: clock)
       },
       RegistrationWatch(supervisor: supervisor, group: agent.httpGroup),
+      networkKeeper(supervisor),
+      ImageKeeper(
+        images: { await supervisor.imageImport }, note: { await supervisor.noteImageProblem($0) },
+        clock: clock),
+      TrashKeeper(folders: VolumeFolders(agent.directory), clock: clock, logger: logger),
       agent.localProxy.map {
         PodFailover(supervisor: supervisor, proxy: $0, context: agent.context, clock: clock)
       },
@@ -216,6 +222,23 @@ package struct Services: Sendable {
         }, clock: clock, logger: logger)
     case .starting, .departed: return nil
     }
+  }
+
+  private func networkKeeper(_ supervisor: Supervisor) -> (any NodeService)? {
+    guard let id = agent.file.nodeID else { return nil }
+    let networking = Networking(agent)
+    return NetworkKeeper(
+      supervisor: supervisor, node: id, cluster: agent.file.cluster, poll: networking.change,
+      claim: { try await networking.claim($0, in: $1) }, clock: clock)
+  }
+
+  private func addOnKeeper(_ node: ControlPlane, _ watch: AddOnWatch, proxy: Address?)
+    -> AddOnKeeper
+  {
+    AddOnKeeper(
+      log: node, watch: watch, isLeading: { await node.driver.withReplica(\.isLeader) },
+      proxy: proxy,
+      call: Networking(agent).volume, context: agent.context, clock: clock)
   }
 
   private func rolloutDriver(_ node: ControlPlane) -> RolloutDriver {

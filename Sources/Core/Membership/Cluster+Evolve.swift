@@ -328,7 +328,7 @@ extension Cluster {
         reason: recorded.envelope.reason))
     tombstonesByNode.set(id, to: member.record.key)
     if departure?.node == id { departure = nil }
-    if setup.ownFlags[id] != nil { setup.ownFlags[id] = nil }
+    setup.forget(id, at: recorded.index)
   }
 
   /// Returns whether the event changes what workers are sent: the records in `controlPlane`, or

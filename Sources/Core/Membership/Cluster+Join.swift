@@ -28,9 +28,8 @@ extension Cluster {
     let token = try redeemable(join.secret, for: record.role, context)
     do { try NodeName.validate(record.name) } catch { throw .nameInvalid(record.name, error) }
     try requireValid(record)
-    if let range = setup.range(with: record.endpoints.cluster.host) {
-      throw .recordInvalid(
-        node: record.name, why: "the pods or services have its network, \(range)")
+    if let why = setup.obstacle(toJoinOf: record, in: self, replaces: old != nil) {
+      throw .recordInvalid(node: record.name, why: why)
     }
     if let holder = node(named: record.name), holder.isActive, holder.id != old {
       throw .nameTaken(record.name, by: holder.id, since: holder.joinIndex)

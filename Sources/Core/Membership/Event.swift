@@ -40,6 +40,7 @@ package enum EventType: Int, Sendable, CaseIterable {
   case flagsReported = 34
   case userAdded = 35
   case userRevoked = 36
+  case rangeAssigned = 37
 
   /// The frozen name, the first event schema that has the type, and what its events may change. A
   /// reserved type has a name and a number, but no schema yet.
@@ -82,6 +83,7 @@ package enum EventType: Int, Sendable, CaseIterable {
     case .flagsReported: ("flags.reported", 3, [])
     case .userAdded: ("user.added", 3, [])
     case .userRevoked: ("user.revoked", 3, [])
+    case .rangeAssigned: ("range.assigned", 3, [])
     }
   }
 

@@ -2,6 +2,8 @@
 package struct KubernetesRelease: Hashable, Sendable, CustomStringConvertible {
   package let minor: Int
   package let patch: Int
+  /// Older releases lack settings that muster gives.
+  package static let oldestMinor: Int = 31
 
   /// Parses `1.34.3`. Whatever follows the digits is ignored.
   package init?(_ text: some StringProtocol) {

@@ -15,6 +15,8 @@ package struct Alert: Codable, Hashable, Sendable {
   package static let datastore = "datastore"
   /// A Kubernetes component that muster runs has a problem.
   package static let kubernetes: String = "kubernetes"
+  /// Kubernetes has NetworkPolicies, which muster's network does not enforce.
+  package static let networkPolicy: String = "network-policy"
 
   /// One of the constants above; a newer node may send others.
   package var kind: String
@@ -31,6 +33,8 @@ package struct Alert: Codable, Hashable, Sendable {
     self.text = text
     self.fix = fix
   }
+
+  var isAboutKubernetes: Bool { kind == Self.kubernetes || kind == Self.networkPolicy }
 }
 
 extension [Alert] {

@@ -201,7 +201,7 @@ extension HealthFacts {
 
   /// Machines left over from a preceding cluster are not a fault.
   fileprivate var identity: (Bool, String) {
-    let alerts = alerts.filter { $0.kind != Alert.kubernetes }
+    let alerts = alerts.filter { !$0.isAboutKubernetes }
     let problems = alerts.filter { $0.kind != Alert.predecessor }
     guard problems.isEmpty else { return (false, problems.map(\.text).joined(separator: "; ")) }
     return (true, alerts.map(\.text).joined(separator: "; "))

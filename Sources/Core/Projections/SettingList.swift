@@ -21,8 +21,9 @@ package struct SettingList: Encodable, Sendable {
       "datastore-limit": SizeText.of(mebibytes: policy.datastoreLimit),
     ]) { $1 }
     if setup.since != nil {
-      settings.merge([SettingKey.domain: "cluster.local", SettingKey.hardening: "off"]) { old, _ in
-        old
+      settings[SettingKey.domain] = setup[SettingKey.domain] ?? "cluster.local"
+      for key in [SettingKey.hardening] + AddOn.allCases.map(\.rawValue) {
+        settings[key] = setup[key] ?? "off"
       }
     }
     let releases = Set(cluster.nodes.filter(\.isActive).compactMap(\.record.kubernetes))
@@ -35,7 +36,7 @@ package struct SettingList: Encodable, Sendable {
 
   /// The text for people.
   package var pretty: String {
-    let rows = settings.sorted { $0.key < $1.key }.map { [$0, $1].map { escapedForDisplay($0) } }
+    let rows = Setting.list(settings).map { [$0.key, $0.summary].map { escapedForDisplay($0) } }
     let notes = differences.map { "differs by args/: \($0)" } + [rollout].compactMap(\.self)
     return TextTable(header: ["SETTING", "VALUE"], rows: rows).render()
       + (notes.isEmpty ? "" : "\n" + notes.joined(separator: "\n") + "\n")

@@ -50,6 +50,11 @@ extension StatusReport {
       text += "  differs by args/: \(differences.prefix(5).joined(separator: "; "))"
       text += differences.count > 5 ? "; more in muster get\n" : "\n"
     }
+    if let addOns {
+      let off = AddOn.allCases.filter { !addOns.contains($0) }.map(\.rawValue)
+      text += "addons: " + (addOns.isEmpty ? "none" : addOns.map(\.rawValue).joined(separator: " "))
+      text += off.isEmpty ? "\n" : " (disabled: \(off.joined(separator: " ")))\n"
+    }
     text += backup?.line(on: screen) ?? ""
     if let pending { text += "under way: \(pending)\n" }
     let table =
@@ -123,6 +128,13 @@ extension StatusReport {
       let problems = condition.problems.map { quoted($0.text) }.joined(separator: ", ")
       text += "datastoreAvailable: \(yamlBool(condition.available))\n"
       text += "datastoreProblems: [\(problems)]\n"
+    }
+    if let addOns {
+      text += "addons:\n"
+      for addOn in AddOn.allCases {
+        let status = addOns.contains(addOn) ? "enabled" : "disabled"
+        text += "  - name: \(addOn.rawValue)\n    status: \(status)\n"
+      }
     }
     text += "next: \(next.map { quoted($0) } ?? "null")\n"
     text += list("masters", datastore.masters) + list("standbys", datastore.standbys)

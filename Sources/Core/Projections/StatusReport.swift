@@ -51,11 +51,13 @@ package struct StatusReport: Hashable, Sendable {
   package var next: String?
   /// The milliseconds that recorded time is ahead of this clock; nil within usual differences.
   package var timeAhead: Int64?
-  /// Nil for a replayed state.
+  /// Those that are enabled; nil if the cluster has no settings.
+  package private(set) var addOns: [AddOn]?
   /// The rollout that has not ended, or that has left work to do, in a sentence.
   package private(set) var rollout: String?
   /// The flags in `args/` by which nodes differ.
   package private(set) var differences: [String] = []
+  /// Nil for a replayed state.
   package var backup: BackupReport?
 
   /// From this many milliseconds on, an earlier leader's clock must have been ahead.
@@ -69,7 +71,7 @@ package struct StatusReport: Hashable, Sendable {
     datastoreCondition = datastore
     let areVotersWell = highAvailability.uncounted.isEmpty
     var fixes = datastore?.failures.compactMap(\.fix) ?? []
-    fixes += alerts.filter { areVotersWell || $0.kind != Alert.kubernetes }.map(\.fix)
+    fixes += alerts.filter { areVotersWell || !$0.isAboutKubernetes }.map(\.fix)
     if areVotersWell { fixes += datastore?.remarks.compactMap(\.fix) ?? [] }
     next = fixes.first ?? next
   }
@@ -113,6 +115,7 @@ package struct StatusReport: Hashable, Sendable {
     let shown = state.setup.hasUnfinishedKey ? state.setup.rollout : state.setup.openRollout
     rollout = shown.map { RolloutView($0, in: state, health: health).sentence }
     differences = state.setup.differences(in: state)
+    if state.setup.since != nil { addOns = AddOn.allCases.filter(state.setup.has) }
     if state.setup.openRollout?.isMoving == false, health != nil {
       next = next ?? "muster rollout resume, or muster rollout abort"
     }

@@ -130,6 +130,7 @@ extension Event {
         .flagsReported(try nodeID(wire.node, "FlagsReported.node"), [Setting](wire.flags)))
     case .userAdded(let wire): self = .setup(.userAdded(try KubernetesUser(wire)))
     case .userRevoked(let wire): self = .setup(.userRevoked(name: wire.name))
+    case .rangeAssigned(let wire): self = .setup(.rangeAssigned(NodeRange(wire)))
     // The catalogue reserves these kinds; this version does not implement them.
     case .endpointPinned: throw MalformedData.unknown(.endpointPinned)
     case .endpointUnpinned: throw MalformedData.unknown(.endpointUnpinned)

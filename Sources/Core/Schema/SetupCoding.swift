@@ -42,6 +42,13 @@ extension WireEnvelope.OneOf_Event {
           $0.expires = user.expires.milliseconds
         })
     case .userRevoked(let name): self = .userRevoked(.with { $0.name = name })
+    case .rangeAssigned(let range):
+      self = .rangeAssigned(
+        .with {
+          $0.node = range.node.rawValue
+          if let number = range.number { $0.number = UInt32(clamping: number) }
+          $0.address = range.address
+        })
     }
   }
 }
@@ -95,6 +102,14 @@ extension KubernetesUser {
   }
 }
 
+extension NodeRange {
+  init(_ wire: WireRangeAssigned) {
+    self.init(
+      node: NodeID(wire.node), number: wire.hasNumber ? Int(wire.number) : nil,
+      address: wire.address)
+  }
+}
+
 // MARK: As a command
 
 extension WireEnvelope {
@@ -122,6 +137,7 @@ extension SetupEvent {
     case .rolloutAdvanced(let position): texts = [position.problem]
     case .userAdded(let user): texts = [user.name]
     case .userRevoked(let name): texts = [name]
+    case .rangeAssigned(let range): texts = [range.address]
     }
     guard zip(settings, settings.dropFirst()).allSatisfy({ $0.key < $1.key }) else {
       throw .invalid("Setting.key", why: "is not sorted, or occurs twice")
@@ -150,6 +166,9 @@ extension PackedWriter {
     for (_, user) in setup.users.sorted(by: { $0.key < $1.key }) {
       events.append((user.index, .userAdded(user.value)))
     }
+    for (_, range) in setup.nodeRanges.sorted(by: { $0.key < $1.key }) {
+      events.append((range.index, .rangeAssigned(range.value)))
+    }
     put(setup.since) { $0.put($1) }
     put(events) { out, dated in
       let bytes = serialized(WireEnvelope(bare: dated.event))
@@ -175,6 +194,7 @@ extension PackedReader {
         setup.rollout?.positionIndex = index
       case .flagsReported(let node, let flags): setup.ownFlags[node] = .init(flags, at: index)
       case .userAdded(let user): setup.users[user.name] = .init(user, at: index)
+      case .rangeAssigned(let range): setup.nodeRanges[range.number ?? 0] = .init(range, at: index)
       case .userRevoked: throw invalid("has a revocation")
       }
     }

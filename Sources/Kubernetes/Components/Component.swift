@@ -6,7 +6,7 @@ package import NodeOptions
 
 /// The node on which components run.
 package struct ComponentNode: Sendable {
-  var directory: DataDirectory
+  package private(set) var directory: DataDirectory
   var id: NodeID
   package private(set) var name: String
   var role: NodeRole
@@ -24,6 +24,8 @@ package struct ComponentNode: Sendable {
   /// Components must not outlive a change of this text: they keep objects and credentials of their
   /// cluster in memory.
   var scope: String
+  /// Whether muster has fetched its programs. Only then does it run a containerd among them.
+  var hasManagedPrograms = false
   /// Why Kubernetes cannot use the node's address; nil if it can.
   var addressProblem: String?
 
@@ -55,6 +57,7 @@ extension ComponentNode {
       endpoint: endpoint.host.resolved,
       proxy: hasProxy ? settings.proxyAddress : nil,
       scope: "\(file.cluster)/\(file.node)/\(file.role.rawValue)")
+    hasManagedPrograms = settings.hasManagedPrograms
     if case .name(let name) = settings.address, name != "localhost",
       address.isLoopback || address == settings.address
     {

@@ -65,6 +65,16 @@ struct ComponentFiles: Sendable {
       return try SettingFiles(directory, as: node.role).encryptionConfiguration(plan.settings)
     case .authentication: return Hardening.authentication
     case .auditPolicy: return Hardening.auditPolicy
+    case .resolver: return plan.ranges.dnsAddress.map { "nameserver \($0)\n" } ?? ""
+    case .runtimeConfiguration:
+      try OwnRuntime.writeMirrors(plan.settings, directory)
+      return OwnRuntime.configuration(programs: plan.machine.ownRuntime ?? "", directory)
+    case .dnsConfiguration:
+      let zones = SettingKey.file(plan.settings[SettingKey.dnsZones])
+        .flatMap(SettingFiles(directory, as: node.role).read)
+      return NodeDNS.configuration(
+        plan, kubeconfig: path(.kubeconfig(.dns)),
+        zones: String(decoding: zones ?? [], as: UTF8.self))
     }
   }
 
@@ -124,7 +134,7 @@ struct ComponentFiles: Sendable {
     let certificate = path(.certificate(.client(of: component)))
     var user = ["client-certificate: \(certificate)", "client-key: \(certificate)"]
     // See `NodeAccess` for the reason.
-    if component == .kubelet || component == .proxy {
+    if CertificateKind.client(of: component) == .node {
       let use: CertificateUse = component == .kubelet ? .kubelet : .proxy
       user.append("as: \(quoted(use.commonName(of: node.name)))")
       user += use.organizations.map { "as-groups: [\(quoted($0))]" }
@@ -137,8 +147,8 @@ struct ComponentFiles: Sendable {
   }
 
   private var kubeletConfiguration: String {
-    // Pods cannot reach the resolver of systemd on the node's loopback address.
-    let upstream = "/run/systemd/resolve/resolv.conf"
+    // Pods cannot reach a resolver on the node's loopback address.
+    let resolver = plan.files.contains(.resolver) ? path(.resolver) : plan.machine.upstreamFile
     return """
       apiVersion: kubelet.config.k8s.io/v1beta1
       kind: KubeletConfiguration
@@ -153,21 +163,13 @@ struct ComponentFiles: Sendable {
       authorization: {mode: Webhook}
       clusterDomain: \(plan.domain == "cluster.local" ? plan.domain : quoted(plan.domain))
       clusterDNS: [\(plan.ranges.dnsAddress.map(quoted) ?? "")]
-      resolvConf: \(directory.exists(upstream) ? upstream : "/etc/resolv.conf")
-      containerRuntimeEndpoint: unix://\(ComponentPlan.defaultRuntime)
-      cgroupDriver: \(Self.cgroupDriver)
+      resolvConf: \(resolver ?? "/etc/resolv.conf")
+      containerRuntimeEndpoint: unix://\(plan.configuredRuntime)
+      cgroupDriver: \(plan.machine.usesSystemdCgroups ? "systemd" : "cgroupfs")
       failSwapOn: false
       failCgroupV1: false
       \(plan.isHardened ? Hardening.kubelet(for: node.role) : "")
       """
-  }
-
-  /// The driver that containerd 1 uses. The kubelet needs the same, and can only ask newer
-  /// runtimes.
-  private static var cgroupDriver: String {
-    let text = (try? String(contentsOfFile: "/etc/containerd/config.toml", encoding: .utf8)) ?? ""
-    let lines = text.split(separator: "\n").map { $0.filter { !$0.isWhitespace } }
-    return lines.contains { $0.hasPrefix("SystemdCgroup=true") } ? "systemd" : "cgroupfs"
   }
 }
 

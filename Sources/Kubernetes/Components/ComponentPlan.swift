@@ -4,45 +4,14 @@
 
 import Membership
 import NodeFiles
-
-/// A file that muster makes for components.
-enum ComponentFile: Hashable, Sendable {
-  /// The certificates by which those of an issuer are verified.
-  case authority(CertificateKind.Issuer)
-  /// The one certificate of the Kubernetes CA that signs.
-  case signer
-  case serviceAccountKey, serviceAccountPublicKey
-  case certificate(CertificateKind)
-  case kubeconfig(Component)
-  case kubeletConfiguration
-  case encryption, authentication, auditPolicy
-
-  func path(in directory: DataDirectory) -> String {
-    let name =
-      switch self {
-      case .authority(let issuer): "\(issuer.rawValue)-ca.crt"
-      case .signer: "signer.crt"
-      case .serviceAccountKey: "service-account.key"
-      case .serviceAccountPublicKey: "service-account.pub"
-      case .certificate(let kind): "\(kind.rawValue).pem"
-      case .kubeconfig(let component): "\(component.rawValue).conf"
-      case .kubeletConfiguration: "kubelet.yaml"
-      case .encryption: "encryption.yaml"
-      case .authentication: "authentication.yaml"
-      case .auditPolicy: "audit-policy.yaml"
-      }
-    return "\(Self.folder(in: directory))/\(name)"
-  }
-
-  /// The folder of all these files. It belongs to one cluster.
-  static func folder(in directory: DataDirectory) -> String { directory.components + "/cluster" }
-}
+import PodNetwork
 
 /// How one component is run.
 struct ComponentPlan: Sendable {
   let component: Component
   let node: ComponentNode
   let settings: [String: String]
+  let machine: MachineFacts
   /// The flags among the settings, and those in this node's `args/`.
   let shared: ComponentFlags
   let overrides: ComponentFlags
@@ -55,10 +24,10 @@ struct ComponentPlan: Sendable {
   /// - Parameter minor: the minor version of the component.
   init(
     _ component: Component, on node: ComponentNode, settings: [String: String] = [:],
-    overrides: ComponentFlags, minor: Int = .max
+    overrides: ComponentFlags, minor: Int = .max, machine: MachineFacts = MachineFacts()
   ) {
     (self.component, self.node, self.overrides) = (component, node, overrides)
-    self.settings = settings
+    (self.settings, self.machine) = (settings, machine)
     shared = ComponentFlags(
       of: component, in: settings, path: SettingFiles(node.directory, as: node.role).path)
     let own =
@@ -68,6 +37,8 @@ struct ComponentPlan: Sendable {
       case .scheduler: leaderElected()
       case .kubelet: kubelet()
       case .proxy: proxy()
+      case .containerd: ["config": use(.runtimeConfiguration)] as ComponentFlags
+      case .dns: dns()
       }
     flags = own.overridden(by: chosen)
     if component == .apiserver { keepRestrictions() }
@@ -192,7 +163,7 @@ struct ComponentPlan: Sendable {
       "cluster-signing-key-file": node.directory.kubernetes + "/ca.key",
       "service-account-private-key-file": use(.serviceAccountKey),
       "use-service-account-credentials": "true",
-      "allocate-node-cidrs": "true",
+      "allocate-node-cidrs": AddOn.network.isOn(in: settings) ? "false" : "true",
       "cluster-cidr": ranges.pods,
       "service-cluster-ip-range": ranges.services,
     ])
@@ -200,6 +171,7 @@ struct ComponentPlan: Sendable {
 
   private mutating func kubelet() -> ComponentFlags {
     defer { _ = use(.certificate(.kubelet)) }
+    if machine.resolvesOnLoopback, AddOn.dns.isOn(in: settings) { _ = use(.resolver) }
     // Another configuration lacks the certificates for calls from API servers.
     let certificate = chosen.has("config") ? use(.certificate(.kubelet)) : nil
     return [
@@ -222,7 +194,15 @@ struct ComponentPlan: Sendable {
     ]
   }
 
+  private mutating func dns() -> ComponentFlags {
+    _ = kubeconfig()
+    return ["conf": use(.dnsConfiguration), "dns.port": "\(NetworkLayout.dnsPort)"]
+  }
+
   // MARK: What follows from the flags
+
+  /// Where CoreDNS listens.
+  var dnsHost: Host { machine.podAddress ?? node.address }
 
   /// The addresses that the operator gives the Node in place of the node's own.
   var nodeAddresses: [Host] {
@@ -287,6 +267,12 @@ struct ComponentPlan: Sendable {
         ]
       case .proxy:
         [flags["healthz-bind-address"].flatMap { Address($0) ?? at($0, "10256") }]
+      case .dns:
+        [
+          Address(host: node.loopback, port: NodeDNS.readinessPort),
+          at("\(dnsHost)", flags["dns.port"]),
+        ]
+      case .containerd: [nil]
       }
     return all[0] == nil ? [] : all.compactMap(\.self)
   }
@@ -300,14 +286,23 @@ struct ComponentPlan: Sendable {
     case .controllers, .scheduler: "https://\(address)/healthz"
     case .kubelet: "http://\(address)/healthz"
     case .proxy: "http://\(address)/livez"
+    case .dns: "http://\(address)/ready"
+    case .containerd: nil
     }
   }
 
-  /// The socket of the container runtime that it needs; nil if it needs none.
+  /// The socket that the kubelet's configuration names.
+  var configuredRuntime: String {
+    machine.ownRuntime == nil ? Self.defaultRuntime : OwnRuntime.socket
+  }
+
+  /// The socket of the container runtime that it needs; nil if it needs none, or if a configuration
+  /// of the operator may name it.
   var runtime: String? {
     guard component == .kubelet else { return nil }
-    let endpoint = flags["container-runtime-endpoint"] ?? Self.defaultRuntime
-    return String(endpoint.trimmingPrefix("unix://"))
+    let isOpen = chosen.has("config") || chosen.has("config-dir")
+    return flags["container-runtime-endpoint"].map { String($0.trimmingPrefix("unix://")) }
+      ?? (isOpen ? nil : configuredRuntime)
   }
 
   /// Returns the names that a certificate of this component must have.

@@ -57,6 +57,10 @@ struct ComponentLauncher: Sendable {
   init(_ directory: DataDirectory) { self.directory = directory.canonical }
 
   private func unit(_ component: Component) -> String { "muster-\(component.rawValue)" }
+  /// Docker's containerd has the plain name in the journal.
+  private func identifier(_ component: Component) -> String {
+    component == .containerd ? unit(component) : component.rawValue
+  }
   private func log(_ component: Component) -> String {
     "\(directory.components)/\(component.rawValue).log"
   }
@@ -112,17 +116,23 @@ struct ComponentLauncher: Sendable {
     let systemctl = ["/usr/bin/env", "systemctl"]
     // The last unit of this name may still be ending.
     _ = try? await ChildProcess.run(systemctl + ["stop", unit(component)])
-    let properties = [
+    var name = unit(component)
+    var properties = [
       // At a shutdown, the components stop while the datastore still serves.
-      "After=muster.service", "Type=exec", "SyslogIdentifier=\(component.rawValue)",
+      "After=muster.service", "Type=exec", "SyslogIdentifier=\(identifier(component))",
       "TimeoutStopSec=10", "LimitNOFILE=524288", "TasksMax=infinity", "OOMScoreAdjust=-900",
     ]
+    if component == .containerd {
+      // The shims of the pods outlive it, and keep its unit's name in use.
+      name += "-" + hex(Random.bytes(4))
+      properties += ["KillMode=process", "Delegate=yes", "EnvironmentFile=-/etc/environment"]
+    }
     try await ChildProcess.run(
       [
-        "/usr/bin/env", "systemd-run", "--quiet", "--collect", "--unit", unit(component),
+        "/usr/bin/env", "systemd-run", "--quiet", "--collect", "--unit", name,
         "--description", "\(component.rawValue), run by muster",
       ] + properties.map { "--property=\($0)" } + command.map { $0.replacing("$", with: "$$") })
-    let query = ["show", "--property=MainPID", "--value", unit(component)]
+    let query = ["show", "--property=MainPID", "--value", name]
     return Int32(try await ChildProcess.run(systemctl + query).last ?? "") ?? 0
   }
 
@@ -137,7 +147,8 @@ struct ComponentLauncher: Sendable {
 
   /// Returns the command that shows a component's output.
   func outputCommand(_ component: Component) -> String {
-    usesSystemd ? "journalctl -eu \(unit(component))" : "tail \(shellQuoted(log(component)))"
+    guard usesSystemd else { return "tail \(shellQuoted(log(component)))" }
+    return "journalctl -e\(component == .containerd ? "t" : "u") \(unit(component))"
   }
 
   /// Returns the end of a component's output.
@@ -145,7 +156,7 @@ struct ComponentLauncher: Sendable {
     if usesSystemd {
       let journal = ["/usr/bin/env", "journalctl", "--quiet"]
       _ = try? await ChildProcess.run(journal + ["--sync"])
-      let query = ["--output=cat", "--lines=5", "--identifier", component.rawValue]
+      let query = ["--output=cat", "--lines=5", "--identifier", identifier(component)]
       return (try? await ChildProcess.run(journal + query)) ?? []
     }
     let descriptor = open(log(component), O_RDONLY | O_CLOEXEC)

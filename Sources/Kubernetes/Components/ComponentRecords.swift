@@ -25,6 +25,8 @@ struct ComponentRecords: Codable, Equatable, Sendable {
   /// Whether they are not known yet. No component starts then: it might store Secrets in the clear.
   var awaitsSettings: Bool?
   var isStopped = false
+  /// Whether its pods and their network were removed with that.
+  var hasNoPods: Bool?
   /// How many starts of the agent in a row have neither lasted nor ended in an orderly way.
   var unsteadyStarts: Int?
   /// After an orderly end of the agent: when the components last reached an API server through it,
@@ -55,6 +57,9 @@ extension DataDirectory {
     return Setting.list(settings).filter { $0.key.hasPrefix("secrets.") }
       .compactMap { SettingKey.file($0.value) }.map { "\(settingFiles)/\($0)" }
   }
+
+  /// Whether the cluster has accepted a release for this node.
+  package var hasRunKubernetes: Bool { ComponentRecords.load(self).release != nil }
 
   /// The folder from which muster last ran Kubernetes on this node.
   package var programFolder: String? { ComponentRecords.load(self).folder }

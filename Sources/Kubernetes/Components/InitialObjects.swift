@@ -16,7 +16,8 @@ package enum InitialObjects {
       "clusterroles/admin", "clusterroles/cluster-admin", "clusterroles/edit", "clusterroles/view",
       "clusterrolebindings/cluster-admin", "endpointslices/default/kubernetes",
       "services/endpoints/default/kubernetes", "services/specs/default/kubernetes",
-      "configmaps/kube-system/extension-apiserver-authentication",
+      "services/specs/kube-system/kube-dns", "endpointslices/kube-system/kube-dns",
+      "storageclasses/hostpath", "configmaps/kube-system/extension-apiserver-authentication",
     ]
       + namespaces.flatMap {
         ["namespaces/\($0)", "serviceaccounts/\($0)/default", "configmaps/\($0)/kube-root-ca.crt"]

@@ -48,6 +48,8 @@ struct NodePatch: Encodable {
   struct Spec: Codable {
     var unschedulable: Bool?
     var taints: [Taint]?
+    var podCIDR: String?
+    var podCIDRs: [String]?
   }
   struct Status: Encodable {
     struct Address: Encodable { var type, address: String }
@@ -68,4 +70,9 @@ struct Eviction: Encodable {
 struct PatchStep: Encodable {
   var op, path: String
   var value: String?
+}
+
+/// An object as text. With PATCH, the server applies it.
+struct YAMLBody: Encodable {
+  var text: String
 }

@@ -14,9 +14,6 @@ extension KubernetesClient {
     }
     var spec: Spec?
   }
-  private struct Head: Decodable {
-    var metadata: Metadata
-  }
 
   /// Returns whether the Service `kubernetes` and the Nodes have their addresses from these ranges.
   package func uses(_ ranges: ClusterRanges) async throws -> Bool {
@@ -29,6 +26,12 @@ extension KubernetesClient {
     // Some network plugins give out addresses of their own, and Nodes have none then.
     return [nil, "\(services[0][1])"].contains(service.spec?.clusterIP)
       && (given.isEmpty || given.contains { $0.overlaps(pods[0]) })
+  }
+
+  /// Returns the first range of pods that a Node has.
+  package func podRange(of node: String) async throws -> AddressRange? {
+    let object: Addressed? = try await get("/api/v1/nodes/\(node)")
+    return object?.spec?.podCIDR.flatMap { AddressRange($0) }
   }
 
   /// Has one page of Secrets written with the newest key. An API server stores an update without a

@@ -29,17 +29,22 @@ package struct KubernetesClient: Sendable {
   }
 
   /// What muster reads of every object.
-  struct Metadata: Decodable, Sendable {
-    struct Owner: Decodable, Sendable {
+  struct Metadata: Decodable, Equatable, Sendable {
+    struct Owner: Decodable, Equatable, Sendable {
       var kind: String
     }
     var name: String?
     var namespace: String?
+    var uid: String?
     var resourceVersion: String?
     var `continue`: String?
     var labels: [String: String]?
     var annotations: [String: String]?
     var ownerReferences: [Owner]?
+  }
+  /// An object of which nothing else is read.
+  struct Head: WatchedObject {
+    var metadata: Metadata
   }
   struct ObjectList<Item: Decodable>: Decodable {
     var metadata: Metadata?
@@ -108,7 +113,11 @@ package struct KubernetesClient: Sendable {
     var request = request(path)
     request.method = method
     if let type { request.headers.replaceOrAdd(name: "accept", value: type) }
-    if let object {
+    if let yaml = object as? YAMLBody {
+      let type = method == .PATCH ? "apply-patch+yaml" : "yaml"
+      request.headers.add(name: "content-type", value: "application/" + type)
+      request.body = .bytes(ByteBuffer(string: yaml.text))
+    } else if let object {
       let patch = object is [PatchStep] ? "json-patch+json" : "merge-patch+json"
       request.headers.add(
         name: "content-type", value: "application/" + (method == .PATCH ? patch : "json"))

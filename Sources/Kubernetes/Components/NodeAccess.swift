@@ -28,6 +28,8 @@ struct NodeAccess: Equatable {
     case address(node: String, Host)
     /// Removes the taint that an interrupted drain has left, once the operator uncordons the Node.
     case untaint(node: String)
+    /// Tells Kubernetes a Node's part of the pods' range. That can be set only once.
+    case range(node: String, [AddressRange])
     /// Lets API servers call kubelets.
     case admitAPIServers
   }
@@ -44,6 +46,7 @@ struct NodeAccess: Equatable {
     var isCordonedForAWhile = false
     /// Whether it has the taint of a drain.
     var isLeaving = false
+    var hasPodRange = false
 
     /// Returns the address that muster should give it; nil if it has the right one.
     func missingAddress(of host: Host) -> Host? {
@@ -96,11 +99,15 @@ struct NodeAccess: Equatable {
       let stays = isTaken || cluster.departed(id)?.how == .clusterSuperseded
       changes.append(.remove(id, node: stays ? nil : name))
     }
+    let numbers = cluster.setup.has(.network) ? cluster.setup.numbers : [:]
     for member in cluster.nodes where member.isActive && member.record.kubernetes != nil {
       if !hasRights(member.id) { changes.append(.grant(member.id, name: member.name)) }
       guard let node = nodes[member.name] else { continue }
       if node.isLabelled != member.isControlPlane {
         changes.append(.label(node: member.name, isControlPlane: member.isControlPlane))
+      }
+      if !node.hasPodRange, let number = numbers[member.id], let ranges = cluster.setup.podRanges {
+        changes.append(.range(node: member.name, ranges[number]))
       }
       if node.isLeaving, !node.isCordoned { changes.append(.untaint(node: member.name)) }
       if node.isCordonedForAWhile, member.maintenance == nil, member.id != turn {
@@ -168,6 +175,10 @@ extension KubernetesClient {
           .init(type: "InternalIP", address: "\(host)"), .init(type: "Hostname", address: node),
         ]))
       try await send(.PATCH, "/api/v1/nodes/\(node)/status", patch, tolerating: [404])
+    case .range(let node, let ranges):
+      let spec = NodePatch.Spec(podCIDR: "\(ranges[0])", podCIDRs: ranges.map(\.description))
+      try await send(
+        .PATCH, "/api/v1/nodes/\(node)", NodePatch(spec: spec), tolerating: [404, 422])
     case .grantUser(let user): try await grant(user)
     case .revokeUser(let binding):
       try await send(.DELETE, "\(Self.bindings)/\(binding)", tolerating: [404])

@@ -100,6 +100,7 @@ package final class NodeReconciler: Sendable {
         case .uncordon(let node): "uncordon the Node \(node)"
         case .label(let node, _): "label the Node \(node)"
         case .address(let node, _): "give the Node \(node) its address"
+        case .range(let node, _): "give the Node \(node) its range of pods"
         case .untaint(let node): "remove a taint from the Node \(node)"
         case .admitAPIServers: "let API servers call kubelets"
         }

@@ -28,6 +28,7 @@ struct WatchedNode: WatchedObject {
     }
     var unschedulable: Bool?
     var taints: [Taint]?
+    var podCIDR: String?
   }
   var metadata: KubernetesClient.Metadata
   var spec: Spec?
@@ -43,15 +44,13 @@ struct WatchedNode: WatchedObject {
       unreadiness: ready?.status == "True" ? nil : words ?? "its kubelet has not reported yet",
       isCordoned: spec?.unschedulable == true,
       isCordonedForAWhile: metadata.annotations?[NodeAccess.cordonAnnotation] != nil,
-      isLeaving: spec?.taints?.contains { $0.key == NodeAccess.leavingTaint } == true)
+      isLeaving: spec?.taints?.contains { $0.key == NodeAccess.leavingTaint } == true,
+      hasPodRange: spec?.podCIDR != nil)
   }
 }
 
 /// A control-plane node's copy of the Nodes, and of the roles and bindings that muster made.
 package final class NodeWatch: Sendable {
-  private struct Named: WatchedObject {
-    var metadata: KubernetesClient.Metadata
-  }
   private struct State {
     var access = NodeAccess()
     /// The lists that were read since the last failure.
@@ -120,7 +119,7 @@ package final class NodeWatch: Sendable {
       for path in [KubernetesClient.roles, KubernetesClient.bindings] {
         lists.addTask {
           let own = "?labelSelector=app.kubernetes.io%2Fmanaged-by%3Dmuster"
-          try await client.follow(path + own) { (change: ListChange<Named>) in
+          try await client.follow(path + own) { (change: ListChange<KubernetesClient.Head>) in
             let isRoles = path == KubernetesClient.roles
             self.apply(change, to: isRoles ? \.roles : \.bindings, of: path) { _ in true }
           }

@@ -9,9 +9,6 @@ struct ProgramFolder: Sendable {
   let components: [Component]
   private let files: [FileStatus?]
 
-  /// Older releases lack settings that muster gives.
-  static let oldestMinor = 31
-
   /// Asks each program for its version.
   /// - Throws: `Failure` that says what is wrong with the folder.
   init(_ path: String, for role: NodeRole) async throws {
@@ -34,10 +31,15 @@ struct ProgramFolder: Sendable {
             + "programs of one release there")
       }
     }
-    guard first.minor >= Self.oldestMinor else {
-      throw Failure("\(path) has Kubernetes \(first); muster runs 1.\(Self.oldestMinor) and later")
+    guard first.minor >= KubernetesRelease.oldestMinor else {
+      let oldest = KubernetesRelease.oldestMinor
+      throw Failure("\(path) has Kubernetes \(first); muster runs 1.\(oldest) and later")
     }
-    (self.path, release, components) = (path, first, found)
+    let companions = Component.companions.filter {
+      FileStatus("\(path)/\($0.rawValue)", followingLinks: true) != nil
+    }
+    (self.path, release) = (path, first)
+    components = Component.allCases.filter((found + companions).contains)
   }
 
   /// Whether a program was replaced, added or removed since they were asked.

@@ -2,6 +2,7 @@
 
 package import AgentAPI
 import Membership
+package import NodeFiles
 import Platform
 
 extension Supervisor {
@@ -31,8 +32,14 @@ extension Supervisor {
       try saveRecords()
       result =
         "Kubernetes is stopped on \(node.name); pods go on. To start it: muster kubernetes start"
+    case .stopPods:
+      (records.isStopped, records.hasNoPods) = (true, true)
+      try await nextRound()
+      try saveRecords()
+      await PodRemoval.run(in: node.directory)
+      result = Self.stoppedText(in: node.directory)
     case .start:
-      (records.isStopped, folderProblem) = (false, nil)
+      (records.isStopped, records.hasNoPods, folderProblem) = (false, nil, nil)
       for state in states.values { state.retryNow() }
       try await settle(Component.allCases, report)
       result = "Kubernetes runs on \(node.name)."
@@ -40,6 +47,15 @@ extension Supervisor {
     case .upgrade(let folder): result = try await upgrade(to: folder, report)
     }
     return result
+  }
+
+  /// Says what `muster stop` has done.
+  package static func stoppedText(in directory: DataDirectory) -> String {
+    let pods =
+      PodRemoval.isComplete(in: directory)
+      ? "Kubernetes and its pods are stopped here."
+      : "Kubernetes is stopped here; containers go on in the machine's runtime."
+    return pods + " To start it: muster start"
   }
 
   /// Restarts the components whose certificates or configuration have changed, and waits until they
@@ -55,7 +71,8 @@ extension Supervisor {
   /// The components that nothing keeps from starting, such as a missing container runtime.
   var startableComponents: [Component] {
     Component.allCases.filter {
-      states[$0]?.obstacle == nil && ($0 != .proxy || states[.kubelet]?.obstacle == nil)
+      states[$0]?.obstacle == nil
+        && (![.proxy, .dns].contains($0) || states[.kubelet]?.obstacle == nil)
     }
   }
 
@@ -73,7 +90,7 @@ extension Supervisor {
 
   func restart(_ names: [String], _ report: ProgressHandler) async throws -> String {
     try requireStarted()
-    let known = (programs?.components ?? Component.all(for: node.role)).map(\.rawValue)
+    let known = Component.allCases.filter(runs).map(\.rawValue)
     if let name = names.first(where: { !known.contains($0) }) {
       throw Failure(
         "\(node.name) runs no \(quoted(name)), only \(joinedList(known, "and"))", .usage)
@@ -100,6 +117,7 @@ extension Supervisor {
     let new: ProgramFolder
     do {
       new = try await checked(path)
+      try requireCompanions(in: new)
     } catch {
       throw Failure("cannot upgrade, nothing was changed: \(error)", error.exitStatus)
     }
@@ -158,7 +176,7 @@ extension Supervisor {
       try await nextRound()
       if let folderProblem { throw Failure(folderProblem.text) }
       if awaitsSettings, let settingsProblem { throw Failure(settingsProblem) }
-      open.removeAll { programs?.components.contains($0) == false }
+      open.removeAll { programs != nil && !runs($0) }
       for component in open {
         guard let state = states[component] else { continue }
         // One that starts or holds a lease may end because its only API server restarts.

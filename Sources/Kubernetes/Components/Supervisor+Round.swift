@@ -15,22 +15,31 @@ extension Supervisor {
     if component == .apiserver, await holdAPIServer(state) { return }
     await observe(component, state)
     if component == .kubelet { checkRegistration(state) }
+    if component == .kubelet, state.process != nil { notePods() }
     if component == .proxy { await checkContact(state) }
     // What runs goes on while the programs are unusable.
     guard let programs = programs(of: component), folderProblem == nil, !awaitsSettings else {
       return
     }
-    guard programs.components.contains(component) else { return await stop(state) }
+    guard runs(component) else { return await stop(state) }
+    if component == .dns, awaitsPodAddress { return }
+    // The kubelet would end at once.
+    if component == .kubelet, runs(.containerd), state.process == nil,
+      !node.directory.exists(OwnRuntime.socket)
+    {
+      return
+    }
     guard state.process != nil || now >= state.policy.nextStart else { return }
     do {
       if state.process == nil || state.mustRestart || now >= state.nextCheck {
         try await prepare(component, state, programs)
       }
-      guard state.isOutdated, isDue(component, state), let plan = state.plan,
+      guard state.isOutdated, await isDue(component, state), let plan = state.plan,
         let inputs = state.inputs, !Task.isCancelled
       else { return }
       await stop(state)
       try requireFreePorts(plan)
+      if component == .containerd { try OwnRuntime.claim(for: node.directory) }
       logger.info("starting \(component.rawValue) \(programs.release)")
       state.policy.started(at: now)
       state.process = try await launcher.start(
@@ -53,7 +62,9 @@ extension Supervisor {
 
   /// Returns whether the others let a component start. One that runs is replaced only once the
   /// API server has proven itself, so a bad release stops nothing else.
-  private func isDue(_ component: Component, _ state: ComponentState) -> Bool {
+  private func isDue(_ component: Component, _ state: ComponentState) async -> Bool {
+    if component == .containerd { return true }
+    if component == .dns, await !mayStartDNS(state) { return false }
     // kube-proxy needs the Node that the kubelet registers.
     if component == .proxy, state.process == nil, states[.kubelet]?.process == nil { return false }
     guard component != .apiserver, node.role == .controlPlane, let server = states[.apiserver]
@@ -121,7 +132,7 @@ extension Supervisor {
   private func plan(of component: Component, with overrides: ComponentFlags) -> ComponentPlan {
     ComponentPlan(
       component, on: node, settings: records.settings?[component] ?? [:], overrides: overrides,
-      minor: programs(of: component)?.release.minor ?? .max)
+      minor: programs(of: component)?.release.minor ?? .max, machine: machine)
   }
 
   private func prepare(
@@ -129,6 +140,7 @@ extension Supervisor {
   ) async throws {
     state.nextCheck = now + Self.checkInterval
     if let problem = node.addressProblem { throw Failure(problem) }
+    await surveyMachine(for: component)
     if state.overrides == nil || state.process == nil {
       state.overrides = try operatorFlags(component, state)
     }

@@ -69,7 +69,8 @@ extension Supervisor {
     if !plan.isForced, plan.task != .reboot { try requireStarted() }
     if plan.task == .upgrade {
       let new = try await ProgramFolder(plan.folder, for: node.role)
-      for component in new.components {
+      try requireCompanions(in: new)
+      for component in new.components where runs(component) {
         guard let running = states[component]?.plan else { continue }
         try await new.requireKnown(running.shared.overridden(by: running.overrides), by: component)
       }
@@ -87,7 +88,8 @@ extension Supervisor {
           + "\(SettingKey.ownEncryption)=\(escapedForDisplay(shellQuoted(own)))", .refused)
     }
     let values = Dictionary(plan.changes.map { ($0.key, $0.value) }) { $1 }.compactMapValues(\.self)
-    for component in plan.components where programs?.components.contains(component) == true {
+    try await requirePossible(values)
+    for component in plan.components where runs(component) {
       let flags = ComponentFlags(of: component, in: values) { _ in "/dev/null" }
       try await programs(of: component)?.requireKnown(flags, by: component)
     }
@@ -109,7 +111,7 @@ extension Supervisor {
         try await settle(startableComponents) { _ in }
         return .done
       }
-      guard programs?.components.contains(component) != false, let state = states[component] else {
+      guard programs == nil || runs(component), let state = states[component] else {
         return .done
       }
       // One that could not be started before says nothing about the change.
@@ -121,6 +123,7 @@ extension Supervisor {
         try await nextRound()
         guard !state.wasBlocked || startableComponents.contains(component) else { break }
         try await settle([component]) { _ in }
+        if component == .kubelet { try await settleNetwork() }
       case .restart, .reboot: break
       }
       return .done
@@ -165,7 +168,9 @@ extension Supervisor {
   private func use(_ folder: ProgramFolder, for component: Component) async throws {
     try await wait { !isInRound }
     var all: [Component: ProgramFolder] = [:]
-    for each in Component.all(for: node.role) { all[each] = programs(of: each) }
+    for each in Component.allCases where each == lead || runs(each) {
+      all[each] = programs(of: each)
+    }
     all[component] = folder
     programs = all[lead]
     pinned = all.filter { $0.value.path != programs?.path }

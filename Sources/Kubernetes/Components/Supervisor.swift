@@ -63,6 +63,11 @@ package actor Supervisor {
   var began = Duration.zero
   var heldUntil = Duration.zero
   var contact = APIContact()
+  var machine = MachineFacts()
+  /// What the machine's containerd said when the kubelet last started.
+  var runtime: RuntimeFacts?
+  var network = NetworkCondition()
+  var imageProblem: String?
   /// Whether Kubernetes has this node's Node; nil if that is unknown.
   nonisolated let hasNode = Mutex<Bool?>(nil)
   private(set) var task: Task<Void, Never>?
@@ -84,13 +89,20 @@ package actor Supervisor {
     http = HTTPClient(eventLoopGroupProvider: .shared(group), configuration: configuration)
     var stored = ComponentRecords.load(node.directory)
     savedRecords = stored
+    if stored.hasNoPods == true,
+      stored.scope?.split(separator: "/").first != node.scope.split(separator: "/").first
+    {
+      // What was stopped was the Kubernetes of another cluster.
+      (stored.isStopped, stored.hasNoPods) = (false, nil)
+    }
     if stored.scope != node.scope {
       (stored.scope, stored.release, stored.pinned) = (node.scope, nil, nil)
       (stored.settings, stored.awaitsSettings) = (nil, true)
     }
-    if stored.option != folder {
-      (stored.option, stored.folder, stored.pinned) = (folder, folder, nil)
+    if stored.option != folder, stored.folder != folder {
+      (stored.folder, stored.pinned) = (folder, nil)
     }
+    stored.option = folder
     records = stored
   }
 
@@ -150,10 +162,14 @@ package actor Supervisor {
   }
 
   /// Stops the components of a node whose agent does not run, until `muster kubernetes start`.
-  package static func stop(_ directory: DataDirectory) async throws {
+  package static func stop(_ directory: DataDirectory, withPods: Bool = false) async throws {
     await stop(ComponentLauncher(directory).running(), hasDatastore: false)
     var records = ComponentRecords.load(directory)
     records.isStopped = true
+    if withPods {
+      await PodRemoval.run(in: directory)
+      records.hasNoPods = true
+    }
     try records.save(directory)
   }
 
@@ -190,6 +206,14 @@ package actor Supervisor {
     try records.save(node.directory)
     savedRecords = records
     changes.raise()
+    // The link follows an upgrade. The records come first, so that no crash undoes that.
+    if node.hasManagedPrograms, let folder = records.folder, folder != records.option,
+      FileSystem.parent(of: folder) == records.option.map(FileSystem.parent)
+    {
+      try node.directory.usePrograms(folder)
+      records.option = folder
+      try saveRecords()
+    }
   }
 
   // MARK: Programs
@@ -278,9 +302,10 @@ package actor Supervisor {
         settings[SettingKey.secretsKey] ?? settings[SettingKey.ownEncryption] != nil
     }
     answer.runtime = states[.kubelet]?.plan?.runtime
-    answer.components = (programs?.components ?? Component.all(for: node.role)).compactMap {
+    answer.components = Component.allCases.filter(runs).compactMap {
       states[$0]?.row($0, isStopped: records.isStopped)
     }
+    addProblems(to: &answer)
     return answer
   }
 

@@ -129,6 +129,15 @@ package enum API {
   package static let takeStep = Route<StepRequest, StepOutcome>(
     .POST, "/v1/rollout/step", .peer, on: .cluster)
 
+  // MARK: Its programs, network and volumes
+
+  package static let program = Route<ProgramRequest, [UInt8]>(
+    .POST, "/v1/programs", .anyKey, on: .cluster)
+  /// Waits for a change. The answer is nil if none came.
+  package static let ranges = Get<RangeTable?>(.GET, "/v1/ranges", .member, on: .cluster)
+  package static let volume = Route<VolumeRequest, String>(
+    .POST, "/v1/volumes", .peer, on: .cluster)
+
   // MARK: MicroK8s's client, which has no key: the secret of an invitation admits it
 
   package static let microK8sHealth = Get<String>(.GET, "/health", .anyone, on: .cluster)

@@ -49,6 +49,10 @@ package struct ComponentsAnswer: Codable, Sendable {
   /// this node is a worker.
   package var isHardened: Bool?
   package var encryptsSecrets: Bool?
+  /// What is wrong with the pods' network, DNS or images here.
+  package var troubles: [String]?
+  /// What works, but may not do so for long or for all pods.
+  package var notes: [String]?
 
   package init(folder: String) { self.folder = folder }
 
@@ -76,7 +80,7 @@ package struct ComponentsAnswer: Codable, Sendable {
     return components.compactMap { row in
       let lines = row.lastLines.suffix(2).map { "\n    \($0)" }.joined()
       return row.problem.map { alert("\(row.name) on \(node): \($0)\(lines)", row.fix) }
-    }
+    } + (troubles ?? []).map { alert("on \(node), \($0)", nil) }
   }
 
   /// The text for people.
@@ -94,6 +98,7 @@ package struct ComponentsAnswer: Codable, Sendable {
       text += "\n\(row.name): \(problem)\n" + row.lastLines.map { "    \($0)\n" }.joined()
       if let fix = row.fix { text += "next: \(fix)\n" }
     }
+    for line in (troubles ?? []) + (notes ?? []).map({ "note: \($0)" }) { text += "\n\(line)\n" }
     return text
   }
 }
@@ -102,6 +107,8 @@ package struct ComponentsAnswer: Codable, Sendable {
 package enum ComponentsChange: Codable, Sendable {
   case start
   case stop
+  /// Stops the pods, too, and removes their network.
+  case stopPods
   /// Restarts these components; all if there are none.
   case restart(components: [String])
   case upgrade(folder: String)

@@ -35,6 +35,8 @@ package struct JoinRequest: Codable, Sendable {
   package var follows: String?
   /// The networks of its machine, like `192.168.1.0/24`; nil from earlier releases.
   package var networks: [String]?
+  /// True if it would take the programs of Kubernetes from the cluster, and has not yet done so.
+  package var takesPrograms: Bool?
 
   package init(
     command: String, token: String, node: String, name: String, role: String,
@@ -83,6 +85,9 @@ package struct JoinAnswer: Codable, Sendable {
   package var warning: String?
   /// The cluster's newest recovery; nil if it had none.
   package var recovery: RecoveryMark?
+  /// In a dry run: the cluster's `ProgramSet`, and whether it has muster's network.
+  package var programs: String?
+  package var hasNetwork: Bool?
 
   package init(
     cluster: String, incarnation: UInt64, index: UInt64, name: String, endpoints: EndpointsAnswer,

@@ -199,6 +199,8 @@ package struct LocalLeave: Codable, Sendable {
   package var cancel: Bool?
   /// Whether to leave although clients use this node's datastore; nil from earlier versions.
   package var force: Bool?
+  /// True if a node that is alone begins a new cluster.
+  package var reset: Bool?
   package var timeoutSeconds: Double
 
   package init(local: Bool, cancel: Bool = false, force: Bool = false, timeoutSeconds: Double) {

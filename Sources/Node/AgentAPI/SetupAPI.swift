@@ -12,6 +12,8 @@ package struct NodeSettings: Codable, Equatable, Sendable {
     package var task: RolloutPlan.Purpose
     package var component: Component?
     package var folder: String
+    /// The `ProgramSet` that the node fetches in place of that folder.
+    package var programs: String?
   }
 
   /// The cluster's incarnation and `KubernetesSetup.index`: a later answer has no lower ones.
@@ -27,7 +29,7 @@ package struct NodeSettings: Codable, Equatable, Sendable {
   package init(of member: Member, in cluster: Cluster) {
     let setup = cluster.setup
     (version, isRecorded) = ([cluster.incarnation, setup.index], setup.since != nil)
-    for component in Component.all(for: member.record.role) {
+    for component in Component.all(for: member.record.role) + Component.companions {
       components[component] = setup.settings(of: component, on: member)
     }
     guard let rollout = setup.rollout, rollout.isMoving, let step = rollout.position.step,
@@ -35,7 +37,8 @@ package struct NodeSettings: Codable, Equatable, Sendable {
     else { return }
     turn = Turn(
       rollout: rollout.index, index: rollout.positionIndex, task: rollout.plan.task,
-      component: step.component, folder: rollout.plan.folder)
+      component: step.component, folder: rollout.plan.folder,
+      programs: rollout.plan.programs?.description)
   }
 
   package var files: Set<Digest> {

@@ -139,7 +139,7 @@ package struct AgentOptions: Equatable, Sendable {
         "\(flag) \(host) cannot be reached by others: \(why); give an address of this machine and "
           + "use --listen to bind elsewhere", .usage)
     }
-    let settings = Settings(
+    var settings = Settings(
       dataDirectory: DataDirectory(dataDirectory), name: name, address: host,
       isAddressChosen: choice?.isChosen, listen: listen, extraAddresses: extra,
       clusterPort: try Self.port(
@@ -162,6 +162,7 @@ package struct AgentOptions: Equatable, Sendable {
       hookTimeout: try hookSeconds(), acceptsMicroK8s: acceptsMicroK8s ?? false,
       hasProxy: !(hasNoProxy ?? false), kubernetes: kubernetes,
       chosenAddresses: extraAddresses.isEmpty ? [] : extra)
+    settings.use(programs: settings.dataDirectory.managedPrograms)
     try requireValidFirstSettings()
     let ports = [settings.clusterPort, settings.datastorePort, settings.apiserverPort]
     guard Set(ports).count == ports.count else {

@@ -43,6 +43,8 @@ package struct Settings: Sendable {
   package var options: AgentOptions = AgentOptions()
   /// The folder from which muster runs Kubernetes; nil if it runs none.
   package var kubernetes: String?
+  /// Whether that is the one that `muster init` or a join has fetched.
+  package var hasManagedPrograms: Bool = false
   /// The release in that folder, once the cluster has accepted it.
   package var kubernetesRelease: KubernetesRelease?
   /// The extra addresses that an operator gave. Those of the machine come and go with its pods.
@@ -63,6 +65,17 @@ package struct Settings: Sendable {
   }
   package var extraClusterAddresses: [Address] {
     extraAddresses.filter { $0 != address }.map { Self.at($0, clusterPort) }
+  }
+
+  /// Whether muster may fetch the programs: no option names other ones.
+  package var takesPrograms: Bool {
+    hasManagedPrograms || kubernetes == nil && givenEndpoint == nil
+  }
+
+  /// Takes a folder that muster has fetched, unless `takesPrograms` is false.
+  package mutating func use(programs folder: String?) {
+    guard takesPrograms, let folder else { return }
+    (kubernetes, hasManagedPrograms) = (folder, true)
   }
 
   private static func at(_ host: Host, _ port: Int) -> Address {

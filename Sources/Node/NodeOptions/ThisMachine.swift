@@ -71,6 +71,13 @@ package enum ThisMachine {
       guard let text = device.address?.ipAddress, let host = try? Host(parsing: text),
         host.unreachableReason == nil, !out.contains(where: { $0.host == host })
       else { continue }
+      let network = device.netmask.flatMap { AddressRange("\(text)/\(bits(of: $0))") }
+      // Those of muster's network come and go with the pods.
+      if ["muster", "veth"].contains(where: device.name.hasPrefix),
+        network?.bits == (host.isIPv6 ? 128 : 32)
+      {
+        continue
+      }
       let flags = flags[host] ?? 0
       // IFA_F_DADFAILED and IFA_F_TENTATIVE: no program can bind it.
       if flags & (0x08 | 0x40) != 0 { continue }
@@ -79,7 +86,7 @@ package enum ThisMachine {
           host: host, interface: device.name, isDefault: defaults.contains(host),
           // IFA_F_TEMPORARY and IFA_F_DEPRECATED.
           isTemporary: flags & (0x01 | 0x20) != 0,
-          network: device.netmask.flatMap { AddressRange("\(text)/\(bits(of: $0))") }))
+          network: network))
     }
     return out
   }
@@ -89,6 +96,13 @@ package enum ThisMachine {
   package static func networks(of hosts: [Host]) -> [AddressRange] {
     addresses().filter { !$0.host.isLoopback && ($0.isDefault || hosts.contains($0.host)) }
       .compactMap(\.network)
+  }
+
+  /// Returns an address with the prefix of its link. It is alone on that behind NAT, and in a VPN,
+  /// which carries no other addresses than its own.
+  package static func withPrefix(_ host: Host) -> String {
+    let own = addresses().first { $0.host == host && !$0.isVirtual }
+    return "\(host)/\(own?.network?.bits ?? (host.isIPv6 ? 128 : 32))"
   }
 
   private static func bits(of mask: SocketAddress) -> Int {

@@ -60,6 +60,8 @@ struct StatusJSON: Encodable {
   var rollout: String?
   /// Left out if no node differs.
   var differences: [String]?
+  /// Those that are enabled. Left out if the cluster has no settings.
+  var addons: [String]?
   var troubles: [ProblemJSON]
   var alerts: [Alert]
   /// Left out for a past state.
@@ -100,6 +102,7 @@ struct StatusJSON: Encodable {
     pending = report.pending
     rollout = report.rollout
     differences = report.differences.isEmpty ? nil : report.differences
+    addons = report.addOns?.map(\.rawValue)
     troubles = report.problems.map {
       ProblemJSON(node: $0.name, recorded: $0.recorded, observed: $0.observed)
     }

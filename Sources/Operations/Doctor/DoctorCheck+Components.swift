@@ -34,9 +34,6 @@ extension DoctorFactCollector {
 }
 
 extension DoctorCheck {
-  private static let flannel =
-    "https://github.com/flannel-io/flannel/releases/latest/download/kube-flannel.yml"
-
   static let components = [
     componentCheck("K8S-04", "Kubernetes components") { facts, found in
       let next = facts.muster("kubernetes status")
@@ -61,21 +58,21 @@ extension DoctorCheck {
       guard let reason = own.reason else { return .pass("the kubelet reports a ready network") }
       guard NodeRow.isLackOfNetwork(reason) else { return .skip("the Node is not Ready") }
       return .warn(
-        "this Node stays NotReady: \(reason). Install a plugin once, on a control-plane node",
-        fix: facts.muster("kubectl apply -f \(flannel)"))
+        "this Node stays NotReady: \(reason). Install a plugin, or take muster's",
+        fix: facts.muster("enable network"))
     },
     componentCheck("K8S-07", "cluster DNS") { facts, found in
       guard let hasDNS = found.answer.hasDNS else { return .skip("no API server answers") }
       guard let address = found.answer.dnsAddress else {
         return .warn(
           "there is none, so pods cannot resolve names",
-          fix: facts.muster("kubectl apply -f /usr/share/doc/muster/examples/dns.yaml"))
+          fix: facts.muster("enable dns"))
       }
       return hasDNS
         ? .pass("\(address) answers")
         : .warn(
           "no answer from \(address), so pods here cannot resolve names",
-          next: facts.muster("kubectl -n kube-system get pods -l k8s-app=kube-dns -o wide"))
+          next: facts.muster("kubectl -n kube-system describe service kube-dns"))
     },
     componentCheck("K8S-08", "this node in Kubernetes") { facts, _ in
       guard let own = facts.ownNode else { return .skip("the agent reports no status") }
@@ -112,6 +109,14 @@ extension DoctorCheck {
       return .warn(
         "nodes differ by their args/: \(differences.joined(separator: "; ")). What all should have "
           + "belongs in muster set", next: facts.muster("get"))
+    },
+    componentCheck("K8S-12", "the machine's runtime and resolver") { facts, found in
+      guard let notes = found.answer.notes, !notes.isEmpty else { return .pass("they fit") }
+      return .warn(notes.joined(separator: "\n  "), next: facts.muster("kubernetes status"))
+    },
+    componentCheck("K8S-13", "network policies") { facts, _ in
+      facts.alerts.first { $0.kind == Alert.networkPolicy }.map { .warn($0.text, fix: $0.fix) }
+        ?? .pass("none is known to be ignored")
     },
   ]
 

@@ -60,14 +60,56 @@ package enum ChildProcess {
 
   static let searchPath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-  /// Starts a program in a process group of its own, without input.
+  /// How a program is run.
+  package struct Options: Sendable {
+    var input: String
+    var limit: Duration
+    var inheritsEnvironment: Bool
+
+    package init(
+      input: String = "", limit: Duration = .seconds(30), inheritsEnvironment: Bool = false
+    ) {
+      (self.input, self.limit, self.inheritsEnvironment) = (input, limit, inheritsEnvironment)
+    }
+  }
+
+  /// Returns the path of a standard program; nil if it is not installed.
+  package static func find(_ name: String) -> String? {
+    searchPath.dropFirst(5).split(separator: ":").map { "\($0)/\(name)" }
+      .first { access($0, X_OK) == 0 }
+  }
+
+  /// Runs a standard program to its end, and returns all of its output.
+  /// - Throws: `Failure` with its first line if it is missing or fails.
+  @discardableResult
+  package static func tool(_ words: [String], _ options: Options = Options()) async throws -> String
+  {
+    guard let program = words[0].hasPrefix("/") ? words[0] : find(words[0]) else {
+      throw Failure("the program \(words[0]) is not installed")
+    }
+    let (status, text) = try await output(of: [program] + words.dropFirst(), options)
+    guard status != 0 else { return text }
+    let line = text.split(separator: "\n").first.map { String($0.prefix(300)) }
+    throw Failure("\(words[0]): \(escapedForDisplay(line ?? ending(status)))")
+  }
+
+  /// Starts a program in a process group of its own.
   /// - Parameter output: the descriptor that gets its output.
-  package static func spawn(_ words: [String], output: Int32) throws -> Int32 {
-    let input = open("/dev/null", O_RDONLY | O_CLOEXEC)
-    guard input >= 0 else { throw Failure.system("open", "/dev/null") }
+  package static func spawn(_ words: [String], output: Int32, _ options: Options = Options()) throws
+    -> Int32
+  {
+    let input =
+      options.input.isEmpty ? open("/dev/null", O_RDONLY | O_CLOEXEC) : clinux_memory_file("input")
+    guard input >= 0 else { throw Failure.system("make the input of", words[0]) }
     defer { close(input) }
+    guard FileSystem.write(Array(options.input.utf8), to: input) else {
+      throw Failure.system("make the input of", words[0])
+    }
+    lseek(input, 0, SEEK_SET)
+    let variables =
+      options.inheritsEnvironment ? environment().filter { !$0.hasPrefix("PATH=") } : []
     let child = start(
-      words[0], words, environment: [searchPath], input: input, output: output,
+      words[0], words, environment: variables + [searchPath], input: input, output: output,
       .ownGroup(openFiles: 0))
     if let child { return child }
     guard errno == ENOEXEC else { throw Failure.system("run", words[0]) }
@@ -79,7 +121,7 @@ package enum ChildProcess {
   /// - Throws: `Failure` if it fails, or has not ended after half a minute.
   @discardableResult
   package static func run(_ words: [String]) async throws -> [String] {
-    let (status, lines) = try await run(words, reading: lastLines)
+    let (status, lines) = try await run(words, Options(), reading: lastLines)
     guard status == 0 else {
       throw Failure("\(words[0]) \(ending(status))" + (lines.last.map { ": \($0)" } ?? ""))
     }
@@ -87,25 +129,29 @@ package enum ChildProcess {
   }
 
   /// Runs a program to its end, and returns its status and all of its output.
-  package static func output(of words: [String]) async throws -> (status: Int32, text: String) {
-    try await run(words) { descriptor in
+  package static func output(of words: [String], _ options: Options = Options()) async throws -> (
+    status: Int32, text: String
+  ) {
+    try await run(words, options) { descriptor in
       var bytes = [UInt8](repeating: 0, count: max(0, Int(lseek(descriptor, 0, SEEK_END))))
       let count = max(0, pread(descriptor, &bytes, bytes.count, 0))
       return String(decoding: bytes[..<count], as: UTF8.self)
     }
   }
 
-  private static func run<Output>(_ words: [String], reading read: (Int32) -> Output) async throws
+  private static func run<Output>(
+    _ words: [String], _ options: Options, reading read: (Int32) -> Output
+  ) async throws
     -> (Int32, Output)
   {
     let output = clinux_memory_file("output")
     guard output >= 0 else { throw Failure.system("keep the output of", words[0]) }
     defer { close(output) }
-    let child = try spawn(words, output: output)
-    let deadline = MonotonicClock.now() + Duration.seconds(30).nanoseconds
+    let child = try spawn(words, output: output, options)
+    let deadline = MonotonicClock.now() + options.limit.nanoseconds
     var status: Int32 = 0
     while waitpid(child, &status, WNOHANG) == 0 {
-      if MonotonicClock.now() > deadline || Task.isCancelled || lseek(output, 0, SEEK_CUR) > 1 << 20
+      if MonotonicClock.now() > deadline || Task.isCancelled || lseek(output, 0, SEEK_CUR) > 1 << 25
       {
         kill(-child, SIGKILL)
         waitpid(child, nil, 0)

@@ -76,6 +76,14 @@ enum CommandLineArguments {
   ]
 
   private static func unknown(_ word: String) -> ValidationError {
+    let images = "put image archives into /var/lib/muster/images; muster imports them"
+    let others = [
+      "inspect": "muster doctor checks this machine; muster bundle packs a report for others",
+      "images": images, "ctr": images, "refresh-certs": "muster renews certificates by itself",
+    ]
+    if let advice = others[word.lowercased()] {
+      return ValidationError("there is no command \(word): \(advice)")
+    }
     let names = Muster.configuration.subcommands.compactMap { $0.configuration.commandName }
     let near = synonyms[word.lowercased()] ?? nearest(word, in: names + ["help"]).first ?? "help"
     return ValidationError("there is no command \(shellQuoted(word)); did you mean \(near)?")

@@ -41,7 +41,8 @@ struct ConfirmationOptions: ParsableArguments {
     else { return true }
     for line in preview.text.split(separator: "\n") { Terminal.note(String(line)) }
     if preview.costsAvailability || warning != nil, !yes, isatty(STDERR_FILENO) == 1 {
-      try await Self.countDown(keeping: subject ?? preview.subject)
+      try await Self.countDown(
+        "This costs availability. Ctrl-C keeps \(subject ?? preview.subject)")
     }
     return true
   }
@@ -69,8 +70,8 @@ struct ConfirmationOptions: ParsableArguments {
   }
 
   /// Ctrl-C ends this process, and a script around it, before anything was requested.
-  private static func countDown(keeping subject: String) async throws {
-    let warning = "This costs availability. Ctrl-C keeps \(subject); --yes does not wait."
+  static func countDown(_ reason: String) async throws {
+    let warning = "\(reason); --yes does not wait."
     Terminal.note(Terminal.coloured(warning, .yellow, on: STDERR_FILENO))
     for left in (1...10).reversed() {
       Terminal.showStatus("going on in \(left) s")

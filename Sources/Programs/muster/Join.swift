@@ -2,6 +2,7 @@ import AgentAPI
 import ArgumentParser
 import Glibc
 import Membership
+import NodeFiles
 import NodeOptions
 import Platform
 
@@ -10,9 +11,10 @@ struct Join: AsyncParsableCommand {
     commandName: "join",
     abstract: "Join this node to the cluster that printed the connection string.",
     discussion: """
-      Take the string from muster add-node on a node of that cluster. The log of this node's own \
-      single-node cluster is archived. If a join is interrupted after the cluster admitted this \
-      node, the agent finishes it; the same command attaches to it.
+      Take the string from muster add-node on a node of that cluster. A new machine starts its \
+      agent, and fetches the cluster's programs. The log of this node's own single-node cluster is \
+      archived. If a join is interrupted after the cluster admitted this node, the agent finishes \
+      it; the same command attaches to it.
 
       Examples:
 
@@ -68,6 +70,11 @@ struct Join: AsyncParsableCommand {
         throw ValidationError("--arbiter and --worker exclude one another")
       }
       body.arbiter = true
+    }
+    // A machine that has only the package.
+    let directory = agent.directory
+    if !cancel, !dryRun, !directory.exists(directory.nodeFile), !directory.exists(directory.lock) {
+      _ = try await AgentUnit(directory).start(anew: false)
     }
     try await ProgressStream.follow(
       API.join(body), of: agent.client, timeout: timeout,

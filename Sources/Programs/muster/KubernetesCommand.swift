@@ -12,8 +12,8 @@ struct KubernetesCommand: AsyncParsableCommand {
     commandName: "kubernetes",
     abstract: "Look at the Kubernetes that muster runs on this node, restart or upgrade it.",
     discussion: """
-      muster runs Kubernetes if its agent has the option --kubernetes. The components go on while \
-      the agent restarts.
+      muster runs Kubernetes after muster init or a join, or with the agent's option --kubernetes. \
+      The components go on while the agent restarts.
 
       Examples:
 
@@ -25,11 +25,27 @@ struct KubernetesCommand: AsyncParsableCommand {
       RotateCA.self, RotateSecretsKey.self, ShowFlags.self,
     ])
 
-  private static func request(_ change: ComponentsChange, of agent: LocalAgent) async throws {
+  static func request(_ change: ComponentsChange, of agent: LocalAgent) async throws {
     try await ProgressStream.follow(
       API.changeComponents(change), of: agent.client, timeout: 600,
       lost: "the agent ended meanwhile. When it runs again, repeat the command",
       interrupted: "the agent goes on with it; see: muster kubernetes status")
+  }
+
+  /// Stops this node's components, with or without its agent.
+  static func stop(withPods: Bool, _ agent: LocalAgent) async throws {
+    do {
+      try await request(withPods ? .stopPods : .stop, of: agent)
+    } catch let error as NotRunning {
+      guard agent.directory.exists(agent.directory.components) else { throw error }
+      let lock = try AgentLock(agent.directory, to: "stop Kubernetes in", orElse: "try again")
+      defer { lock.release() }
+      try await Supervisor.stop(agent.directory, withPods: withPods)
+      Terminal.out(
+        withPods
+          ? Supervisor.stoppedText(in: agent.directory) + "\n"
+          : "Kubernetes is stopped; pods go on. To start it: muster kubernetes start\n")
+    }
   }
 
   struct ShowComponents: AsyncParsableCommand {
@@ -110,17 +126,7 @@ struct KubernetesCommand: AsyncParsableCommand {
 
     @OptionGroup var agent: LocalAgent
 
-    func run() async throws {
-      do {
-        try await request(.stop, of: agent)
-      } catch let error as NotRunning {
-        guard agent.directory.exists(agent.directory.components) else { throw error }
-        let lock = try AgentLock(agent.directory, to: "stop Kubernetes in", orElse: "try again")
-        defer { lock.release() }
-        try await Supervisor.stop(agent.directory)
-        Terminal.out("Kubernetes is stopped; pods go on. To start it: muster kubernetes start\n")
-      }
-    }
+    func run() async throws { try await stop(withPods: false, agent) }
   }
 
   struct Start: AsyncParsableCommand {

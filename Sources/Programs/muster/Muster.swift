@@ -14,15 +14,16 @@ struct Muster: AsyncParsableCommand {
     abstract:
       "A Kubernetes control plane that survives the loss of a node: members, votes, objects.",
     discussion: """
-      A node starts as a cluster of its own: muster agent. On it, muster add-node prints what to \
-      type on another node: muster join. Three control-plane nodes make it highly available.
+      On the first machine: muster init. There, muster add-node prints what to type on another \
+      one: muster join. Three control-plane nodes make it highly available.
       """,
     version: Version.program,
     groupedSubcommands: [
       CommandGroup(
         name: "A node",
         subcommands: [
-          AgentCommand.self, Join.self, Leave.self, KubernetesCommand.self, Config.self,
+          Init.self, Join.self, Leave.self, StartCommand.self, StopCommand.self, Reset.self,
+          AgentCommand.self, KubernetesCommand.self, Config.self,
         ]),
       CommandGroup(
         name: "The cluster",
@@ -34,7 +35,8 @@ struct Muster: AsyncParsableCommand {
       CommandGroup(
         name: "All nodes at once",
         subcommands: [
-          GetCommand.self, SetCommand.self, UnsetCommand.self, PolicyCommand.self,
+          Enable.self, Disable.self, GetCommand.self, SetCommand.self, UnsetCommand.self,
+          PolicyCommand.self,
           UpgradeCommand.self, RestartCommand.self, RebootCommand.self, RolloutCommand.self,
         ]),
       CommandGroup(

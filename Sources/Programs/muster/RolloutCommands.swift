@@ -2,6 +2,7 @@
 
 import AgentAPI
 import ArgumentParser
+import Distribution
 import History
 import Membership
 import NodeFiles
@@ -40,22 +41,28 @@ struct UpgradeCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "upgrade", abstract: "Take every node to another release of Kubernetes.",
     discussion: """
-      First unpack the programs into the same folder on all nodes. After checks and a backup come \
+      After muster init, this node gets the programs as init does, and the others get them from \
+      it. Otherwise, first unpack them into the same folder on all nodes.
+
+      After checks and a backup come \
       the API servers, controllers, schedulers, kube-proxy and kubelets, node by node. For a new \
       minor version, each node is drained. If a component does not come up, it gets its earlier \
       program back, and the upgrade pauses: see muster rollout.
 
       Examples:
 
+        muster upgrade 1.35
         muster upgrade /opt/kubernetes/1.35
       """)
 
   @OptionGroup var agent: LocalAgent
   @Argument(
     help: ArgumentHelp(
-      "The folder with the programs. 1.35 stands for the folder 1.35 beside the one in use.",
+      "A release, or the folder with its programs. With --kubernetes, 1.35 is the folder 1.35 "
+        + "beside the one in use.",
       valueName: "version-or-folder"), completion: .directory)
   var target: String
+  @OptionGroup var source: SourceOption
   @Option(file: "The file or folder for the backup (default: archive/ in the data directory).")
   var backup: String?
   @Flag(help: "Take no backup.")
@@ -67,6 +74,19 @@ struct UpgradeCommand: AsyncParsableCommand {
     var plan = RolloutPlan(.upgrade)
     let isVersion = target.hasPrefix("1.") && target.allSatisfy { $0 == "." || $0.isNumber }
     plan.folder = isVersion ? target : DataDirectory.absolute(DataDirectory(target).path)
+    let store = ProgramStore(agent.directory)
+    if let current = store.current {
+      var source = source
+      source.from = isVersion ? source.from : plan.folder
+      guard try NodeFile.load(agent.directory)?.role == .controlPlane else {
+        throw Failure("this node is a worker; run the command on a control-plane node", .refused)
+      }
+      let set = try await source.fetch(isVersion ? target : nil, into: store, after: current)
+      (plan.folder, plan.changes) = ("\(set.release)", [Setting(SettingKey.programs, "\(set)")])
+      Terminal.note("the other nodes fetch \(set.summary)")
+    } else if source.from != nil {
+      throw ValidationError("--from is for programs that muster init has fetched; name the folder")
+    }
     if !options.dryRun, !noBackup {
       plan.isForced = options.force
       try await agent.follow(RolloutRequest(.check(plan)))

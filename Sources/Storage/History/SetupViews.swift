@@ -6,7 +6,7 @@ extension Setting {
   /// `key=value`, or `no key`.
   var words: String {
     escapedForDisplay(
-      value.map { "\(key)=\(SettingKey.file($0) == nil ? $0[...] : $0.prefix(19))" }
+      value.map { "\(key)=\(SettingKey.file($0) == nil ? summary : String($0.prefix(19)))" }
         ?? "no \(key)")
   }
 }
@@ -29,6 +29,9 @@ extension SetupEvent {
     case .userAdded(let user):
       return "\(user.name) has the role \(user.role.rawValue) until \(user.expires.rfc3339)"
     case .userRevoked(let name): return "\(name) has no rights any more"
+    case .rangeAssigned(let range):
+      return "the pods of \(cluster.name(of: range.node)) have \(cluster.setup.words(for: range)), "
+        + "behind \(escapedForDisplay(range.address))"
     }
   }
 
@@ -55,6 +58,11 @@ extension SetupEvent {
         ("expires", .text(user.expires.rfc3339)),
       ]
     case .userRevoked(let name): [("name", .text(name))]
+    case .rangeAssigned(let range):
+      [
+        ("node", .text(range.node.description)), ("number", .number(UInt64(range.number ?? 0))),
+        ("address", .text(range.address)),
+      ]
     }
   }
 
@@ -63,7 +71,7 @@ extension SetupEvent {
     switch self {
     case .rolloutAdvanced: (setup.rollout?.index, "began the rollout")
     case .userRevoked(let name): (setup.users[name]?.index, "added the user")
-    case .settingsRecorded, .rolloutBegun, .flagsReported, .userAdded: (nil, "")
+    case .settingsRecorded, .rolloutBegun, .flagsReported, .userAdded, .rangeAssigned: (nil, "")
     }
   }
 }
@@ -71,15 +79,27 @@ extension SetupEvent {
 extension KubernetesSetup {
   static let factPatterns = [
     "settings.*", "rollout.task", "rollout.stage", "rollout.step", "nodes.*.ownFlags",
-    "users.*.role", "users.*.expires",
+    "nodes.*.podRange", "users.*.role", "users.*.expires",
   ]
+
+  fileprivate func words(for range: NodeRange) -> String {
+    let number = range.number ?? 0
+    return podRanges.map { $0[number].map(\.description).joined(separator: ",") }
+      ?? "range \(number)"
+  }
 
   func facts(in cluster: Cluster) -> [Fact] {
     var facts: [Fact] = []
     func add(_ path: String, _ value: String, _ index: UInt64) {
       facts.append(Fact(path: path, value: value, origin: .index(index)))
     }
-    for (key, dated) in settings { add("settings.\(key)", dated.value, dated.index) }
+    for (key, dated) in settings {
+      add("settings.\(key)", Setting(key, dated.value).summary, dated.index)
+    }
+    for range in nodeRanges.values where !range.value.address.isEmpty {
+      let name = cluster.name(of: range.value.node)
+      add("nodes.\(name).podRange", words(for: range.value), range.index)
+    }
     if let rollout = openRollout {
       let task = SetupEvent.rolloutBegun(rollout.plan).phrase(in: cluster)
       add("rollout.task", task, rollout.index)

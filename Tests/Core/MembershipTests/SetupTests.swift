@@ -158,6 +158,9 @@ private struct SetupDice {
       ("kube-apiserver.oidc-issuer-url", "https://a:b@c/d", "password"),
       ("kube-apiserver.oidc-ca-file", "/a", "names a file"), ("api-names", "a,,b", "empty"),
       ("secrets.key", "none", "rotate-secrets-key"), ("kubernetes", "1.35", "muster upgrade"),
+      ("registry.../x", "https://a", "names no registry"), ("network", "yes", "on, tunnel or off"),
+      ("registry.docker.io", "https://a:b@c", "without a password"),
+      ("programs", "1.34.3 amd64 ../x=00", "no list of programs"),
     ])
   func harmful(key: String, value: String, reason: String) throws {
     var harness = try kubernetes()
@@ -191,6 +194,45 @@ private struct SetupDice {
     #expect((ranges.pods == "10.244.0.0/16") == !networks[0].contains(.ipv4(0x0af4_0701)))
     let chosen = ClusterRanges(pods: network, services: nil, isIPv6: false, beside: networks)
     #expect(chosen.overlap(with: networks)?.contains("overlaps \(network)") == true)
+  }
+
+  @Test("No two members share a range, each keeps its own, and no node joins without room for one")
+  func nodeRanges() throws {
+    var (refusals, reuses) = (0, 0)
+    for seed in 1...10 as ClosedRange<UInt64> {
+      let first = ["pod-range": "10.244.0.0/25", "network": "on"]
+      var (harness, dice) = (
+        try kubernetes(servers: 1, workers: 0, first: first), SetupDice(state: seed)
+      )
+      for newcomer in 20..<70 {
+        let (before, members) = (
+          harness.cluster.setup.numbers, harness.cluster.nodes.filter(\.isActive)
+        )
+        if dice.roll(3) == 0, let worker = members.dropFirst().last {
+          try harness.submit(.leave(worker.id))
+        }
+        var joining = record(newcomer, .worker)
+        joining.versionField = "0.3.0+kubelet.1.34.3"
+        try harness.invite(newcomer)
+        do throws(Refusal) {
+          try harness.submit(.join(.init(node: joining, secret: secret(newcomer + 1000))))
+        } catch {
+          #expect(error.message.contains("room for 8 nodes") && members.count == 8)
+          refusals += 1
+        }
+        for member in harness.cluster.nodes where member.isActive {
+          let wish = NodeRange(
+            node: member.id, number: dice.roll(12), address: "10.0.0.\(dice.roll(2))/24")
+          try harness.submit(.setUp(.rangeAssigned(wish)))
+        }
+        let now = harness.cluster.setup.numbers
+        #expect(
+          Set(now.values).count == harness.cluster.activeCount && now.values.allSatisfy { $0 < 8 })
+        #expect(now.allSatisfy { before[$0] ?? $1 == $1 })
+        if now[joining.id].map(before.values.contains) == true { reuses += 1 }
+      }
+    }
+    #expect(refusals > 0 && reuses > 0)
   }
 
   @Test("A node whose address is in a range cannot join")

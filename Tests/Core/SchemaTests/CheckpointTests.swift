@@ -89,6 +89,7 @@ struct CheckpointTests {
     setup.rollout?.position = Samples.position
     setup.rollout?.positionIndex = 9
     setup.ownFlags = [NodeID(2): .init([Setting("kubelet.v", "0a1b2c3d")], at: 4)]
+    setup.nodeRanges = [3: .init(Samples.range, at: 5)]
     setup.users = ["deploy": .init(Samples.user, at: 6)]
     return setup
   }

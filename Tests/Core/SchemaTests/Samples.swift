@@ -184,11 +184,13 @@ enum Samples {
     problem: "it ended")
   static let user = KubernetesUser(
     id: 0x1234, name: "deploy", role: .edit, expires: Timestamp(milliseconds: 1_800_000_000_000))
+  static let range = NodeRange(node: n2, number: 3, address: "10.0.0.2/24")
   static let setupEvents: [(String, SetupEvent)] = [
     ("settings.recorded", .settingsRecorded([Setting("pod-range", "10.244.0.0/16")])),
     ("rollout.begun", .rolloutBegun(plan)), ("rollout.advanced", .rolloutAdvanced(position)),
     ("flags.reported", .flagsReported(n2, [Setting("kubelet.max-pods", "0a1b2c3d")])),
     ("user.added", .userAdded(user)), ("user.revoked", .userRevoked(name: "deploy")),
+    ("range.assigned", .rangeAssigned(range)),
   ]
 
   static func envelope(_ event: Event) -> Envelope {

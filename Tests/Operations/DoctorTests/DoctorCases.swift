@@ -28,6 +28,10 @@ extension DoctorTests {
     DoctorCase("K8S-08", .fail) { $0.agentStatus?.nodes[0].reason = "the Node is missing" },
     DoctorCase("K8S-10", .warn) { $0.components?.answer.isHardened = false },
     DoctorCase("K8S-11", .warn) { $0.agentStatus?.differences = ["kubelet.max-pods on n2"] },
+    DoctorCase("K8S-12", .warn) { $0.components?.answer.notes = ["containerd is old"] },
+    DoctorCase("K8S-13", .warn) {
+      $0.agentStatus?.alerts = [Alert(kind: Alert.networkPolicy, text: "none", fix: "disable")]
+    },
     DoctorCase("K8S-09", .warn) {
       $0.components?.answer.components = [.init(name: "kube-proxy", state: .ready)]
       $0.components?.hasConntrack = false

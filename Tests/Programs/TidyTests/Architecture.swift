@@ -84,6 +84,7 @@ enum Architecture {
     "Sources/Platform/Platform/ServiceNotification.swift": "sockaddr_un has no other initialiser",
     "Sources/Network/Certificates/KubernetesAuthority+Derived.swift":
       "a key's bytes are only lent through a pointer",
+    "Sources/Platform/Platform/RouteNotices.swift": "bind(2) takes a pointer",
     "Sources/Platform/Platform/FileSystem.swift": "write(2) takes a pointer",
     "Sources/Network/Proxy/Socket.swift": "the proxy's system calls take pointers",
     "Sources/Network/Proxy/ProxyReactor+Bytes.swift":

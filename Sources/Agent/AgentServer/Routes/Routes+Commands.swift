@@ -153,6 +153,7 @@ extension Command {
     case .leave(let id): id == node
     case .refreshEndpoints(let refreshed): refreshed.node == node
     case .setUp(.flagsReported(let id, _)): id == node
+    case .setUp(.rangeAssigned(let range)): range.node == node
     default: false
     }
   }

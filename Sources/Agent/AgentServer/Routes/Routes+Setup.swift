@@ -37,6 +37,17 @@ extension Routes {
         try await Administering(agent).revoke(
           user: $0.query.text("name") ?? "", actor: $0.actor, reason: $0.query.text("reason") ?? "")
       },
+      serve(API.program) { call in
+        let bytes = try await Provisioning(agent).chunk(call.body, for: call.key)
+        return AgentResponse.bytes(bytes, type: "application/octet-stream")
+      },
+      answer(API.ranges) { call in
+        let known = try ["incarnation", "after"].map { try call.query.number($0) ?? 0 }
+        let change = try await agent.controlPlane("list ranges").ranges(since: known)
+        try call.check()
+        return change
+      },
+      answer(API.volume) { try await VolumeFolders(agent.directory).perform($0.body, at: .now) },
       answer(API.flags) { call in
         guard let component = call.query.text("component").flatMap(Component.init) else {
           throw HTTPError(.notFound)

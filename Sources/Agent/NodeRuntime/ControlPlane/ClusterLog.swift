@@ -21,6 +21,21 @@ package protocol ClusterLog: Sendable {
   func confirm(within limit: Duration) async -> Bool
 }
 
+extension ControlPlane {
+  /// Waits for a change of the nodes' ranges. Returns nil if none comes for a while, or if this
+  /// node stops.
+  package func ranges(since known: [UInt64]) async -> RangeTable? {
+    let deadline = Deadline(after: .seconds(25))
+    while true {
+      let version = applied.version
+      if let change = RangeTable(await cluster(), since: known) { return change }
+      guard await applied.wait(above: version, timeout: deadline.remaining) > version else {
+        return nil
+      }
+    }
+  }
+}
+
 extension ControlPlane: ClusterLog, HookLogSource {
   package var memberDirectory: MemberDirectory { appliedState.directory }
   package var applied: VersionSignal { appliedState.applied }
@@ -66,6 +81,7 @@ extension ControlPlane: ClusterLog, HookLogSource {
 /// metrics and the page are made. `KubernetesObserver` keeps it current.
 package struct NodeObservation: Sendable {
   package let watch = NodeWatch()
+  package let addOns = AddOnWatch()
   package let reconciler: NodeReconciler
   private let proxy: TCPProxy?
 

@@ -15,6 +15,21 @@ package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
     (self.isIPv6, self.bits, first) = (isIPv6, bits, (number >> rest) << rest)
   }
 
+  private init(first: UInt128, bits: Int, isIPv6: Bool) {
+    (self.first, self.bits, self.isIPv6) = (first, bits, isIPv6)
+  }
+
+  /// Returns the address in a text like `10.0.0.2/24`.
+  package static func host(in text: String) -> Host? {
+    try? Host(parsing: String(text.prefix { $0 != "/" }))
+  }
+
+  /// Returns one of the ranges with a longer prefix that make up this one.
+  func part(_ number: Int, bits: Int) -> AddressRange {
+    let offset = UInt128(clamping: number) << ((isIPv6 ? 128 : 32) - bits)
+    return AddressRange(first: first | offset, bits: bits, isIPv6: isIPv6)
+  }
+
   /// Parses one range, or one of each family with a comma between them.
   package static func list(_ text: String) -> [AddressRange]? {
     let parts = text.split(separator: ",", omittingEmptySubsequences: false)
@@ -29,7 +44,7 @@ package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
     let number = first | UInt128(offset)
     return isIPv6
       ? .ipv6(high: UInt64(number >> 64), low: UInt64(truncatingIfNeeded: number))
-      : .ipv4(UInt32(number))
+      : .ipv4(UInt32(truncatingIfNeeded: number))
   }
 
   package func contains(_ host: Host) -> Bool {
@@ -43,6 +58,8 @@ package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
 }
 
 extension Host {
+  package var isIPv6: Bool { number?.isIPv6 == true }
+
   fileprivate var number: (UInt128, isIPv6: Bool)? {
     switch self {
     case .ipv4(let value): (UInt128(value), false)

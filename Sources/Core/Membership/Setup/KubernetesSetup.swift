@@ -17,6 +17,8 @@ package struct KubernetesSetup: Hashable, Sendable {
   package var ownFlags: [NodeID: Dated<[Setting]>] = [:]
   /// By name. Revoked ones are gone; expired ones stay.
   package var users: [String: Dated<KubernetesUser>] = [:]
+  /// By number. Those of former members stay until another node gets the number.
+  package var nodeRanges: [Int: Dated<NodeRange>] = [:]
 
   package init() {}
 
@@ -52,12 +54,6 @@ package struct KubernetesSetup: Hashable, Sendable {
     }
   }
 
-  /// Returns the range of pods or services that has an address; nil if none does.
-  func range(with host: Host) -> AddressRange? {
-    [SettingKey.podRange, SettingKey.serviceRange].compactMap { self[$0] }
-      .flatMap { AddressRange.list($0) ?? [] }.first { $0.contains(host) }
-  }
-
   // MARK: Events
 
   /// Returns why the event cannot happen in this state; nil if it can.
@@ -69,6 +65,7 @@ package struct KubernetesSetup: Hashable, Sendable {
     case .rolloutAdvanced(let position):
       openRollout?.positionIndex == position.after ? nil : "the rollout has gone on meanwhile"
     case .userRevoked(let name): users[name] == nil ? "there is no user \(quoted(name))" : nil
+    case .rangeAssigned(let range): contradiction(range)
     case .flagsReported, .userAdded: nil
     }
   }
@@ -87,6 +84,7 @@ package struct KubernetesSetup: Hashable, Sendable {
       ownFlags[node] = flags.isEmpty ? nil : Dated(flags, at: index)
     case .userAdded(let user): users[user.name] = Dated(user, at: index)
     case .userRevoked(let name): users[name] = nil
+    case .rangeAssigned(let range): assign(range, at: index)
     }
   }
 
@@ -119,6 +117,12 @@ extension KubernetesSetup {
       if let why = cluster.inactiveReason(node) { throw .requestInvalid(why) }
       if flags == ownFlags[node]?.value ?? [] { return cluster.already(cluster.lastIndex) }
     case .userAdded(let user): try requirePossible(user, at: context.clock)
+    case .rangeAssigned(let wish):
+      let range = try assignment(for: wish, in: cluster)
+      guard let old = range.number.flatMap({ nodeRanges[$0] }), old.value == range else {
+        return context.accepted(.setup(.rangeAssigned(range)))
+      }
+      return cluster.already(old.index)
     case .rolloutAdvanced, .userRevoked: break
     }
     if let why = contradiction(event) { throw .setupRefused(why) }
@@ -166,6 +170,8 @@ extension KubernetesSetup {
     case SettingKey.podRange, SettingKey.serviceRange:
       return "\(change.key) stays \(self[change.key] ?? "as it is"): pods and services have their "
         + "addresses from it. A new cluster takes it from the agent's option --\(change.key)"
+    case SettingKey.programs:
+      return plan.task == .upgrade ? nil : "the programs change by: muster upgrade VERSION"
     case SettingKey.ownEncryption where change.value == nil:
       return "without that file, encrypted Secrets could not be read. Set one that has the old "
         + "keys behind the provider identity"

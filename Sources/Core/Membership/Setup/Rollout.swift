@@ -38,7 +38,7 @@ package struct Rollout: Hashable, Sendable {
     guard plan.task != .reboot else {
       return members.filter { $0.isActive && !$0.record.isKeyless }.map { RolloutStep($0, nil) }
     }
-    return plan.components.flatMap { component in
+    return plan.components.filter { cluster.setup.hasTurns($0, in: plan) }.flatMap { component in
       members.filter { $0.runs(component) }.map { RolloutStep($0, component) }
     }
   }
@@ -103,7 +103,10 @@ extension RolloutPlan {
         ? "the change of the key for Secrets"
         : "the change of \(joinedList(changes.map { escapedForDisplay($0.key) }, "and"))"
     case .upgrade: "the upgrade to \(escapedForDisplay(folder))"
-    case .restart: "the restart of \(joinedList(components.map(\.rawValue), "and"))"
+    case .restart:
+      components == Component.rolloutOrder
+        ? "the restart of all components"
+        : "the restart of \(joinedList(components.map(\.rawValue), "and"))"
     case .reboot: "the reboot of all nodes"
     }
   }

@@ -8,6 +8,12 @@ package enum SettingKey {
   package static let hardening: String = "hardening"
   /// The releases that the members report. Only an upgrade changes them.
   package static let release: String = "kubernetes"
+  /// A `ProgramSet`.
+  package static let programs: String = "programs"
+  /// A file with further zones for CoreDNS.
+  package static let dnsZones: String = "dns.zones"
+  /// `registry.HOST` has the mirrors of that registry.
+  package static let registry: String = "registry."
   /// The key with which Secrets are written, and those with which they are only read.
   package static let secretsKey: String = "secrets.key"
   package static let nextSecretsKey: String = "secrets.next-key"
@@ -15,7 +21,9 @@ package enum SettingKey {
   package static let ownEncryption: String = "kube-apiserver.encryption-provider-config"
 
   private static let secrets = [secretsKey, nextSecretsKey, previousSecretsKey]
-  private static let general = [podRange, serviceRange, domain, apiNames, hardening] + secrets
+  private static let general =
+    [podRange, serviceRange, domain, apiNames, hardening, programs, dnsZones] + secrets
+    + AddOn.allCases.map(\.rawValue)
   /// The settings of `Policy`, which need no rollout.
   package static let policy: [String] = [
     "voters", "standbys", "spread", "suspect-after", "recover-after", "datastore-limit",
@@ -35,10 +43,15 @@ package enum SettingKey {
   /// Returns the components that run with a setting.
   package static func components(of key: String) -> [Component] {
     switch key {
-    case podRange: [.controllers, .proxy]
-    case serviceRange: [.apiserver, .controllers, .kubelet]
-    case domain, hardening: [.apiserver, .kubelet]
-    default: [flag(key)?.component ?? .apiserver]
+    case podRange: [.controllers, .proxy, .dns, .kubelet]
+    case serviceRange: [.apiserver, .controllers, .dns, .kubelet]
+    case domain: [.apiserver, .dns, .kubelet]
+    case hardening: [.apiserver, .kubelet]
+    case AddOn.network.rawValue: [.controllers, .kubelet]
+    case AddOn.dns.rawValue: [.dns, .kubelet]
+    case dnsZones: [.dns]
+    case AddOn.storage.rawValue, programs: []
+    default: [key.hasPrefix(registry) ? .containerd : flag(key)?.component ?? .apiserver]
     }
   }
 
@@ -56,7 +69,7 @@ package enum SettingKey {
 
   /// Returns whether the value is a file that a component reads.
   package static func namesFile(_ key: String) -> Bool {
-    guard let name = flag(key)?.name else { return secrets.contains(key) }
+    guard let name = flag(key)?.name else { return secrets.contains(key) || key == dnsZones }
     let others = ["config", "kubelet-certificate-authority"]
     return !["log-file", "lock-file"].contains(name)
       && (others.contains(name) || name.hasSuffix("-file") || name.hasSuffix("-config"))
@@ -83,7 +96,7 @@ package enum SettingKey {
     "etcd-servers", "etcd-prefix", "secure-port", "port", "tls-cert-file", "tls-private-key-file",
     "client-ca-file", "kubelet-client-certificate", "kubelet-client-key", "root-ca-file",
     "service-account-key-file", "service-account-signing-key-file",
-    "service-account-private-key-file",
+    "service-account-private-key-file", "conf", "root", "state",
   ]
 
   static func noRange(_ text: String) -> String {
@@ -94,7 +107,7 @@ package enum SettingKey {
   package static func problem(_ setting: Setting) -> String? {
     let key = setting.key
     if key == release { return "the release changes by: muster upgrade VERSION-OR-FOLDER" }
-    guard general.contains(key) || flag(key) != nil else {
+    guard general.contains(key) || flag(key) != nil || key.hasPrefix(registry) else {
       let flags = key.split(separator: ".", maxSplits: 1).dropFirst().flatMap { name in
         Component.allCases.map { "\($0.rawValue).\(name)" }
       }
@@ -105,7 +118,12 @@ package enum SettingKey {
     guard value.utf8.count <= 4096, isPrintable(value) else {
       return "the value of \(quoted(key)) must be printable text of at most 4096 bytes"
     }
+    if let addOn = AddOn(rawValue: key) {
+      return addOn.values.contains(value) ? nil : "\(key) is \(joinedList(addOn.values, "or"))"
+    }
+    if key.hasPrefix(registry) { return problem(ofMirrors: value, for: key) }
     switch key {
+    case programs: return ProgramSet(value) == nil ? "that is no list of programs" : nil
     case podRange, serviceRange: return AddressRange.list(value) == nil ? noRange(value) : nil
     case hardening: return ["on", "off"].contains(value) ? nil : "hardening is on or off"
     case domain:
@@ -121,6 +139,22 @@ package enum SettingKey {
       }
       return namesFile(key) && file(value) == nil && value != "none" ? "\(key) names a file" : nil
     }
+  }
+
+  private static func problem(ofMirrors list: String, for key: String) -> String? {
+    func isServer(_ text: Substring) -> Bool {
+      Address(String(text)) != nil || (try? Host(parsing: String(text))) != nil
+    }
+    guard isServer(key.dropFirst(registry.count)) else {
+      return "\(quoted(key)) names no registry; an example is registry.docker.io"
+    }
+    let isValid = list.split(separator: ",", omittingEmptySubsequences: false).allSatisfy { url in
+      let parts = url.split(separator: "/", omittingEmptySubsequences: false)
+      return parts.count > 2 && ["http:", "https:"].contains(parts[0]) && parts[1].isEmpty
+        && isServer(parts[2]) && url.allSatisfy { $0.isASCII && !" \"\\".contains($0) }
+    }
+    return isValid
+      ? nil : "\(key) takes addresses like https://mirror.example:5000, without a password"
   }
 
   /// Returns why all nodes cannot have a flag.

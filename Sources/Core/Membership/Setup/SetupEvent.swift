@@ -105,6 +105,7 @@ package enum SetupEvent: Hashable, Sendable {
   case flagsReported(NodeID, [Setting])
   case userAdded(KubernetesUser)
   case userRevoked(name: String)
+  case rangeAssigned(NodeRange)
 
   var type: EventType {
     switch self {
@@ -114,6 +115,7 @@ package enum SetupEvent: Hashable, Sendable {
     case .flagsReported: .flagsReported
     case .userAdded: .userAdded
     case .userRevoked: .userRevoked
+    case .rangeAssigned: .rangeAssigned
     }
   }
 
@@ -121,6 +123,7 @@ package enum SetupEvent: Hashable, Sendable {
     switch self {
     case .rolloutAdvanced(let position): position.step.map { [$0.node] } ?? []
     case .flagsReported(let node, _): [node]
+    case .rangeAssigned(let range): [range.node]
     case .settingsRecorded, .rolloutBegun, .userAdded, .userRevoked: []
     }
   }
@@ -139,6 +142,9 @@ package enum SetupEvent: Hashable, Sendable {
     case .rolloutAdvanced(var position):
       if !position.problem.isEmpty { position.problem = Envelope.redactedText }
       return .rolloutAdvanced(position)
+    case .rangeAssigned(var range):
+      range.address = Envelope.redactedText
+      return .rangeAssigned(range)
     case .userAdded, .userRevoked: return self
     }
   }

@@ -447,6 +447,14 @@ nonisolated struct WireEnvelope: @unchecked Sendable {
     set {_uniqueStorage()._event = .userRevoked(newValue)}
   }
 
+  var rangeAssigned: WireRangeAssigned {
+    get {
+      if case .rangeAssigned(let v)? = _storage._event {return v}
+      return WireRangeAssigned()
+    }
+    set {_uniqueStorage()._event = .rangeAssigned(newValue)}
+  }
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   nonisolated enum OneOf_Event: Equatable, Sendable {
@@ -486,6 +494,7 @@ nonisolated struct WireEnvelope: @unchecked Sendable {
     case flagsReported(WireFlagsReported)
     case userAdded(WireUserAdded)
     case userRevoked(WireUserRevoked)
+    case rangeAssigned(WireRangeAssigned)
 
   }
 
@@ -1628,6 +1637,33 @@ nonisolated struct WireUserAdded: Sendable {
   init() {}
 }
 
+nonisolated struct WireRangeAssigned: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  var node: UInt64 = 0
+
+  /// Which part of the pods' range is the node's. A request may lack it.
+  var number: UInt32 {
+    get {_number ?? 0}
+    set {_number = newValue}
+  }
+  /// Returns true if `number` has been explicitly set.
+  var hasNumber: Bool {self._number != nil}
+  /// Clears the value of `number`. Subsequent reads from it will return its default value.
+  mutating func clearNumber() {self._number = nil}
+
+  /// The node's address with the prefix of its link, like 10.0.0.2/24.
+  var address: String = String()
+
+  var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  init() {}
+
+  fileprivate var _number: UInt32? = nil
+}
+
 nonisolated struct WireUserRevoked: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -1654,7 +1690,7 @@ nonisolated extension WireDatastoreRole: SwiftProtobuf._ProtoNameProviding {
 
 nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".Envelope"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}time\0\u{3}command_high\0\u{3}command_low\0\u{1}fingerprint\0\u{1}actor\0\u{1}reason\0\u{4}\u{b}cluster_formed\0\u{3}cluster_imported\0\u{3}leader_elected\0\u{3}token_issued\0\u{3}token_revoked\0\u{3}node_joined\0\u{3}node_left\0\u{3}node_removed\0\u{3}node_replaced\0\u{3}node_promoted\0\u{3}node_demoted\0\u{3}endpoint_refreshed\0\u{3}endpoint_pinned\0\u{3}endpoint_unpinned\0\u{3}role_assigned\0\u{3}roles_settled\0\u{3}node_suspected\0\u{3}node_recovered\0\u{3}replica_lost\0\u{3}replica_refetched\0\u{3}maintenance_entered\0\u{3}maintenance_exited\0\u{3}policy_changed\0\u{3}certificate_issued\0\u{3}kubernetes_ca_rotated\0\u{3}note_attached\0\u{3}backup_taken\0\u{3}cluster_recovered\0\u{3}format_raised\0\u{3}datastore_founded\0\u{3}settings_recorded\0\u{3}rollout_begun\0\u{3}rollout_advanced\0\u{3}flags_reported\0\u{3}user_added\0\u{3}user_revoked\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}time\0\u{3}command_high\0\u{3}command_low\0\u{1}fingerprint\0\u{1}actor\0\u{1}reason\0\u{4}\u{b}cluster_formed\0\u{3}cluster_imported\0\u{3}leader_elected\0\u{3}token_issued\0\u{3}token_revoked\0\u{3}node_joined\0\u{3}node_left\0\u{3}node_removed\0\u{3}node_replaced\0\u{3}node_promoted\0\u{3}node_demoted\0\u{3}endpoint_refreshed\0\u{3}endpoint_pinned\0\u{3}endpoint_unpinned\0\u{3}role_assigned\0\u{3}roles_settled\0\u{3}node_suspected\0\u{3}node_recovered\0\u{3}replica_lost\0\u{3}replica_refetched\0\u{3}maintenance_entered\0\u{3}maintenance_exited\0\u{3}policy_changed\0\u{3}certificate_issued\0\u{3}kubernetes_ca_rotated\0\u{3}note_attached\0\u{3}backup_taken\0\u{3}cluster_recovered\0\u{3}format_raised\0\u{3}datastore_founded\0\u{3}settings_recorded\0\u{3}rollout_begun\0\u{3}rollout_advanced\0\u{3}flags_reported\0\u{3}user_added\0\u{3}user_revoked\0\u{3}range_assigned\0")
 
   fileprivate class _StorageClass {
     var _time: Int64 = 0
@@ -2173,6 +2209,19 @@ nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._Messag
             _storage._event = .userRevoked(v)
           }
         }()
+        case 53: try {
+          var v: WireRangeAssigned?
+          var hadOneofValue = false
+          if let current = _storage._event {
+            hadOneofValue = true
+            if case .rangeAssigned(let m) = current {v = m}
+          }
+          try decoder.decodeSingularMessageField(value: &v)
+          if let v = v {
+            if hadOneofValue {try decoder.handleConflictingOneOf()}
+            _storage._event = .rangeAssigned(v)
+          }
+        }()
         default: break
         }
       }
@@ -2347,6 +2396,10 @@ nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._Messag
       case .userRevoked?: try {
         guard case .userRevoked(let v)? = _storage._event else { preconditionFailure() }
         try visitor.visitSingularMessageField(value: v, fieldNumber: 52)
+      }()
+      case .rangeAssigned?: try {
+        guard case .rangeAssigned(let v)? = _storage._event else { preconditionFailure() }
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 53)
       }()
       case nil: break
       }
@@ -4302,6 +4355,50 @@ nonisolated extension WireUserAdded: SwiftProtobuf.Message, SwiftProtobuf._Messa
     if lhs.name != rhs.name {return false}
     if lhs.role != rhs.role {return false}
     if lhs.expires != rhs.expires {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension WireRangeAssigned: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  static let protoMessageName: String = _protobuf_package + ".RangeAssigned"
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}number\0\u{1}address\0")
+
+  mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularFixed64Field(value: &self.node) }()
+      case 2: try { try decoder.decodeSingularUInt32Field(value: &self._number) }()
+      case 3: try { try decoder.decodeSingularStringField(value: &self.address) }()
+      default: break
+      }
+    }
+  }
+
+  func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if self.node != 0 {
+      try visitor.visitSingularFixed64Field(value: self.node, fieldNumber: 1)
+    }
+    try { if let v = self._number {
+      try visitor.visitSingularUInt32Field(value: v, fieldNumber: 2)
+    } }()
+    if !self.address.isEmpty {
+      try visitor.visitSingularStringField(value: self.address, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  static func ==(lhs: WireRangeAssigned, rhs: WireRangeAssigned) -> Bool {
+    if lhs.node != rhs.node {return false}
+    if lhs._number != rhs._number {return false}
+    if lhs.address != rhs.address {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

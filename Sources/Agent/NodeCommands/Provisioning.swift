@@ -1,0 +1,124 @@
+package import AgentAPI
+import Components
+import Distribution
+import Hooks
+package import Membership
+import NodeChanges
+import NodeFiles
+import NodeOptions
+package import NodeRuntime
+import Platform
+import PodNetwork
+
+/// Brings the cluster's programs to this node, and hands them to others.
+package struct Provisioning: NodeOperation {
+  let agent: RunningNode
+
+  package init(_ agent: RunningNode) { self.agent = agent }
+
+  private var store: ProgramStore { ProgramStore(directory) }
+
+  /// Returns a part of a program for a member, or for a node with an invitation.
+  package func chunk(_ request: ProgramRequest, for key: Digest) async throws -> [UInt8] {
+    let cluster = try await agent.controlPlane("hand out programs").cluster()
+    let token = request.token.flatMap { cluster.token(secret: Digest(secret: $0))?.token }
+    if token?.state(at: .now, recorded: cluster.lastTime) != .active { _ = try agent.member(key) }
+    return try store.chunk(of: request.name, inSet: request.set, at: request.offset)
+  }
+
+  /// Returns the settings with which a cluster begins whose programs muster has fetched.
+  func firstSettings() async -> [String: String] {
+    guard settings.hasManagedPrograms, let set = store.current else { return [:] }
+    let plugins = await NetworkPlugins.of(store.folder(of: set), isManaged: true)
+    let obstacle =
+      settings.address.isLoopback ? "" : await NodeNetwork.obstacle(plugins, in: directory)
+    return [
+      SettingKey.programs: set.description, AddOn.storage.rawValue: "on",
+      AddOn.network.rawValue: obstacle == nil ? "on" : "off",
+      AddOn.dns.rawValue: set.digests[Component.dns.rawValue] == nil ? "off" : "on",
+    ]
+  }
+
+  /// Gets all that this node needs in a cluster, before it asks to join.
+  /// - Parameter answer: that of a dry run.
+  /// - Returns: the folder with the programs; nil if it keeps its own.
+  func prepare(
+    for answer: JoinAnswer, _ connection: JoinString, isDryRun: Bool,
+    report: @escaping ProgressHandler
+  ) async throws -> String? {
+    let set = answer.programs.flatMap(ProgramSet.init)
+    if answer.hasNetwork == true, set != nil || settings.kubernetes != nil {
+      var plugins = await NetworkPlugins.of(
+        settings.kubernetes ?? "", isManaged: settings.takesPrograms)
+      if let set {
+        if set.digests[Component.containerd.rawValue] != nil { plugins = NetworkPlugins() }
+        plugins.source = set.digests["ptp"] == nil ? nil : store.folder(of: set)
+      }
+      if let why = await NodeNetwork.obstacle(plugins, in: directory) {
+        throw Failure("cannot join a cluster with muster's network: \(why)", .refused)
+      }
+    }
+    guard let set, !isDryRun else { return nil }
+    // The node that has just answered is reachable for certain.
+    let members = answer.members.sorted { $0.name == answer.name && $1.name != answer.name }
+    let servers = members.filter { $0.isInContact != false }.compactMap { member in
+      let given = Address(host: connection.host, port: connection.port)
+      return Digest(member.key).flatMap { key in
+        (member.name == answer.name ? given : Address(member.cluster)).map {
+          NodeAddress(member.name, at: $0, key: key)
+        }
+      }
+    }
+    do {
+      return try await fetch(set, from: servers, token: connection.token) {
+        if $0.bytes == 0 { report(ProgressLine(progress: $0.line)) }
+      }
+    } catch {
+      if changes.isCancelled { throw APIError.cancelled }
+      throw Failure("cannot join, and nothing was changed: \(error)", error.exitStatus)
+    }
+  }
+
+  /// Returns the folder with the programs of an upgrade, after fetching them if necessary.
+  func folder(of set: ProgramSet) async throws -> String {
+    let list: EndpointsAnswer? =
+      switch mode {
+      case .controlPlane(let node): node.memberDirectory.endpoints
+      case .worker(let worker): worker.endpoints
+      case .starting, .departed: nil
+      }
+    let servers = (list?.servers ?? []).filter { $0.node != file.node }.compactMap(NodeAddress.init)
+    return try await fetch(set, from: Random.shuffled(servers), token: nil) { _ in }
+  }
+
+  private func fetch(
+    _ set: ProgramSet, from servers: [NodeAddress], token: String?, progress: FetchProgress.Handler
+  ) async throws -> String {
+    guard set.architecture == ProgramStore.architecture else {
+      if let own = store.all.first(where: { $0.release == set.release }) {
+        return store.folder(of: own)
+      }
+      do {
+        let source = try ProgramSource(set.source, into: store)
+        return store.folder(
+          of: try await source.fetch("\(set.release)", after: set, progress: progress))
+      } catch {
+        throw Failure(
+          "this machine needs programs for \(ProgramStore.architecture): \(error). To give it "
+            + "another source: muster init --fetch-only --version \(set.release) --from SOURCE")
+      }
+    }
+    if store.set(in: store.folder(of: set)) == nil {
+      let readers = servers.map { server -> ProgramStore.Reader in
+        { name, offset in
+          if token != nil, changes.isCancelled || isStopping { throw CancellationError() }
+          let request = ProgramRequest(token: token, set: set.name, name: name, offset: offset)
+          return try await client.send(
+            API.program(request), to: server.preferring(settings.peers), timeout: .seconds(60))
+        }
+      }
+      try await store.fetch(set, from: readers, progress: progress)
+    }
+    return store.folder(of: set)
+  }
+}

@@ -1,0 +1,34 @@
+/// What `muster enable` turns on for the whole cluster. Each is the setting of its name.
+package enum AddOn: String, CaseIterable, Sendable {
+  case network, dns
+  case storage = "hostpath-storage"
+
+  /// The value of `network` with which no route is direct.
+  package static let alwaysTunnel: String = "tunnel"
+
+  var values: [String] { self == .network ? ["on", Self.alwaysTunnel, "off"] : ["on", "off"] }
+
+  package func isOn(in settings: [String: String]) -> Bool { settings[rawValue] ?? "off" != "off" }
+}
+
+extension KubernetesSetup {
+  package func has(_ addOn: AddOn) -> Bool { self[addOn.rawValue] ?? "off" != "off" }
+
+  /// The programs that nodes get from the cluster; nil if each brings its own.
+  package var programs: ProgramSet? { self[SettingKey.programs].flatMap(ProgramSet.init) }
+
+  /// Returns whether a component has turns in a rollout.
+  func hasTurns(_ component: Component, in plan: RolloutPlan) -> Bool {
+    switch component {
+    case .containerd: plan.task == .set || programs?.digests[component.rawValue] != nil
+    case .dns: has(.dns) || plan.changes.contains { $0.key == AddOn.dns.rawValue }
+    default: true
+    }
+  }
+
+  /// Returns the value of an add-on's setting. One that a rollout turns on counts at once.
+  package func expected(_ addOn: AddOn) -> String? {
+    let change = openRollout?.plan.changes.first { $0.key == addOn.rawValue }?.value
+    return change == "on" ? change : self[addOn.rawValue]
+  }
+}

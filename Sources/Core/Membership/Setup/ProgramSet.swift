@@ -1,0 +1,72 @@
+/// The programs of a release of Kubernetes and their companions, each with its SHA-256.
+package struct ProgramSet: Hashable, Sendable, CustomStringConvertible {
+  package let release: KubernetesRelease
+  /// As Go names it, like `amd64`.
+  package let architecture: String
+  /// The mirror or folder that they came from; empty for the projects' own servers.
+  package let source: String
+  package let digests: [String: Digest]
+
+  /// No set has other names, so none leads out of a folder.
+  package static let names: [String] =
+    Component.allCases.map(\.rawValue) + ["kubectl"] + runtimeTools + networkPlugins
+  /// What containerd needs.
+  package static let runtimeTools: [String] = ["containerd-shim-runc-v2", "ctr", "runc"]
+  package static let networkPlugins: [String] = ["ptp", "host-local", "portmap", "loopback"]
+
+  package init(
+    _ release: KubernetesRelease, for architecture: String, from source: String,
+    digests: [String: Digest]
+  ) {
+    (self.release, self.architecture) = (release, architecture)
+    (self.source, self.digests) = (source, digests)
+  }
+
+  /// Parses `RELEASE ARCHITECTURE NAME=DIGEST ... from SOURCE`.
+  package init?(_ text: String) {
+    let end = text.firstRange(of: " from ")
+    let words = text[..<(end?.lowerBound ?? text.endIndex)].split(separator: " ")
+    guard words.count > 2, let release = KubernetesRelease(words[0]),
+      words[1].allSatisfy({ $0.isASCII && ($0.isLowercase || $0.isNumber) })
+    else { return nil }
+    var digests: [String: Digest] = [:]
+    for parts in words.dropFirst(2).map({ $0.split(separator: "=").map(String.init) }) {
+      guard parts.count == 2, Self.names.contains(parts[0]), let digest = Digest(parts[1]) else {
+        return nil
+      }
+      digests[parts[0]] = digest
+    }
+    self.init(
+      release, for: String(words[1]), from: end.map { String(text[$0.upperBound...]) } ?? "",
+      digests: digests)
+  }
+
+  package var description: String {
+    "\(release) \(architecture)"
+      + digests.sorted { $0.key < $1.key }.map { " \($0)=\($1)" }.joined()
+      + (source.isEmpty ? "" : " from \(source)")
+  }
+
+  /// Like `1.34.3-5f0c19ab`. Sets with other programs have other names.
+  package var name: String {
+    let sum = digests.sorted { $0.key < $1.key }.reduce(UInt64(0)) { $0 &* 31 &+ $1.value.words[0] }
+    return "\(release)-\(hex(sum).suffix(8))"
+  }
+
+  /// For people, without the digests.
+  package var summary: String { "\(name) (\(digests.count) programs for \(architecture))" }
+}
+
+extension RolloutPlan {
+  /// The programs that the nodes fetch for an upgrade; nil if each has them in `folder`.
+  package var programs: ProgramSet? {
+    changes.first { $0.key == SettingKey.programs }?.value.flatMap(ProgramSet.init)
+  }
+}
+
+extension Setting {
+  /// The value, without the digests of programs.
+  package var summary: String {
+    (key == SettingKey.programs ? value.flatMap(ProgramSet.init)?.summary : nil) ?? value ?? ""
+  }
+}

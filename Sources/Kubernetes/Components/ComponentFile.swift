@@ -1,0 +1,41 @@
+import Membership
+import NodeFiles
+
+/// A file that muster makes for components.
+enum ComponentFile: Hashable, Sendable {
+  /// The certificates by which those of an issuer are verified.
+  case authority(CertificateKind.Issuer)
+  /// The one certificate of the Kubernetes CA that signs.
+  case signer
+  case serviceAccountKey, serviceAccountPublicKey
+  case certificate(CertificateKind)
+  case kubeconfig(Component)
+  case kubeletConfiguration
+  case encryption, authentication, auditPolicy
+  case runtimeConfiguration, dnsConfiguration
+  /// The resolv.conf for pods that use the machine's DNS.
+  case resolver
+
+  func path(in directory: DataDirectory) -> String {
+    let name =
+      switch self {
+      case .authority(let issuer): "\(issuer.rawValue)-ca.crt"
+      case .signer: "signer.crt"
+      case .serviceAccountKey: "service-account.key"
+      case .serviceAccountPublicKey: "service-account.pub"
+      case .certificate(let kind): "\(kind.rawValue).pem"
+      case .kubeconfig(let component): "\(component.rawValue).conf"
+      case .kubeletConfiguration: "kubelet.yaml"
+      case .encryption: "encryption.yaml"
+      case .authentication: "authentication.yaml"
+      case .auditPolicy: "audit-policy.yaml"
+      case .runtimeConfiguration: "containerd.toml"
+      case .dnsConfiguration: "Corefile"
+      case .resolver: "resolv.conf"
+      }
+    return "\(Self.folder(in: directory))/\(name)"
+  }
+
+  /// The folder of all these files. It belongs to one cluster.
+  static func folder(in directory: DataDirectory) -> String { directory.components + "/cluster" }
+}

@@ -1,0 +1,175 @@
+// The container runtime of a node: muster's own containerd, or the machine's.
+
+import FoundationEssentials
+import Membership
+import NodeFiles
+import Platform
+package import PodNetwork
+
+/// muster's own containerd. It has its own socket and folders, so Docker's goes on beside it.
+enum OwnRuntime {
+  static let folder = "/run/muster"
+  static let socket = folder + "/containerd.sock"
+  static let runcRoot = folder + "/runc"
+  static let pauseImage = "localhost/muster/pause:1"
+
+  /// Names the data directory whose runtime has that folder.
+  static let ownerFile = folder + "/owner"
+
+  static func otherOwner(than directory: DataDirectory) -> String? {
+    let owner = FileSystem.text(of: ownerFile)
+    return owner.isEmpty || owner == directory.canonical.path ? nil : owner
+  }
+
+  /// Throws if containerd must not start.
+  static func claim(for directory: DataDirectory) throws {
+    if let owner = otherOwner(than: directory) {
+      throw Failure("the node of \(escapedForDisplay(owner)) has this machine's runtime")
+    }
+    let folder = directory.path + "/args/containerd.d"
+    // With a later version in any of them, containerd drops the rest of its configuration.
+    for name in FileSystem.names(in: folder) where name.hasSuffix(".toml") {
+      let lines = FileSystem.text(of: "\(folder)/\(name)").split(whereSeparator: \.isNewline)
+      let version = lines.map { $0.filter { !$0.isWhitespace } }.first { $0.hasPrefix("version=") }
+      guard version?.hasPrefix("version=2") == false else { continue }
+      throw Failure("\(folder)/\(escapedForDisplay(name)) must be written in version 2")
+    }
+    try directory.write(Array(directory.canonical.path.utf8), to: ownerFile)
+  }
+
+  /// The archive of that image, which the package has; nil beside a program that was only built.
+  static var pauseArchive: String? {
+    let program = try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
+    let path = FileSystem.parent(of: FileSystem.parent(of: program ?? "")) + "/lib/muster/pause.tar"
+    return FileStatus(path) == nil ? nil : path
+  }
+
+  /// With cgroup v2, systemd must be the only one to manage cgroups.
+  static var usesSystemd: Bool {
+    ["/run/systemd/system", "/sys/fs/cgroup/cgroup.controllers"].allSatisfy {
+      FileStatus($0) != nil
+    }
+  }
+
+  /// Root in a container may lack CAP_SYS_RESOURCE.
+  private static var mayProtectFromOOM: Bool {
+    let lines = (ProcFiles.text("/proc/self/status") ?? "").split(separator: "\n")
+    let mask = lines.first { $0.hasPrefix("CapEff:") }.flatMap { UInt64($0.suffix(16), radix: 16) }
+    return (mask ?? .max) & 1 << 24 != 0
+  }
+
+  /// Returns the configuration, in the version that containerd 1 and 2 both read.
+  static func configuration(programs: String, _ directory: DataDirectory) -> String {
+    let (cri, plugins) = (#"plugins."io.containerd.grpc.v1.cri""#, NetworkPlugins())
+    return """
+      version = 2
+      root = \(quoted(directory.containers))
+      state = "\(folder)/containerd"
+      imports = [\(quoted(directory.path + "/args/containerd.d/*.toml"))]
+      [grpc]
+      address = "\(socket)"
+      [plugins."io.containerd.internal.v1.opt"]
+      path = \(quoted(directory.containers + "/opt"))
+      [\(cri)]
+      \(pauseArchive == nil ? "" : "sandbox_image = \"\(pauseImage)\"")
+      restrict_oom_score_adj = \(!mayProtectFromOOM)
+      [\(cri).cni]
+      bin_dir = "\(plugins.programs)"
+      conf_dir = "\(plugins.configurations)"
+      [\(cri).registry]
+      config_path = \(quoted(registries(in: directory)))
+      [\(cri).containerd.runtimes.runc]
+      runtime_type = "io.containerd.runc.v2"
+      runtime_path = \(quoted(programs + "/containerd-shim-runc-v2"))
+      [\(cri).containerd.runtimes.runc.options]
+      BinaryName = \(quoted(programs + "/runc"))
+      Root = "\(runcRoot)"
+      SystemdCgroup = \(usesSystemd)
+
+      """
+  }
+
+  private static func registries(in directory: DataDirectory) -> String {
+    ComponentFile.folder(in: directory) + "/registries"
+  }
+
+  /// Writes the mirrors among the settings. containerd reads them at each pull.
+  static func writeMirrors(_ settings: [String: String], _ directory: DataDirectory) throws {
+    let folder = registries(in: directory)
+    for host in FileSystem.names(in: folder) where settings[SettingKey.registry + host] == nil {
+      try directory.removeTree("\(folder)/\(host)")
+    }
+    for (key, list) in settings where key.hasPrefix(SettingKey.registry) {
+      let text = list.split(separator: ",").map {
+        "[host.\(quoted($0))]\ncapabilities = [\"pull\", \"resolve\"]\n"
+      }
+      let path = "\(folder)/\(key.dropFirst(SettingKey.registry.count))/hosts.toml"
+      try directory.write(Array(text.joined().utf8), to: path)
+    }
+  }
+}
+
+/// What a node has to know about its runtime.
+struct RuntimeFacts: Equatable, Sendable {
+  var usesSystemd = false
+  var plugins = NetworkPlugins()
+  /// Like `[1, 6, 20]`; empty if it is unknown.
+  var version: [Int] = []
+
+  init() {}
+
+  /// Reads containerd's configuration, and what `containerd --version` prints.
+  init(configuration: String, version words: String) {
+    for line in configuration.split(separator: "\n").map({ $0.filter { !$0.isWhitespace } }) {
+      let parts = line.split { "=[],\"'".contains($0) }.map(String.init)
+      guard parts.count > 1 else { continue }
+      switch parts[0] {
+      case "SystemdCgroup": usesSystemd = usesSystemd || parts[1].hasPrefix("true")
+      case "bin_dir", "bin_dirs": plugins.programs = parts[1]
+      case "conf_dir": plugins.configurations = parts[1]
+      default: break
+      }
+    }
+    let number = words.split(separator: " ").dropFirst(2).first?.trimmingPrefix("v") ?? ""
+    version = number.split(separator: ".").prefix(3).compactMap {
+      Int($0.prefix(while: \.isNumber))
+    }
+  }
+
+  static var file: String { FileSystem.text(of: "/etc/containerd/config.toml") }
+
+  /// Asks the machine's containerd, which knows the files that its configuration imports. The
+  /// kubelet needs the same cgroup driver, and can only ask containerd 2 for it.
+  static func ofMachine() async -> RuntimeFacts {
+    let dump = try? await ChildProcess.tool(["containerd", "config", "dump"])
+    return RuntimeFacts(
+      configuration: dump ?? file,
+      version: (try? await ChildProcess.tool(["containerd", "--version"])) ?? "")
+  }
+
+  /// Says if containerd's makers do not list this version for a release.
+  func misfit(with release: KubernetesRelease) -> String? {
+    let oldest =
+      switch release.minor {
+      case ..<34: [1, 6, 36]
+      case 34: [1, 6, 39]
+      case 35: [1, 7, 28]
+      default: [2, 2, 0]
+      }
+    func text(_ version: [Int]) -> String { version.map(String.init).joined(separator: ".") }
+    guard version.count == 3, version.lexicographicallyPrecedes(oldest) else { return nil }
+    return "the machine's containerd \(text(version)) is older than \(text(oldest)), the oldest "
+      + "that its makers list for Kubernetes 1.\(release.minor)"
+  }
+}
+
+extension NetworkPlugins {
+  /// Returns those of a node that runs from a folder.
+  /// - Parameter isManaged: whether muster has fetched the folder.
+  package static func of(_ folder: String, isManaged: Bool) async -> NetworkPlugins {
+    let isOwn = isManaged && FileStatus(folder + "/containerd") != nil
+    var plugins = isOwn ? NetworkPlugins() : await RuntimeFacts.ofMachine().plugins
+    if FileStatus(folder + "/ptp") != nil { plugins.source = folder }
+    return plugins
+  }
+}

@@ -1,0 +1,62 @@
+// What the projects publish, and where. A mirror has the same paths, beginning with the host.
+
+import Membership
+
+/// One published file.
+package struct Download: Equatable, Sendable {
+  /// Without the scheme.
+  var address: String
+  /// The address of the file with its SHA-256.
+  var checksum: String
+  /// The paths of the programs in an archive. Empty if the file is itself the one program.
+  var members: [String] = []
+  var programs: [String]
+
+  var name: String { String(address.split(separator: "/").last ?? "") }
+
+  /// What `muster init` takes without `--version`.
+  package static let defaultRelease: String = "1.34.3"
+
+  static func all(of release: KubernetesRelease, for architecture: String) -> [Download] {
+    func hosted(_ project: String, _ version: String) -> String {
+      "github.com/\(project)/releases/download/v\(version)/"
+    }
+    func archive(_ address: String, sum: String, _ folder: String, _ names: [String]) -> Download {
+      Download(
+        address: address, checksum: address + sum, members: names.map { folder + $0 },
+        programs: names)
+    }
+    let kubernetes = (Component.all(for: .controlPlane).map(\.rawValue) + ["kubectl"]).map {
+      let address = "dl.k8s.io/release/v\(release)/bin/linux/\(architecture)/\($0)"
+      return Download(address: address, checksum: address + ".sha256", programs: [$0])
+    }
+    let (containerd, plugins, coredns) = ("2.2.7", "1.9.0", "1.14.2")
+    let runc = hosted("opencontainers/runc", "1.4.1")
+    return kubernetes + [
+      archive(
+        hosted("containerd/containerd", containerd)
+          + "containerd-static-\(containerd)-linux-\(architecture).tar.gz", sum: ".sha256sum",
+        "bin/", ["containerd", "containerd-shim-runc-v2", "ctr"]),
+      Download(
+        address: runc + "runc.\(architecture)", checksum: runc + "runc.sha256sum",
+        programs: ["runc"]),
+      archive(
+        hosted("containernetworking/plugins", plugins)
+          + "cni-plugins-linux-\(architecture)-v\(plugins).tgz", sum: ".sha256", "./",
+        ProgramSet.networkPlugins),
+      archive(
+        hosted("coredns/coredns", coredns) + "coredns_\(coredns)_linux_\(architecture).tgz",
+        sum: ".sha256", "", ["coredns"]),
+    ]
+  }
+
+  /// Finds its digest in a file that has one alone, or lines as sha256sum(1) prints them.
+  func digest(in text: String) -> Digest? {
+    text.split(whereSeparator: \.isNewline).lazy.compactMap { line -> Digest? in
+      let words = line.split(whereSeparator: \.isWhitespace)
+      let named = words.dropFirst().last?.split { $0 == "/" || $0 == "*" }.last
+      return named == nil || named == name[...]
+        ? words.first.flatMap { Digest($0.lowercased()) } : nil
+    }.first
+  }
+}

@@ -1,0 +1,264 @@
+// Gets programs from outside the cluster, with curl and tar.
+
+import Glibc
+package import Membership
+import NodeFiles
+import Platform
+
+/// The projects' own servers, a mirror of them, or a folder.
+package struct ProgramSource: Sendable {
+  /// As `ProgramSet.source` has it.
+  private let text: String
+  private let store: ProgramStore
+
+  private var staging: String { store.directory.programs + "/incoming" }
+  private var isFolder: Bool { text.hasPrefix("/") }
+  /// Whether it is a folder with the programs themselves.
+  private var isUnpacked: Bool { isFolder && Self.isFile(text + "/kubelet") }
+
+  /// - Parameter given: a mirror or a folder; empty for the projects' servers.
+  package init(_ given: String, into store: ProgramStore) throws {
+    self.store = store
+    let isMirror = given.hasPrefix("http://") || given.hasPrefix("https://")
+    text = given.isEmpty ? "" : DataDirectory(isMirror ? given : DataDirectory.absolute(given)).path
+    guard isPrintable(text), text.utf8.count <= 1000 else {
+      throw Failure("--from takes printable text of at most 1000 bytes", .usage)
+    }
+    guard !isMirror || text.split(separator: "/").dropFirst().first?.contains("@") == false else {
+      throw Failure("--from needs a host, and no password; put that into ~/.netrc", .usage)
+    }
+    guard given.isEmpty || isMirror || FileStatus(text, followingLinks: true)?.kind == .folder
+    else {
+      throw Failure("\(given) is neither a folder nor an address with http:// or https://", .usage)
+    }
+  }
+
+  /// Gets a set.
+  /// - Parameters:
+  ///   - version: like `1.35` or `1.35.2`; nil for the default, or for what the folder has.
+  ///   - model: the set that it follows. It gets the same companions, so that no upgrade gives
+  ///     pods another runtime.
+  package func fetch(_ version: String?, after model: ProgramSet?, progress: FetchProgress.Handler)
+    async throws -> ProgramSet
+  {
+    let lock = try store.lock()
+    defer { close(lock) }
+    try store.directory.makeFolder(staging)
+    let release = try await release(version)
+    let wanted = model.map { Set($0.digests.keys) } ?? Set(ProgramSet.names)
+    let known = store.all.first {
+      $0.release == release && $0.source == text && Set($0.digests.keys) == wanted
+    }
+    if let known, !isUnpacked { return known }
+    let ready = staging + "/programs"
+    try store.directory.removeTree(ready)
+    try store.directory.makeFolder(ready)
+    if isUnpacked {
+      try await copy(wanted, after: model, to: ready, progress)
+    } else {
+      let files = Download.all(of: release, for: ProgramStore.architecture)
+        .filter { wanted.contains($0.programs[0]) }
+      for (place, file) in files.enumerated() {
+        let path = try await verified(file) {
+          progress(
+            FetchProgress(name: file.name, done: place, total: files.count, bytes: $0))
+        }
+        try await unpack(file, at: path, to: ready)
+      }
+    }
+    let found = try await Self.release(in: ready)
+    guard found == release else { throw Failure("that kubelet is \(found), not \(release)") }
+    return try keep(release, in: ready)
+  }
+
+  private func keep(_ release: KubernetesRelease, in ready: String) throws -> ProgramSet {
+    var digests: [String: Digest] = [:]
+    for name in FileSystem.names(in: ready) {
+      digests[name] = try ProgramStore.digest(of: "\(ready)/\(name)")
+    }
+    let set = ProgramSet(release, for: ProgramStore.architecture, from: text, digests: digests)
+    let folder = store.folder(of: set)
+    try store.directory.write(Array(set.description.utf8), to: folder + "/list")
+    for name in digests.keys where !store.directory.exists("\(folder)/\(name)") {
+      try store.install("\(ready)/\(name)", as: "\(folder)/\(name)")
+    }
+    try store.directory.removeTree(staging)
+    return set
+  }
+
+  // MARK: The release
+
+  private func release(_ version: String?) async throws -> KubernetesRelease {
+    let asked = String((version ?? Download.defaultRelease).trimmingPrefix("v"))
+    guard let lowest = KubernetesRelease(asked) ?? KubernetesRelease(asked + ".0"),
+      ["1.\(lowest.minor)", "\(lowest)"].contains(asked)
+    else { throw Failure("\(quoted(asked)) is no release like 1.34 or 1.34.3", .usage) }
+    var release = lowest
+    if isUnpacked {
+      release = try await Self.release(in: text)
+      guard version == nil || ["1.\(release.minor)", "\(release)"].contains(asked) else {
+        throw Failure("\(text) has Kubernetes \(release), not \(asked)", .usage)
+      }
+    } else if asked != "\(lowest)", lowest.minor >= KubernetesRelease.oldestMinor {
+      let answer = try await content(of: "dl.k8s.io/release/stable-\(asked).txt")
+      guard let newest = KubernetesRelease(answer.trimmingPrefix("v")), newest.minor == lowest.minor
+      else { throw Failure("the source names no release of \(asked); give one like \(lowest)") }
+      release = newest
+    }
+    guard release.minor >= KubernetesRelease.oldestMinor else {
+      throw Failure("muster runs Kubernetes 1.\(KubernetesRelease.oldestMinor) and later", .usage)
+    }
+    return release
+  }
+
+  private static func release(in folder: String) async throws -> KubernetesRelease {
+    let words = try await ChildProcess.tool([folder + "/kubelet", "--version"])
+    guard let release = KubernetesRelease(words.trimmingPrefix("Kubernetes v")) else {
+      throw Failure("that kubelet names no release of Kubernetes; take the official one")
+    }
+    return release
+  }
+
+  // MARK: A folder of programs
+
+  private static func isFile(_ path: String) -> Bool {
+    FileStatus(path, followingLinks: true)?.kind == .file
+  }
+
+  private func copy(
+    _ wanted: Set<String>, after model: ProgramSet?, to ready: String,
+    _ progress: FetchProgress.Handler
+  ) async throws {
+    let required = Component.all(for: .controlPlane).map(\.rawValue).filter { $0 != "kube-proxy" }
+    var paths: [String: String] = [:]
+    for name in wanted {
+      let earlier = required.contains(name) ? nil : model.map { "\(store.folder(of: $0))/\(name)" }
+      paths[name] = ["\(text)/\(name)", earlier].compactMap(\.self).first(where: Self.isFile)
+    }
+    let needed =
+      required + (paths["containerd"] == nil ? [] : ProgramSet.runtimeTools)
+      + (paths["ptp"] == nil ? [] : ProgramSet.networkPlugins)
+    if case let missing = needed.filter({ paths[$0] == nil }), !missing.isEmpty {
+      throw Failure("\(text) lacks \(joinedList(missing, "and")); put all programs there", .usage)
+    }
+    for (place, (name, path)) in paths.sorted(by: { $0.key < $1.key }).enumerated() {
+      progress(FetchProgress(name: name, done: place, total: paths.count, bytes: 0))
+      try store.requireRoom()
+      try await ChildProcess.tool(["install", "--", path, ready], .init(limit: .seconds(3600)))
+    }
+  }
+
+  // MARK: Published files
+
+  private func url(_ address: String) -> String {
+    let folder = text.split(separator: "/").map { "/" + percentEncoded(String($0)) }.joined()
+    return (isFolder ? "file://\(folder)/" : text.isEmpty ? "https://" : text + "/") + address
+  }
+
+  /// Returns curl's exit code and message.
+  private func curl(_ address: String, _ words: [String]) async throws -> (Int32, String) {
+    guard let program = ChildProcess.find("curl") else {
+      throw Failure("curl is not installed; run: apt-get install curl ca-certificates")
+    }
+    let (status, output) = try await ChildProcess.output(
+      of: [
+        program, "--silent", "--show-error", "--fail", "--globoff", "--netrc-optional",
+        "--location", "--proto-redir", text.hasPrefix("http:") ? "=http,https" : "=https",
+        "--connect-timeout", "15", "--speed-limit", "100", "--speed-time", "30",
+      ] + words + ["--url", url(address)], .init(limit: .seconds(86_400), inheritsEnvironment: true)
+    )
+    return (ChildProcess.exitCode(of: status), output)
+  }
+
+  private func failure(_ address: String, _ code: Int32, _ message: String) -> Failure {
+    let reason = message.split(separator: "\n").last?.trimmingPrefix("curl: ").prefix(300) ?? ""
+    let advice =
+      switch code {
+      case 22, 37: "See whether that release exists, and whether a mirror has the file"
+      case 23: "Make room on the disk, and repeat the command"
+      default:
+        "Repeat the command to go on. Behind a proxy, set https_proxy; without internet, give a "
+          + "mirror or a folder with --from"
+      }
+    return Failure(
+      "cannot get \(url(address)): \(escapedForDisplay(String(reason))). \(advice)",
+      [22, 23, 37].contains(code) ? .failed : .unreachable)
+  }
+
+  private func content(of address: String) async throws -> String {
+    let (code, text) = try await curl(address, ["--max-filesize", "65536", "--max-time", "60"])
+    guard code == 0 else { throw failure(address, code, text) }
+    return text
+  }
+
+  /// Returns the path of a file that has its published digest.
+  private func verified(_ file: Download, progress: (Int64) -> Void) async throws -> String {
+    progress(0)
+    guard let digest = file.digest(in: try await content(of: file.checksum)) else {
+      throw Failure("\(url(file.checksum)) has no SHA-256 of \(file.name)", .damaged)
+    }
+    let path = "\(staging)/\(digest)"
+    var mayBeStale = store.directory.exists(path)
+    if mayBeStale, try ProgramStore.digest(of: path) == digest { return path }
+    for attempt in 1... {
+      try store.requireRoom()
+      let before = FileStatus(path)?.size ?? 0
+      let (code, message) = try await download(file.address, to: path, progress)
+      if code == 0, try ProgramStore.digest(of: path) == digest { break }
+      // 33 and 36: the server cannot resume.
+      if [0, 23, 33, 36].contains(code) { unlink(path) }
+      if code == 0, !mayBeStale {
+        throw Failure(
+          "\(url(file.address)) does not have the SHA-256 that is published beside it, and was "
+            + "deleted. Repeat the command; if that stays, mend the mirror", .damaged)
+      }
+      let goesOn = [0, 33, 36].contains(code) || FileStatus(path)?.size ?? 0 > before
+      guard goesOn, attempt < 10 else { throw failure(file.address, code, message) }
+      mayBeStale = store.directory.exists(path)
+    }
+    return path
+  }
+
+  private func download(_ address: String, to path: String, _ progress: (Int64) -> Void)
+    async throws -> (Int32, String)
+  {
+    let words = ["--continue-at", "-", "--max-filesize", "\(ProgramStore.fileLimit)", "-o", path]
+    return try await withThrowingTaskGroup(of: (Int32, String)?.self) { tasks in
+      defer { tasks.cancelAll() }
+      tasks.addTask { try await curl(address, words) }
+      while true {
+        tasks.addTask {
+          try await Task.sleep(for: .milliseconds(200))
+          return nil
+        }
+        if let result = try await tasks.next() ?? nil { return result }
+        if let size = FileStatus(path)?.size, size > 0 { progress(size) }
+      }
+    }
+  }
+
+  /// Takes only the expected names from an archive, and only as plain files.
+  private func unpack(_ file: Download, at path: String, to ready: String) async throws {
+    guard !file.members.isEmpty else {
+      guard chmod(path, 0o700) == 0, link(path, "\(ready)/\(file.programs[0])") == 0 else {
+        throw Failure.system("store", file.name)
+      }
+      return
+    }
+    let folder = staging + "/unpacked"
+    try store.directory.removeTree(folder)
+    try store.directory.makeFolder(folder)
+    let words = ["tar", "-xzf", path, "-C", folder, "--no-same-owner", "--no-recursion"]
+    do {
+      try await ChildProcess.tool(words + file.members, .init(limit: .seconds(3600)))
+    } catch let failure as Failure {
+      throw Failure("cannot unpack \(file.name): \(failure). Take the official archive", .damaged)
+    }
+    for (member, name) in zip(file.members, file.programs) {
+      guard FileStatus("\(folder)/\(member)")?.kind == .file else {
+        throw Failure("\(member) in \(file.name) is no file. Take the official archive", .damaged)
+      }
+      try store.directory.move("\(folder)/\(member)", to: "\(ready)/\(name)")
+    }
+  }
+}

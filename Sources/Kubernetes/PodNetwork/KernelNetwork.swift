@@ -1,0 +1,167 @@
+// Reads and changes the kernel's network with ip, bridge, nft and iptables.
+
+import Glibc
+import Membership
+import Platform
+
+enum KernelNetwork {
+  struct Link: Decodable {
+    struct Assigned: Decodable {
+      var local: String?
+      var scope: String?
+    }
+    struct Details: Decodable {
+      var data: Tunnel?
+      enum CodingKeys: String, CodingKey { case data = "info_data" }
+    }
+    struct Tunnel: Decodable {
+      var local: String?
+      var local6: String?
+    }
+    var ifname: String?
+    var mtu: Int?
+    var address: String?
+    var flags: [String]?
+    var linkinfo: Details?
+    var assigned: [Assigned]?
+
+    enum CodingKeys: String, CodingKey {
+      case ifname, mtu, address, flags, linkinfo
+      case assigned = "addr_info"
+    }
+
+    var hosts: Set<Host> {
+      Set(
+        (assigned ?? []).filter { $0.scope == "global" }.compactMap { KernelNetwork.host($0.local) }
+      )
+    }
+    var source: Host? { KernelNetwork.host(linkinfo?.data?.local ?? linkinfo?.data?.local6) }
+  }
+
+  /// A route, a neighbour or a forwarding entry.
+  private struct Line: Decodable {
+    var type, dst, gateway, dev, lladdr, mac: String?
+  }
+
+  private struct Table: Decodable {
+    struct Item: Decodable {
+      struct Members: Decodable { var elem: [String]? }
+      struct Rule: Decodable {}
+      var set: Members?
+      var rule: Rule?
+    }
+    var nftables: [Item]
+  }
+
+  private static func host(_ text: String?) -> Host? { text.flatMap { try? Host(parsing: $0) } }
+
+  private static func read<Value: Decodable>(_ command: String) async throws -> Value {
+    let text = try await ChildProcess.tool(command.split(separator: " ").map(String.init))
+    return try JSON.decode(Value.self, Array((text.isEmpty ? "[]" : text).utf8))
+  }
+
+  // MARK: Links
+
+  static func tunnel() async -> Link? {
+    let links: [Link]? = try? await read(
+      "ip -json -details address show dev \(NetworkLayout.device)")
+    return links?.first
+  }
+
+  /// Returns the link with an address; nil behind NAT.
+  static func link(with host: Host) async throws -> Link? {
+    let links: [Link] = try await read("ip -json address show to \(host)")
+    return links.first { $0.ifname != nil }
+  }
+
+  static func run(_ tool: String, _ lines: [String]) async throws {
+    guard !lines.isEmpty else { return }
+    let words = tool == "nft" ? [tool, "-f", "/dev/stdin"] : [tool, "-force", "-batch", "-"]
+    try await ChildProcess.tool(words, .init(input: lines.joined(separator: "\n") + "\n"))
+  }
+
+  /// Tries all commands, and throws the first failure.
+  static func run(_ commands: NetworkCommands) async throws {
+    var failure: (any Error)?
+    for (tool, lines) in [("nft", commands.nft), ("bridge", commands.bridge), ("ip", commands.ip)] {
+      do { try await run(tool, lines) } catch { failure = failure ?? error }
+    }
+    if let failure { throw failure }
+  }
+
+  // MARK: Entries
+
+  static func routes(isIPv6: Bool) async throws -> [NetworkEntry] {
+    let lines: [Line] = try await read(
+      "ip -json -\(isIPv6 ? 6 : 4) route show proto \(NetworkLayout.routeProtocol)")
+    return lines.compactMap { line in
+      guard let range = line.dst.flatMap({ AddressRange($0) }) else { return nil }
+      guard let via = host(line.gateway) else { return .unreachable(range) }
+      return .route(range, via: via, isTunnel: line.dev == NetworkLayout.device)
+    }
+  }
+
+  static func tunnelEntries() async throws -> [NetworkEntry] {
+    let device = NetworkLayout.device
+    let neighbours: [Line] = try await read("ip -json neighbour show dev \(device) nud permanent")
+    let forwardings: [Line] = try await read("bridge -json fdb show dev \(device)")
+    return (neighbours + forwardings).compactMap { line in
+      guard let host = host(line.dst) else { return nil }
+      return line.lladdr.map { .neighbour(host, mac: $0) }
+        ?? line.mac.map { .forwarding(mac: $0, to: host) }
+    }
+  }
+
+  /// Returns the members in muster's table, and the number of its rules.
+  static func table() async -> (members: [NetworkEntry], rules: Int)? {
+    guard let table: Table = try? await read("nft --json list table inet muster") else {
+      return nil
+    }
+    let hosts = table.nftables.flatMap { $0.set?.elem ?? [] }.compactMap(host)
+    return (hosts.map(NetworkEntry.member), table.nftables.count { $0.rule != nil })
+  }
+
+  // MARK: iptables
+
+  /// Makes these the only rules of muster in the filter table.
+  static func setExceptions(_ wanted: [String: String], isIPv6: Bool) async throws {
+    let tool = isIPv6 ? "ip6tables" : "iptables"
+    var (missing, lines) = (wanted, [String]())
+    for line in try await ChildProcess.tool([tool, "--wait", "-S"]).split(separator: "\n") {
+      let comment = line.split { $0 == " " || $0 == "\"" }.drop { $0 != "--comment" }.dropFirst()
+        .first
+      guard let comment, NetworkLayout.isOwn(comment: comment) else { continue }
+      if missing.removeValue(forKey: String(comment)) == nil {
+        lines.append("-D" + line.dropFirst(2))
+      }
+    }
+    lines += missing.sorted { $0.key < $1.key }.map { "-A \($1)" }
+    guard !lines.isEmpty else { return }
+    try await ChildProcess.tool(
+      [tool + "-restore", "--wait", "--noflush"],
+      .init(input: "*filter\n\(lines.joined(separator: "\n"))\nCOMMIT\n"))
+  }
+
+  // MARK: Settings
+
+  static func forward(isIPv6: Bool) throws {
+    let base = "/proc/sys/net/"
+    let path = base + (isIPv6 ? "ipv6/conf/all/forwarding" : "ipv4/ip_forward")
+    guard ProcFiles.text(path) != "1\n" else { return }
+    // A router ignores the advertisements from which it has its default route, unless told not to.
+    for link in isIPv6 ? FileSystem.names(in: base + "ipv6/conf") : [] where link != "default" {
+      let setting = base + "ipv6/conf/\(link)/accept_ra"
+      if ProcFiles.text(setting) == "1\n" { try set(setting, "2") }
+    }
+    try set(path, "1")
+  }
+
+  private static func set(_ path: String, _ value: String) throws {
+    let descriptor = open(path, O_WRONLY | O_CLOEXEC)
+    guard descriptor >= 0 else { throw Failure.system("write", path) }
+    defer { close(descriptor) }
+    guard FileSystem.write(Array(value.utf8), to: descriptor) else {
+      throw Failure.system("write", path)
+    }
+  }
+}

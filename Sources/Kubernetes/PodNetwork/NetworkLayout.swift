@@ -1,0 +1,219 @@
+// What one node needs for its pods: a pure function of the nodes' numbers and addresses.
+//
+// Pods hang on routed veth pairs, so no bridge and no br_netfilter is needed. Two nodes on one link
+// route directly. All others use a VXLAN device that learns nothing: a route leads to the first
+// address of the peer's range, a neighbour entry from there to a MAC that follows from its number,
+// and a forwarding entry from that to the peer.
+
+package import Membership
+
+/// One thing that the kernel has for a peer.
+enum NetworkEntry: Hashable, Sendable {
+  case member(Host)
+  case forwarding(mac: String, to: Host)
+  case neighbour(Host, mac: String)
+  case route(AddressRange, via: Host, isTunnel: Bool)
+  /// Keeps packets for unknown pods off the default route.
+  case unreachable(AddressRange)
+
+  /// An entry replaces the one with its key.
+  var key: String {
+    switch self {
+    case .member(let host): "member \(host)"
+    case .forwarding(let mac, _): mac
+    case .neighbour(let host, _): "neighbour \(host)"
+    case .route(let range, _, _), .unreachable(let range): "\(range)"
+    }
+  }
+}
+
+/// Lines for `nft -f`, `bridge -batch` and `ip -batch`, to be run in this order.
+struct NetworkCommands: Equatable, Sendable {
+  var (nft, bridge, ip): ([String], [String], [String]) = ([], [], [])
+
+  init(adding added: Set<NetworkEntry>, removing removed: Set<NetworkEntry>) {
+    let replaced = Set(added.map(\.key))
+    // IPv6 takes no gateway in the tunnel while a direct route leads to that address.
+    for case .route(let range, let via, false) in removed
+    where range.isIPv6 && replaced.contains("\(range)") {
+      append(.route(range, via: via, isTunnel: false), isAdded: false)
+    }
+    // Neighbours sort before the routes that lead to them.
+    for entry in added.sorted(by: { $0.key > $1.key }) { append(entry, isAdded: true) }
+    for entry in removed where !replaced.contains(entry.key) { append(entry, isAdded: false) }
+  }
+
+  private mutating func append(_ entry: NetworkEntry, isAdded: Bool) {
+    let (verb, tunnel) = (isAdded ? "replace" : "del", NetworkLayout.device)
+    let owner = "proto \(NetworkLayout.routeProtocol)"
+    switch entry {
+    case .member(let host):
+      nft.append("\(isAdded ? "add" : "delete") element inet muster members { \(host) }")
+    case .forwarding(let mac, let host):
+      bridge.append("fdb \(verb) \(mac) dev \(tunnel) dst \(host) self permanent")
+    case .neighbour(let host, let mac):
+      ip.append("neighbour \(verb) \(host) dev \(tunnel) lladdr \(mac) nud permanent")
+    case .route(let range, let via, let isTunnel):
+      let way = isAdded ? " via \(via)" + (isTunnel ? " dev \(tunnel) onlink" : "") : ""
+      ip.append("route \(verb) \(range)\(way) \(owner)")
+    case .unreachable(let range): ip.append("route \(verb) unreachable \(range) \(owner)")
+    }
+  }
+}
+
+/// The network of one node.
+package struct NetworkLayout: Equatable, Sendable {
+  package static let device: String = "muster0"
+  /// Not 8472 or 4789, which other overlays on the machine may have.
+  package static let port: Int = 8473
+  package static let dnsPort: Int = 1053
+  /// Marks muster's routes.
+  package static let routeProtocol: UInt8 = 77
+
+  let ranges: PodRanges
+  let number: Int
+  let host: Host
+  private let link: AddressRange
+  private let alwaysTunnels: Bool
+
+  /// Returns nil if the node has no number or no address.
+  package init?(_ own: NodeRange, in ranges: PodRanges, alwaysTunnels: Bool) {
+    guard let number = own.number, let host = own.host, let link = AddressRange(own.address) else {
+      return nil
+    }
+    (self.ranges, self.number, self.host) = (ranges, number, host)
+    (self.link, self.alwaysTunnels) = (link, alwaysTunnels)
+  }
+
+  /// The node's addresses among the pods, one of each family.
+  package var addresses: [Host] { ranges[number].map { $0[0] } }
+  var mac: String { Self.mac(number) }
+
+  private static func mac(_ number: Int) -> String {
+    "02:6d:75:00:"
+      + [number >> 8, number].map { hex([UInt8(truncatingIfNeeded: $0)]) }
+      .joined(separator: ":")
+  }
+
+  /// Running pods keep their MTU, so the tunnel's share is taken off even if no peer needs it.
+  func mtu(onLinkWith mtu: Int) -> Int { mtu - (host.isIPv6 ? 70 : 50) }
+
+  /// Returns what the node needs for a peer, or for itself.
+  func entries(for peer: NodeRange) -> [NetworkEntry] {
+    guard let theirs = peer.number, let other = peer.host, other.isIPv6 == host.isIPv6 else {
+      return []
+    }
+    guard theirs != number else { return ranges.whole.map(NetworkEntry.unreachable) }
+    // Both sides must decide alike, or rp_filter drops what comes the other way.
+    let isDirect =
+      !alwaysTunnels && link.contains(other) && AddressRange(peer.address)?.contains(host) == true
+    var entries: [NetworkEntry] = [.member(other)]
+    let tunnelled = ranges[theirs].filter { !isDirect || $0.isIPv6 != other.isIPv6 }
+    if !tunnelled.isEmpty { entries.append(.forwarding(mac: Self.mac(theirs), to: other)) }
+    return entries
+      + ranges[theirs].flatMap { range -> [NetworkEntry] in
+        tunnelled.contains(range)
+          ? [
+            .neighbour(range[0], mac: Self.mac(theirs)),
+            .route(range, via: range[0], isTunnel: true),
+          ]
+          : [.route(range, via: other, isTunnel: false)]
+      }
+  }
+
+  // MARK: The firewall
+
+  /// The rules of each chain in muster's table of nftables, with the chain's head.
+  var chains: [(name: String, head: String, rules: [String])] {
+    let (outer, tunnel) = (host.isIPv6 ? "ip6" : "ip", "udp dport \(Self.port)")
+    let masquerade = zip(ranges.whole, ranges[number]).flatMap { all, own in
+      let (ip, multicast) = all.isIPv6 ? ("ip6", "ff00::/8") : ("ip", "224.0.0.0/4")
+      return [
+        "\(ip) saddr \(own) \(ip) daddr != \(all) \(ip) daddr != \(multicast)",
+        // The answer to any other source would not come back through the tunnel.
+        "oifname \"\(Self.device)\" \(ip) saddr != \(all)",
+      ].map { $0 + " masquerade fully-random" }
+    }
+    // Untracked, so that no rule translates a packet of the tunnel a second time.
+    return [
+      (
+        "arriving", "filter hook prerouting priority -300",
+        ["\(tunnel) \(outer) saddr @members notrack"]
+      ),
+      (
+        "leaving", "filter hook output priority -300", ["\(tunnel) \(outer) daddr @members notrack"]
+      ),
+      (
+        "incoming", "filter hook input priority -10",
+        ["\(tunnel) \(outer) saddr @members accept", "\(tunnel) drop"]
+      ),
+      // A pod's packets would have a member's address there.
+      ("forwarded", "filter hook forward priority -10", ["\(tunnel) \(outer) daddr @members drop"]),
+      ("translated", "nat hook postrouting priority 101", masquerade),
+    ]
+  }
+
+  /// Replaces the table in one transaction.
+  func table(members: [Host]) -> String {
+    let elements = members.map { "add element inet muster members { \($0) }\n" }.joined()
+    let body = chains.map { name, head, rules in
+      "chain \(name) {\ntype \(head)\n\(rules.joined(separator: "\n"))\n}\n"
+    }
+    return "table inet muster\ndelete table inet muster\ntable inet muster {\n"
+      + "set members { type ipv\(host.isIPv6 ? 6 : 4)_addr; }\n\(body.joined())}\n" + elements
+  }
+
+  /// Returns the rules for iptables' own chains, by their comments. Docker and ufw drop there what
+  /// no rule accepts, whatever another table has accepted.
+  func exceptions(for pods: AddressRange) -> [String: String] {
+    let rules =
+      [
+        "FORWARD -s \(pods)", "FORWARD -d \(pods)",
+        "INPUT -s \(pods) -p udp --dport \(Self.dnsPort)",
+      ] + [Self.dnsPort, 6443, 10250].map { "INPUT -s \(pods) -p tcp --dport \($0)" }
+      + (pods.isIPv6 == host.isIPv6 ? ["INPUT -p udp --dport \(Self.port)"] : [])
+    return Dictionary(
+      uniqueKeysWithValues: rules.enumerated().map { place, rule in
+        let comment = "muster-pods-\(place)-\(pods)"
+        return (comment, "\(rule) -m comment --comment \(comment) -j ACCEPT")
+      })
+  }
+
+  /// An operator's rule, or one for a namespace, may begin with the same words.
+  static func isOwn(comment: Substring) -> Bool {
+    let parts = comment.split(separator: "-")
+    return parts.count == 4 && comment.hasPrefix("muster-pods-") && AddressRange(parts[3]) != nil
+  }
+
+  // MARK: The pods
+
+  /// Returns the configuration for the container runtime.
+  /// - Parameter prefix: what the names of the plugins begin with.
+  func pluginConfiguration(mtu: Int, prefix: String) -> String {
+    let subnets = ranges[number].map { #"[{"subnet": "\#($0)"}]"# }.joined(separator: ", ")
+    let routes = ranges.whole.map { #"{"dst": "\#($0.isIPv6 ? "::" : "0.0.0.0")/0"}"# }
+    // Below /run, so that a reboot frees addresses that have leaked.
+    return """
+      {
+        "cniVersion": "0.4.0",
+        "name": "muster",
+        "plugins": [
+          {
+            "type": "\(prefix)ptp",
+            "mtu": \(mtu),
+            "ipam": {
+              "type": "\(prefix)host-local",
+              "dataDir": "\(Self.leases)",
+              "ranges": [\(subnets)],
+              "routes": [\(routes.joined(separator: ", "))]
+            }
+          },
+          {"type": "\(prefix)portmap", "capabilities": {"portMappings": true}}
+        ]
+      }
+
+      """
+  }
+
+  static let leases = "/run/muster/addresses"
+}

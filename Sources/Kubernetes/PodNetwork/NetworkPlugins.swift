@@ -1,0 +1,57 @@
+import Glibc
+import Membership
+import NodeFiles
+import Platform
+
+/// Where the container runtime looks for network plugins and their configuration.
+package struct NetworkPlugins: Codable, Equatable, Sendable {
+  package var programs: String = "/opt/cni/bin"
+  package var configurations: String = "/etc/cni/net.d"
+  /// The folder from which muster copies plugins there; nil if it takes the machine's.
+  package var source: String?
+
+  package init() {}
+
+  /// It sorts behind the files of Calico, Cilium, flannel and Multus, which therefore win.
+  private var file: String { configurations + "/10-muster.conflist" }
+  /// Copies have names of their own, so that no other plugin's files are replaced.
+  var prefix: String { source == nil ? "" : "muster-" }
+
+  /// The configuration of another plugin, unless muster's is there already.
+  package var rival: String? {
+    guard FileStatus(file) == nil else { return nil }
+    return FileSystem.names(in: configurations).first { name in
+      [".conf", ".conflist", ".json"].contains(where: name.hasSuffix)
+        && !["podman", "nerdctl"].contains { name.firstRange(of: $0) != nil }
+    }.map { escapedForDisplay("\(configurations)/\($0)") }
+  }
+
+  var missing: [String] {
+    source == nil ? ProgramSet.networkPlugins.filter { FileStatus("\(programs)/\($0)") == nil } : []
+  }
+
+  func install(_ configuration: String, with directory: DataDirectory) async throws {
+    for name in ProgramSet.networkPlugins {
+      guard let source, let original = FileStatus("\(source)/\(name)", followingLinks: true) else {
+        continue
+      }
+      // The runtime itself asks for `loopback`.
+      let path = "\(programs)/\(name == "loopback" ? "" : prefix)\(name)"
+      if let copy = FileStatus(path),
+        name == "loopback" || (copy.size, copy.seconds) == (original.size, original.seconds)
+      {
+        continue
+      }
+      try await ChildProcess.tool(["install", "-Dp", "--", "\(source)/\(name)", path + ".new"])
+      guard rename(path + ".new", path) == 0 else { throw Failure.system("make", path) }
+    }
+    guard FileSystem.text(of: file) != configuration else { return }
+    try directory.write(Array(configuration.utf8), to: file)
+  }
+
+  func remove() {
+    unlink(file)
+    guard source != nil else { return }
+    for name in ProgramSet.networkPlugins { unlink("\(programs)/\(prefix)\(name)") }
+  }
+}

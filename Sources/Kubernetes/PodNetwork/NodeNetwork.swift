@@ -1,0 +1,203 @@
+// Brings the kernel in line with a `NetworkLayout`. All of it stays when the agent ends.
+
+package import AgentAPI
+import Glibc
+package import Membership
+package import NodeFiles
+import Platform
+
+/// What the settings and the machine say about a node's network.
+package struct NetworkWish: Equatable, Sendable {
+  package var ranges: PodRanges
+  package var alwaysTunnels: Bool
+  package var plugins: NetworkPlugins
+
+  package init(_ ranges: PodRanges, alwaysTunnels: Bool, plugins: NetworkPlugins) {
+    (self.ranges, self.alwaysTunnels, self.plugins) = (ranges, alwaysTunnels, plugins)
+  }
+}
+
+/// The network of the pods on this machine.
+package struct NodeNetwork: Sendable {
+  /// `components/network.json`. With it, a node has its network before it reaches its cluster.
+  private struct Record: Codable, Equatable {
+    var cluster: String
+    var plugins: NetworkPlugins
+    var table: RangeTable
+  }
+
+  private let directory: DataDirectory
+  private let wish: NetworkWish
+  private let node: NodeID
+  private var record: Record
+  private var saved: Record?
+  /// What the last repair made, and for how many peers each entry is needed.
+  package private(set) var layout: NetworkLayout?
+  private var entries: [NetworkEntry: Int] = [:]
+
+  package var table: RangeTable { record.table }
+  package var own: NodeRange? { table.ranges.values.first { $0.node == node } }
+
+  package init(_ wish: NetworkWish, of node: NodeID, in cluster: String, _ directory: DataDirectory)
+  {
+    (self.directory, self.wish, self.node) = (directory, wish, node)
+    saved = Self.record(in: directory)
+    let table = saved.flatMap { $0.cluster == cluster ? $0.table : nil }
+    record = Record(cluster: cluster, plugins: wish.plugins, table: table ?? RangeTable())
+  }
+
+  private static func path(in directory: DataDirectory) -> String {
+    directory.components + "/network.json"
+  }
+
+  private static func record(in directory: DataDirectory) -> Record? {
+    try? JSON.decode(Record.self, directory.read(path(in: directory)) ?? [])
+  }
+
+  /// Returns whether this node has set up a network.
+  package static func exists(in directory: DataDirectory) -> Bool {
+    directory.exists(path(in: directory))
+  }
+
+  /// Follows a change of the nodes, at a cost that follows that change.
+  package mutating func apply(_ change: RangeTable) async throws {
+    let replaced = record.table.merge(change)
+    guard let layout, !change.isWhole, change.ranges[layout.number] == nil else {
+      return try await repair()
+    }
+    var counts: [NetworkEntry: Int] = [:]
+    for entry in replaced.flatMap(layout.entries) { counts[entry, default: 0] -= 1 }
+    for entry in change.ranges.values.flatMap(layout.entries) { counts[entry, default: 0] += 1 }
+    var (added, removed): (Set<NetworkEntry>, Set<NetworkEntry>) = ([], [])
+    for (entry, step) in counts where step != 0 {
+      let count = entries[entry, default: 0] + step
+      if entries[entry] == nil { added.insert(entry) } else if count == 0 { removed.insert(entry) }
+      entries[entry] = count == 0 ? nil : count
+    }
+    try await KernelNetwork.run(NetworkCommands(adding: added, removing: removed))
+  }
+
+  /// Compares everything with what the kernel has, and changes what differs.
+  package mutating func repair() async throws {
+    guard let own, let new = NetworkLayout(own, in: wish.ranges, alwaysTunnels: wish.alwaysTunnels)
+    else { return }
+    // On a full disk the network goes on, if a record says that it has to be removed one day.
+    if record != saved {
+      do {
+        try directory.write(try JSON.encode(record), to: Self.path(in: directory))
+        saved = record
+      } catch {
+        if saved == nil { throw error }
+      }
+    }
+    let isNew = new != layout
+    entries = Dictionary(
+      table.ranges.values.flatMap(new.entries).map { ($0, 1) }, uniquingKeysWith: +)
+    var found = try await repairFirewall(new, isNew: isNew)
+    let mtu = try await repairTunnel(new)
+    layout = new
+    found += try await KernelNetwork.tunnelEntries()
+    for range in wish.ranges.whole {
+      try KernelNetwork.forward(isIPv6: range.isIPv6)
+      found += try await KernelNetwork.routes(isIPv6: range.isIPv6)
+    }
+    try await wish.plugins.install(
+      new.pluginConfiguration(mtu: mtu, prefix: wish.plugins.prefix), with: directory)
+    let wanted = Set(entries.keys)
+    try await KernelNetwork.run(
+      NetworkCommands(adding: wanted.subtracting(found), removing: Set(found).subtracting(wanted)))
+  }
+
+  /// Returns the members that it has.
+  private func repairFirewall(_ layout: NetworkLayout, isNew: Bool) async throws -> [NetworkEntry] {
+    for range in wish.ranges.whole {
+      try await KernelNetwork.setExceptions(layout.exceptions(for: range), isIPv6: range.isIPv6)
+    }
+    if !isNew, let (members, rules) = await KernelNetwork.table(),
+      rules == layout.chains.flatMap(\.rules).count
+    {
+      return members
+    }
+    let hosts = entries.keys.compactMap { if case .member(let host) = $0 { host } else { nil } }
+    try await KernelNetwork.run("nft", [layout.table(members: hosts)])
+    return hosts.map(NetworkEntry.member)
+  }
+
+  /// Returns the MTU of the pods.
+  private func repairTunnel(_ layout: NetworkLayout) async throws -> Int {
+    let (device, link) = (NetworkLayout.device, try await KernelNetwork.link(with: layout.host))
+    let (mtu, tunnel) = (layout.mtu(onLinkWith: link?.mtu ?? 1500), await KernelNetwork.tunnel())
+    var lines: [String] = []
+    // Peers take packets only from the node's address. While the link lacks that, nothing changes.
+    let isRight =
+      tunnel.map { $0.hosts == Set(layout.addresses) && (link == nil || $0.source == layout.host) }
+    if isRight != true {
+      let source = link != nil ? " local \(layout.host)" : layout.host.isIPv6 ? " local ::" : ""
+      lines = tunnel == nil ? [] : ["link del \(device)"]
+      lines.append("link add \(device) address \(layout.mac) \(Self.kind)\(source)")
+      lines += layout.addresses.map {
+        "address add \($0) dev \(device)" + ($0.isIPv6 ? " nodad" : "")
+      }
+    }
+    if !lines.isEmpty || tunnel?.address != layout.mac || tunnel?.mtu != mtu
+      || tunnel?.flags?.contains("UP") != true
+    {
+      lines.append("link set \(device) address \(layout.mac) mtu \(mtu) up")
+    }
+    try await KernelNetwork.run("ip", lines)
+    return mtu
+  }
+
+  private static let kind = "type vxlan id 1 dstport \(NetworkLayout.port) nolearning"
+
+  // MARK: The machine
+
+  /// Returns why this machine cannot have the network, and what to do; nil if it can.
+  package static func obstacle(_ plugins: NetworkPlugins, in directory: DataDirectory) async
+    -> String?
+  {
+    if let rival = plugins.rival {
+      return "another network plugin has \(rival). Remove that plugin and its file"
+    }
+    let packages = [
+      "ip": "iproute2", "bridge": "iproute2", "nft": "nftables", "iptables": "iptables",
+    ]
+    var missing = Set(packages.filter { ChildProcess.find($0.key) == nil }.values)
+    if !plugins.missing.isEmpty { missing.insert("containernetworking-plugins") }
+    guard missing.isEmpty else {
+      return "programs for the pods' network are missing. Run: apt-get install "
+        + missing.sorted().joined(separator: " ")
+    }
+    guard !exists(in: directory), await KernelNetwork.tunnel() == nil else { return nil }
+    let device = NetworkLayout.device
+    do { try await KernelNetwork.run("ip", ["link add \(device) \(kind)"]) } catch {
+      return "the kernel makes no VXLAN device (\(error)). Run muster as root, and install the "
+        + "module vxlan; on Ubuntu for a Raspberry Pi, that is linux-modules-extra-raspi"
+    }
+    let isFree = (try? await KernelNetwork.run("ip", ["link set \(device) up"])) != nil
+    try? await KernelNetwork.run("ip", ["link del \(device)"])
+    return isFree
+      ? nil
+      : "UDP port \(NetworkLayout.port) is in use. Stop the program that `ss -lunp` shows there"
+  }
+
+  /// Removes all that this node has set up. Forwarding stays on, since others may need it.
+  package static func remove(from directory: DataDirectory) async {
+    guard exists(in: directory) else { return }
+    (record(in: directory)?.plugins ?? NetworkPlugins()).remove()
+    try? await KernelNetwork.run("ip", ["link del \(NetworkLayout.device)"])
+    try? await KernelNetwork.run("nft", ["delete table inet muster"])
+    for isIPv6 in [false, true] {
+      let routes = (try? await KernelNetwork.routes(isIPv6: isIPv6)) ?? []
+      try? await KernelNetwork.run(NetworkCommands(adding: [], removing: Set(routes)))
+      try? await KernelNetwork.setExceptions([:], isIPv6: isIPv6)
+    }
+    // Otherwise some commands have not run.
+    if !Task.isCancelled { try? directory.remove(path(in: directory)) }
+  }
+
+  /// Frees the addresses of all pods, once none runs.
+  package static func releaseAddresses(_ directory: DataDirectory) {
+    try? directory.removeTree(NetworkLayout.leases)
+  }
+}

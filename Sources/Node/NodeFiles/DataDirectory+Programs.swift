@@ -1,0 +1,32 @@
+// Where the programs that muster fetched are, and what pods keep. The latter lies beside the data
+// directory, so that it cannot fill a disk of the datastore's own.
+
+import FoundationEssentials
+import Glibc
+package import Platform
+
+extension DataDirectory {
+  /// Has a folder for each set of programs.
+  package var programs: String { Self.absolute(path) + "/programs" }
+  /// Archives in this folder are imported into the container runtime.
+  package var images: String { path + "/images" }
+  package var containers: String { Self.absolute(path) + "-containerd" }
+  package var volumes: String { Self.absolute(path) + "-volumes" }
+
+  /// The folder that `muster init` or a join has chosen; nil if neither has.
+  package var managedPrograms: String? {
+    (try? FileManager.default.destinationOfSymbolicLink(atPath: programs + "/current"))
+      .map { "\(programs)/\($0)" }
+  }
+
+  /// Chooses a folder in `programs`.
+  package func usePrograms(_ folder: String) throws(Failure) {
+    guard managedPrograms != folder else { return }
+    let (link, name) = (programs + "/current", folder.split(separator: "/").last ?? "")
+    unlink(link + ".new")
+    guard symlink(String(name), link + ".new") == 0, rename(link + ".new", link) == 0 else {
+      throw .system("make the link", link)
+    }
+    try syncFolder(programs)
+  }
+}

@@ -1,0 +1,32 @@
+import Glibc
+
+/// The kernel's notices of changed routes: see rtnetlink(7).
+package final class RouteNotices: Sendable {
+  private let descriptor: Int32
+
+  package init(isIPv6: Bool) {
+    let (netlink, type) = (Int32(16), SOCK_RAW.rawValue | SOCK_NONBLOCK.rawValue)
+    descriptor = socket(netlink, Int32(type | SOCK_CLOEXEC.rawValue), 0)
+    // A sockaddr_nl with the group of IPv6's or IPv4's routes.
+    var address = (UInt16(netlink), UInt16(0), UInt32(0), UInt32(isIPv6 ? 0x400 : 0x40))
+    _ = withUnsafePointer(to: &address) { pointer in
+      pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { bind(descriptor, $0, 12) }
+    }
+  }
+
+  deinit { close(descriptor) }
+
+  /// Returns whether, since the last call, a route of that protocol was deleted or a link came up.
+  /// A link that goes down loses its routes without a notice.
+  package func take(of owner: UInt8) -> Bool {
+    var (message, isRelevant) = ([UInt8](repeating: 0, count: 64), false)
+    let (added, deleted, mainTable, kernel): (UInt8, UInt8, UInt8, UInt8) = (24, 25, 254, 2)
+    while case let count = recv(descriptor, &message, message.count, 0), count != 0 {
+      guard count > 0 || errno == ENOBUFS else { break }
+      let kind = message[4] | message[5]
+      if count < 0 || kind == deleted && message[21] == owner { isRelevant = true }
+      if kind == added, message[20] == mainTable, message[21] == kernel { isRelevant = true }
+    }
+    return isRelevant
+  }
+}

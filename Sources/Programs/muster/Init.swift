@@ -1,0 +1,199 @@
+import AgentAPI
+import ArgumentParser
+import Components
+import Distribution
+import Glibc
+import Membership
+import NodeFiles
+import NodeOptions
+import Platform
+import PodNetwork
+import Projections
+
+struct Init: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "init", abstract: "Make this machine a Kubernetes that runs pods.",
+    discussion: """
+      It downloads Kubernetes, containerd, runc, the CNI plugins and CoreDNS, verifies them, \
+      starts the agent, and waits until the Node is Ready. The cluster has a network, DNS and a \
+      storage class. Other machines need only muster join. After an interruption, repeat it.
+
+      Examples:
+
+        muster init
+        muster init --version 1.35 --from https://mirror.example/public
+      """)
+
+  @OptionGroup var agent: LocalAgent
+  @Option(
+    help: ArgumentHelp(
+      "The release, like 1.35 or 1.35.2 (default: \(Download.defaultRelease)).",
+      valueName: "release"))
+  var version: String?
+  @OptionGroup var source: SourceOption
+  @Flag(help: "Only get the programs, and print their folder.")
+  var fetchOnly = false
+
+  func run() async throws {
+    let (directory, store) = (agent.directory, ProgramStore(agent.directory))
+    try directory.requireReadable()
+    guard directory.path != DataDirectory.defaultPath || geteuid() == 0 else {
+      throw Failure("run it as root: sudo muster init")
+    }
+    try directory.prepare()
+    if fetchOnly {
+      return Terminal.out(store.folder(of: try await source.fetch(version, into: store)) + "\n")
+    }
+    let options = try optionsWithoutPrograms()
+    let isNew = store.current == nil || !directory.hasRunKubernetes && version ?? source.from != nil
+    if isNew {
+      // A node on loopback shares its machine, and gets no network.
+      if options.address.flatMap({ try? Host(parsing: $0) })?.isLoopback != true {
+        try await requireFittingMachine()
+      }
+      let restored = directory.inheritedRelease?.description
+      try directory.usePrograms(
+        store.folder(of: try await source.fetch(version ?? restored, into: store)))
+    } else if let version, let release = store.current?.release,
+      !["1.\(release.minor)", "\(release)"].contains(String(version.trimmingPrefix("v")))
+    {
+      throw Failure("this node has Kubernetes \(release); run: muster upgrade \(version)", .refused)
+    }
+    guard try await AgentUnit(directory).start(anew: isNew) || !isNew else {
+      return Terminal.out(
+        "The programs are here. Start or restart the agent: muster agent\(directory.option)\n")
+    }
+    try await waitUntilReady()
+  }
+
+  private func optionsWithoutPrograms() throws -> AgentOptions {
+    var given = AgentOptions()
+    given.dataDirectory = agent.directory.path
+    let options = try given.merged()
+    guard options.kubernetes ?? options.apiserverEndpoint != nil else { return options }
+    throw Failure(
+      "\(agent.directory.configFile) names a Kubernetes already, and nothing was changed. For "
+        + "muster's network, DNS and storage: muster enable", .refused)
+  }
+
+  private func requireFittingMachine() async throws {
+    var plugins = NetworkPlugins()
+    plugins.source = ""
+    if let rival = plugins.rival {
+      return Terminal.note("note: muster's network stays off, since another plugin has \(rival)")
+    }
+    if let why = await NodeNetwork.obstacle(plugins, in: agent.directory) {
+      throw Failure("nothing was changed: \(why)", .refused)
+    }
+  }
+
+  private struct NodeList: Decodable {
+    struct Row: Decodable {
+      var name, status: String
+      var reason: String?
+    }
+    var nodes: [Row]
+  }
+
+  private func waitUntilReady() async throws {
+    let (deadline, name) = (
+      Deadline(after: .seconds(300)), try NodeFile.load(agent.directory)?.name
+    )
+    var (said, patience, state): (Set<String>, Deadline?, String) = ([], nil, "")
+    while !deadline.hasPassed {
+      let answer = try await agent.client.call(API.components.query("brief=1"))
+      if answer.components.contains(where: { $0.state == .stopped }) {
+        try await KubernetesCommand.request(.start, of: agent)
+        continue
+      }
+      for row in answer.components where row.state == .ready && said.insert(row.name).inserted {
+        Terminal.note("\(row.name) is ready")
+      }
+      let alert = answer.alerts(on: name ?? "this node").first
+      patience = alert == nil ? nil : patience ?? Deadline(after: .seconds(10))
+      if let alert, patience?.hasPassed == true {
+        throw Failure("\(alert.text)\nnext: \(alert.fix)")
+      }
+      state = answer.components.first { $0.state != .ready }.map { "\($0.name) is not ready" } ?? ""
+      if state.isEmpty, answer.version != nil {
+        let list = try await agent.client.call(API.nodes.query("format=json"), as: NodeList.self)
+        let own = list.nodes.first { $0.name == name }
+        if own?.status == "Ready" { return Terminal.out(Self.advice(answer.version ?? "")) }
+        state = own?.reason ?? "the Node is not Ready"
+      }
+      try await Task.sleep(for: .milliseconds(250))
+    }
+    throw Failure("timed out: \(state). The agent goes on; see: muster doctor", .timedOut)
+  }
+
+  private static func advice(_ release: String) -> String {
+    """
+    Kubernetes \(release) runs here.
+    Use it:         muster kubectl get nodes
+    Add a machine:  muster add-node
+
+    """
+  }
+}
+
+/// Where programs come from.
+struct SourceOption: ParsableArguments {
+  @Option(
+    help: ArgumentHelp(
+      "A mirror of the projects' servers, or a folder with such a mirror or with the programs.",
+      valueName: "mirror-or-folder"), completion: .directory)
+  var from: String?
+
+  /// Fetches a set, and shows how far it is. Ctrl-C ends curl, too.
+  func fetch(_ version: String?, into store: ProgramStore, after model: ProgramSet? = nil)
+    async throws -> ProgramSet
+  {
+    let source = try ProgramSource(from ?? model?.source ?? "", into: store)
+    if from?.hasPrefix("http:") == true {
+      Terminal.note("note: without https, the digests show damage but not forgery")
+    }
+    let (interruption, showsBar) = (await InterruptSignals(), isatty(STDERR_FILENO) == 1)
+    defer { if showsBar { Terminal.showStatus("") } }
+    return try await withThrowingTaskGroup(of: ProgramSet?.self) { tasks in
+      tasks.addTask {
+        try await source.fetch(version, after: model) { progress in
+          if showsBar { return Terminal.showStatus(progress.bar) }
+          if progress.bytes == 0 { Terminal.note(progress.line) }
+        }
+      }
+      tasks.addTask {
+        _ = await interruption.waitForSignal()
+        return nil
+      }
+      defer { tasks.cancelAll() }
+      guard let set = try await tasks.next() ?? nil else {
+        throw Failure("interrupted: the same command goes on from here", .timedOut)
+      }
+      return set
+    }
+  }
+}
+
+/// The package's unit of systemd, which runs the agent of the default data directory.
+struct AgentUnit {
+  private let directory: DataDirectory
+
+  init(_ directory: DataDirectory) { self.directory = directory }
+
+  /// Enables and starts it.
+  /// - Returns: false if systemd does not run this node's agent.
+  func start(anew: Bool) async throws -> Bool {
+    guard directory.path == DataDirectory.defaultPath, geteuid() == 0,
+      directory.exists("/run/systemd/system"),
+      (try? await ChildProcess.tool(["systemctl", "enable", "muster"])) != nil
+    else { return false }
+    Terminal.note("start the agent")
+    do {
+      try await ChildProcess.tool(
+        ["systemctl", anew ? "restart" : "start", "muster"], .init(limit: .seconds(120)))
+    } catch {
+      throw Failure("the agent does not start: \(error). See: journalctl -eu muster")
+    }
+    return true
+  }
+}

@@ -1,0 +1,114 @@
+// Getting the programs of Kubernetes: from a mirror, from a folder, and from the cluster.
+
+import Foundation
+import Testing
+
+extension Sandbox {
+  /// Returns a folder with programs that lead to stand-ins, also from a copy.
+  fileprivate func release(_ release: String) throws -> String {
+    let (target, path) = (try standIns(release), folder.path + "/release-" + release)
+    mkdir(path, 0o700)
+    for name in ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet"] {
+      // Longer than one answer between nodes.
+      let padding = name == "kubelet" ? String(repeating: "#", count: 5 << 20) : ""
+      let script = "#!/bin/sh\nexec \(target)/\(name) \"$@\"\n\(padding)"
+      try script.write(toFile: "\(path)/\(name)", atomically: true, encoding: .utf8)
+      chmod("\(path)/\(name)", 0o755)
+    }
+    return path
+  }
+}
+
+extension Program {
+  @Suite("Getting the programs")
+  struct DistributionTests {
+    @Test("A download is verified and resumed, and nothing but whole sets get a folder")
+    func downloads() async throws {
+      try await withSandbox { sandbox in
+        let node = sandbox.addNode("n1")
+        let server = try Tool(Sandbox.componentFixtures + "/mirror", [node.address], sandbox.folder)
+        defer { server.process.terminate() }
+        func fetch(_ mode: String, _ more: String...) async throws -> CommandResult {
+          let mirror = "http://\(node.address):8080/\(mode)"
+          return try await node.run(["init", "--fetch-only", "--from", mirror] + more)
+        }
+        try await eventually("the mirror answers") {
+          try await fetch("good", "--version", "1.99").err.contains("404")
+        }
+        let refusals = [
+          "wrong": "does not have the SHA-256", "link": "is no file", "other": "cannot unpack",
+        ]
+        for (mode, reason) in refusals {
+          try? FileManager.default.removeItem(atPath: node.data)
+          let result = try await fetch(mode)
+          #expect(result.code == 65 && result.err.contains(reason), "\(result)")
+          let names = try FileManager.default.contentsOfDirectory(atPath: node.data + "/programs")
+          #expect(names == ["incoming"])
+        }
+        var folders: Set<String> = []
+        for mode in ["cut", "moved"] {
+          try FileManager.default.removeItem(atPath: node.data)
+          let result = try await fetch(mode, "--version", "1.35")
+          try #require(result.code == 0, "\(result)")
+          folders.insert(String(result.out.dropLast()))
+        }
+        let folder = try #require(folders.first)
+        #expect(folders.count == 1 && folder.contains("/programs/1.35.2-"))
+        let files = try FileManager.default.subpathsOfDirectory(atPath: node.data + "/programs")
+        #expect(
+          files.count == 1 + 15 + 1 && !files.contains { $0.hasSuffix("escaped") }, "\(files)")
+        for words in [
+          ["--version", "1.30"], ["--version", "latest"], ["--from", "http://a:b@c/"],
+        ] {
+          #expect(try await node.run(["init", "--fetch-only", "--from", folder] + words).code == 2)
+        }
+      }
+    }
+
+    @Test("A bare node gets the programs from its cluster before it joins, and for an upgrade")
+    func fromCluster() async throws {
+      try await withSandbox { sandbox in
+        let (n1, w1) = (sandbox.addNode("n1"), sandbox.addNode("w1"))
+        for node in [n1, w1] {
+          try node.setFlags("--container-runtime-endpoint=unix:///dev/null", of: "kubelet")
+        }
+        try "address: \(n1.address)".write(
+          toFile: n1.data + "/agent.yaml", atomically: true, encoding: .utf8)
+        try await n1.succeed("init", "--from", try sandbox.release("1.34.0"))
+        for node in [n1, w1] { try await node.start() }
+        try await n1.readyComponents()
+        #expect(try await n1.succeed("get", "programs").contains(" kubelet="))
+
+        let kubelet = n1.data + "/programs/current/kubelet"
+        let original = try Data(contentsOf: URL(filePath: kubelet))
+        try (original + Data("#".utf8)).write(to: URL(filePath: kubelet))
+        let (invitation, before) = (try await n1.invitation("--worker"), try await w1.status())
+        let refused = try await w1.run("join", invitation, "--worker")
+        #expect(refused.code == 65 && refused.err.contains("another digest"), "\(refused)")
+        #expect(try await w1.status().cluster == before.cluster)
+        try original.write(to: URL(filePath: kubelet))
+        try await w1.succeed("join", invitation, "--worker")
+        #expect(try await w1.readyComponents().keys.sorted() == ["kubelet"])
+
+        try await n1.succeed("upgrade", try sandbox.release("1.34.1"), "--no-backup")
+        w1.kill()
+        try await w1.start()
+        try await w1.readyComponents()
+        #expect(try await w1.components().version == "1.34.1")
+        let link = try FileManager.default.destinationOfSymbolicLink(
+          atPath: w1.data + "/programs/current")
+        #expect(try await n1.succeed("get").contains(link))
+
+        #expect(try await n1.run("init", "--version", "1.35").err.contains("muster upgrade 1.35"))
+        #expect(try await n1.run("enable", "dns").err.contains("has no coredns"))
+        #expect(try await n1.run("enable", "ingress").err.contains("kubectl apply"))
+        #expect(try await n1.run("reset").code == 3)
+        try await w1.succeed("leave")
+        let alone = try await w1.status().cluster
+        try await w1.succeed("reset")
+        #expect(try await w1.status().cluster != alone)
+        #expect(try await w1.readyComponents()["kube-apiserver"] != nil)
+      }
+    }
+  }
+}

@@ -1,0 +1,53 @@
+"""A mirror with the layout of the projects' download servers, filled with the lab's programs."""
+
+import hashlib
+import re
+import shutil
+import tarfile
+from pathlib import Path
+
+from machines import DESK, LAB, run
+
+FOLDER = LAB / "mirror"
+ADDRESS = f"http://{DESK}:5000/mirror"
+KUBERNETES = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl"]
+
+
+def publish(name: str, members: dict[str, Path]) -> None:
+    """Stores a program or an archive with its SHA-256, unless it is there."""
+    file = FOLDER / name
+    if (checksum := file.with_name(file.name + ".sha256")).exists():
+        return
+    file.parent.mkdir(parents=True, exist_ok=True)
+    if "" in members:
+        shutil.copy(members[""], file)
+    else:
+        with tarfile.open(file, "w:gz", compresslevel=1, dereference=True) as archive:
+            for member, path in members.items():
+                archive.add(path, member)
+    with open(file, "rb") as content:
+        checksum.write_text(hashlib.file_digest(content, "sha256").hexdigest())
+
+
+def add_release(programs: Path) -> str:
+    """Publishes a release of Kubernetes, and the companions from the lab's Debian. Returns the release."""
+    release = run(programs / "kubelet", "--version").split()[-1].removeprefix("v")
+    for name in KUBERNETES:
+        publish(f"v{release}/{name}", {"": programs / name})
+    (FOLDER / f"stable-{release.rpartition('.')[0]}.txt").write_text(f"v{release}")
+    usr = LAB / "debian/usr"
+    runtime = ["containerd", "containerd-shim-runc-v2", "ctr"]
+    publish("containerd", {f"bin/{name}": usr / "bin" / name for name in runtime})
+    publish("runc", {"": usr / "sbin/runc"})
+    publish("plugins", {f"./{path.name}": path for path in (usr / "lib/cni").iterdir()})
+    publish("coredns", {"coredns": programs / "coredns"})
+    return release
+
+
+def locate(path: str) -> Path | None:
+    """Returns the file at a path of the mirror. The companions stand in for every version."""
+    if match := re.fullmatch(r"dl\.k8s\.io/release/(?:(v[\d.]+/)bin/linux/\w+/)?([\w.-]+)", path):
+        return FOLDER / f"{match[1] or ''}{match[2]}"
+    if match := re.fullmatch(r"github\.com/\w+/(\w+)/releases/download/v[\d.]+/([\w.-]+)", path):
+        return FOLDER / (match[1] + (".sha256" if ".sha256" in match[2] else ""))
+    return None
