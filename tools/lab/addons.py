@@ -79,7 +79,7 @@ def require_contact(cluster: Cluster, what: str, among: list[Machine] | None = N
     clients = {each: f"nsenter --net --target {web_pod(each)}" for each in among or cluster.machines}
     pods = [each.shell(f"{enter} hostname -I").split()[0] for each, enter in clients.items()]
     fetch = "curl --silent --show-error --max-time 2 --fail-early " + " ".join(pods)
-    wait_until(what, lambda: all(each.shell(f"{fetch}; {enter} {fetch}") for each, enter in clients.items()), 40)
+    wait_until(what, lambda: all(each.shell(f"{fetch}; {enter} {fetch}") for each, enter in clients.items()), 60)
     print(f"holds: {what}")
 
 

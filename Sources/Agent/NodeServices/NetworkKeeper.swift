@@ -16,7 +16,7 @@ struct NetworkKeeper: NodeService {
   let clock: any ServiceClock
 
   /// Catches what the kernel sends no notice of, such as a firewall that was reloaded.
-  private static let repairInterval = Duration.seconds(10)
+  private static let repairInterval = Duration.seconds(30)
 
   func run() async {
     repeat {
@@ -58,11 +58,11 @@ struct NetworkKeeper: NodeService {
     while !Task.isCancelled {
       let version = arrivals.version
       do {
-        if notices.take(of: NetworkLayout.routeProtocol) { due = 0 }
+        if notices.take(of: NetworkLayout.routeProtocol, link: NetworkLayout.device) { due = 0 }
         while let change = changes.withLock({ $0.isEmpty ? nil : $0.removeFirst() }) {
           try await network.apply(change)
           // Those of its own deletions.
-          _ = notices.take(of: NetworkLayout.routeProtocol)
+          _ = notices.take(of: NetworkLayout.routeProtocol, link: NetworkLayout.device)
         }
         if clock.now >= due {
           try await network.repair()

@@ -122,6 +122,8 @@ struct ComponentLauncher: Sendable {
       "After=muster.service", "Type=exec", "SyslogIdentifier=\(identifier(component))",
       "TimeoutStopSec=10", "LimitNOFILE=524288", "TasksMax=infinity", "OOMScoreAdjust=-900",
     ]
+    // While the others start, it must answer its checks in time.
+    if component == .apiserver { properties.append("CPUWeight=1000") }
     if component == .containerd {
       // The shims of the pods outlive it, and keep its unit's name in use.
       name += "-" + hex(Random.bytes(4))

@@ -40,7 +40,8 @@ extension Supervisor {
       await stop(state)
       try requireFreePorts(plan)
       if component == .containerd { try OwnRuntime.claim(for: node.directory) }
-      logger.info("starting \(component.rawValue) \(programs.release)")
+      let release = Component.companions.contains(component) ? "" : " \(programs.release)"
+      logger.info("starting \(component.rawValue)\(release)")
       state.policy.started(at: now)
       state.process = try await launcher.start(
         plan, program: "\(programs.path)/\(component.rawValue)", inputs: inputs)

@@ -7,8 +7,8 @@ package final class RouteNotices: Sendable {
   package init(isIPv6: Bool) {
     let (netlink, type) = (Int32(16), SOCK_RAW.rawValue | SOCK_NONBLOCK.rawValue)
     descriptor = socket(netlink, Int32(type | SOCK_CLOEXEC.rawValue), 0)
-    // A sockaddr_nl with the group of IPv6's or IPv4's routes.
-    var address = (UInt16(netlink), UInt16(0), UInt32(0), UInt32(isIPv6 ? 0x400 : 0x40))
+    // A sockaddr_nl with the groups of links, and of IPv6's or IPv4's routes.
+    var address = (UInt16(netlink), UInt16(0), UInt32(0), UInt32(isIPv6 ? 0x401 : 0x41))
     _ = withUnsafePointer(to: &address) { pointer in
       pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { bind(descriptor, $0, 12) }
     }
@@ -16,15 +16,17 @@ package final class RouteNotices: Sendable {
 
   deinit { close(descriptor) }
 
-  /// Returns whether, since the last call, a route of that protocol was deleted or a link came up.
-  /// A link that goes down loses its routes without a notice.
-  package func take(of owner: UInt8) -> Bool {
+  /// Returns whether, since the last call, a route of that protocol was deleted, a link came up,
+  /// or the link with that name changed. A link that goes down loses its routes without a notice.
+  package func take(of owner: UInt8, link: String) -> Bool {
     var (message, isRelevant) = ([UInt8](repeating: 0, count: 64), false)
     let (added, deleted, mainTable, kernel): (UInt8, UInt8, UInt8, UInt8) = (24, 25, 254, 2)
     while case let count = recv(descriptor, &message, message.count, 0), count != 0 {
       guard count > 0 || errno == ENOBUFS else { break }
       let kind = message[4] | message[5]
       if count < 0 || kind == deleted && message[21] == owner { isRelevant = true }
+      // The name is the first attribute of a link.
+      if [16, 17].contains(kind), message[36...].starts(with: link.utf8) { isRelevant = true }
       if kind == added, message[20] == mainTable, message[21] == kernel { isRelevant = true }
     }
     return isRelevant
