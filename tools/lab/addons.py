@@ -62,6 +62,7 @@ def check_add_ons(cluster: Cluster) -> None:
     expect("a NetworkPolicy is pointed out", worker, "muster status", "enforces no NetworkPolicy", "default/closed")
     expect("a pod writes to its volume", worker, f"cat {VOLUMES}/pvc-*/file", "written")
     expect("remove-node names the volume", server, "muster remove-node n4 --force --dry-run", "data of default/data")
+    expect("what-if names the volume", server, "muster what-if fail n4", "data of default/data")
     server.shell("muster kubectl delete pod/writer pvc/data networkpolicy/closed")
     expect("a deleted volume is in the trash", worker, f"cat {VOLUMES}/trash/pvc-*/file", "written")
     wait_until("the end of the volume", lambda: not objects(server, "pv"), pause=1)

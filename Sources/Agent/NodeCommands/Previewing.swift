@@ -31,9 +31,7 @@ package struct Previewing: NodeOperation {
       let name = await node.cluster().node(matching: target)?.name,
       let claims = node.kubernetes.value?.addOns.claims(on: name), !claims.isEmpty
     {
-      preview.text +=
-        "  WARNING: the data of \(shortList(claims)) is only on \(name); pods that use it cannot "
-        + "run elsewhere\n"
+      preview.text += "  \(WhatIf.warning(of: shortList(claims), on: name))\n"
       if verb != "fail" { preview.costsAvailability = true }
     }
     guard ["leave", "fail", "demote", "remove"].contains(verb), case .controlPlane(let node) = mode,

@@ -84,14 +84,17 @@ package struct Submitting: NodeOperation {
   /// before the removal.
   private func removalNotes(for target: String) async throws -> [String]? {
     let node = try agent.controlPlane("remove nodes")
-    guard let member = await node.driver.withReplica({ $0.cluster.node(matching: target) }) else {
-      return nil
-    }
+    let cluster = await node.cluster()
+    guard let member = cluster.node(matching: target) else { return nil }
+    let containers =
+      cluster.setup.programs == nil
+      ? "Containers may go on there until the machine is stopped, or muster leave is run."
+      : "Its agent ends the containers there once it learns of this."
     let workloads =
       member.record.kubernetes == nil
       ? "Workloads on \(member.name) run until the machine is stopped."
       : "Its Node is deleted and its kubelet's certificate revoked once an API server is ready. "
-        + "Containers may go on there until the machine is stopped, or muster leave is run."
+        + containers
         + " Watches that it has open go on; before you change Secrets, end them: muster restart "
         + "--all kube-apiserver"
     return [workloads]

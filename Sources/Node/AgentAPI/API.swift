@@ -135,6 +135,8 @@ package enum API {
     .POST, "/v1/programs", .anyKey, on: .cluster)
   /// Waits for a change. The answer is nil if none came.
   package static let ranges = Get<RangeTable?>(.GET, "/v1/ranges", .member, on: .cluster)
+  /// The claims whose data is on the node of the parameter `node`.
+  package static let claims = Get<[String]>(.GET, "/v1/claims", .local)
   package static let volume = Route<VolumeRequest, String>(
     .POST, "/v1/volumes", .peer, on: .cluster)
 

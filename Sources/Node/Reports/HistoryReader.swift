@@ -229,6 +229,13 @@ package struct HistoryReader: Sendable {
     }
   }
 
+  /// Returns the claims whose data is on a node; none if no agent runs.
+  package func claims(on node: String) async -> [String] {
+    guard let directory, position != nil else { return [] }
+    let route = API.claims.query("node=\(percentEncoded(node))")
+    return (try? await LocalClient(directory).call(route, timeout: .seconds(3))) ?? []
+  }
+
   /// Returns the availability according to the running agent, and its name; nil if no agent runs.
   package func availability() async -> (isHigh: Bool, isQuorumHeld: Bool, by: String)? {
     await status().map { ($0.highAvailability, $0.quorumHeld, $0.agentName) }

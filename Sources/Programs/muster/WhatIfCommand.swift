@@ -1,4 +1,5 @@
 import ArgumentParser
+import Components
 import History
 import Membership
 import Reports
@@ -33,7 +34,7 @@ struct WhatIfCommand: AsyncParsableCommand {
     let reader = try await origin.open()
     let change = try WhatIfChange(words)
     let state = try moment.state(reader)
-    let finding =
+    var finding =
       if moment.at == nil, let observed = await reader.reachability() {
         try WhatIf(
           change, on: state, unreachable: observed.unreachable, unhealthy: observed.uncounted,
@@ -41,6 +42,10 @@ struct WhatIfCommand: AsyncParsableCommand {
       } else {
         try WhatIf(change, on: state, basis: "as recorded at index \(state.lastIndex)")
       }
+    for node in finding.lostNodes where moment.at == nil {
+      let claims = await reader.claims(on: node)
+      if !claims.isEmpty { finding.steps.append(WhatIf.warning(of: shortList(claims), on: node)) }
+    }
     output.print(finding.text, finding.document)
     if finding.exitCode != .success { throw ExitCode(finding.exitCode) }
   }

@@ -99,6 +99,8 @@ package struct WhatIf: Sendable {
   /// The refusals that a command would get.
   package var refusals: [Refusal]
   package var leaderMoves: String?
+  /// The names of the nodes that the change takes away for good.
+  package private(set) var lostNodes: [String] = []
 
   package var losesQuorum: Bool {
     (before.quorumHeld && !(after.quorumHeld && meanwhile?.quorumHeld != false))
@@ -142,6 +144,19 @@ package struct WhatIf: Sendable {
     steps = simulation.steps
     refusals = simulation.refusals
     leaderMoves = simulation.leaderMoves
+    switch change {
+    case .remove(let name), .removeNode(let name, _, _), .leave(let name): lostNodes = [name]
+    case .fail(let names): lostNodes = names
+    case .loseZone(let zone):
+      lostNodes = cluster.nodes.filter { $0.record.failureDomain == zone }.map(\.name)
+    default: break
+    }
+    lostNodes = lostNodes.compactMap { cluster.node(matching: $0)?.name }
+  }
+
+  /// Returns the warning that the data of these claims goes with a node.
+  package static func warning(of claims: String, on node: String) -> String {
+    "WARNING: the data of \(claims) is only on \(node); pods that use it cannot run elsewhere"
   }
 
   private static func simulate(

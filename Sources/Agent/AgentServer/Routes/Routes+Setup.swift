@@ -47,6 +47,10 @@ extension Routes {
         try call.check()
         return change
       },
+      answer(API.claims) { call in
+        let watch = try agent.controlPlane("list volumes").kubernetes.value?.addOns
+        return watch?.claims(on: call.query.text("node") ?? "") ?? []
+      },
       answer(API.volume) { try await VolumeFolders(agent.directory).perform($0.body, at: .now) },
       answer(API.flags) { call in
         guard let component = call.query.text("component").flatMap(Component.init) else {
