@@ -221,8 +221,9 @@ let layers: [Target] = [
     [
       "AgentAPI", "Certificates", "Components", "Datastore", "DatastoreNode", "DatastoreStorage",
       "EtcdAPI", "EventLog", "History", "Hooks", "Membership", "Monitoring", "NodeChanges",
-      "NodeFiles", "NodeOptions", "Platform", "Projections", "Proxy", "Raft", "Replication",
-      "Reports", "Schema", "Transport", "WorkerProxy", "Logging", "NIOCore", "NIOPosix", "NIOSSL",
+      "NodeFiles", "NodeOptions", "Platform", "PodNetwork", "Projections", "Proxy", "Raft",
+      "Replication", "Reports", "Schema", "Transport", "WorkerProxy", "Logging", "NIOCore",
+      "NIOPosix", "NIOSSL",
     ]),
   // One type for each command, like `Leaving`. Never decides who should vote: it asks the rules.
   library(
@@ -384,7 +385,8 @@ let laws: [Target] = [
     "Tests/Operations/DoctorTests",
     [
       "AgentAPI", "Certificates", "Components", "Doctor", "Hooks", "Membership", "NodeFiles",
-      "NodeOptions", "Platform", "PodNetwork", "Projections", "Reports", "WorkerProxy",
+      "NodeOptions", "Platform", "PodNetwork", "Projections", "Replication", "Reports",
+      "WorkerProxy",
     ]),
   tests("Tests/Simulation/DatastoreTests", ["Datastore", "Raft", "Replication", "Simulator"]),
   tests(

@@ -226,9 +226,6 @@ class Outcome:
 def play(cluster: Cluster, machine: Machine, fault: Fault) -> Outcome:
     """Plays a fault in a whole cluster, until that is whole again."""
     scene = Scene(cluster, machine)
-    # For two minutes, a connection that got no answer leads the next one from its port to the same dead pod.
-    for each in cluster.machines:
-        each.shell("conntrack --delete --proto tcp --state SYN_SENT || true")
     traffic = Traffic(scene.others, scene.witness)
     try:
         traffic.wait_until_calm(since=0)

@@ -10,6 +10,8 @@ clock; ERROR is empty for a request that succeeded. KIND ends with `/open` for a
     service  the same through the Service `kubernetes`
     web      a page from the Service `web`
     dns      a name from the cluster's DNS
+
+    page@ADDRESS, api@ADDRESS   a page, or reads and writes at port 6443: ten times a second
 """
 
 import http.client
@@ -75,8 +77,8 @@ def read_once(address: tuple[str, int], tls: ssl.SSLContext, name: str) -> None:
     client.connection.close()
 
 
-def get_page() -> None:
-    connection = http.client.HTTPConnection(WEB, timeout=PATIENCE)
+def get_page(host: str = WEB, timeout: float = PATIENCE) -> None:
+    connection = http.client.HTTPConnection(host, timeout=timeout)
     try:
         connection.request("GET", "/")
         if b"web" not in connection.getresponse().read():
@@ -136,8 +138,15 @@ class Probe:
 
 
 def start(probe: Probe, kind: str, tls: ssl.SSLContext, name: str) -> None:
+    what, _, host = kind.partition("@")
+    if what == "page":
+        # So short that a lost first packet is not sent again.
+        return probe.repeat(what, lambda: get_page(host, timeout=1), pause=0.1)
+    if what == "api":
+        probe.repeat(what, lambda: read_once((host, 6443), tls, name), pause=0.2)
+        return probe.repeat(what, APIClient((host, 6443), tls, name, "PATCH", PATIENCE).call, pause=0.2, waits=True)
     if kind not in API:
-        return probe.repeat(kind, {"web": get_page, "dns": resolve}[kind], pause=0.5)
+        return probe.repeat(kind, get_page if kind == "web" else resolve, pause=0.5)
     probe.repeat(kind, lambda: read_once(API[kind], tls, name), pause=0.5)
     for method in "PATCH", "GET", "GET":
         # Kubernetes's clients give up a silent connection after 45 s.

@@ -113,6 +113,7 @@ final class Roles: RoleHost {
     case .worker(let worker): await worker.stop()
     case .starting, .departed: break
     }
+    await agent.failover.addresses.clear()
   }
 
   /// Stops all services of the role. Its log and its links stay open.
@@ -178,6 +179,7 @@ final class Roles: RoleHost {
   // MARK: The components of Kubernetes
 
   private func startComponents() async {
+    await agent.failover.addresses.clear()
     if agent.file.departed != nil || agent.settings.isArbiter {
       await PodRemoval.run(in: agent.directory)
     }
@@ -196,6 +198,7 @@ final class Roles: RoleHost {
   /// Stops supervising the components, which go on.
   /// - Parameter withdraws: whether the API server ends if another one is ready.
   func releaseComponents(withdraws: Bool = false) async {
+    await agent.failover.addresses.resign()
     let released = agent.supervisor.replace(by: nil)
     await besideComponents.stop()
     guard let supervisor = released else { return }

@@ -1,7 +1,7 @@
 package import AgentAPI
 import Certificates
 import Components
-import Membership
+package import Membership
 import NodeFiles
 import NodeOptions
 package import NodeRuntime
@@ -101,7 +101,20 @@ package struct Administering: NodeOperation {
     // If this fails, the reconciler grants the rights, or `status` says why not.
     try? await withClient { try await $0.grant(user) }
     let pem = try authority.certify(user.commonName, names: [], until: end)
-    return KubernetesFiles.kubeconfig(server: server, authority: authority.certificatePEM, pem: pem)
+    let text = KubernetesFiles.kubeconfig(
+      server: server, authority: authority.certificatePEM, pem: pem)
+    let list = Self.servers(of: cluster)
+    return KubernetesFiles.kubeconfig(text, shared: list.shared, nodes: list.nodes)
+  }
+
+  /// Returns where clients reach the API servers that muster runs.
+  package static func servers(of cluster: Cluster) -> APIServerList {
+    var list = APIServerList()
+    list.shared = cluster.sharedAPIAddress?.description
+    for member in cluster.apiServers where member.runs(.apiserver) {
+      list.nodes[member.name] = member.record.endpoints.apiserver?.description
+    }
+    return list
   }
 
   /// Ends a user's rights, and returns a sentence about it.

@@ -131,7 +131,9 @@ package struct Configuring: NodeOperation {
     var values = try values(with: ranges)
     values[SettingKey.domain] =
       options.clusterDomain ?? directory.ownFlag("cluster-domain", of: .kubelet)
-    values[SettingKey.hardening] = "on"
+    for key in [SettingKey.hardening, SettingKey.failover, SettingKey.loadBalancer] {
+      values[key] = "on"
+    }
     values.merge(await Provisioning(agent).firstSettings()) { $1 }
     // Beside nodes of release 0.2.0, Kubernetes begins as it does there.
     if let refusal = try await outdated(values) {

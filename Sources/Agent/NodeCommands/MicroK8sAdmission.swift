@@ -93,7 +93,9 @@ package struct MicroK8sAdmission: NodeOperation {
           + "muster on it, or have the agent of \(settings.name) started with --accept-microk8s")
     }
     let names =
-      (cluster.setup[SettingKey.apiNames] ?? "").split(separator: ",").map(String.init)
+      [SettingKey.apiNames, SettingKey.apiAddress].flatMap {
+        (cluster.setup[$0] ?? "").split(separator: ",").map(String.init)
+      }
       + cluster.controlPlane.compactMap { $0.record.endpoints.apiserver?.host.description }
       + KubernetesAuthority.serverNames + settings.chosenAddresses.map(\.description)
     let name = name.lowercased()

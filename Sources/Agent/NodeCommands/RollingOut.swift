@@ -54,6 +54,9 @@ package struct RollingOut: NodeOperation {
       default: false
       }
     try await follow(node, isStopWanted: isStopWanted, report)
+    if let address = await node.cluster().sharedAPIAddress, address != cluster.sharedAPIAddress {
+      await Floating(agent).awaitAPI(at: address)
+    }
   }
 
   /// A release like `1.35` stands for the folder of that name beside the one in use.
@@ -120,6 +123,7 @@ package struct RollingOut: NodeOperation {
     if let refusal = await Submitting(agent).expectedRefusal(of: request, on: node) {
       throw refusal
     }
+    try await Floating(agent).requireFree(plan.changes, in: cluster)
     let turns = Set(Rollout(plan, at: 0).steps(in: cluster).map(\.node))
     let members = cluster.nodes.filter { $0.isActive && $0.isControlPlane || turns.contains($0.id) }
     var (notes, releases): ([String], [String: String]) = ([], [:])

@@ -85,6 +85,7 @@ extension RunningNode {
       + node.appliedState.duplicateAlerts
       + componentAlerts.withLock { $0.current(at: now) } + rivals.value
       + (node.kubernetes.value.map { $0.reconciler.alerts + $0.addOns.alerts } ?? [])
+      + failover.alerts.value.sorted { $0.key < $1.key }.flatMap(\.value)
   }
 
   /// Whether this node is alone in its cluster, and cannot leave it. A worker, or a node without

@@ -10,9 +10,8 @@ struct AddOnKeeper: NodeService {
   let log: any ClusterLog
   let watch: AddOnWatch
   let isLeading: @Sendable () async -> Bool
-  let proxy: Address?
+  let api: KubernetesAccess
   let call: VolumeCall
-  let context: NodeContext
   let clock: any ServiceClock
 
   func run() async {
@@ -24,20 +23,13 @@ struct AddOnKeeper: NodeService {
     }
     await withDiscardingTaskGroup { tasks in
       tasks.addTask {
-        repeat { try? await client(watch.follow) } while await clock.sleep(.seconds(1))
+        repeat {
+          try? await api.with(watches: true, watch.follow)
+        } while await clock.sleep(.seconds(1))
       }
       tasks.addTask { await keepObjects() }
       tasks.addTask { await keepVolumes() }
     }
-  }
-
-  private func client(_ body: (KubernetesClient) async throws -> Void) async throws {
-    guard let server = await log.apiServer(through: proxy, context) else {
-      throw Failure("the cluster has no API server")
-    }
-    try await KubernetesClient.with(
-      server, context.directory, group: context.group, patience: KubernetesClient.watchPatience,
-      body)
   }
 
   private func keepObjects() async {
@@ -51,13 +43,13 @@ struct AddOnKeeper: NodeService {
         } else if let wanted = AddOnObjects(await log.cluster()),
           wanted != applied || clock.now >= due
         {
-          try await client { try await $0.apply(wanted, after: applied) }
+          try await api.with { try await $0.apply(wanted, after: applied) }
           (applied, due, failures) = (wanted, clock.now + Duration.seconds(30).nanoseconds, 0)
         }
         await clock.wait(for: log.applied, above: index, atMost: .seconds(30))
       } catch {
         failures += 1
-        if failures == 60 { context.logger.warning("the add-ons lack their objects: \(error)") }
+        if failures == 60 { api.context.logger.warning("the add-ons lack their objects: \(error)") }
         await clock.sleep(.milliseconds(failures < 60 ? 500 : 5000))
       }
     } while await clock.sleep(.milliseconds(100))
@@ -74,7 +66,7 @@ struct AddOnKeeper: NodeService {
       // A former leader may take a member for gone.
       if await log.confirm(within: .seconds(1)) {
         let cluster = await log.cluster()
-        try? await client { await watch.reconcile(cluster, by: $0, call: call) }
+        try? await api.with { await watch.reconcile(cluster, by: $0, call: call) }
       }
       await clock.wait(for: watch.changes, above: version, atMost: .seconds(10))
     } while await clock.sleep(.milliseconds(100))

@@ -13,9 +13,9 @@ import Replication
 import Schema
 
 /// The services of the agent and of each role, in the order in which they start. This is the only
-/// file here that sees the whole node: each service gets what it reads.
+/// type here that sees the whole node: each service gets what it reads.
 package struct Services: Sendable {
-  private let agent: RunningNode
+  let agent: RunningNode
   private let notify: NoticeHandler
   private let isListening: @Sendable () -> Bool
   private let clock = SystemClock()
@@ -166,6 +166,7 @@ package struct Services: Sendable {
       KubernetesObserver(
         observation: observation, log: node, proxy: proxy, context: agent.context, clock: clock),
       addOnKeeper(node, observation.addOns, proxy: proxy),
+      failover(node, observation, proxy: proxy),
     ]
   }
 
@@ -195,7 +196,7 @@ package struct Services: Sendable {
       agent.localProxy.map {
         PodFailover(supervisor: supervisor, proxy: $0, context: agent.context, clock: clock)
       },
-    ]
+    ] + failover(beside: supervisor)
   }
 
   /// Follows the settings of Kubernetes. A control-plane node without components keeps their files,
@@ -237,8 +238,8 @@ package struct Services: Sendable {
   {
     AddOnKeeper(
       log: node, watch: watch, isLeading: { await node.driver.withReplica(\.isLeader) },
-      proxy: proxy,
-      call: Networking(agent).volume, context: agent.context, clock: clock)
+      api: KubernetesAccess(log: node, proxy: proxy, context: agent.context),
+      call: Networking(agent).volume, clock: clock)
   }
 
   private func rolloutDriver(_ node: ControlPlane) -> RolloutDriver {
@@ -253,7 +254,7 @@ package struct Services: Sendable {
       clock: clock, logger: logger)
   }
 
-  private func otherControlPlaneNodes() -> [NodeAddress] {
+  func otherControlPlaneNodes() -> [NodeAddress] {
     let list: EndpointsAnswer? =
       switch agent.mode {
       case .controlPlane(let node): node.memberDirectory.endpoints

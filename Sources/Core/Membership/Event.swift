@@ -41,6 +41,10 @@ package enum EventType: Int, Sendable, CaseIterable {
   case userAdded = 35
   case userRevoked = 36
   case rangeAssigned = 37
+  case nodeDown = 38
+  case nodeFenced = 39
+  case nodeUp = 40
+  case addressAssigned = 41
 
   /// The frozen name, the first event schema that has the type, and what its events may change. A
   /// reserved type has a name and a number, but no schema yet.
@@ -84,6 +88,10 @@ package enum EventType: Int, Sendable, CaseIterable {
     case .userAdded: ("user.added", 3, [])
     case .userRevoked: ("user.revoked", 3, [])
     case .rangeAssigned: ("range.assigned", 3, [])
+    case .nodeDown: ("node.down", 3, [])
+    case .nodeFenced: ("node.fenced", 3, [])
+    case .nodeUp: ("node.up", 3, [])
+    case .addressAssigned: ("address.assigned", 3, [])
     }
   }
 

@@ -17,6 +17,8 @@ package struct Alert: Codable, Hashable, Sendable {
   package static let kubernetes: String = "kubernetes"
   /// Kubernetes has NetworkPolicies, which muster's network does not enforce.
   package static let networkPolicy: String = "network-policy"
+  /// Pods wait for a fence, or a floating address or a Service for a node.
+  package static let failover: String = "failover"
 
   /// One of the constants above; a newer node may send others.
   package var kind: String
@@ -34,7 +36,9 @@ package struct Alert: Codable, Hashable, Sendable {
     self.fix = fix
   }
 
-  var isAboutKubernetes: Bool { kind == Self.kubernetes || kind == Self.networkPolicy }
+  var isAboutKubernetes: Bool {
+    [Self.kubernetes, Self.networkPolicy, Self.failover].contains(kind)
+  }
 }
 
 extension [Alert] {

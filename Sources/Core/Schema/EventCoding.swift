@@ -131,6 +131,10 @@ extension Event {
     case .userAdded(let wire): self = .setup(.userAdded(try KubernetesUser(wire)))
     case .userRevoked(let wire): self = .setup(.userRevoked(name: wire.name))
     case .rangeAssigned(let wire): self = .setup(.rangeAssigned(NodeRange(wire)))
+    case .nodeDown(let wire): self = .setup(.failover(FailoverEvent(wire)))
+    case .nodeFenced(let wire): self = .setup(.failover(FailoverEvent(wire)))
+    case .nodeUp(let wire): self = .setup(.failover(FailoverEvent(wire)))
+    case .addressAssigned(let wire): self = .setup(.failover(try FailoverEvent(wire)))
     // The catalogue reserves these kinds; this version does not implement them.
     case .endpointPinned: throw MalformedData.unknown(.endpointPinned)
     case .endpointUnpinned: throw MalformedData.unknown(.endpointUnpinned)

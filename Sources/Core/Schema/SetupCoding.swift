@@ -49,6 +49,7 @@ extension WireEnvelope.OneOf_Event {
           if let number = range.number { $0.number = UInt32(clamping: number) }
           $0.address = range.address
         })
+    case .failover(let event): self.init(event)
     }
   }
 }
@@ -138,6 +139,7 @@ extension SetupEvent {
     case .userAdded(let user): texts = [user.name]
     case .userRevoked(let name): texts = [name]
     case .rangeAssigned(let range): texts = [range.address]
+    case .failover: break
     }
     guard zip(settings, settings.dropFirst()).allSatisfy({ $0.key < $1.key }) else {
       throw .invalid("Setting.key", why: "is not sorted, or occurs twice")
@@ -169,6 +171,7 @@ extension PackedWriter {
     for (_, range) in setup.nodeRanges.sorted(by: { $0.key < $1.key }) {
       events.append((range.index, .rangeAssigned(range.value)))
     }
+    events += setup.failover.events.map { ($0.index, .failover($0.event)) }
     put(setup.since) { $0.put($1) }
     put(events) { out, dated in
       let bytes = serialized(WireEnvelope(bare: dated.event))
@@ -195,6 +198,7 @@ extension PackedReader {
       case .flagsReported(let node, let flags): setup.ownFlags[node] = .init(flags, at: index)
       case .userAdded(let user): setup.users[user.name] = .init(user, at: index)
       case .rangeAssigned(let range): setup.nodeRanges[range.number ?? 0] = .init(range, at: index)
+      case .failover(let event): setup.failover.apply(event, at: index)
       case .userRevoked: throw invalid("has a revocation")
       }
     }

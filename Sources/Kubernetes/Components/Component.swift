@@ -16,6 +16,9 @@ package struct ComponentNode: Sendable {
   /// The port of its API server, and further names and addresses of that server.
   var port = 6443
   var serverNames: [String] = []
+
+  /// The port at which control-plane nodes reach every kubelet.
+  package static let kubeletPort: UInt16 = 10250
   /// The host at which the other nodes call its API server.
   var endpoint: Host?
   /// Its proxy to all API servers; nil if it has none.

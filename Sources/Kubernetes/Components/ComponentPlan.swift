@@ -314,7 +314,9 @@ struct ComponentPlan: Sendable {
     let ranges = flags.list("service-cluster-ip-range").compactMap { AddressRange($0) }
     let given =
       flags.list("advertise-address")
-      + (settings[SettingKey.apiNames] ?? "").split(separator: ",").map(String.init)
+      + [SettingKey.apiNames, SettingKey.apiAddress].flatMap {
+        (settings[$0] ?? "").split(separator: ",").map(String.init)
+      }
     let hosts =
       [node.address, node.listen] + ranges.map { $0[1] }
       + given.compactMap { try? Host(parsing: $0) }

@@ -70,6 +70,17 @@ struct Eviction: Encodable {
 struct PatchStep: Encodable {
   var op, path: String
   var value: String?
+  /// In place of `value`.
+  var flag: Bool?
+
+  func encode(to encoder: any Encoder) throws {
+    enum Key: CodingKey { case op, path, value }
+    var object = encoder.container(keyedBy: Key.self)
+    try object.encode(op, forKey: .op)
+    try object.encode(path, forKey: .path)
+    try object.encodeIfPresent(value, forKey: .value)
+    try object.encodeIfPresent(flag, forKey: .value)
+  }
 }
 
 /// An object as text. With PATCH, the server applies it.

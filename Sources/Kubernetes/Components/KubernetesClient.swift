@@ -37,6 +37,9 @@ package struct KubernetesClient: Sendable {
     var namespace: String?
     var uid: String?
     var resourceVersion: String?
+    var creationTimestamp: String?
+    var deletionTimestamp: String?
+    var deletionGracePeriodSeconds: Int?
     var `continue`: String?
     var labels: [String: String]?
     var annotations: [String: String]?
@@ -118,7 +121,8 @@ package struct KubernetesClient: Sendable {
       request.headers.add(name: "content-type", value: "application/" + type)
       request.body = .bytes(ByteBuffer(string: yaml.text))
     } else if let object {
-      let patch = object is [PatchStep] ? "json-patch+json" : "merge-patch+json"
+      let merge = object is StatusPatch ? "strategic-merge-patch+json" : "merge-patch+json"
+      let patch = object is [PatchStep] ? "json-patch+json" : merge
       request.headers.add(
         name: "content-type", value: "application/" + (method == .PATCH ? patch : "json"))
       request.body = .bytes(ByteBuffer(bytes: try JSON.encode(object)))

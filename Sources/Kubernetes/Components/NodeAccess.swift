@@ -47,6 +47,8 @@ struct NodeAccess: Equatable {
     /// Whether it has the taint of a drain.
     var isLeaving = false
     var hasPodRange = false
+    /// Whether it has the taint of a fence.
+    var isFenced = false
 
     /// Returns the address that muster should give it; nil if it has the right one.
     func missingAddress(of host: Host) -> Host? {

@@ -23,11 +23,8 @@ struct WatchedNode: WatchedObject {
     var address: String
   }
   struct Spec: Decodable {
-    struct Taint: Decodable {
-      var key: String
-    }
     var unschedulable: Bool?
-    var taints: [Taint]?
+    var taints: [NodePatch.Taint]?
     var podCIDR: String?
   }
   var metadata: KubernetesClient.Metadata
@@ -45,7 +42,8 @@ struct WatchedNode: WatchedObject {
       isCordoned: spec?.unschedulable == true,
       isCordonedForAWhile: metadata.annotations?[NodeAccess.cordonAnnotation] != nil,
       isLeaving: spec?.taints?.contains { $0.key == NodeAccess.leavingTaint } == true,
-      hasPodRange: spec?.podCIDR != nil)
+      hasPodRange: spec?.podCIDR != nil,
+      isFenced: spec?.taints?.contains(where: NodePatch.Taint.outOfService.matches) == true)
   }
 }
 
@@ -69,6 +67,12 @@ package final class NodeWatch: Sendable {
 
   /// The copy; nil unless it is being followed.
   var access: NodeAccess? { state.withLock { $0.isCurrent ? $0.access : nil } }
+
+  /// The names of the Nodes that have the taint of a fence.
+  package var fenced: [String] { access?.nodes.filter(\.value.isFenced).map(\.key) ?? [] }
+
+  /// Returns whether Kubernetes is known to have a Node as not Ready.
+  package func isUnready(_ name: String) -> Bool { access?.nodes[name]?.unreadiness != nil }
 
   /// Calls the continuation whenever the copy has changed.
   func notify(_ follower: AsyncStream<Void>.Continuation) {

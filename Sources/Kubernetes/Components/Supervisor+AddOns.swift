@@ -107,7 +107,7 @@ extension Supervisor {
     if has(.dns), let programs, !programs.components.contains(.dns) {
       problems.append("pods cannot resolve names, since \(programs.path) has no coredns")
     }
-    answer.troubles = problems.compactMap(\.self)
+    answer.troubles = (problems + [comebackProblem]).compactMap(\.self)
     var notes = [programs.flatMap { runtime?.misfit(with: $0.release) }]
     if machine.resolvesOnLoopback, !has(.dns) {
       notes.append(

@@ -23,6 +23,8 @@ extension Supervisor {
     }
     guard runs(component) else { return await stop(state) }
     if component == .dns, awaitsPodAddress { return }
+    if component == .kubelet, state.process != nil { comeback = .allowed }
+    if component == .kubelet, awaitsComeback { return }
     // The kubelet would end at once.
     if component == .kubelet, runs(.containerd), state.process == nil,
       !node.directory.exists(OwnRuntime.socket)

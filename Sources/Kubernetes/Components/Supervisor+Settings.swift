@@ -58,6 +58,8 @@ extension Supervisor {
       })
   }
 
+  package var hasReadyAPIServer: Bool { states[.apiserver]?.isReady == true }
+
   /// Whether this node's API server has been ready for a while.
   package var hasSettledAPIServer: Bool { states[.apiserver]?.isSettled == true }
 

@@ -68,6 +68,7 @@ package actor Supervisor {
   var runtime: RuntimeFacts?
   var network = NetworkCondition()
   var imageProblem: String?
+  var comeback = Comeback.unasked
   /// Whether Kubernetes has this node's Node; nil if that is unknown.
   nonisolated let hasNode = Mutex<Bool?>(nil)
   private(set) var task: Task<Void, Never>?

@@ -156,6 +156,13 @@ enum KernelNetwork {
     try set(path, "1")
   }
 
+  /// A connection that a dead pod never answered leads the next one from the same port to that pod
+  /// again, for two minutes by default. An operator's own value stays.
+  static func forgetUnansweredConnectionsSoon() {
+    let path = "/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_syn_sent"
+    if ProcFiles.text(path) == "120\n" { try? set(path, "4") }
+  }
+
   private static func set(_ path: String, _ value: String) throws {
     let descriptor = open(path, O_WRONLY | O_CLOEXEC)
     guard descriptor >= 0 else { throw Failure.system("write", path) }

@@ -96,6 +96,7 @@ package struct NodeNetwork: Sendable {
     var found = try await repairFirewall(new, isNew: isNew)
     let mtu = try await repairTunnel(new)
     layout = new
+    KernelNetwork.forgetUnansweredConnectionsSoon()
     found += try await KernelNetwork.tunnelEntries()
     for range in wish.ranges.whole {
       try KernelNetwork.forward(isIPv6: range.isIPv6)

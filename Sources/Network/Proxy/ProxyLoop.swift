@@ -15,6 +15,7 @@ final class ProxyLoop: Sendable {
     case serve(Socket)
     /// Closes the connections to a server that have received nothing since the given time.
     case closeConnections(BackendTable.ID, heardBefore: UInt64)
+    case closeQuietConnections
     case stop
   }
 

@@ -124,8 +124,10 @@ extension ProxyReactor {
       guard tryServer(session, server) else { return }
     }
     if session.hello == nil {
+      let before = session.up.total
       handleResult(
         session, up: move(&session.up, session.client, server, shared.meter.bytesToBackends))
+      if session.up.total != before { session.lastSentAt = now }
     }
     guard session.server == server, session.phase == .open || session.hello == nil else { return }
     let before = session.down.total

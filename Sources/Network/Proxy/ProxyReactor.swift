@@ -74,6 +74,7 @@ final class ProxyReactor {
       case .listen(let listener): listen(listener)
       case .serve(let client): if mustStop { client.close() } else { startSession(client) }
       case .closeConnections(let id, let moment): closeConnections(id, heardBefore: moment)
+      case .closeQuietConnections: closeQuietConnections()
       case .stop:
         stop()
         mustStop = true
@@ -291,6 +292,16 @@ final class ProxyReactor {
       count += 1
     }
     if let name { shared.report(.connectionsClosed(name, connections: count)) }
+  }
+
+  /// The bytes are encrypted, so an answer is taken for complete once the server spoke last.
+  private func closeQuietConnections() {
+    for session in sessions.compactMap({ $0 })
+    where session.phase == .open && now > session.connectedAt + 300_000_000 {
+      let pause: UInt64 = session.lastReceivedAt >= session.lastSentAt ? 30_000_000 : 500_000_000
+      guard now > max(session.lastReceivedAt, session.lastSentAt) + pause else { continue }
+      close(session, reset: false)
+    }
   }
 
   private func stop() {

@@ -52,6 +52,8 @@ final class ProxySession {
   var connectedAt: UInt64 = 0
   /// When the server last sent something.
   var lastReceivedAt: UInt64 = 0
+  /// When the client last did.
+  var lastSentAt: UInt64 = 0
   /// From the client to the server, and back.
   var up = Flow()
   var down = Flow()

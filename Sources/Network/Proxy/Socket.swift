@@ -33,12 +33,14 @@ struct Socket: Hashable, Sendable {
 
   static func errorText(_ code: Int32) -> String { String(cString: strerror(code)) }
 
-  static func listen(on address: SocketAddress) throws(IOError) -> Socket {
+  /// - Parameter floats: whether the machine may lack the address.
+  static func listen(on address: SocketAddress, floats: Bool = false) throws(IOError) -> Socket {
     let handle = socket(family(address), kind, 0)
     guard handle >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
     let listener = Socket(handle: handle)
     listener.setOptions()
     listener.set(SOL_SOCKET, SO_REUSEADDR, 1)
+    if floats { listener.set(Int32(IPPROTO_IP), IP_FREEBIND, 1) }
     if case .v6 = address { listener.set(Int32(IPPROTO_IPV6), IPV6_V6ONLY, 1) }
     let bound = address.withSockAddr { bind(handle, $0, socklen_t($1)) }
     guard bound == 0, Glibc.listen(handle, 4096) == 0 else {
@@ -47,6 +49,19 @@ struct Socket: Hashable, Sendable {
       throw IOError(errnoCode: code, reason: "bind")
     }
     return listener
+  }
+
+  /// Has a listener drop the first packet of new connections, so that their clients send it again.
+  func ignoreNewClients() {
+    // Classic BPF: load TCP's flags, keep SYN and ACK, and drop the packet if only SYN is left.
+    let program: [(UInt16, UInt8, UInt8, UInt32)] = [
+      (0x30, 0, 0, 13), (0x54, 0, 0, 0x12), (0x15, 0, 1, 2), (6, 0, 0, 0), (6, 0, 0, .max),
+    ]
+    program.withUnsafeBytes { code in
+      var filter = (UInt16(program.count), code.baseAddress)
+      let size = socklen_t(MemoryLayout.size(ofValue: filter))
+      setsockopt(handle, SOL_SOCKET, SO_ATTACH_FILTER, &filter, size)
+    }
   }
 
   /// The address that the socket is bound to.

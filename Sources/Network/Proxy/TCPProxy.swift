@@ -59,12 +59,14 @@ package final class TCPProxy: Sendable {
 
   /// Listens on one more address.
   ///
-  /// - Parameter address: with port 0 the system chooses one.
+  /// - Parameters:
+  ///   - address: with port 0 the system chooses one.
+  ///   - floats: whether the machine may lack the address.
   /// - Returns: the address with the actual port.
   /// - Throws: `TransportError`; for a port in use it names the process that listens there, if
   ///   found.
   @discardableResult
-  package func listen(on address: HostPort) async throws -> HostPort {
+  package func listen(on address: HostPort, floats: Bool = false) async throws -> HostPort {
     var resolved = address.literal
     let listener: Socket
     do {
@@ -72,7 +74,7 @@ package final class TCPProxy: Sendable {
         try resolved ?? SocketAddress.makeAddressResolvingHost(address.host, port: address.port)
       resolved = socketAddress
       try startLoops()
-      listener = try Socket.listen(on: socketAddress)
+      listener = try Socket.listen(on: socketAddress, floats: floats)
     } catch {
       var problem = TransportError(error, subject: address.description)
       if problem.kind == .portInUse { problem.holder = resolved.flatMap(PortHolder.find) }
@@ -174,6 +176,17 @@ package final class TCPProxy: Sendable {
   /// The number of clients on each thread.
   package var loads: [Int] {
     shared.loops.withLock { loops in loops.map { $0.load.load(ordering: .relaxed) } }
+  }
+
+  /// Prepares the move of the address to another machine: new clients have to try again, and each
+  /// connection is closed between two requests. Returns when none is left, or after a second.
+  package func dismissClients() async {
+    for listener in state.withLock({ $0.listeners }) { listener.ignoreNewClients() }
+    let end = shared.now + 1_000_000_000
+    repeat {
+      broadcast(.closeQuietConnections)
+      guard (try? await Task.sleep(for: .milliseconds(10))) != nil else { return }
+    } while shared.now < end && loads.contains { $0 > 0 }
   }
 
   /// Stops listening, closes every connection, and returns once all are closed.

@@ -140,6 +140,22 @@ package enum API {
   package static let volume = Route<VolumeRequest, String>(
     .POST, "/v1/volumes", .peer, on: .cluster)
 
+  // MARK: Dead machines and floating addresses
+
+  package static let fence = Route<FenceRequest, String>(.POST, "/v1/nodes/fence", .local)
+  package static let apiServers = Get<APIServerList>(.GET, "/v1/kubernetes/servers", .local)
+  /// Looks for the machines with these ids. The answer has the milliseconds since each was alive.
+  package static let survey = Route<[String], [String: Int64]>(
+    .POST, "/v1/survey", .peer, on: .cluster)
+  /// The caller is about to start its kubelet. It is refused while the caller is fenced.
+  package static let comeback = Route<Nothing, String>(.POST, "/v1/comeback", .member, on: .cluster)
+  package static let grants = Get<GrantList>(.GET, "/v1/addresses", .member, on: .cluster)
+  package static let renew = Route<RenewalRequest, RenewalAnswer>(
+    .POST, "/v1/addresses", .peer, on: .cluster)
+  /// With the parameters `address`, and `probe` to ask the link.
+  package static let fitness = Get<AddressFitness>(.GET, "/v1/addresses/fit", .peer, on: .cluster)
+  package static let ports = Get<[String]>(.GET, "/v1/ports", .peer, on: .cluster)
+
   // MARK: MicroK8s's client, which has no key: the secret of an invitation admits it
 
   package static let microK8sHealth = Get<String>(.GET, "/health", .anyone, on: .cluster)

@@ -65,6 +65,7 @@ package struct MemberDirectory: Sendable {
   /// Whether the log here has any members.
   package var isFormed: Bool { state.isFormed }
   package var hasDeparted: Bool { state.hasDepartedNodes }
+  package func contains(_ node: NodeID) -> Bool { state.node(node)?.isActive == true }
 
   /// Returns the active member with that key.
   package func member(_ key: Digest) -> Entry? { state.activeNode(key: key).map(Entry.init) }

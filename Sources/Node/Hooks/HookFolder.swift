@@ -82,7 +82,7 @@ package struct HookFolder: Sendable {
   }
 
   /// Returns why a file or folder is unsafe to use; nil if it is safe.
-  private static func permissionProblem(_ info: FileStatus, _ path: String) -> String? {
+  static func permissionProblem(_ info: FileStatus, _ path: String) -> String? {
     guard info.owner == 0 || info.owner == geteuid() else {
       return "\(path) belongs to uid \(info.owner); run: chown \(geteuid()) \(shellQuoted(path))"
     }

@@ -236,3 +236,34 @@ package struct KubernetesFiles {
     Data(text.utf8).base64EncodedString()
   }
 }
+
+extension KubernetesFiles {
+  /// Returns one of muster's kubeconfigs with the cluster's floating address, or else with a
+  /// further context for each API server.
+  /// - Parameter nodes: the address of each, by the node's name.
+  package static func kubeconfig(_ text: String, shared: String?, nodes: [String: String]) -> String
+  {
+    var lines = text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
+    guard let server = lines.firstIndex(where: { $0.hasPrefix("    server: ") }),
+      let contexts = lines.firstIndex(of: "contexts:"),
+      let current = lines.firstIndex(of: "current-context: muster")
+    else { return text }
+    if let shared {
+      lines[server] = "    server: https://\(shared)"
+    } else if nodes.count > 1 {
+      let sorted = nodes.sorted { $0.key < $1.key }
+      let more = sorted.flatMap { name, _ in
+        ["- name: muster-\(name)", "  context:", "    cluster: muster-\(name)", "    user: muster"]
+      }
+      lines.insert(contentsOf: more, at: current)
+      let clusters = sorted.flatMap { name, address in
+        [
+          "- name: muster-\(name)", "  cluster:", lines[server - 1],
+          "    server: https://\(address)",
+        ]
+      }
+      lines.insert(contentsOf: clusters, at: contexts)
+    }
+    return lines.joined(separator: "\n")
+  }
+}

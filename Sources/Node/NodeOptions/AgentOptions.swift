@@ -131,7 +131,9 @@ package struct AgentOptions: Equatable, Sendable {
     let listen = try self.listen.map { try Self.host($0, "--listen") } ?? host
     let extra =
       try extraAddresses.isEmpty && address == nil
-      ? machineAddresses.filter { !$0.host.isLoopback && !$0.isTemporary }.map(\.host)
+      ? machineAddresses.filter {
+        !$0.host.isLoopback && !$0.isTemporary && !$0.floats(among: machineAddresses)
+      }.map(\.host)
       : extraAddresses.map { try Self.host($0, "--extra-address") }
     for (flag, host) in [("--address", host)] + extra.map({ ("--extra-address", $0) }) {
       guard let why = host.unreachableReason else { continue }

@@ -44,7 +44,16 @@ package struct MachineAddress: Hashable, Sendable {
       return (address.isVirtual ? 8 : 0) + (routed.contains(family) ? 0 : 4)
         + (family.isIPv6 ? 2 : 0) + (address.isDefault ? 0 : 1)
     }
-    return addresses.filter { !$0.host.isLoopback && !$0.isTemporary }.min { rank($0) < rank($1) }
+    return addresses.filter {
+      !$0.host.isLoopback && !$0.isTemporary && !$0.floats(among: addresses)
+    }.min { rank($0) < rank($1) }
+  }
+
+  /// Returns whether it is a single address inside another one's network, as those are that
+  /// keepalived and kube-vip move.
+  func floats(among addresses: [MachineAddress]) -> Bool {
+    network?.bits == (host.isIPv6 ? 128 : 32) && !isDefault
+      && addresses.contains { $0.host != host && $0.network?.contains(host) == true }
   }
 
   /// The addresses of one family on one interface.
@@ -79,6 +88,8 @@ package enum ThisMachine {
         continue
       }
       let flags = flags[host] ?? 0
+      // One that floats is never preferred. Those of IPv4 have the label `muster`.
+      if flags & 0x20 != 0, network?.bits == 128 { continue }
       // IFA_F_DADFAILED and IFA_F_TENTATIVE: no program can bind it.
       if flags & (0x08 | 0x40) != 0 { continue }
       out.append(
@@ -96,6 +107,17 @@ package enum ThisMachine {
   package static func networks(of hosts: [Host]) -> [AddressRange] {
     addresses().filter { !$0.host.isLoopback && ($0.isDefault || hosts.contains($0.host)) }
       .compactMap(\.network)
+  }
+
+  /// Returns the interface on whose link another address is; nil if there is none.
+  package static func link(of host: Host) -> String? {
+    addresses().first { own in
+      guard !own.isVirtual, own.host != host, let network = own.network, network.contains(host)
+      else { return false }
+      // The first and the last address stand for the whole network.
+      guard case .ipv4(let number) = host else { return true }
+      return network[0] != host && network.contains(.ipv4(number &+ 1))
+    }?.interface
   }
 
   /// Returns an address with the prefix of its link. It is alone on that behind NAT, and in a VPN,

@@ -45,3 +45,24 @@ package enum ProcFiles {
     return nil
   }
 }
+
+extension ProcFiles {
+  /// Returns the ports at which other machines reach programs of this one, like `TCP/22`.
+  package static func openPorts() -> Set<String> {
+    var ports: Set<String> = []
+    for (table, name, state) in [("tcp", "TCP", "0A"), ("udp", "UDP", "07")] {
+      let lines = ["", "6"].flatMap {
+        (text("/proc/net/\(table)\($0)") ?? "").split(separator: "\n")
+      }
+      for columns in lines.map({ $0.split(separator: " ") }) where columns.count > 3 {
+        let local = columns[1].split(separator: ":")
+        guard columns[3] == state, local.count == 2, let port = Int(local[1], radix: 16),
+          !(local[0].count == 8 && local[0].hasSuffix("7F")),
+          local[0] != "00000000000000000000000001000000"
+        else { continue }
+        ports.insert("\(name)/\(port)")
+      }
+    }
+    return ports
+  }
+}

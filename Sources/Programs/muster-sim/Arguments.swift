@@ -16,6 +16,7 @@ struct Arguments {
   var plant: PlantedBug?
   var datastoreBug: DatastoreBug?
   var hasObjects = false
+  var playsFailover = false
   var without: [Feature] = []
   /// The percentage of runs whose recovery phase starts without a minority of the voters.
   var absence: UInt64?
@@ -43,6 +44,7 @@ struct Arguments {
     case "--digests": digests = true
     case "--shrink": shrinks = true
     case "--objects": hasObjects = true
+    case "--failover": playsFailover = true
     case "--violent": shape = word
     case "--seed":
       first = number(0...(.max - 1))

@@ -18,6 +18,7 @@ func usage(_ problem: String?) -> Never {
       --seconds S, --millis MS  simulated time of faults and requests (default: 30 s)
       --minutes M               starts no further seed after M minutes of real time
       --objects                 runs each node's datastore too, with clients and faulty files
+      --failover                runs the rules for dead machines and floating addresses instead
       --violent                 simulates clusters in which leaders fail all the time
       --without A,B             turns off features and kinds of faults
       --absence P               P percent of the recoveries start without a minority of the voters
@@ -47,6 +48,14 @@ var failures = 0
 var seed = arguments.first
 while arguments.end.map({ seed < $0 }) ?? (seed < .max) {
   if let budget = arguments.budget, seconds(since: start) > budget { break }
+  if arguments.playsFailover {
+    if let violation = FailoverWorld(seed: seed, duration: arguments.duration).violation {
+      failures += 1
+      print("seed \(seed): \(violation)")
+    }
+    seed += 1
+    continue
+  }
   let options = arguments.options(seed)
   let world = World.run(options, trace: arguments.trace ? { print($0) } : nil)
   total.add(world.statistics)
@@ -70,6 +79,10 @@ while arguments.end.map({ seed < $0 }) ?? (seed < .max) {
   fflush(nil)
   seed += 1
 }
-if !arguments.digests { print(total.summary(wall: seconds(since: start))) }
+if arguments.playsFailover {
+  print("\(seed - arguments.first) seeds")
+} else if !arguments.digests {
+  print(total.summary(wall: seconds(since: start)))
+}
 if failures > 0 { print("\(failures) seeds failed") }
 exit(failures == 0 ? 0 : 1)

@@ -29,6 +29,8 @@ struct AddOnOptions: ParsableArguments {
     let advice =
       if ["rbac", "ha-cluster"].contains(name) {
         "\(name) is always on"
+      } else if name.hasPrefix("metallb") {
+        "muster gives Services addresses itself: muster set load-balancer-pool=FIRST-LAST"
       } else if name.hasPrefix("dns:") {
         "DNS asks each machine's own resolver. For other servers: muster set dns.zones=FILE"
       } else {

@@ -3,7 +3,7 @@ import ArgumentParser
 import NodeFiles
 import Platform
 
-struct Config: ParsableCommand {
+struct Config: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "config",
     abstract: "Print this node's kubeconfig; config show: its options.",
@@ -20,12 +20,15 @@ struct Config: ParsableCommand {
 
   @OptionGroup var agent: LocalAgent
 
-  func run() throws {
+  func run() async throws {
     let directory = agent.directory
     guard let bytes = try directory.read(directory.kubeconfig) else {
       throw try Self.missing(directory)
     }
-    Terminal.out(String(decoding: bytes, as: UTF8.self))
+    // A worker has no such list, and the file serves without an agent.
+    let list = try? await agent.client.call(API.apiServers, timeout: .seconds(2))
+    let text = String(decoding: bytes, as: UTF8.self)
+    Terminal.out(KubernetesFiles.kubeconfig(text, shared: list?.shared, nodes: list?.nodes ?? [:]))
   }
 
   /// Returns the error for a missing kubeconfig.

@@ -28,7 +28,7 @@ struct Muster: AsyncParsableCommand {
       CommandGroup(
         name: "The cluster",
         subcommands: [
-          Status.self, HealthCommand.self, Nodes.self, AddNode.self, RemoveNode.self,
+          Status.self, HealthCommand.self, Nodes.self, AddNode.self, RemoveNode.self, Fence.self,
           RoleCommand.self, TokenCommand.self, Maintenance.self, UserCommand.self,
           DatastoreCommand.self,
         ]),

@@ -32,6 +32,7 @@ extension SetupEvent {
     case .rangeAssigned(let range):
       return "the pods of \(cluster.name(of: range.node)) have \(cluster.setup.words(for: range)), "
         + "behind \(escapedForDisplay(range.address))"
+    case .failover(let event): return event.phrase(in: cluster)
     }
   }
 
@@ -63,6 +64,7 @@ extension SetupEvent {
         ("node", .text(range.node.description)), ("number", .number(UInt64(range.number ?? 0))),
         ("address", .text(range.address)),
       ]
+    case .failover(let event): event.fields
     }
   }
 
@@ -71,7 +73,10 @@ extension SetupEvent {
     switch self {
     case .rolloutAdvanced: (setup.rollout?.index, "began the rollout")
     case .userRevoked(let name): (setup.users[name]?.index, "added the user")
-    case .settingsRecorded, .rolloutBegun, .flagsReported, .userAdded, .rangeAssigned: (nil, "")
+    case .failover(.fenced(let node, _)), .failover(.up(let node, _)):
+      (setup.failover.outages[node]?.index, "found the machine down")
+    case .settingsRecorded, .rolloutBegun, .flagsReported, .userAdded, .rangeAssigned, .failover:
+      (nil, "")
     }
   }
 }
@@ -79,7 +84,8 @@ extension SetupEvent {
 extension KubernetesSetup {
   static let factPatterns = [
     "settings.*", "rollout.task", "rollout.stage", "rollout.step", "nodes.*.ownFlags",
-    "nodes.*.podRange", "users.*.role", "users.*.expires",
+    "nodes.*.podRange", "nodes.*.downSince", "nodes.*.fenced", "addresses.*", "users.*.role",
+    "users.*.expires",
   ]
 
   fileprivate func words(for range: NodeRange) -> String {
@@ -89,7 +95,7 @@ extension KubernetesSetup {
   }
 
   func facts(in cluster: Cluster) -> [Fact] {
-    var facts: [Fact] = []
+    var facts = failover.facts(in: cluster)
     func add(_ path: String, _ value: String, _ index: UInt64) {
       facts.append(Fact(path: path, value: value, origin: .index(index)))
     }

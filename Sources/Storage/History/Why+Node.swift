@@ -63,6 +63,12 @@ extension Why {
       verdict.append(
         "\(member.name) is suspected since \(since.rfc3339): the leader had no contact to it")
     }
+    if let outage = state.setup.failover.outages[member.id] {
+      verdict.append(
+        "\(member.name) is down since \(outage.since.rfc3339): its agent is silent, and no "
+          + "control-plane node reaches its kubelet"
+          + (outage.fence == nil ? "" : ". It is fenced: known to be off"))
+    }
     if let since = member.replicaLostSince {
       verdict.append(
         "\(member.name) lacks since \(since.rfc3339) what it had acknowledged: until it has that "
@@ -107,7 +113,7 @@ extension Why {
 
 /// What can happen to a node. The newest event of each kind is cited.
 private enum NodeMilestone: CaseIterable {
-  case joining, roleChange, role, maintenance, health, replica
+  case joining, roleChange, role, maintenance, health, replica, outage, fence, comeback
 
   var types: Set<EventType> {
     switch self {
@@ -117,6 +123,9 @@ private enum NodeMilestone: CaseIterable {
     case .maintenance: [.maintenanceEntered, .maintenanceExited]
     case .health: [.nodeSuspected, .nodeRecovered]
     case .replica: [.replicaLost, .replicaRefetched]
+    case .outage: [.nodeDown]
+    case .fence: [.nodeFenced]
+    case .comeback: [.nodeUp]
     }
   }
 
@@ -136,6 +145,9 @@ private enum NodeMilestone: CaseIterable {
     case .role: "the last change of the datastore role of \(name)"
     case .maintenance: "the last word on maintenance of \(name)"
     case .health: "what the leader last saw of \(name)"
+    case .outage: "the last time that \(name) went down"
+    case .fence: "the last time that \(name) was known to be off"
+    case .comeback: "the last time that \(name) came back"
     case .replica:
       type == .replicaLost
         ? "\(name) came back without what it had acknowledged"

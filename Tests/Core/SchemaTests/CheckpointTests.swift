@@ -91,6 +91,9 @@ struct CheckpointTests {
     setup.ownFlags = [NodeID(2): .init([Setting("kubelet.v", "0a1b2c3d")], at: 4)]
     setup.nodeRanges = [3: .init(Samples.range, at: 5)]
     setup.users = ["deploy": .init(Samples.user, at: 6)]
+    setup.failover.apply(.down(NodeID(2), since: Timestamp(milliseconds: 5)), at: 6)
+    setup.failover.apply(.fenced(NodeID(2), outage: 6), at: 7)
+    setup.failover.apply(.addressAssigned(Samples.holder), at: 9)
     return setup
   }
 

@@ -184,6 +184,7 @@ enum Samples {
     problem: "it ended")
   static let user = KubernetesUser(
     id: 0x1234, name: "deploy", role: .edit, expires: Timestamp(milliseconds: 1_800_000_000_000))
+  static let holder = AddressHolder(address: .ipv4(0x0a00_0064), node: n2, after: 8)
   static let range = NodeRange(node: n2, number: 3, address: "10.0.0.2/24")
   static let setupEvents: [(String, SetupEvent)] = [
     ("settings.recorded", .settingsRecorded([Setting("pod-range", "10.244.0.0/16")])),
@@ -191,6 +192,9 @@ enum Samples {
     ("flags.reported", .flagsReported(n2, [Setting("kubelet.max-pods", "0a1b2c3d")])),
     ("user.added", .userAdded(user)), ("user.revoked", .userRevoked(name: "deploy")),
     ("range.assigned", .rangeAssigned(range)),
+    ("node.down", .failover(.down(n2, since: Timestamp(milliseconds: 1_792_811_511_000)))),
+    ("node.fenced", .failover(.fenced(n2, outage: 11))), ("node.up", .failover(.up(n2, fence: 12))),
+    ("address.assigned", .failover(.addressAssigned(holder))),
   ]
 
   static func envelope(_ event: Event) -> Envelope {

@@ -47,7 +47,8 @@ enum Architecture {
     Confinement(
       words: ["RunningNode", "SystemClock", "MonotonicClock", "Task.sleep"],
       within: "Sources/Agent/NodeServices/",
-      except: ["/Services.swift"], advice: "a service gets what it reads, and a clock"),
+      except: ["/Services.swift", "/Services+Failover.swift"],
+      advice: "a service gets what it reads, and a clock"),
     Confinement(
       words: ["\"/v1/"], within: "Sources/", except: ["/AgentAPI/API.swift"],
       looksIntoStrings: true,
@@ -85,6 +86,8 @@ enum Architecture {
     "Sources/Network/Certificates/KubernetesAuthority+Derived.swift":
       "a key's bytes are only lent through a pointer",
     "Sources/Platform/Platform/RouteNotices.swift": "bind(2) takes a pointer",
+    "Sources/Platform/Platform/DatagramSocket.swift": "bind(2) takes a pointer",
+    "Sources/Kubernetes/PodNetwork/FloatingAddress.swift": "passes structures to the kernel",
     "Sources/Platform/Platform/FileSystem.swift": "write(2) takes a pointer",
     "Sources/Network/Proxy/Socket.swift": "the proxy's system calls take pointers",
     "Sources/Network/Proxy/ProxyReactor+Bytes.swift":

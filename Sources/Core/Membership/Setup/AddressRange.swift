@@ -41,10 +41,7 @@ package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
 
   /// The address with that number, counted from the range's first.
   package subscript(offset: UInt8) -> Host {
-    let number = first | UInt128(offset)
-    return isIPv6
-      ? .ipv6(high: UInt64(number >> 64), low: UInt64(truncatingIfNeeded: number))
-      : .ipv4(UInt32(truncatingIfNeeded: number))
+    Host(number: first | UInt128(offset), isIPv6: isIPv6)
   }
 
   package func contains(_ host: Host) -> Bool {
@@ -60,7 +57,14 @@ package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
 extension Host {
   package var isIPv6: Bool { number?.isIPv6 == true }
 
-  fileprivate var number: (UInt128, isIPv6: Bool)? {
+  init(number: UInt128, isIPv6: Bool) {
+    self =
+      isIPv6
+      ? .ipv6(high: UInt64(number >> 64), low: UInt64(truncatingIfNeeded: number))
+      : .ipv4(UInt32(truncatingIfNeeded: number))
+  }
+
+  var number: (UInt128, isIPv6: Bool)? {
     switch self {
     case .ipv4(let value): (UInt128(value), false)
     case .ipv6(let high, let low): (UInt128(high) << 64 | UInt128(low), true)

@@ -19,6 +19,7 @@ package struct KubernetesSetup: Hashable, Sendable {
   package var users: [String: Dated<KubernetesUser>] = [:]
   /// By number. Those of former members stay until another node gets the number.
   package var nodeRanges: [Int: Dated<NodeRange>] = [:]
+  package var failover = FailoverState()
 
   package init() {}
 
@@ -66,6 +67,7 @@ package struct KubernetesSetup: Hashable, Sendable {
       openRollout?.positionIndex == position.after ? nil : "the rollout has gone on meanwhile"
     case .userRevoked(let name): users[name] == nil ? "there is no user \(quoted(name))" : nil
     case .rangeAssigned(let range): contradiction(range)
+    case .failover(let event): failover.contradiction(event)
     case .flagsReported, .userAdded: nil
     }
   }
@@ -85,6 +87,7 @@ package struct KubernetesSetup: Hashable, Sendable {
     case .userAdded(let user): users[user.name] = Dated(user, at: index)
     case .userRevoked(let name): users[name] = nil
     case .rangeAssigned(let range): assign(range, at: index)
+    case .failover(let event): failover.apply(event, at: index)
     }
   }
 
@@ -112,7 +115,10 @@ extension KubernetesSetup {
     case .settingsRecorded(let first):
       if let since { return cluster.already(since) }
       if let why = first.lazy.compactMap(SettingKey.problem).first { throw .policyInvalid(why) }
-    case .rolloutBegun(let plan): try requirePossible(plan)
+    case .rolloutBegun(let plan):
+      try requirePossible(plan)
+      if let why = floatingObstacle(to: plan.changes, in: cluster) { throw .setupRefused(why) }
+    case .failover(let event): try requirePossible(event, in: cluster)
     case .flagsReported(let node, let flags):
       if let why = cluster.inactiveReason(node) { throw .requestInvalid(why) }
       if flags == ownFlags[node]?.value ?? [] { return cluster.already(cluster.lastIndex) }

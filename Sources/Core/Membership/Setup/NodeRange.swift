@@ -57,6 +57,7 @@ extension KubernetesSetup {
   /// Drops what a node that departs has.
   mutating func forget(_ node: NodeID, at index: UInt64) {
     if ownFlags[node] != nil { ownFlags[node] = nil }
+    failover.forget(node)
     assign(NodeRange(node: node, number: numbers[node], address: ""), at: index)
   }
 
@@ -96,6 +97,10 @@ extension KubernetesSetup {
       .flatMap { AddressRange.list($0) ?? [] }
     if let range = all.first(where: { $0.contains(record.endpoints.cluster.host) }) {
       return "the pods or services have its network, \(range)"
+    }
+    let host = record.endpoints.cluster.host
+    if host == apiAddress || pool?.hosts.contains(host) == true {
+      return "its address \(host) is one that floats among the nodes"
     }
     guard has(.network), record.kubernetes != nil, !replaces, let ranges = podRanges,
       cluster.activeCount >= ranges.count,

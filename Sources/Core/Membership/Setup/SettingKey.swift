@@ -6,6 +6,12 @@ package enum SettingKey {
   package static let domain: String = "cluster-domain"
   package static let apiNames: String = "api-names"
   package static let hardening: String = "hardening"
+  package static let failover: String = "failover"
+  /// The floating address of the API.
+  package static let apiAddress: String = "api-address"
+  package static let loadBalancer: String = "load-balancer"
+  /// An `AddressPool`.
+  package static let pool: String = "load-balancer-pool"
   /// The releases that the members report. Only an upgrade changes them.
   package static let release: String = "kubernetes"
   /// A `ProgramSet`.
@@ -23,7 +29,7 @@ package enum SettingKey {
   private static let secrets = [secretsKey, nextSecretsKey, previousSecretsKey]
   private static let general =
     [podRange, serviceRange, domain, apiNames, hardening, programs, dnsZones] + secrets
-    + AddOn.allCases.map(\.rawValue)
+    + [failover, apiAddress, loadBalancer, pool] + AddOn.allCases.map(\.rawValue)
   /// The settings of `Policy`, which need no rollout.
   package static let policy: [String] = [
     "voters", "standbys", "spread", "suspect-after", "recover-after", "datastore-limit",
@@ -50,7 +56,8 @@ package enum SettingKey {
     case AddOn.network.rawValue: [.controllers, .kubelet]
     case AddOn.dns.rawValue: [.dns, .kubelet]
     case dnsZones: [.dns]
-    case AddOn.storage.rawValue, programs: []
+    case failover: [.kubelet]
+    case AddOn.storage.rawValue, programs, loadBalancer, pool: []
     default: [key.hasPrefix(registry) ? .containerd : flag(key)?.component ?? .apiserver]
     }
   }
@@ -125,7 +132,15 @@ package enum SettingKey {
     switch key {
     case programs: return ProgramSet(value) == nil ? "that is no list of programs" : nil
     case podRange, serviceRange: return AddressRange.list(value) == nil ? noRange(value) : nil
-    case hardening: return ["on", "off"].contains(value) ? nil : "hardening is on or off"
+    case hardening, failover, loadBalancer:
+      return ["on", "off"].contains(value) ? nil : "\(key) is on or off"
+    case apiAddress:
+      return AddressPool.host(value) == nil ? "\(key) is one IP address, like 10.0.0.100" : nil
+    case pool:
+      return AddressPool(value) != nil
+        ? nil
+        : "\(key) has up to \(AddressPool.limit) different addresses, like "
+          + "10.0.0.200-10.0.0.220,10.0.0.240/30"
     case domain:
       return NodeName.rfc1123Error(value).map { "\(quoted(value)) is no domain: \($0)" }
     case apiNames:

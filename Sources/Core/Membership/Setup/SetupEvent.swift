@@ -106,6 +106,7 @@ package enum SetupEvent: Hashable, Sendable {
   case userAdded(KubernetesUser)
   case userRevoked(name: String)
   case rangeAssigned(NodeRange)
+  case failover(FailoverEvent)
 
   var type: EventType {
     switch self {
@@ -116,6 +117,7 @@ package enum SetupEvent: Hashable, Sendable {
     case .userAdded: .userAdded
     case .userRevoked: .userRevoked
     case .rangeAssigned: .rangeAssigned
+    case .failover(let event): event.type
     }
   }
 
@@ -124,6 +126,7 @@ package enum SetupEvent: Hashable, Sendable {
     case .rolloutAdvanced(let position): position.step.map { [$0.node] } ?? []
     case .flagsReported(let node, _): [node]
     case .rangeAssigned(let range): [range.node]
+    case .failover(let event): event.node.map { [$0] } ?? []
     case .settingsRecorded, .rolloutBegun, .userAdded, .userRevoked: []
     }
   }
@@ -145,7 +148,15 @@ package enum SetupEvent: Hashable, Sendable {
     case .rangeAssigned(var range):
       range.address = Envelope.redactedText
       return .rangeAssigned(range)
-    case .userAdded, .userRevoked: return self
+    case .failover(.addressAssigned(var holder)):
+      // Each address needs a stand-in of its own, or the events would not follow one another.
+      var hash: UInt64 = 0xcbf2_9ce4_8422_2325
+      for byte in holder.address.description.utf8 {
+        hash = (hash ^ UInt64(byte)) &* 0x100_0000_01b3
+      }
+      holder.address = .ipv6(high: 0x2001_0db8_ffff_0001, low: hash >> 48)
+      return .failover(.addressAssigned(holder))
+    case .userAdded, .userRevoked, .failover: return self
     }
   }
 }

@@ -455,6 +455,38 @@ nonisolated struct WireEnvelope: @unchecked Sendable {
     set {_uniqueStorage()._event = .rangeAssigned(newValue)}
   }
 
+  var nodeDown: WireNodeDown {
+    get {
+      if case .nodeDown(let v)? = _storage._event {return v}
+      return WireNodeDown()
+    }
+    set {_uniqueStorage()._event = .nodeDown(newValue)}
+  }
+
+  var nodeFenced: WireNodeFenced {
+    get {
+      if case .nodeFenced(let v)? = _storage._event {return v}
+      return WireNodeFenced()
+    }
+    set {_uniqueStorage()._event = .nodeFenced(newValue)}
+  }
+
+  var nodeUp: WireNodeUp {
+    get {
+      if case .nodeUp(let v)? = _storage._event {return v}
+      return WireNodeUp()
+    }
+    set {_uniqueStorage()._event = .nodeUp(newValue)}
+  }
+
+  var addressAssigned: WireAddressAssigned {
+    get {
+      if case .addressAssigned(let v)? = _storage._event {return v}
+      return WireAddressAssigned()
+    }
+    set {_uniqueStorage()._event = .addressAssigned(newValue)}
+  }
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   nonisolated enum OneOf_Event: Equatable, Sendable {
@@ -495,6 +527,10 @@ nonisolated struct WireEnvelope: @unchecked Sendable {
     case userAdded(WireUserAdded)
     case userRevoked(WireUserRevoked)
     case rangeAssigned(WireRangeAssigned)
+    case nodeDown(WireNodeDown)
+    case nodeFenced(WireNodeFenced)
+    case nodeUp(WireNodeUp)
+    case addressAssigned(WireAddressAssigned)
 
   }
 
@@ -1676,6 +1712,69 @@ nonisolated struct WireUserRevoked: Sendable {
   init() {}
 }
 
+nonisolated struct WireNodeDown: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  var node: UInt64 = 0
+
+  /// Its last sign of life, in milliseconds since 1970.
+  var since: Int64 = 0
+
+  var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  init() {}
+}
+
+nonisolated struct WireNodeFenced: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  var node: UInt64 = 0
+
+  /// The index of the NodeDown.
+  var outage: UInt64 = 0
+
+  var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  init() {}
+}
+
+nonisolated struct WireNodeUp: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  var node: UInt64 = 0
+
+  /// The index of the NodeFenced whose pods are gone; 0 if there is none.
+  var fence: UInt64 = 0
+
+  var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  init() {}
+}
+
+nonisolated struct WireAddressAssigned: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  var address: String = String()
+
+  /// 0 if the address is not needed any more.
+  var node: UInt64 = 0
+
+  /// The index of the previous event about this address; 0 if it had no holder.
+  var after: UInt64 = 0
+
+  var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  init() {}
+}
+
 // MARK: - Code below here is support for the SwiftProtobuf runtime.
 
 fileprivate nonisolated let _protobuf_package = "muster.v1"
@@ -1690,7 +1789,7 @@ nonisolated extension WireDatastoreRole: SwiftProtobuf._ProtoNameProviding {
 
 nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".Envelope"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}time\0\u{3}command_high\0\u{3}command_low\0\u{1}fingerprint\0\u{1}actor\0\u{1}reason\0\u{4}\u{b}cluster_formed\0\u{3}cluster_imported\0\u{3}leader_elected\0\u{3}token_issued\0\u{3}token_revoked\0\u{3}node_joined\0\u{3}node_left\0\u{3}node_removed\0\u{3}node_replaced\0\u{3}node_promoted\0\u{3}node_demoted\0\u{3}endpoint_refreshed\0\u{3}endpoint_pinned\0\u{3}endpoint_unpinned\0\u{3}role_assigned\0\u{3}roles_settled\0\u{3}node_suspected\0\u{3}node_recovered\0\u{3}replica_lost\0\u{3}replica_refetched\0\u{3}maintenance_entered\0\u{3}maintenance_exited\0\u{3}policy_changed\0\u{3}certificate_issued\0\u{3}kubernetes_ca_rotated\0\u{3}note_attached\0\u{3}backup_taken\0\u{3}cluster_recovered\0\u{3}format_raised\0\u{3}datastore_founded\0\u{3}settings_recorded\0\u{3}rollout_begun\0\u{3}rollout_advanced\0\u{3}flags_reported\0\u{3}user_added\0\u{3}user_revoked\0\u{3}range_assigned\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}time\0\u{3}command_high\0\u{3}command_low\0\u{1}fingerprint\0\u{1}actor\0\u{1}reason\0\u{4}\u{b}cluster_formed\0\u{3}cluster_imported\0\u{3}leader_elected\0\u{3}token_issued\0\u{3}token_revoked\0\u{3}node_joined\0\u{3}node_left\0\u{3}node_removed\0\u{3}node_replaced\0\u{3}node_promoted\0\u{3}node_demoted\0\u{3}endpoint_refreshed\0\u{3}endpoint_pinned\0\u{3}endpoint_unpinned\0\u{3}role_assigned\0\u{3}roles_settled\0\u{3}node_suspected\0\u{3}node_recovered\0\u{3}replica_lost\0\u{3}replica_refetched\0\u{3}maintenance_entered\0\u{3}maintenance_exited\0\u{3}policy_changed\0\u{3}certificate_issued\0\u{3}kubernetes_ca_rotated\0\u{3}note_attached\0\u{3}backup_taken\0\u{3}cluster_recovered\0\u{3}format_raised\0\u{3}datastore_founded\0\u{3}settings_recorded\0\u{3}rollout_begun\0\u{3}rollout_advanced\0\u{3}flags_reported\0\u{3}user_added\0\u{3}user_revoked\0\u{3}range_assigned\0\u{3}node_down\0\u{3}node_fenced\0\u{3}node_up\0\u{3}address_assigned\0")
 
   fileprivate class _StorageClass {
     var _time: Int64 = 0
@@ -2222,6 +2321,58 @@ nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._Messag
             _storage._event = .rangeAssigned(v)
           }
         }()
+        case 54: try {
+          var v: WireNodeDown?
+          var hadOneofValue = false
+          if let current = _storage._event {
+            hadOneofValue = true
+            if case .nodeDown(let m) = current {v = m}
+          }
+          try decoder.decodeSingularMessageField(value: &v)
+          if let v = v {
+            if hadOneofValue {try decoder.handleConflictingOneOf()}
+            _storage._event = .nodeDown(v)
+          }
+        }()
+        case 55: try {
+          var v: WireNodeFenced?
+          var hadOneofValue = false
+          if let current = _storage._event {
+            hadOneofValue = true
+            if case .nodeFenced(let m) = current {v = m}
+          }
+          try decoder.decodeSingularMessageField(value: &v)
+          if let v = v {
+            if hadOneofValue {try decoder.handleConflictingOneOf()}
+            _storage._event = .nodeFenced(v)
+          }
+        }()
+        case 56: try {
+          var v: WireNodeUp?
+          var hadOneofValue = false
+          if let current = _storage._event {
+            hadOneofValue = true
+            if case .nodeUp(let m) = current {v = m}
+          }
+          try decoder.decodeSingularMessageField(value: &v)
+          if let v = v {
+            if hadOneofValue {try decoder.handleConflictingOneOf()}
+            _storage._event = .nodeUp(v)
+          }
+        }()
+        case 57: try {
+          var v: WireAddressAssigned?
+          var hadOneofValue = false
+          if let current = _storage._event {
+            hadOneofValue = true
+            if case .addressAssigned(let m) = current {v = m}
+          }
+          try decoder.decodeSingularMessageField(value: &v)
+          if let v = v {
+            if hadOneofValue {try decoder.handleConflictingOneOf()}
+            _storage._event = .addressAssigned(v)
+          }
+        }()
         default: break
         }
       }
@@ -2400,6 +2551,22 @@ nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._Messag
       case .rangeAssigned?: try {
         guard case .rangeAssigned(let v)? = _storage._event else { preconditionFailure() }
         try visitor.visitSingularMessageField(value: v, fieldNumber: 53)
+      }()
+      case .nodeDown?: try {
+        guard case .nodeDown(let v)? = _storage._event else { preconditionFailure() }
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 54)
+      }()
+      case .nodeFenced?: try {
+        guard case .nodeFenced(let v)? = _storage._event else { preconditionFailure() }
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 55)
+      }()
+      case .nodeUp?: try {
+        guard case .nodeUp(let v)? = _storage._event else { preconditionFailure() }
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 56)
+      }()
+      case .addressAssigned?: try {
+        guard case .addressAssigned(let v)? = _storage._event else { preconditionFailure() }
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 57)
       }()
       case nil: break
       }
@@ -4429,6 +4596,151 @@ nonisolated extension WireUserRevoked: SwiftProtobuf.Message, SwiftProtobuf._Mes
 
   static func ==(lhs: WireUserRevoked, rhs: WireUserRevoked) -> Bool {
     if lhs.name != rhs.name {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension WireNodeDown: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  static let protoMessageName: String = _protobuf_package + ".NodeDown"
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}since\0")
+
+  mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularFixed64Field(value: &self.node) }()
+      case 2: try { try decoder.decodeSingularInt64Field(value: &self.since) }()
+      default: break
+      }
+    }
+  }
+
+  func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.node != 0 {
+      try visitor.visitSingularFixed64Field(value: self.node, fieldNumber: 1)
+    }
+    if self.since != 0 {
+      try visitor.visitSingularInt64Field(value: self.since, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  static func ==(lhs: WireNodeDown, rhs: WireNodeDown) -> Bool {
+    if lhs.node != rhs.node {return false}
+    if lhs.since != rhs.since {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension WireNodeFenced: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  static let protoMessageName: String = _protobuf_package + ".NodeFenced"
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}outage\0")
+
+  mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularFixed64Field(value: &self.node) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.outage) }()
+      default: break
+      }
+    }
+  }
+
+  func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.node != 0 {
+      try visitor.visitSingularFixed64Field(value: self.node, fieldNumber: 1)
+    }
+    if self.outage != 0 {
+      try visitor.visitSingularUInt64Field(value: self.outage, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  static func ==(lhs: WireNodeFenced, rhs: WireNodeFenced) -> Bool {
+    if lhs.node != rhs.node {return false}
+    if lhs.outage != rhs.outage {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension WireNodeUp: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  static let protoMessageName: String = _protobuf_package + ".NodeUp"
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}fence\0")
+
+  mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularFixed64Field(value: &self.node) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.fence) }()
+      default: break
+      }
+    }
+  }
+
+  func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.node != 0 {
+      try visitor.visitSingularFixed64Field(value: self.node, fieldNumber: 1)
+    }
+    if self.fence != 0 {
+      try visitor.visitSingularUInt64Field(value: self.fence, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  static func ==(lhs: WireNodeUp, rhs: WireNodeUp) -> Bool {
+    if lhs.node != rhs.node {return false}
+    if lhs.fence != rhs.fence {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension WireAddressAssigned: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  static let protoMessageName: String = _protobuf_package + ".AddressAssigned"
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}address\0\u{1}node\0\u{1}after\0")
+
+  mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.address) }()
+      case 2: try { try decoder.decodeSingularFixed64Field(value: &self.node) }()
+      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.after) }()
+      default: break
+      }
+    }
+  }
+
+  func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.address.isEmpty {
+      try visitor.visitSingularStringField(value: self.address, fieldNumber: 1)
+    }
+    if self.node != 0 {
+      try visitor.visitSingularFixed64Field(value: self.node, fieldNumber: 2)
+    }
+    if self.after != 0 {
+      try visitor.visitSingularUInt64Field(value: self.after, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  static func ==(lhs: WireAddressAssigned, rhs: WireAddressAssigned) -> Bool {
+    if lhs.address != rhs.address {return false}
+    if lhs.node != rhs.node {return false}
+    if lhs.after != rhs.after {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -1,0 +1,33 @@
+// Routes about dead machines and floating addresses.
+
+import AgentAPI
+import Membership
+import NodeCommands
+import NodeRuntime
+import Platform
+
+extension Routes {
+  var failover: [ServedRoute] {
+    [
+      answer(API.fence) { try await Fencing(agent).fence($0.body, actor: $0.actor) },
+      answer(API.apiServers) { _ in
+        Administering.servers(of: await (try agent.controlPlane("list API servers")).cluster())
+      },
+      answer(API.survey) { try await Fencing(agent).look(for: $0.body) },
+      answer(API.comeback) { call in
+        _ = try agent.controlPlane("admit nodes")
+        try await Fencing(agent).comeBack(call.member.id)
+        return ""
+      },
+      answer(API.grants) { try await Floating(agent).grants(of: $0.member.id) },
+      answer(API.renew) { try await Floating(agent).renew($0.body) },
+      answer(API.fitness) { call in
+        guard let host = call.query.text("address").flatMap(AddressPool.host) else {
+          throw Failure("the parameter address is no IP address", .usage)
+        }
+        return try await Floating(agent).fitness(for: host, probes: call.query.flag("probe"))
+      },
+      answer(API.ports) { _ in ProcFiles.openPorts().sorted() },
+    ]
+  }
+}

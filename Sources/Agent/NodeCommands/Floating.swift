@@ -1,0 +1,135 @@
+package import AgentAPI
+import Hooks
+import Logging
+package import Membership
+import NodeFiles
+import NodeOptions
+package import NodeRuntime
+import Platform
+import PodNetwork
+import Replication
+
+/// What the leader asks of nodes about floating addresses, and their answers.
+package struct Floating: NodeOperation {
+  let agent: RunningNode
+
+  package init(_ agent: RunningNode) { self.agent = agent }
+
+  // MARK: The holder
+
+  private func confirmed() async throws -> Cluster {
+    let node = try agent.controlPlane("grant addresses")
+    guard await node.confirm(within: .seconds(1)) else {
+      throw Failure("no majority confirms the addresses", .timedOut)
+    }
+    return await node.cluster()
+  }
+
+  package func grants(of id: NodeID) async throws -> GrantList {
+    GrantList(
+      try await confirmed().setup.failover.grants(of: id).map {
+        .init(address: $0.address.description, index: $0.index, after: $0.after)
+      })
+  }
+
+  package func renew(_ request: RenewalRequest) async throws -> RenewalAnswer {
+    try await agent.failover.addresses.renew(ended: request.ended, agent.context) {
+      guard case .worker(let worker) = mode else {
+        let cluster = try await confirmed()
+        let servers = try agent.controlPlane("grant addresses").memberDirectory.endpoints.candidates
+        return .init(
+          file.nodeID.map(cluster.setup.failover.grants) ?? [],
+          api: cluster.sharedAPIAddress.map { ($0, servers) })
+      }
+      let leader = worker.endpoints.servers.first { $0.node == request.leader }
+      guard let address = leader.flatMap(NodeAddress.init) else { throw APIError.forbidden }
+      let list = try await client.call(
+        API.grants, at: address.preferring(settings.peers), timeout: .seconds(1))
+      return .init(
+        list.grants.compactMap { grant in
+          AddressPool.host(grant.address).map {
+            .init(address: $0, index: grant.index, after: grant.after)
+          }
+        })
+    }
+  }
+
+  /// - Parameter probes: whether to ask the link if a machine has the address.
+  package func fitness(for host: Host, probes: Bool) async throws -> AddressFitness {
+    guard let link = ThisMachine.link(of: host) else { return .otherLink }
+    if await agent.failover.addresses.isResigning { return .stopping }
+    guard probes else { return .fit }
+    if ThisMachine.addresses().contains(where: { $0.host == host }) { return .taken }
+    return try await FloatingAddress(host, on: link).isAnsweredByAnother() ? .taken : .fit
+  }
+
+  // MARK: The leader
+
+  package func renew(on member: Member, ended: [UInt64], timeout: Duration) async throws
+    -> RenewalAnswer
+  {
+    let request = RenewalRequest(leader: file.node, ended: ended)
+    if member.id == file.nodeID { return try await renew(request) }
+    return try await call(API.renew(request), at: member, timeout: timeout)
+  }
+
+  /// Returns nil if the node does not answer.
+  package func fitness(of member: Member, for host: Host, probes: Bool) async -> AddressFitness? {
+    if member.id == file.nodeID { return try? await fitness(for: host, probes: probes) }
+    let route = API.fitness.query("address=\(percentEncoded("\(host)"))&probe=\(probes)")
+    return try? await call(route, at: member, timeout: .seconds(probes ? 4 : 1))
+  }
+
+  /// Asks nodes in turn until one is on the link of an address, and has it ask the link.
+  package func probe(_ host: Host, from members: [Member]) async -> AddressFitness {
+    for member in members {
+      let answer = await fitness(of: member, for: host, probes: true)
+      if let answer, answer == .fit || answer == .taken { return answer }
+    }
+    return .otherLink
+  }
+
+  /// Returns the ports that a node's programs use; nil if it does not answer.
+  package func ports(of member: Member) async -> [String]? {
+    if member.id == file.nodeID { return Array(ProcFiles.openPorts()) }
+    return try? await call(API.ports, at: member, timeout: .seconds(2))
+  }
+
+  /// Waits until the API answers at its floating address, for some seconds.
+  func awaitAPI(at address: Address) async {
+    let deadline = Deadline(after: .seconds(15))
+    while await !Fencing(agent).accepts(address.host, address.port), !deadline.hasPassed {
+      guard (try? await Task.sleep(for: .milliseconds(250))) != nil else { return }
+    }
+  }
+
+  /// Refuses settings with addresses that no node could hold, or that a machine has.
+  func requireFree(_ changes: [Setting], in cluster: Cluster) async throws {
+    let holders = cluster.setup.failover.holders
+    for change in changes where [SettingKey.apiAddress, SettingKey.pool].contains(change.key) {
+      let component: Component = change.key == SettingKey.pool ? .kubelet : .apiserver
+      let members = cluster.nodes.filter {
+        $0.runs(component) && OutageWatch.watches($0)
+          && cluster.setup.failover.outages[$0.id] == nil
+      }
+      let hosts = change.value.flatMap(AddressPool.init)?.hosts.filter { holders[$0] == nil } ?? []
+      let answers = await withTaskGroup(of: (Host, AddressFitness).self) { probes in
+        var answers: [Host: AddressFitness] = [:]
+        for (place, host) in hosts.enumerated() {
+          if place >= 32, let (host, answer) = await probes.next() { answers[host] = answer }
+          probes.addTask { (host, await probe(host, from: members)) }
+        }
+        return await probes.reduce(into: answers) { $0[$1.0] = $1.1 }
+      }
+      guard let host = hosts.first(where: { answers[$0] != .fit }) else { continue }
+      throw Failure(
+        "nothing was changed: "
+          + (answers[host] == .taken
+            ? "a machine answers for \(host). Choose a free address. For one that keepalived or "
+              + "kube-vip moves: muster set api-names=\(host)"
+            : "\(host) is on the link of no node that could hold it, or names a whole network. "
+              + "Choose a free address in the nodes' own network"),
+        .refused)
+    }
+  }
+}

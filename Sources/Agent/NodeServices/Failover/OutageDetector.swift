@@ -1,0 +1,53 @@
+import Logging
+import Membership
+import NodeRuntime
+import Platform
+import Replication
+
+/// While this node leads, records which machines are down, and which are back.
+struct OutageDetector: NodeService {
+  let log: any ClusterLog
+  let isLeading: @Sendable () -> Bool
+  let signs: Shared<SignsOfLife>
+  let isUnready: @Sendable (String) -> Bool
+  let survey: @Sendable ([NodeID], Cluster) async -> OutageWatch.Answers
+  let record: @Sendable (FailoverEvent) async throws -> Void
+  let clock: any ServiceClock
+
+  func run() async {
+    var (watch, version, members) = (OutageWatch(), UInt64.max, [NodeID]())
+    var state = FailoverState()
+    while await clock.sleep(.milliseconds(250)) {
+      guard isLeading() else {
+        watch = OutageWatch()
+        continue
+      }
+      if case let applied = log.applied.version, applied != version {
+        let cluster = await log.cluster()
+        (version, state) = (applied, cluster.setup.failover)
+        members = cluster.nodes.filter(OutageWatch.watches).map(\.id)
+      }
+      for (node, outage) in state.outages where outage.fence == nil {
+        guard signs.withLock({ $0.isAlive(node, at: clock.time) }) else { continue }
+        try? await record(.up(node, fence: 0))
+      }
+      let start = clock.time
+      let suspects = signs.withLock { watch.suspects(among: members, state, $0, at: start) }
+      guard !suspects.isEmpty else { continue }
+      let cluster = await log.cluster()
+      let answers = await survey(suspects, cluster)
+      let unready = Set(suspects.filter { isUnready(cluster.name(of: $0)) })
+      let down = signs.withLock {
+        watch.judge(
+          suspects, answers, &$0, in: cluster, unready: unready, from: start, to: clock.time)
+      }
+      for node in down {
+        let silence = signs.withLock { $0.knownSilence(of: node, at: clock.time) }
+        let since = clock.wall.milliseconds - Int64(silence.nanoseconds / 1_000_000)
+        // If this takes long, the others are judged again.
+        guard (try? await record(.down(node, since: Timestamp(milliseconds: since)))) != nil
+        else { break }
+      }
+    }
+  }
+}

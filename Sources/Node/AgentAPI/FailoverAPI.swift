@@ -1,0 +1,66 @@
+// JSON types about dead machines and floating addresses.
+
+/// A person vouches that a machine is off.
+package struct FenceRequest: Codable, Sendable {
+  package var target: String
+  package var reason: String
+
+  package init(target: String, reason: String) { (self.target, self.reason) = (target, reason) }
+}
+
+/// The leader has a node renew its floating addresses.
+package struct RenewalRequest: Codable, Sendable {
+  /// The node that asks, and can confirm a worker's grants.
+  package var leader: String
+  /// The indexes of grants that their holders have given up.
+  package var ended: [UInt64]
+
+  package init(leader: String, ended: [UInt64]) { (self.leader, self.ended) = (leader, ended) }
+}
+
+/// A holder's answer.
+package struct RenewalAnswer: Codable, Sendable {
+  /// The indexes of the grants that it has given up lately.
+  package var released: [UInt64] = []
+  /// Why it cannot keep an address, by address.
+  package var declined: [String: String] = [:]
+  /// Whether it is about to stop.
+  package var isResigning: Bool = false
+  /// Whether it waits for the lease of a previous holder to end.
+  package var isWaiting: Bool = false
+
+  package init() {}
+}
+
+/// The addresses that a majority has just granted to a node.
+package struct GrantList: Codable, Sendable {
+  package struct Grant: Codable, Sendable {
+    package var address: String
+    package var index: UInt64
+    package var after: UInt64
+
+    package init(address: String, index: UInt64, after: UInt64) {
+      (self.address, self.index, self.after) = (address, index, after)
+    }
+  }
+  package var grants: [Grant]
+
+  package init(_ grants: [Grant]) { self.grants = grants }
+}
+
+/// Whether a node could take a floating address.
+package enum AddressFitness: String, Codable, Sendable {
+  case fit, otherLink, stopping
+  /// A machine answers for it already.
+  case taken
+}
+
+/// Where clients outside the cluster reach the API.
+package struct APIServerList: Codable, Sendable {
+  /// The floating address, with its port.
+  package var shared: String?
+  /// The address of each node's API server, by name.
+  package var nodes: [String: String] = [:]
+
+  package init() {}
+}

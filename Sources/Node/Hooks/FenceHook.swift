@@ -1,0 +1,45 @@
+// The operator's program that switches a machine off. It is not in hooks.d: programs there run for
+// every event, and end with success for those that they do not know.
+
+package import Membership
+import NIOPosix
+package import NodeFiles
+import Platform
+
+/// The file `fence` in the data directory.
+package struct FenceHook: Sendable {
+  package let path: String
+
+  private static let threads: NIOThreadPool = {
+    let pool = NIOThreadPool(numberOfThreads: 2)
+    pool.start()
+    return pool
+  }()
+
+  /// Returns nil if there is no such program.
+  package init?(_ directory: DataDirectory) {
+    path = directory.path + "/fence"
+    guard directory.exists(path) else { return nil }
+  }
+
+  /// Returns why the machine is not known to be off; nil if it is.
+  package func run(for member: Member, limit: Duration) async -> String? {
+    guard let file = FileStatus(path, followingLinks: true) else { return "it has vanished" }
+    if let problem = HookFolder.permissionProblem(file, path) { return problem }
+    let variables = [
+      "MUSTER_HOOK": "fence", "MUSTER_ABOUT": member.name,
+      "MUSTER_ADDRESS": member.record.endpoints.cluster.host.description,
+    ]
+    let process = HookProcess(
+      program: path, environment: ChildProcess.environment(setting: variables), input: [],
+      limit: limit.nanoseconds)
+    let isCancelled = Shared(false)
+    let result = await withTaskCancellationHandler {
+      await process.run(on: Self.threads, onStart: { _ in }, mustStop: { isCancelled.value })
+    } onCancel: {
+      isCancelled.replace(by: true)
+    }
+    guard result.end != .exit(0) else { return nil }
+    return result.end.problem(limit: limit.nanoseconds) ?? "it has vanished"
+  }
+}

@@ -1,0 +1,104 @@
+// What goes wrong, and what has to hold all the same.
+
+import Membership
+import Raft
+import Replication
+
+extension FailoverWorld {
+  func injectFault() {
+    let holder = machines.first { $0.addressEnd > now }
+    guard let victim = dice.pick([holder, leader].compactMap(\.self) + machines),
+      let other = dice.pick(machines.filter { $0 !== victim })
+    else { return }
+    let length = dice.spread(second, 40 * second)
+    func cut(_ from: Machine, _ to: Machine) {
+      if from !== to { from.cuts[Int(to.id.rawValue)] = now + length }
+    }
+    switch dice.below(8 as Int) {
+    case 0: switchOff(victim, for: length)
+    case 1:
+      endAgent(victim)
+      after(length) { self.startAgent(victim) }
+    case 2:
+      victim.pausedUntil = max(victim.pausedUntil, now + length)
+      guard victim.isControlPlane else { return }
+      let start = lastPause.end + 3 * second > now ? lastPause.start : now
+      lastPause = (start, max(lastPause.end, victim.pausedUntil))
+    case 3: dice.chance(percent: 50) ? cut(victim, other) : cut(other, victim)
+    case 4: for machine in machines { cut(victim, machine) }
+    case 5: for machine in machines { cut(machine, victim) }
+    default: fence()
+    }
+  }
+
+  private func endAgent(_ machine: Machine) {
+    (machine.hasAgent, machine.run, machine.pausedUntil) = (false, machine.run + 1, 0)
+  }
+
+  private func switchOff(_ machine: Machine, for length: UInt64) {
+    guard machine.isOn else { return }
+    endAgent(machine)
+    (machine.isOn, machine.hasKubelet, machine.addressEnd) = (false, false, 0)
+    after(length) {
+      machine.isOn = true
+      self.startAgent(machine)
+    }
+  }
+
+  /// A hook cuts the power of a machine that is down, perhaps only for a moment, and says so late.
+  private func fence() {
+    guard let machine = dice.pick(machines.filter { state.outages[$0.id] != nil }),
+      let index = state.outages[machine.id]?.index
+    else { return }
+    switchOff(machine, for: dice.spread(second, 30 * second))
+    after(dice.below(dice.chance(percent: 50) ? second : 40 * second)) {
+      let current = self.bug == .fenceOutlastsOutage ? self.state.outages[machine.id]?.index : nil
+      self.submit(.setUp(.failover(.fenced(machine.id, outage: current ?? index))))
+    }
+  }
+
+  // MARK: Invariants
+
+  func check() {
+    let holders = machines.filter { $0.addressEnd > now }
+    if holders.count > 1 { fail("\(holders.map { cluster.name(of: $0.id) }) have the address") }
+    let outages = state.outages
+    for machine in machines {
+      if machine.hasKubelet, outages[machine.id]?.fence != nil {
+        fail("\(cluster.name(of: machine.id)) is fenced, and runs its kubelet")
+      }
+      // Any majority of the voters has a node that reaches it.
+      let reach = voters.count { connects($0, machine) && (machine.hasAgent || machine.hasKubelet) }
+      if 2 * reach <= voters.count { machine.lastLost = now }
+    }
+  }
+
+  /// A verdict may be two seconds on its way, or as long as a leader is paused.
+  func requireLost(_ id: NodeID) {
+    let earliest = lastPause.end + 3 * second > now ? min(now, lastPause.start) : now
+    guard let machine = machines.first(where: { $0.id == id }),
+      machine.lastLost.map({ $0 + 5 * second < earliest }) ?? true
+    else { return }
+    fail("\(cluster.name(of: id)) is marked, but is healthy and reachable")
+  }
+
+  func requireFence(_ machine: Machine) {
+    guard state.outages[machine.id]?.fence == nil else { return }
+    fail("\(cluster.name(of: machine.id)) got the taint without a fence")
+  }
+
+  /// Once the faults are over, all is whole. Then the holder dies.
+  func requireFailover() {
+    guard state.outages.isEmpty, tainted.isEmpty, machines.allSatisfy(\.hasKubelet),
+      let holder = machines.first(where: { $0.addressEnd > now })
+    else { return fail("the cluster is not whole again") }
+    let start = now
+    switchOff(holder, for: 100 * second)
+    run(until: start + 10 * second)
+    if !machines.contains(where: { $0.addressEnd > now }) {
+      fail("the address has not moved in 10 s")
+    }
+    run(until: start + 12 * second)
+    if Array(state.outages.keys) != [holder.id] { fail("a dead machine is not down after 12 s") }
+  }
+}

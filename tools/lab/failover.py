@@ -1,0 +1,254 @@
+"""A machine dies, and the application, its StatefulSets and its addresses go on."""
+
+import contextlib
+import itertools
+import json
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+
+from cluster import CREDENTIALS, Cluster, objects
+from machines import ENVIRONMENT, LAB, TOOLS, LabError, Machine, wait_until, write
+from truth import expect
+
+API = "10.0.0.100"
+# Each pod appends its id to one file that all machines share.
+LEDGER = """
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: ledger}
+spec:
+  selector: {matchLabels: {app: ledger}}
+  template:
+    metadata: {labels: {app: ledger}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      volumes: [{name: shared, hostPath: {path: /shared}}]
+      containers:
+        - name: ledger
+          image: busybox:lab
+          env: [{name: ID, valueFrom: {fieldRef: {fieldPath: metadata.uid}}}]
+          args: [sh, -c, "while :; do echo $ID >>/shared/ledger; /busybox sleep 0.2; done"]
+          volumeMounts: [{name: shared, mountPath: /shared}]
+"""
+# Asks the desk to cut the power, and waits until it has.
+HOOK = """#!/bin/sh
+[ ! -e /shared/broken ] || exit 3
+touch "/shared/off-$MUSTER_ABOUT"
+while [ -e "/shared/off-$MUSTER_ABOUT" ]; do sleep 0.2; done
+"""
+
+
+@dataclass
+class Answers:
+    count: int = 0
+    # When each failed request began, and its error.
+    failures: list[tuple[float, str]] = field(default_factory=list)
+
+    def failing_until(self, since: float) -> float:
+        return max((start - since for start, _ in self.failures), default=0)
+
+
+@contextlib.contextmanager
+def client(machine: Machine, kind: str, address: str) -> Iterator[Answers]:
+    """Asks ten times a second from a machine's network."""
+    path, answers = LAB / "client.log", Answers()
+    network = f"--net=/proc/{machine.pid}/ns/net"
+    command = ["nsenter", network, sys.executable, f"{TOOLS}/probe.py", str(CREDENTIALS), "client", f"{kind}@{address}"]
+    with open(path, "wb") as output:
+        probe = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=output, env=ENVIRONMENT)
+    try:
+        wait_until("the client's first answers", lambda: path.read_text().count("\n") > 10)
+        yield answers
+        ended = path.read_text().count("\n")
+        wait_until("its last ones", lambda: path.read_text().count("\n") > ended + 40)
+    finally:
+        probe.communicate()
+    for line in path.read_text().splitlines():
+        _, start, _, error = line.split(" ", 3)
+        answers.count += 1
+        if error:
+            answers.failures.append((float(start), error))
+
+
+def require(what: str, holds: bool) -> None:
+    if not holds:
+        raise LabError(f"this does not hold: {what}")
+    print(f"holds: {what}")
+
+
+def writers() -> list[str]:
+    """Returns the pods that have written, with one entry for each turn."""
+    path = LAB / "shared/ledger"
+    return [pod for pod, _ in itertools.groupby(path.read_text().split())] if path.exists() else []
+
+
+def ledger_machine(cluster: Cluster, turns: int) -> Machine:
+    wait_until("a new writer", lambda: len(writers()) >= turns, seconds=90)
+    return next(each for each in cluster.machines if each.pid and each.shell("pgrep --full '[s]hared/ledger' || true"))
+
+
+def fence(cluster: Cluster) -> None:
+    """A StatefulSet that appends to one shared file moves only after a fence, and never has two writers."""
+    shared = LAB / "shared"
+    (shared / "ledger").unlink(missing_ok=True)
+    cluster.machines[0].shell("muster kubectl apply -f -", stdin=LEDGER)
+    machine = ledger_machine(cluster, 1)
+    asked = cluster.witness(machine)
+    expect("a node in contact is not fenced", asked, f"muster fence {machine.name}", "is in contact")
+    machine.power_off()
+    expect("status names the pod that waits", asked, "muster status", "default/ledger-0", f"fence {machine.name}")
+    expect("why tells of the outage", asked, f"muster why {machine.name}", "is down since")
+    start = time.monotonic()
+    cluster.type(asked, f"muster fence {machine.name}")
+    machine.boot()
+    machine = ledger_machine(cluster, 2)
+    require(f"the pod runs {(seconds := time.monotonic() - start):.0f} s after the fence", seconds < 30)
+    cluster.wait_until_whole(asked, more_pods=1)
+
+    # Without its cable, the machine goes on writing.
+    (shared / "broken").touch()
+    for server in cluster.servers:
+        write(server.path("/var/lib/muster/fence"), HOOK)
+        server.shell("chmod 700 /var/lib/muster/fence")
+    asked = cluster.witness(machine)
+    machine.unplug()
+    every = [each for each in cluster.servers if each is not machine]
+    wait_until("the hook's failure", lambda: any("exit code 3" in each.shell("muster status") for each in every), 90, 2)
+    require("a hook that fails moves nothing", len(writers()) == 2)
+    (shared / "broken").unlink()
+    wait_until("the hook", (request := shared / f"off-{machine.name}").exists, seconds=90)
+    machine.power_off()
+    request.unlink()
+    ledger_machine(cluster, 3)
+    machine.boot()
+    cluster.wait_until_whole(asked, more_pods=1)
+    expect("the taints are gone", asked, "muster kubectl get nodes -o jsonpath='[{..taints}]'", "[]")
+    require("the file has had one writer at a time", len(writers()) == len(set(writers())) == 3)
+    asked.shell("muster kubectl delete statefulset ledger")
+    for server in cluster.servers:
+        server.shell("rm /var/lib/muster/fence")
+    cluster.wait_until_whole(asked)
+
+
+def holders(cluster: Cluster, address: str) -> list[Machine]:
+    found = []
+    for machine in cluster.machines:
+        with contextlib.suppress(OSError), open(f"/proc/{machine.pid}/net/fib_trie") as table:
+            if f" {address}\n" in table.read():
+                found.append(machine)
+    return found
+
+
+@contextlib.contextmanager
+def one_holder(cluster: Cluster, address: str) -> Iterator[None]:
+    """Looks at all machines a hundred times a second."""
+    ended, twice = threading.Event(), []
+
+    def watch() -> None:
+        while not ended.wait(0.01):
+            # A second look, since the address may move during the first.
+            if len(first := holders(cluster, address)) > 1 and holders(cluster, address) == first:
+                twice.append(first)
+
+    threading.Thread(target=watch, daemon=True).start()
+    try:
+        yield
+    finally:
+        ended.set()
+    require(f"no two machines ever had {address}", not twice)
+
+
+def holder(cluster: Cluster, address: str, but: Machine | None = None) -> Machine:
+    others = wait_until("a holder", lambda: [each for each in holders(cluster, address) if each is not but], 30)
+    return others[0]
+
+
+def address(cluster: Cluster) -> None:
+    """The cluster's one address moves when its holder stops, dies, hangs or is cut off."""
+    first, desk = cluster.machines[0], Machine("desk")
+    expect("a kubeconfig has each server", first, "muster config", "name: muster-n3")
+    expect("an address in use is refused", first, "muster set api-address=10.0.0.254", "a machine answers for")
+    expect("one on no link is refused", first, "muster set api-address=192.0.2.1", "on the link of no node")
+    first.shell("muster kubectl create configmap client")
+    cluster.type(first, f"muster set api-address={API}")
+    expect("a kubeconfig has the address", first, "muster config", f"server: https://{API}:6443")
+    signal = "systemctl kill --kill-whom main muster --signal"
+    faults: dict[str, tuple[Callable[[Machine], object], Callable[[Machine], object]]] = {
+        "loses power": (Machine.power_off, Machine.boot),
+        "hangs": (lambda each: each.shell(f"{signal} STOP"), lambda each: each.shell(f"{signal} CONT")),
+        "is cut off": (Machine.unplug, Machine.plug),
+    }
+    with one_holder(cluster, API):
+        old = holder(cluster, API)
+        with client(desk, "api", API) as answers:
+            old.shell("systemctl stop muster")
+            holder(cluster, API, but=old)
+        require(f"none of {answers.count} requests fails in an orderly stop", not answers.failures)
+        old.shell("systemctl start muster")
+        for what, (begin, end) in faults.items():
+            cluster.wait_until_whole(cluster.witness(old))
+            old, start = holder(cluster, API), time.monotonic()
+            begin(old)
+            holder(cluster, API, but=old)
+            seconds = time.monotonic() - start
+            desk.shell(f"curl --fail --silent --max-time 5 --cacert {CREDENTIALS}/ca.crt https://{API}:6443/livez")
+            require(f"the address moves {seconds:.1f} s after its holder {what}", seconds < 10)
+            end(old)
+        cluster.wait_until_whole(cluster.witness(old))
+    require("no node took it for its own", API not in first.shell("muster events --type endpoint -o json"))
+    cluster.type(first, "muster unset api-address")
+    wait_until("the end of the address", lambda: not holders(cluster, API), seconds=10)
+    first.shell("muster kubectl delete configmap client")
+    cluster.wait_until_whole(first)
+
+
+def balanced(name: str, port: int, **more: str) -> str:
+    spec = {"type": "LoadBalancer", "selector": {"app": "web"}, "ports": [{"port": port, "targetPort": 80}], **more}
+    return json.dumps({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec})
+
+
+def ingress(asked: Machine) -> dict[str, list[str]]:
+    return {
+        each["metadata"]["name"]: [entry["ip"] for entry in each["status"]["loadBalancer"].get("ingress", [])]
+        for each in objects(asked, "services")
+    }
+
+
+def balancer(cluster: Cluster) -> None:
+    """Services of the type LoadBalancer get the nodes' addresses, or floating ones from a pool."""
+    first, desk, page = cluster.machines[0], Machine("desk"), "curl --silent --show-error --max-time 2"
+    create = "muster kubectl create --validate=false -f -"
+    first.shell(create, stdin=balanced("a", 80) + balanced("other", 81, loadBalancerClass="example.com/other"))
+    first.shell(create, stdin=balanced("b", 25000, externalTrafficPolicy="Local"))
+    wait_until("the nodes' addresses", lambda: len(ingress(first)["a"]) == 4, seconds=30, pause=1)
+    expect("a node's address leads to the pods", desk, f"{page} 10.0.0.4", "web")
+    expect("a port of the host is refused", first, "muster status", "default/b has no address", "TCP/25000")
+    expect("a pool with a node's address is refused", first, "muster set load-balancer-pool=10.0.0.4", "belongs to n4")
+    cluster.type(first, "muster set load-balancer-pool=10.0.0.200-10.0.0.201")
+    wanted = {"a": ["10.0.0.200"], "b": ["10.0.0.201"], "other": []}
+    wait_until("addresses of the pool", lambda: wanted.items() <= ingress(first).items(), seconds=30, pause=1)
+    expect("they lead to the pods", desk, f"{page} 10.0.0.200 10.0.0.201:25000", "web\nweb")
+    first.shell(create, stdin=balanced("c", 80))
+    expect("a pool that is used up is named", first, "muster status", "default/c has no address: the pool")
+    with one_holder(cluster, "10.0.0.200"):
+        old = holder(cluster, "10.0.0.200")
+        with client(desk, "page", "10.0.0.200") as answers:
+            start = time.monotonic()
+            old.power_off()
+            holder(cluster, "10.0.0.200", but=old)
+            expect("the machine is down", cluster.witness(old), f"muster why {old.name}", "is down since")
+            time.sleep(max(0, start + 18 - time.monotonic()))
+        seconds = answers.failing_until(start)
+        require(f"requests fail for {seconds:.1f} s after a death", seconds < 15)
+        old.boot()
+    cluster.witness(old).shell("muster kubectl delete service a b c other")
+    wait_until("the end of the addresses", lambda: not holders(cluster, "10.0.0.200"), seconds=20)
+    cluster.wait_until_whole(cluster.witness(old))
+    cluster.type(first, "muster unset load-balancer-pool")
+
+
+FAILOVER = {"fence": fence, "address": address, "balancer": balancer}
