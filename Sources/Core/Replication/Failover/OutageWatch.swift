@@ -49,7 +49,7 @@ package struct SignsOfLife: Sendable {
     heartbeats[node].map { now - $0 < Self.patience } ?? false
   }
 
-  /// Returns whether the agent's heartbeats used to come, and have stopped.
+  /// Returns whether the agent was heard at some time, but not lately.
   package func missesAgent(_ node: NodeID, at now: Duration) -> Bool {
     heartbeats[node] != nil && !hearsAgent(node, at: now)
   }
