@@ -28,7 +28,7 @@ package actor HeldAddresses {
   /// What a majority has confirmed.
   package struct Confirmation: Sendable {
     var grants: [AddressGrant]
-    /// The address of the API, and the servers behind it; nil on a worker.
+    /// The address of the API, and the servers behind it, this node's first; nil on a worker.
     var api: (address: Address, servers: [Address])?
 
     package init(_ grants: [AddressGrant], api: (Address, [Address])? = nil) {
@@ -62,7 +62,8 @@ package actor HeldAddresses {
   private func hold(
     _ host: Host, _ confirmed: Confirmation, askedAt start: Duration, _ context: NodeContext
   ) async throws {
-    if holdings[host] == nil {
+    let isNew = holdings[host] == nil
+    if isNew {
       guard let link = ThisMachine.link(of: host) else { throw Failure("it is not on that link") }
       var holding = Holding(address: FloatingAddress(host, on: link), since: now)
       if let api = confirmed.api?.address, api.host == host {
@@ -72,7 +73,9 @@ package actor HeldAddresses {
       context.logger.info("this node takes the address \(host)")
     }
     guard let holding = holdings[host] else { return }
-    holding.proxy?.setBackends(confirmed.api?.servers.map { HostPort($0) } ?? [])
+    // A new proxy has checked no server yet, and that of the former holder may be unready.
+    let servers = confirmed.api?.servers.prefix(isNew ? 1 : .max) ?? []
+    holding.proxy?.setBackends(servers.map { HostPort($0) })
     guard try holding.address.hold(for: { AddressLeases.lifetime(askedAt: start, now: now) }) else {
       return
     }

@@ -48,9 +48,15 @@ struct BackendTable {
   private(set) var backends: [Backend] = []
   private var nextID: ID = 1
   private var random: UInt64
+  private let prefersChecked: Bool
 
-  /// - Parameter seed: for the random choices.
-  init(seed: UInt64) { random = seed }
+  /// - Parameters:
+  ///   - seed: for the random choices.
+  ///   - prefersChecked: whether a server that has passed a check goes before one that has had
+  ///     none. An unready server greets clients too, and may take seconds to fail its first check.
+  init(seed: UInt64, prefersChecked: Bool = false) {
+    (random, self.prefersChecked) = (seed, prefersChecked)
+  }
 
   subscript(id: ID) -> Backend? { backends.first { $0.id == id } }
 
@@ -96,6 +102,9 @@ struct BackendTable {
       let backend = backends[index]
       guard backend.isListed, backend.address != nil, !tried.contains(backend.id) else { continue }
       if backend.failure == nil { healthy.append(index) } else { unhealthy.append(index) }
+    }
+    if prefersChecked, healthy.contains(where: { backends[$0].lastPassed != nil }) {
+      healthy.removeAll { backends[$0].lastPassed == nil }
     }
     guard let index = lessLoaded(of: healthy.isEmpty ? unhealthy : healthy),
       let address = backends[index].address

@@ -23,7 +23,7 @@ final class ProxyShared: Sendable {
     self.options = options
     self.clock = clock
     self.log = log
-    table = Mutex(BackendTable(seed: seed))
+    table = Mutex(BackendTable(seed: seed, prefersChecked: options.check == .readyz))
   }
 
   /// Nanoseconds of the monotonic clock.

@@ -22,6 +22,21 @@ import Testing
     #expect(counts.allSatisfy { (90...110).contains($0) }, "\(counts)")
   }
 
+  @Test("a server that has not passed a check gets clients only if no checked one is left")
+  func unchecked() {
+    var table = BackendTable(seed: 7, prefersChecked: true)
+    let ids = table.setList(names).added
+    func chosen(except tried: [BackendTable.ID] = []) -> Set<BackendTable.ID?> {
+      Set((0..<60).map { _ in table.take(except: tried)?.id })
+    }
+    #expect(chosen() == Set(ids))
+    table.checked(ids[1], failure: nil, began: 1, at: 2)
+    #expect(chosen() == [ids[1]])
+    #expect(chosen(except: [ids[1]]) == [ids[0], ids[2]])
+    _ = table.failed(ids[1], why: "is dead", byCheck: false, at: 3)
+    #expect(chosen() == [ids[0], ids[2]])
+  }
+
   @Test("failed servers are tried last, but they are tried")
   func order() {
     var (table, ids) = table()
