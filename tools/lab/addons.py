@@ -46,7 +46,7 @@ def seconds_to_pod(asked: Machine, node: Machine, since: float) -> float:
     container = {"name": "first", "image": "busybox:lab", "args": ["sh", "-c", script]}
     spec = {"nodeSelector": {"kubernetes.io/hostname": node.name}, "restartPolicy": "Never", "containers": [container]}
     pod = json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "first"}, "spec": spec})
-    wait_until("a pod", lambda: asked.shell("muster kubectl create --validate=false -f -", stdin=pod), pause=0.5)
+    asked.shell("muster kubectl create --validate=false -f -", stdin=pod)
     logs = "cat /var/log/pods/default_first_*/first/0.log"
     wait_until("its answer", lambda: "10.96.0.1\n" in node.shell(logs), pause=0.2)
     seconds = time.monotonic() - since

@@ -118,12 +118,13 @@ struct LocalVolumes: Equatable, Sendable {
     }
     return Dictionary(grouping: lost, by: \.node).sorted { $0.key < $1.key }.map { node, volumes in
       let state = Self.member(node, in: cluster) == nil ? "is no member" : "has lost it"
+      let claims = volumes.map(\.claim).sorted()
+      let first = claims[0].replacing("/", with: " ")
       return Alert(
         kind: Alert.kubernetes,
-        text: escapedForDisplay(
-          "the data of \(shortList(volumes.map(\.claim).sorted())) was on \(node), which \(state)"),
-        fix: "bring the machine or the folders back; or give the data up: muster kubectl delete pvc"
-      )
+        text: escapedForDisplay("the data of \(shortList(claims)) was on \(node), which \(state)"),
+        fix: "bring the machine or the folders back; or give the data up: "
+          + escapedForDisplay("muster kubectl delete pvc --namespace \(first)"))
     }
   }
 }

@@ -39,7 +39,8 @@ struct ConfirmationOptions: ParsableArguments {
     }
     guard let preview = try? await Self.preview(verb, target, force, agent, timeout: .seconds(5))
     else { return true }
-    for line in preview.text.split(separator: "\n") { Terminal.note(String(line)) }
+    let effects = preview.text.replacing("; nothing is changed)", with: ")")
+    for line in effects.split(separator: "\n") { Terminal.note(String(line)) }
     if preview.costsAvailability || warning != nil, !yes, isatty(STDERR_FILENO) == 1 {
       try await Self.countDown(
         "This costs availability. Ctrl-C keeps \(subject ?? preview.subject)")

@@ -118,12 +118,27 @@ struct Init: AsyncParsableCommand {
       if state.isEmpty, answer.version != nil {
         let list = try await agent.client.call(API.nodes.query("format=json"), as: NodeList.self)
         let own = list.nodes.first { $0.name == name }
-        if own?.status == "Ready" { return Terminal.out(Self.advice(answer.version ?? "")) }
-        state = own?.reason ?? "the Node is not Ready"
+        if own?.status != "Ready" {
+          state = own?.reason ?? "the Node is not Ready"
+        } else if await admitsPods() {
+          return Terminal.out(Self.advice(answer.version ?? ""))
+        } else {
+          state = "the namespace default has no ServiceAccount"
+        }
       }
       try await Task.sleep(for: .milliseconds(250))
     }
     throw Failure("timed out: \(state). The agent goes on; see: muster doctor", .timedOut)
+  }
+
+  /// Kubernetes refuses pods until its controller manager has made their ServiceAccount.
+  private func admitsPods() async -> Bool {
+    let account = "/api/v1/namespaces/default/serviceaccounts/default"
+    let command = ["/proc/self/exe", "kubectl", "--data-dir", agent.directory.path]
+    do { try await ChildProcess.tool(command + ["get", "--raw", account]) } catch {
+      return !"\(error)".contains("(NotFound)")
+    }
+    return true
   }
 
   private static func advice(_ release: String) -> String {
