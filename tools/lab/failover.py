@@ -8,6 +8,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
 from cluster import CREDENTIALS, Cluster, objects
@@ -104,6 +105,7 @@ def fence(cluster: Cluster) -> None:
     expect("why tells of the outage", asked, f"muster why {machine.name}", "is down since")
     start = time.monotonic()
     cluster.type(asked, f"muster fence {machine.name}")
+    expect("status tells of the fence", asked, "muster status", f"{machine.name} is down since", ", and fenced")
     machine.boot()
     machine = ledger_machine(cluster, 2)
     require(f"the pod runs {(seconds := time.monotonic() - start):.0f} s after the fence", seconds < 30)
@@ -154,11 +156,13 @@ def one_holder(cluster: Cluster, address: str) -> Iterator[None]:
             if len(first := holders(cluster, address)) > 1 and holders(cluster, address) == first:
                 twice.append(first)
 
-    threading.Thread(target=watch, daemon=True).start()
-    try:
-        yield
-    finally:
-        ended.set()
+    with ThreadPoolExecutor() as threads:
+        watcher = threads.submit(watch)
+        try:
+            yield
+        finally:
+            ended.set()
+    watcher.result()
     require(f"no two machines ever had {address}", not twice)
 
 
@@ -184,6 +188,10 @@ def address(cluster: Cluster) -> None:
     }
     with one_holder(cluster, API):
         old = holder(cluster, API)
+        expect("status names the holder", first, "muster status", f"api-address {API} is granted to {old.name}")
+        first.shell(f"iptables --insert OUTPUT --destination {API} --jump REJECT")
+        expect("health tries the address", first, "muster health", "nothing answers at the api-address")
+        first.shell(f"iptables --delete OUTPUT --destination {API} --jump REJECT")
         with client(desk, "api", API) as answers:
             old.shell("systemctl stop muster")
             holder(cluster, API, but=old)

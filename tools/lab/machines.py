@@ -188,7 +188,8 @@ class Machine:
         raise LabError(f"{self.name} is off")
 
     def _remember(self, pid: int) -> None:
-        write(self.folder / "pid", f"{pid} {start_time(pid)}")
+        write(new := self.folder / "pid.new", f"{pid} {start_time(pid)}")
+        new.rename(self.folder / "pid")
 
     def _spawn(self, command: Sequence[str | Path]) -> subprocess.Popen[bytes]:
         self.folder.mkdir(parents=True, exist_ok=True)

@@ -37,9 +37,11 @@ package struct Floating: NodeOperation {
       guard case .worker(let worker) = mode else {
         let cluster = try await confirmed()
         let servers = try agent.controlPlane("grant addresses").memberDirectory.endpoints.candidates
+        let own = file.nodeID.flatMap(cluster.node)?.record.endpoints.apiserver
+        let ordered = servers.filter { $0 == own } + servers.filter { $0 != own }
         return .init(
           file.nodeID.map(cluster.setup.failover.grants) ?? [],
-          api: cluster.sharedAPIAddress.map { ($0, servers) })
+          api: cluster.sharedAPIAddress.map { ($0, ordered) })
       }
       let leader = worker.endpoints.servers.first { $0.node == request.leader }
       guard let address = leader.flatMap(NodeAddress.init) else { throw APIError.forbidden }
@@ -95,10 +97,14 @@ package struct Floating: NodeOperation {
     return try? await call(API.ports, at: member, timeout: .seconds(2))
   }
 
+  package func reachesAPI(at address: Address) async -> Bool {
+    await Fencing(agent).accepts(address.host, address.port)
+  }
+
   /// Waits until the API answers at its floating address, for some seconds.
   func awaitAPI(at address: Address) async {
     let deadline = Deadline(after: .seconds(15))
-    while await !Fencing(agent).accepts(address.host, address.port), !deadline.hasPassed {
+    while await !reachesAPI(at: address), !deadline.hasPassed {
       guard (try? await Task.sleep(for: .milliseconds(250))) != nil else { return }
     }
   }

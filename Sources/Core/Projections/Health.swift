@@ -40,6 +40,8 @@ package struct HealthFacts: Sendable {
   /// Problems that control-plane nodes detected and the log does not record.
   package var alerts: [Alert]
   package var datastore = DatastoreCondition()
+  /// Whether the floating address of the API accepts a connection, if there is one.
+  package var reachesAPIAddress: Bool = true
 
   package init(
     cluster: Cluster, observedHealth: ObservedHealth, isConfirmed: Bool, replicas: [ReplicaFacts],
@@ -217,6 +219,9 @@ extension HealthFacts {
     let unreported = unready.filter { !silent.contains($0) }
     if !unreported.isEmpty {
       problems.append("no API server is ready on \(joinedList(unreported, "and"))")
+    }
+    if !reachesAPIAddress, let address = cluster.sharedAPIAddress {
+      problems.append("nothing answers at the api-address \(address)")
     }
     var reachable = table
     reachable.rows.removeAll { silent.contains($0.name) }

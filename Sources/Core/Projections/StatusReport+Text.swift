@@ -44,7 +44,7 @@ extension StatusReport {
         + " events get the same time\n"
     }
     text += "kubernetes: \(kubernetesText)\n"
-    for reason in nodes.reasons { text += "  \(reason)\n" }
+    for reason in failover + nodes.reasons { text += "  \(reason)\n" }
     if let rollout { text += "  \(rollout)\n" }
     if !differences.isEmpty {
       text += "  differs by args/: \(differences.prefix(5).joined(separator: "; "))"

@@ -57,6 +57,8 @@ package struct StatusReport: Hashable, Sendable {
   package private(set) var rollout: String?
   /// The flags in `args/` by which nodes differ.
   package private(set) var differences: [String] = []
+  /// Who holds the address of the API, and which machines are down, each in a sentence.
+  private(set) var failover: [String] = []
   /// Nil for a replayed state.
   package var backup: BackupReport?
 
@@ -115,6 +117,7 @@ package struct StatusReport: Hashable, Sendable {
     let shown = state.setup.hasUnfinishedKey ? state.setup.rollout : state.setup.openRollout
     rollout = shown.map { RolloutView($0, in: state, health: health).sentence }
     differences = state.setup.differences(in: state)
+    failover = Self.failover(in: state)
     if state.setup.since != nil { addOns = AddOn.allCases.filter(state.setup.has) }
     if state.setup.openRollout?.isMoving == false, health != nil {
       next = next ?? "muster rollout resume, or muster rollout abort"
@@ -125,5 +128,17 @@ package struct StatusReport: Hashable, Sendable {
     } else if let joint = state.joint {
       pending = "the voters are changing (since index \(joint.index))"
     }
+  }
+
+  private static func failover(in state: Cluster) -> [String] {
+    let address = state.setup.apiAddress.map { host in
+      let holder = state.setup.failover.holders[host]?.value.node.map(state.name)
+      return "the api-address \(host) is granted to \(holder ?? "no node")"
+    }
+    let machines = state.setup.failover.outages.map { node, outage in
+      "\(state.name(of: node)) is down since \(outage.since.rfc3339)"
+        + (outage.fence == nil ? "" : ", and fenced")
+    }
+    return [address].compactMap(\.self) + machines.sorted()
   }
 }

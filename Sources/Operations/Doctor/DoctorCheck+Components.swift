@@ -118,6 +118,10 @@ extension DoctorCheck {
       facts.alerts.first { $0.kind == Alert.networkPolicy }.map { .warn($0.text, fix: $0.fix) }
         ?? .pass("none is known to be ignored")
     },
+    componentCheck("K8S-14", "fences and floating addresses") { facts, _ in
+      facts.alerts.first { $0.kind == Alert.failover }.map { .warn($0.text, fix: $0.fix) }
+        ?? .pass("nothing is known to wait")
+    },
   ]
 
   private static func componentCheck(

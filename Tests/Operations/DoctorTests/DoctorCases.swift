@@ -32,6 +32,9 @@ extension DoctorTests {
     DoctorCase("K8S-13", .warn) {
       $0.agentStatus?.alerts = [Alert(kind: Alert.networkPolicy, text: "none", fix: "disable")]
     },
+    DoctorCase("K8S-14", .warn) {
+      $0.agentStatus?.alerts = [Alert(kind: Alert.failover, text: "none", fix: "disable")]
+    },
     DoctorCase("K8S-09", .warn) {
       $0.components?.answer.components = [.init(name: "kube-proxy", state: .ready)]
       $0.components?.hasConntrack = false

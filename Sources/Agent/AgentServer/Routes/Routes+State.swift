@@ -234,6 +234,9 @@ extension Routes {
     let view = await ClusterView.current(on: node, timeout: .milliseconds(1000))
     var facts = HealthFacts(view, answers)
     facts.datastore = datastore
+    if let address = view.state.sharedAPIAddress {
+      facts.reachesAPIAddress = await Floating(agent).reachesAPI(at: address)
+    }
     return try AgentResponse.json(HealthAnswer(Health(facts)))
   }
 }
