@@ -14,7 +14,7 @@ import subprocess
 import api
 from waiting import Failure, wait_until
 
-PAGE = pathlib.Path(__file__).parents[2] / "Sources/Programs/muster/muster.docc/Datastore.md"
+PAGE = pathlib.Path(__file__).parents[2] / "Sources/Manual/Datastore.md"
 TITLE = "## How do I start three API servers on it?"
 
 

@@ -157,7 +157,7 @@ struct RecoveryGuideTests {
       .deletingLastPathComponent()
       .deletingLastPathComponent()
     let page = try String(
-      contentsOf: root.appending(path: "Sources/Programs/muster/muster.docc/Recovery.md"),
+      contentsOf: root.appending(path: "Sources/Manual/Recovery.md"),
       encoding: .utf8)
     for row in Self.stopped + Self.outside + Self.members {
       guard let command = RecoveryGuide(row.facts).command, command.hasPrefix("muster") else {

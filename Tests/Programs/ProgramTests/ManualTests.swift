@@ -7,7 +7,7 @@ extension Program {
   @Suite("The manual")
   struct ManualTests {
     static let pages: [String] = {
-      let folder = "Sources/Programs/muster/muster.docc"
+      let folder = "Sources/Manual"
       let names =
         (try? FileManager.default.contentsOfDirectory(atPath: root.path + "/" + folder)) ?? []
       return ["README.md"] + names.filter { $0.hasSuffix(".md") }.sorted().map { "\(folder)/\($0)" }
@@ -47,7 +47,7 @@ extension Program {
 
     @Test("The manual lists every option of the agent")
     func agentOptions() async throws {
-      let page = Self.root.appending(path: "Sources/Programs/muster/muster.docc/Configuration.md")
+      let page = Self.root.appending(path: "Sources/Manual/Configuration.md")
       let text = try String(contentsOf: page, encoding: .utf8)
       let options = try await readInterface().sorted.compactMap {
         $0.wholeMatch(of: /(?:option|flag) muster agent (--.+)/).map { String($0.1) }
