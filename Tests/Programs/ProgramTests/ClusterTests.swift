@@ -200,7 +200,8 @@ extension Program {
         try await eventually("n2 reports who removed it") {
           let status = try await nodes[1].run("status")
           let text = status.out + status.err
-          return status.code == 1 && text.contains("muster leave") && text.contains("root@n1")
+          return status.code == 1 && text.contains("muster leave")
+            && text.contains("\(userName)@n1")
         }
         let left = try await nodes[1].run("leave")
         #expect(left.code == 0, "\(left)")

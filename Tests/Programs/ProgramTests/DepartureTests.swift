@@ -170,11 +170,11 @@ extension Program {
         try await others[1].succeed("add-node")
         try await eventually("the old leader reports who removed it") {
           let status = try await leader.run("status")
-          return status.code == 1 && status.err.contains("root@\(others[0].name)")
+          return status.code == 1 && status.err.contains("\(userName)@\(others[0].name)")
         }
         // A second removal is refused, and says who removed the node.
         let again = try await others[0].run("remove-node", leader.name)
-        #expect(again.code == 6 && again.err.contains("removed by root@"), "\(again)")
+        #expect(again.code == 6 && again.err.contains("removed by \(userName)@"), "\(again)")
       }
     }
 
@@ -251,7 +251,8 @@ extension Program {
               let status = try await node.run("status")
               return status.code == 1
                 && status.err.contains("removed by force at index \(event.index) (")
-                && status.err.contains(event.time.prefix(19)) && status.err.contains("root@n1")
+                && status.err.contains(event.time.prefix(19))
+                && status.err.contains("\(userName)@n1")
                 && status.err.contains("muster leave")
             }
             try await eventually("the agent knows that it is no member") {

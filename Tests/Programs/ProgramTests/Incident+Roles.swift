@@ -132,7 +132,8 @@ extension ProgramInTrouble.IncidentTests {
       #expect(active.state == "active" && active.usesLeft == nil && active.admitted == ["w3"])
       try await n1.succeed("token", "revoke", active.id)
       let late = try await sandbox.startNode("w4").run("join", open.urls[0], "--worker")
-      #expect(late.code == 6 && Self.errorLine(late).contains("was revoked by root@n1"), "\(late)")
+      #expect(
+        late.code == 6 && Self.errorLine(late).contains("was revoked by \(userName)@n1"), "\(late)")
       let yaml = try await n1.succeed("token", "list", "-o", "yaml")
       #expect(yaml.hasPrefix("schemaVersion: 1\n") && !yaml.contains(secret))
       #expect(try await n1.status().nodes.map(\.name) == ["n1", "w1", "w2", "w3"])

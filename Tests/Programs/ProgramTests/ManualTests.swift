@@ -58,10 +58,17 @@ extension Program {
       }
     }
 
-    @Test("The examples of a page work", arguments: pages)
+    /// The lab runs the examples of "First application", which need real pods.
+    private static func pagesWithExamples() throws -> [String] {
+      try pages.filter { page in
+        try !page.hasSuffix("/FirstApplication.md")
+          && !ManualPage(root.appending(path: page)).examples.isEmpty
+      }
+    }
+
+    @Test("The examples of a page work", arguments: try pagesWithExamples())
     func examplesWork(page: String) async throws {
       let page = try ManualPage(Self.root.appending(path: page))
-      guard !page.examples.isEmpty else { return }
       try await withSandbox { sandbox in
         try await start(page.machines, in: sandbox)
         var invitation = ""

@@ -35,3 +35,6 @@ func succeeds(_ words: [String]) -> Bool {
   process.waitUntilExit()
   return process.terminationStatus == 0
 }
+
+/// The user who runs the tests, as the actor of an event names them.
+let userName = NSUserName()

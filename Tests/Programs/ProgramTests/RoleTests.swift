@@ -51,7 +51,7 @@ extension Program {
         #expect(exists(worker, "log") && exists(worker, "kubernetes/ca.key"))
         #expect(!exists(worker, "worker.json"))
         let event = try await nodes[0].events().first { $0.type == "node.promoted" }
-        #expect(event?.actor == "root@n2" && event?.reason == "growth")
+        #expect(event?.actor == "\(userName)@n2" && event?.reason == "growth")
         let own = try await worker.succeed("config")
         #expect(own.contains("\(worker.address):16443") && !own.contains("tls-server-name"))
 
