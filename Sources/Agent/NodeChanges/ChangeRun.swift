@@ -100,12 +100,10 @@ struct ChangeRun {
     // An operator may have put the new cluster's CA here. A worker must not keep its key.
     let authority = (try? KubernetesFiles(directory).authorityPEM())?.certificate
     let isOwn = authority.map { !Self.haveCommonCertificate($0, newAuthority) } ?? false
-    if let path = try directory.archiveLog(of: cluster, before: .join, keepsAuthority: isOwn) {
-      report(
-        ProgressLine(
-          progress: "archive the log of this node's own cluster, its invitations "
-            + "\(isOwn ? "and its CA " : "")with it: \(path)"))
-    }
+    let path = try directory.archiveLog(of: cluster, before: .join, keepsAuthority: isOwn)
+    if case .join(let intent, _) = change, intent.isUnused == true { return }
+    guard let path else { return }
+    report(ProgressLine(progress: "note: the data of this node's previous cluster is in \(path)"))
   }
 
   private static func haveCommonCertificate(_ one: String, _ other: String?) -> Bool {

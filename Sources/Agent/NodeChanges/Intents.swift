@@ -53,6 +53,8 @@ package struct JoinIntent: Intent {
   package var node: String?
   /// The folder with the programs that it has fetched from the cluster.
   package var programs: String?
+  /// True if the node's own cluster never had objects, invitations or other members.
+  package var isUnused: Bool?
   /// DER of the verified certificate, against which later calls are verified.
   package var certificate: [UInt8]
   /// Set once the node is a member; only the switch is left then.

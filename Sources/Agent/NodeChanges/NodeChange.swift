@@ -85,6 +85,10 @@ package enum NodeChange {
       if let name = intent.name, name != old.name {
         (file.earlierName, file.name) = (old.name, name)
       }
+      // After a leave or a second new name, agent.yaml still has the name from `muster init`.
+      if let configured = settings.options.name?.lowercased(), configured != file.name {
+        file.earlierName = configured
+      }
     case .removal(let departure, _): file.departed = departure
     case .promotion(let answer):
       (file.role, file.roleIndex) = (.controlPlane, answer.index)

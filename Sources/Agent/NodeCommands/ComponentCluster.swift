@@ -126,7 +126,8 @@ package struct ComponentCluster: NodeOperation, ComponentHost {
     throw APIError(
       settings.isArbiter
         ? "\(settings.name) is an arbiter and runs no Kubernetes; run the command on another node"
-        : "muster runs no Kubernetes on \(settings.name). To run it, write `kubernetes: FOLDER` "
-          + "into \(directory.configFile), and restart the agent", code: "no-kubernetes", .refused)
+        : "muster runs no Kubernetes on \(settings.name). To run your own programs, write "
+          + "`kubernetes: FOLDER` into \(directory.configFile), and restart the agent. To let "
+          + "muster fetch them: muster init\(directory.option)", code: "no-kubernetes", .refused)
   }
 }

@@ -42,7 +42,7 @@ extension Joining {
   func prepare(
     _ localJoin: LocalJoin, _ connection: JoinString, report: ProgressHandler
   ) async throws -> (JoinIntent, isRepeated: Bool) {
-    report(ProgressLine(progress: "contact: \(connection.address)"))
+    report(ProgressLine(progress: "verify the cluster's identity"))
     let certificate: [UInt8]
     do {
       certificate = try await fetchCertificate(connection)
@@ -60,7 +60,6 @@ extension Joining {
           + "string from another node of that cluster: muster add-node",
         code: "connect", .unreachable)
     }
-    report(ProgressLine(progress: "verify identity: the certificate is the one that CHECK names"))
     guard NodeIdentity.fingerprint(ofCertificate: certificate) != identity.certificateFingerprint
     else {
       guard isOwn(connection) else {
@@ -78,7 +77,16 @@ extension Joining {
     {
       return (earlier, true)
     }
-    return (JoinIntent(localJoin, certificate: certificate), false)
+    var intent = JoinIntent(localJoin, certificate: certificate)
+    intent.isUnused = await hasUnusedCluster()
+    return (intent, false)
+  }
+
+  /// Returns whether this node's own cluster has nothing that an operator could miss.
+  private func hasUnusedCluster() async -> Bool {
+    guard case .controlPlane(let node) = mode else { return false }
+    let cluster = await node.cluster()
+    return cluster.datastore == nil && cluster.tokenCount == 0 && !cluster.hasDepartedNodes
   }
 
   /// Checks, before the token is spent, that this node reaches the control plane: every

@@ -143,6 +143,9 @@ package struct Joining: NodeOperation {
     try await waitForLog(answer, until: deadline, report: report)
     try await waitForJoinHooks(report)
     report(ProgressLine(progress: "note: local (hostpath) volumes stay on their node"))
+    if agent.componentNode != nil {
+      report(ProgressLine(progress: "Kubernetes is starting; muster status shows when it is ready"))
+    }
     if intent.worker { report(ProgressLine(output: Self.workerUsage(directory))) }
     report(ProgressLine(output: "Successfully joined the cluster."))
   }
@@ -153,11 +156,10 @@ package struct Joining: NodeOperation {
     report: ProgressHandler
   ) async throws -> JoinAnswer {
     if let answer = intent.answer { return answer }
-    let role: NodeRole = intent.worker ? .worker : .controlPlane
+    let role = intent.worker ? "worker" : intent.arbiter == true ? "arbiter" : "control-plane node"
     let name = intent.name ?? settings.name
-    report(ProgressLine(progress: "check: \(name), \(settings.clusterAddress), \(role.name)"))
+    report(ProgressLine(progress: "ask to join as the \(role) \(name), at \(settings.address)"))
     var isReported = false
-    report(ProgressLine(progress: "request membership"))
     while true {
       do {
         return try await requestAdmission(intent, connection, dryRun: dryRun, timeout: .seconds(15))
@@ -227,11 +229,9 @@ package struct Joining: NodeOperation {
   package func waitForLog(
     _ answer: JoinAnswer, until deadline: Deadline, report: ProgressHandler = { _ in }
   ) async throws {
-    guard case .controlPlane(let node) = mode else {
-      agent.announceEndpoints()
-      return report(ProgressLine(progress: "take up role: worker"))
-    }
-    var reported: UInt64?
+    guard case .controlPlane(let node) = mode else { return agent.announceEndpoints() }
+    report(ProgressLine(progress: "copy the cluster's state"))
+    var nextReport = Deadline(after: .seconds(3))
     while node.appliedState.appliedIndex < answer.index {
       try Task.checkCancellation()
       let applied = node.appliedIndex
@@ -242,14 +242,12 @@ package struct Joining: NodeOperation {
             + "arrived (\(applied) of \(answer.index) events). It goes on by itself, and the same "
             + "command again waits for it. To see what is wrong: `muster doctor`")
       }
-      if reported != applied {
-        report(ProgressLine(progress: "receive the log: \(applied) of \(answer.index) events"))
+      if nextReport.hasPassed {
+        report(ProgressLine(progress: "copy the cluster's state: \(100 * applied / answer.index)%"))
+        nextReport = Deadline(after: .seconds(3))
       }
-      reported = applied
       await node.applied.wait(above: applied, timeout: .seconds(1))
     }
-    report(ProgressLine(progress: "receive the log: \(node.appliedState.appliedIndex) events"))
-    report(ProgressLine(progress: "take up role: control plane"))
     agent.announceEndpoints()
   }
 

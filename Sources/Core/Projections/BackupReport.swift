@@ -15,9 +15,12 @@ package struct BackupReport: Codable, Hashable, Sendable {
     self.summary = summary
   }
 
-  /// Returns the line of `status`; nothing for a young cluster without a backup.
+  /// Returns the line of `status`. A node knows only of backups that it or the log recorded.
   func line(on screen: Screen) -> String {
     if needsAttention { return screen.marked("backup: \(summary)", .warning) + "\n" }
-    return ageSeconds == nil ? "" : "backup: \(summary)\n"
+    if ageSeconds == nil {
+      return "backup: none is recorded (muster backup FILE on a control-plane node takes one)\n"
+    }
+    return "backup: \(summary)\n"
   }
 }

@@ -63,7 +63,7 @@ struct NextStep {
   }
 
   private var kubernetesAdvice: String? {
-    let rows = nodes.rows.filter { $0.reason != nil && $0.state != .maintenance }
+    let rows = nodes.rows.filter { $0.reason != nil && $0.state != .maintenance && !$0.isStarting }
     guard let first = rows.first else { return nil }
     if rows.compactMap(\.reason).allSatisfy(NodeRow.isLackOfNetwork) {
       return "install a network plugin (muster doctor on \(first.name) has the command)"

@@ -62,7 +62,8 @@ extension NodeRow {
   }
 
   fileprivate var stateColour: Screen.Colour? {
-    switch state {
+    if isStarting { return .yellow }
+    return switch state {
     case .ready: .green
     case .notReady, .suspected: .red
     case .joining, .maintenance, .leaving, .removing, .demoting: .yellow

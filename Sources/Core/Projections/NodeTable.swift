@@ -60,6 +60,11 @@ package struct NodeRow: Hashable, Sendable {
   package var isArbiter: Bool = false
   /// The release of Kubernetes that muster runs on it.
   package var kubernetes: KubernetesRelease?
+  /// Whether its Node is not Ready, and still within the time for a start in a new role.
+  package var isStarting: Bool = false
+
+  /// The column STATE of `muster status`.
+  var statusState: String { isStarting ? "starting" : state.rawValue }
 
   /// kubectl's column ROLES.
   package var roles: String { role == .controlPlane ? "control-plane" : "<none>" }

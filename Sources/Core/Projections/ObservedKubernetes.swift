@@ -47,12 +47,13 @@ extension NodeTable {
       if names[reason] == nil { order.append(reason) }
       names[reason, default: []].append(row.name)
     }
-    return order.map { reason in
-      let all = names[reason] ?? []
-      let shown = all.count > 6 ? all.prefix(5) + ["\(all.count - 5) more"] : all[...]
-      return
-        "\(joinedList(Array(shown), "and")) \(all.count == 1 ? "is" : "are") not Ready: \(reason)"
-    }
+    return order.map { Self.sentence(names[$0] ?? [], are: "not Ready: \($0)") }
+  }
+
+  /// Returns a sentence like `n1 and n2 are starting`, with six names at most.
+  static func sentence(_ names: [String], are state: String) -> String {
+    let shown = names.count > 6 ? names.prefix(5) + ["\(names.count - 5) more"] : names[...]
+    return "\(joinedList(Array(shown), "and")) \(names.count == 1 ? "is" : "are") \(state)"
   }
 }
 

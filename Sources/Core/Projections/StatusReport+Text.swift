@@ -44,7 +44,7 @@ extension StatusReport {
         + " events get the same time\n"
     }
     text += "kubernetes: \(kubernetesText)\n"
-    for reason in failover + nodes.reasons { text += "  \(reason)\n" }
+    for reason in failover + nodes.statusSentences { text += "  \(reason)\n" }
     if let rollout { text += "  \(rollout)\n" }
     if !differences.isEmpty {
       text += "  differs by args/: \(differences.prefix(5).joined(separator: "; "))"
@@ -68,8 +68,17 @@ extension StatusReport {
     switch kubernetes {
     case .membershipOnly: "none (membership only)"
     case .servers(let ready, let total):
-      "\(ready) of \(counted(total, "api server")) ready"
+      "\(ready) of \(counted(total, "api server")) ready\(releaseText)"
     }
+  }
+
+  /// The releases that the members run, the oldest first. A replayed state names none, because
+  /// nodes with different versions of muster compare digests of its text.
+  private var releaseText: String {
+    let releases = Set(nodes.rows.filter { $0.state != .left }.compactMap(\.kubernetes))
+    guard basis != .replayed, !releases.isEmpty else { return "" }
+    let names = releases.sorted { ($0.minor, $0.patch) < ($1.minor, $1.patch) }.map(\.description)
+    return ", \(names.count == 1 ? "release" : "releases") \(joinedList(names, "and"))"
   }
 
   private var nodeTable: TextTable {
@@ -79,7 +88,7 @@ extension StatusReport {
       header: ["NODE", "ROLE", "STATE"] + (domains ? ["DOMAIN"] : [])
         + ["INDEX", "LAG", "CONTACT", "ADDRESS"],
       rows: nodes.rows.map { row in
-        [row.isHere ? "\(row.name) *" : row.name, row.statusRole, row.state.rawValue]
+        [row.isHere ? "\(row.name) *" : row.name, row.statusRole, row.statusState]
           + (domains ? [row.failureDomain] : [])
           + [
             row.index.map(String.init) ?? "-", row.lag.map(String.init) ?? "-", row.contact,
@@ -148,7 +157,7 @@ extension StatusReport {
   }
 
   private func yamlRow(_ row: NodeRow) -> String {
-    let fields: [(String, String?)] = [
+    var fields: [(String, String?)] = [
       ("id", quoted(row.id.description)), ("role", row.role.name),
       ("status", row.status.rawValue), ("state", row.state.rawValue),
       ("datastoreRole", row.datastoreRole?.name),
@@ -156,10 +165,10 @@ extension StatusReport {
       ("failureDomain", quoted(row.failureDomain)), ("version", quoted(row.version)),
       ("index", row.index.map(String.init)), ("lag", row.lag.map(String.init)),
     ]
+    if let reason = row.reason { fields.append(("reason", quoted(reason))) }
+    if row.isStarting { fields.append(("starting", yamlBool(true))) }
     return "  - name: \(quoted(row.name))\n"
-      + (fields + (row.reason.map { [("reason", quoted($0))] } ?? [])).map {
-        "    \($0.0): \($0.1 ?? "null")\n"
-      }.joined()
+      + fields.map { "    \($0.0): \($0.1 ?? "null")\n" }.joined()
   }
 }
 

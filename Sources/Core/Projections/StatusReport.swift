@@ -82,11 +82,13 @@ package struct StatusReport: Hashable, Sendable {
   ///   - now: the reference time for ages.
   ///   - health: nil for a replayed state.
   ///   - suspicions: how nodes came under suspicion, as far as known.
+  ///   - roleChanges: when nodes were last promoted or demoted, as far as known.
   ///   - realAPIServers: whether the nodes run Kubernetes' own API servers, even if the log does
   ///     not say so.
   package init(
     _ state: Cluster, now: Timestamp, observedHealth health: ObservedHealth?, basis: Basis,
-    suspicions: [NodeID: Suspicion] = [:], realAPIServers: Bool = false
+    suspicions: [NodeID: Suspicion] = [:], roleChanges: [NodeID: Timestamp] = [:],
+    realAPIServers: Bool = false
   ) {
     highAvailability = HighAvailability(state, observedHealth: health)
     datastore = DatastoreNodes(state)
@@ -108,6 +110,7 @@ package struct StatusReport: Hashable, Sendable {
     problems = NodeProblem.all(state, now: now, observedHealth: health, suspicions: suspicions)
     stalledElection = health?.stalledElection?.sentence(in: state)
     if let health {
+      nodes.markStarting(in: state, now: now, roleChanges: roleChanges)
       next =
         health.stalledElection?.remedy(in: state)
         ?? NextStep(state, highAvailability, nodes, health.unhealthyReasons, now: now).advice

@@ -11,33 +11,6 @@ package import NodeFiles
 import Platform
 import Synchronization
 
-/// No agent listens on the admin socket.
-package struct NotRunning: Error, Sendable, CustomStringConvertible {
-  package let directory: DataDirectory
-
-  package init(directory: DataDirectory) { self.directory = directory }
-
-  /// The advice to start an agent, or to check the path if it is neither the default directory nor
-  /// a node's: an agent would form a new cluster there.
-  package var description: String {
-    let (path, option) = (directory.path, directory.option)
-    if let pid = ProcFiles.process(holding: directory.lock) {
-      return "muster is not running yet: its agent (process \(pid)) starts, stops or "
-        + "waits for this machine's network, as its log says"
-    }
-    if path != DataDirectory.defaultPath, !directory.exists(directory.nodeFile) {
-      return "muster is not running: "
-        + (directory.exists(path)
-          ? "\(path) is no node's data directory" : "there is no directory \(path)")
-        + ". See whether --data-dir (MUSTER_DATA_DIR) is right; a new node, of a cluster of its "
-        + "own, begins there with: muster agent\(option)"
-    }
-    return "muster is not running. Start it with: muster agent\(option)"
-      + (directory.exists(directory.log + "/data.mdb")
-        ? "; what its log holds: muster status --at HEAD\(option)" : "")
-  }
-}
-
 /// A client of one agent's admin socket.
 package struct LocalClient: Sendable {
   package let directory: DataDirectory

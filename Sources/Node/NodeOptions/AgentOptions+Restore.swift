@@ -63,10 +63,10 @@ extension AgentOptions {
   }
 
   /// Returns the text of an `agent.yaml` with these options in place of the values that it has.
-  func overriding(_ text: String) -> String {
+  func overriding(_ text: String, _ options: [OptionDefinition] = OptionDefinition.node) -> String {
     var lines = text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
     var isChanged = false
-    for option in OptionDefinition.node {
+    for option in options {
       guard let given = option.text(in: self),
         let start = lines.firstIndex(where: { $0.hasPrefix(option.name + ":") })
       else { continue }

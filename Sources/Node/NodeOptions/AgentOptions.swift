@@ -111,7 +111,7 @@ package struct AgentOptions: Equatable, Sendable {
     return settings
   }
 
-  private func requireValidFirstSettings() throws(Failure) {
+  func requireValidFirstSettings() throws(Failure) {
     let given = [
       Setting(SettingKey.podRange, podRange), Setting(SettingKey.serviceRange, serviceRange),
       Setting(SettingKey.domain, clusterDomain),
@@ -197,7 +197,7 @@ package struct AgentOptions: Equatable, Sendable {
     return seconds
   }
 
-  private func nodeName(_ recorded: NodeFile?) throws -> String {
+  func nodeName(_ recorded: NodeFile?) throws -> String {
     var name = (self.name ?? recorded?.name ?? ThisMachine.hostName()).lowercased()
     if let recorded, name == recorded.earlierName { name = recorded.name }
     do throws(NodeName.Invalid) {

@@ -137,6 +137,8 @@ struct NodeJSON: Encodable {
   var state: String
   /// Why its Node is not Ready; else left out.
   var reason: String?
+  /// True while its Node is within the time for a start; else left out.
+  var starting: Bool?
   var datastoreRole: String?
   var leader: Bool
   var address: String
@@ -160,6 +162,7 @@ struct NodeJSON: Encodable {
     status = row.status.rawValue
     state = row.state.rawValue
     reason = row.reason
+    starting = row.isStarting ? true : nil
     datastoreRole = row.datastoreRole?.name
     leader = row.isLeader
     address = row.endpoints.cluster.description

@@ -15,8 +15,8 @@ extension DoctorCheck {
         }
         return .fail(
           "\(facts.directory) does not exist: no node was started here, or --data-dir is wrong;"
-            + " an agent would start a new cluster there",
-          next: facts.muster("agent"))
+            + " \(DoctorFacts.firstSteps)",
+          next: facts.initCommand)
       }
       guard folder.kind == .folder else {
         return .fail("\(facts.directory) is not a folder", next: "ls -ld \(facts.path())")
@@ -159,7 +159,7 @@ extension DoctorCheck {
       switch facts.node {
       case .value(let node): return .pass("\(node.name), \(node.role.rawValue)")
       case .absent:
-        return .warn("there is none: no node was started here yet", fix: facts.muster("agent"))
+        return .warn("there is none: no node was started here yet", fix: facts.startCommand)
       case .unusable(let reason), .unreadable(let reason):
         return .fail(reason, next: "cat \(facts.path("identity/node.json"))")
       }

@@ -9,6 +9,9 @@ extension DoctorCheck {
   static let system = [
     onFiles("SYS-01", "agent") { facts in
       if let agent = facts.agent { return .pass("it runs (pid \(agent.pid))") }
+      if facts.isFresh {
+        return .fail("no node was started here; \(DoctorFacts.firstSteps)", next: facts.initCommand)
+      }
       return .fail("it does not run", fix: facts.startCommand)
     },
     DoctorCheck("SYS-02", "open files") { facts in
@@ -28,6 +31,8 @@ extension DoctorCheck {
       if let agent = facts.agent {
         return agent.unit.map { .pass("the agent runs as \($0)") } ?? unmanaged(facts)
       }
+      if facts.isFresh { return .skip("there is no node yet") }
+      if let verdict = facts.noAccessVerdict { return verdict }
       return facts.hasUnitFile
         ? .warn("muster.service is installed, but no agent runs", fix: facts.startCommand)
         : .skip("there is no muster.service")

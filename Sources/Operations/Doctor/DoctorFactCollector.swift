@@ -84,6 +84,7 @@ struct DoctorFactCollector: Sendable {
     facts.ownDisks = directory.disks.dropFirst().compactMap { folder in
       DoctorFiles.filesystem(folder).map { (folder, $0) }
     }
+    facts.isFresh = directory.isFresh
     facts.hasServiceManager = directory.exists("/run/systemd/system")
     let unit = ["/etc", "/usr/local/lib", "/usr/lib", "/lib"].lazy
       .compactMap { ProcFiles.text("\($0)/systemd/system/muster.service") }.first

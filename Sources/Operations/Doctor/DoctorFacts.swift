@@ -224,6 +224,8 @@ struct DoctorFacts: Sendable {
   var hasServiceManager = false
   /// Whether there is a muster.service for this data dir.
   var hasUnitFile = false
+  /// Whether no node was ever started in the data dir.
+  var isFresh = false
 
   /// The alerts of all running nodes. They are not in the log.
   var alerts: [Alert] { ((agentStatus?.alerts ?? []) + peers.flatMap(\.alerts)).distinct }
@@ -276,7 +278,18 @@ struct DoctorFacts: Sendable {
   }
 
   /// The command that starts the agent.
-  var startCommand: String { hasUnitFile ? "systemctl start muster" : muster("agent") }
+  var startCommand: String {
+    if isFresh { return initCommand }
+    return hasUnitFile ? "systemctl start muster" : muster("agent")
+  }
+
+  /// The command that begins a cluster on a fresh machine.
+  var initCommand: String {
+    (directory == DataDirectory.defaultPath && user != 0 ? "sudo " : "") + muster("init")
+  }
+
+  /// The two ways to go on from a fresh machine.
+  static let firstSteps = "muster init begins a cluster, and muster join joins one"
 
   /// Whether the operator, not the agent, maintains a worker's provider.yaml.
   var isPinned: Bool { proxyArguments.value?.refreshInterval == 0 }

@@ -130,6 +130,7 @@ struct Reset: AsyncParsableCommand {
   var yes = false
 
   func run() async throws {
+    try agent.directory.requireNode()
     if !yes, isatty(STDERR_FILENO) == 1 {
       try await ConfirmationOptions.countDown("This ends all pods. Ctrl-C keeps them")
     }

@@ -22,6 +22,7 @@ struct Config: AsyncParsableCommand {
 
   func run() async throws {
     let directory = agent.directory
+    try directory.requireReadable()
     guard let bytes = try directory.read(directory.kubeconfig) else {
       throw try Self.missing(directory)
     }

@@ -34,6 +34,8 @@ struct ConfigShow: AsyncParsableCommand {
     if file.config == nil {
       do {
         return try await agent.client.call(API.options)
+      } catch let error as NotRunning where agent.directory.isFresh {
+        Terminal.note("\(error)")
       } catch is NotRunning {
         Terminal.note("note: no agent runs, so its flags and its environment are not known")
       }

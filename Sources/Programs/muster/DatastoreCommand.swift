@@ -62,6 +62,7 @@ struct DatastoreCommand: AsyncParsableCommand {
 
     func run() async throws {
       try agent.directory.requireReadable()
+      if !agent.directory.exists(agent.directory.kubernetes) { try agent.directory.requireNode() }
       let credentials = try KubernetesFiles(agent.directory).datastoreCredentials()
       let folder = DataDirectory(
         self.folder.hasPrefix("/")

@@ -96,6 +96,8 @@ struct ImportDatastore: AsyncParsableCommand {
   }
 
   func run() async throws {
+    // Without a file, the import begins with a temporary one in the data directory.
+    if file == nil || file == "-" { try agent.directory.requireNode() }
     let exported =
       try file.map { try ExportedFile($0, keepingIn: agent.directory) }
       ?? ExportedFile(emptyIn: agent.directory)
@@ -169,6 +171,7 @@ struct CopyDatastore: AsyncParsableCommand {
   }
 
   func run() async throws {
+    try agent.directory.requireNode()
     let address = ServerAddress(from, authority: cacert, certificate: cert, key: key)
     let source = try await RemoteDatastore.connect(to: address)
     let target = try await agent.datastore(taking: 0, replacing: force)

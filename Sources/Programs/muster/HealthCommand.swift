@@ -56,7 +56,7 @@ struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
     do {
       return try await agent.client.call(API.health, timeout: .seconds(15))
     } catch let error as NotRunning {
-      return .noAgent("\(error)")
+      return .noAgent(error.line)
     } catch let error as APIError where wait && error.exitCode.mayPass {
       return .noAgent(error.error)
     } catch let failure as Failure where wait && failure.exitCode == .timedOut {

@@ -3,14 +3,16 @@ import ArgumentParser
 import Components
 import Distribution
 import Glibc
+import History
 import Membership
 import NodeFiles
 import NodeOptions
 import Platform
 import PodNetwork
 import Projections
+import Reports
 
-struct Init: AsyncParsableCommand {
+struct Init: AsyncParsableCommand, TakesAgentOptions {
   static let configuration = CommandConfiguration(
     commandName: "init", abstract: "Make this machine a Kubernetes that runs pods.",
     discussion: """
@@ -18,13 +20,20 @@ struct Init: AsyncParsableCommand {
       starts the agent, and waits until the Node is Ready. The cluster has a network, DNS and a \
       storage class. Other machines need only muster join. After an interruption, repeat it.
 
+      The name, the address, the ranges and the domain are kept in agent.yaml. The ranges cannot \
+      be changed later.
+
       Examples:
 
         muster init
+        muster init --name n1 --address 10.0.0.1 --pod-range 172.20.0.0/16
         muster init --version 1.35 --from https://mirror.example/public
       """)
 
+  static let definitions = FirstOptions.definitions
+
   @OptionGroup var agent: LocalAgent
+  @OptionGroup var node: AgentFlags<Self>
   @Option(
     help: ArgumentHelp(
       "The release, like 1.35 or 1.35.2 (default: \(Download.defaultRelease)).",
@@ -34,40 +43,62 @@ struct Init: AsyncParsableCommand {
   @Flag(help: "Only get the programs, and print their folder.")
   var fetchOnly = false
 
+  func validate() throws {
+    if fetchOnly, node.given != AgentOptions() {
+      throw ValidationError("--fetch-only starts no node, so it takes only --version and --from")
+    }
+  }
+
   func run() async throws {
     let (directory, store) = (agent.directory, ProgramStore(agent.directory))
     try directory.requireReadable()
     guard directory.path != DataDirectory.defaultPath || geteuid() == 0 else {
       throw Failure("run it as root: sudo muster init")
     }
+    let optionsFile = try await checkedOptionsFile()
     try directory.prepare()
     if fetchOnly {
       return Terminal.out(store.folder(of: try await source.fetch(version, into: store)) + "\n")
     }
     let options = try optionsWithoutPrograms()
     let isNew = store.current == nil || !directory.hasRunKubernetes && version ?? source.from != nil
+    var programs: String?
     if isNew {
       // A node on loopback shares its machine, and gets no network.
       if options.address.flatMap({ try? Host(parsing: $0) })?.isLoopback != true {
         try await requireFittingMachine()
       }
       let restored = directory.inheritedRelease?.description
-      try directory.usePrograms(
-        store.folder(of: try await source.fetch(version ?? restored, into: store)))
+      programs = store.folder(of: try await source.fetch(version ?? restored, into: store))
     } else if let version, let release = store.current?.release,
       !["1.\(release.minor)", "\(release)"].contains(String(version.trimmingPrefix("v")))
     {
       throw Failure("this node has Kubernetes \(release); run: muster upgrade \(version)", .refused)
     }
-    guard try await AgentUnit(directory).start(anew: isNew) || !isNew else {
+    // The options come first: an agent that finds programs begins Kubernetes with its ranges.
+    if let optionsFile { try directory.write(optionsFile, to: directory.configFile) }
+    if let programs { try directory.usePrograms(programs) }
+    let isChanged = isNew || optionsFile != nil
+    guard try await AgentUnit(directory).start(anew: isChanged) || !isChanged else {
       return Terminal.out(
         "The programs are here. Start or restart the agent: muster agent\(directory.option)\n")
     }
     try await waitUntilReady()
   }
 
+  /// Returns the new content of `agent.yaml`; nil if the flags change nothing.
+  private func checkedOptionsFile() async throws -> [UInt8]? {
+    guard node.given != AgentOptions() else { return nil }
+    let file = try NodeFile.load(agent.directory)
+    let options = FirstOptions(node.given, in: agent.directory, node: file)
+    guard let file, options.concernsNetwork else { return try options.checkedFile() }
+    guard file.role == .controlPlane else { return try options.checkedFile(network: .unknown) }
+    let history = try await HistoryReader.open(agent.directory).history
+    return try options.checkedFile(network: .init(of: history.state(at: history.head)))
+  }
+
   private func optionsWithoutPrograms() throws -> AgentOptions {
-    var given = AgentOptions()
+    var given = node.given
     given.dataDirectory = agent.directory.path
     let options = try given.merged()
     guard options.kubernetes ?? options.apiserverEndpoint != nil else { return options }

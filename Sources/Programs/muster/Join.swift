@@ -40,6 +40,11 @@ struct Join: AsyncParsableCommand {
   var replace: String?
   @Option(help: ArgumentHelp("Join under another name than this node has now.", valueName: "name"))
   var name: String?
+  @Option(
+    help: ArgumentHelp(
+      "On a new machine, the address that others use (default: the default route's).",
+      valueName: "addr"))
+  var address: String?
   @Flag(help: "Only check whether it would be admitted.")
   var dryRun = false
   @Flag(
@@ -71,11 +76,7 @@ struct Join: AsyncParsableCommand {
       }
       body.arbiter = true
     }
-    // A machine that has only the package.
-    let directory = agent.directory
-    if !cancel, !dryRun, !directory.exists(directory.nodeFile), !directory.exists(directory.lock) {
-      _ = try await AgentUnit(directory).start(anew: false)
-    }
+    if !cancel { try await prepareNode() }
     try await ProgressStream.follow(
       API.join(body), of: agent.client, timeout: timeout,
       lost: "the agent ended while the node was joining. It goes on by itself when it runs again "
@@ -84,6 +85,35 @@ struct Join: AsyncParsableCommand {
         ? "nothing was changed"
         : "the agent goes on joining for up to \(timeout) s. The same join attaches "
           + "to it, muster join --cancel ends it, and muster status tells what this node is")
+  }
+
+  /// Starts the agent of a machine that has only the package, with the given name and address.
+  private func prepareNode() async throws {
+    let directory = agent.directory
+    if directory.isFresh, directory.hasService, geteuid() != 0 {
+      throw Failure("run it as root: sudo muster join ...")
+    }
+    var flags = AgentOptions()
+    flags.address = address
+    // An existing node gets its new name from the join itself.
+    if directory.isFresh { flags.name = name }
+    var optionsFile: [UInt8]?
+    if flags != AgentOptions() {
+      try directory.requireReadable()
+      let node = try NodeFile.load(directory)
+      optionsFile = try FirstOptions(flags, in: directory, node: node).checkedFile()
+    }
+    if dryRun, directory.isFresh, directory.hasService {
+      throw Failure("muster join --dry-run needs the agent: systemctl enable --now muster")
+    }
+    guard !dryRun, !directory.exists(directory.nodeFile) else { return }
+    if let optionsFile {
+      try directory.prepare()
+      try directory.write(optionsFile, to: directory.configFile)
+    }
+    if directory.isFresh || optionsFile != nil || !directory.exists(directory.lock) {
+      _ = try await AgentUnit(directory).start(anew: optionsFile != nil)
+    }
   }
 
   /// Reads lines until they contain a complete string, which may span several lines. On a terminal,

@@ -25,10 +25,12 @@ struct Kubectl: AsyncParsableCommand {
   func run() async throws {
     let (folder, words) = try Self.split(arguments)
     let directory = DataDirectory(folder ?? LocalAgent.defaultPath)
+    try directory.requireReadable()
     if let path = Self.find(for: directory) {
       try Self.replaceProcess(path, words, directory)
     }
     guard let format = Self.format(words) else {
+      try directory.requireNode()
       throw Failure(
         "kubectl is not installed (it is not in PATH); without it only this is answered: "
           + "muster kubectl get nodes [-o wide]")

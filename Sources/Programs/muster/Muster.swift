@@ -18,46 +18,48 @@ struct Muster: AsyncParsableCommand {
       one: muster join. Three control-plane nodes make it highly available.
       """,
     version: Version.program,
+    // The parser appends "SUBCOMMANDS" to the name of each group.
     groupedSubcommands: [
       CommandGroup(
-        name: "A node",
+        name: "Everyday",
         subcommands: [
-          Init.self, Join.self, Leave.self, StartCommand.self, StopCommand.self, Reset.self,
-          AgentCommand.self, KubernetesCommand.self, Config.self,
+          Init.self, AddNode.self, Join.self, Status.self, Kubectl.self, Config.self,
+          SetCommand.self, UpgradeCommand.self, BackupCommand.self, DoctorCommand.self,
         ]),
       CommandGroup(
-        name: "The cluster",
+        name: "Node",
         subcommands: [
-          Status.self, HealthCommand.self, Nodes.self, AddNode.self, RemoveNode.self, Fence.self,
-          RoleCommand.self, TokenCommand.self, Maintenance.self, UserCommand.self,
-          DatastoreCommand.self,
+          StartCommand.self, StopCommand.self, Leave.self, Reset.self, KubernetesCommand.self,
+          AgentCommand.self,
         ]),
       CommandGroup(
-        name: "All nodes at once",
+        name: "Cluster",
         subcommands: [
-          Enable.self, Disable.self, GetCommand.self, SetCommand.self, UnsetCommand.self,
-          PolicyCommand.self,
-          UpgradeCommand.self, RestartCommand.self, RebootCommand.self, RolloutCommand.self,
+          HealthCommand.self, Nodes.self, RemoveNode.self, RoleCommand.self, Maintenance.self,
+          WhatIfCommand.self, TokenCommand.self, UserCommand.self, DatastoreCommand.self,
         ]),
       CommandGroup(
-        name: "What happened",
+        name: "Configuration",
+        subcommands: [
+          GetCommand.self, UnsetCommand.self, Enable.self, Disable.self, PolicyCommand.self,
+        ]),
+      CommandGroup(
+        name: "Rollout",
+        subcommands: [RestartCommand.self, RebootCommand.self, RolloutCommand.self]),
+      CommandGroup(
+        name: "Recovery",
+        subcommands: [
+          RecoverCommand.self, RestoreCommand.self, Rejoin.self, RepairCommand.self, Fence.self,
+          Bundle.self, ExamineLog.self,
+        ]),
+      CommandGroup(
+        name: "History",
         subcommands: [
           Events.self, Show.self, Diff.self, BlameCommand.self, WhyCommand.self, Bisect.self,
-          Timeline.self, UI.self, ProviderCommand.self,
+          Timeline.self, UI.self, ProviderCommand.self, Replay.self, Verify.self, Export.self,
+          Import.self,
         ]),
-      CommandGroup(
-        name: "What if, and is it right",
-        subcommands: [
-          WhatIfCommand.self, Replay.self, Verify.self, Export.self, Import.self, Bundle.self,
-        ]),
-      CommandGroup(
-        name: "Trouble",
-        subcommands: [
-          DoctorCommand.self, RecoverCommand.self, Rejoin.self, RepairCommand.self,
-          BackupCommand.self, RestoreCommand.self, ExamineLog.self,
-        ]),
-      CommandGroup(
-        name: "Other", subcommands: [Kubectl.self, APIServerProxy.self, VersionCommand.self]),
+      CommandGroup(name: "Other", subcommands: [APIServerProxy.self, VersionCommand.self]),
     ])
 
   /// Puts a space before a time like `-15m`, or a range like `-15m..-5m`, so that the parser does

@@ -6,7 +6,7 @@ import Platform
 
 struct PolicyCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "policy", abstract: "Show and change the settings of the whole cluster.",
+    commandName: "policy", abstract: "Show and change how many nodes vote and stand by.",
     subcommands: [ShowPolicy.self, SetPolicy.self], defaultSubcommand: ShowPolicy.self)
 
   struct ShowPolicy: AsyncParsableCommand {

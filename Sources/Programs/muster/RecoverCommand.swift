@@ -48,6 +48,7 @@ struct RecoverCommand: AsyncParsableCommand, ReportsFaultTolerance {
     } catch {
       let guide = RecoveryGuide(try await RecoveryFacts.gather(agent.directory, after: error))
       try show(RecoveryAnswer(obstacle: "\(error)", guide: guide))
+      try agent.directory.requireNode()
       // Its advice to start the agent may contradict the guide.
       throw error is NotRunning ? Failure("no agent answers here, and nothing was changed") : error
     }

@@ -38,6 +38,7 @@ struct RepairCommand: AsyncParsableCommand {
   var acceptLoss = false
 
   func run() async throws {
+    try agent.directory.requireNode()
     // An agent that does not run is an error only with --accept-loss.
     let stalledElection =
       acceptLoss

@@ -99,7 +99,13 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
   /// Retries until an agent is ready to answer or the time is over.
   private func answerWhenReady() async throws -> String {
     let end = timeout.flatMap { $0 == 0 ? nil : Deadline(after: .seconds($0)) }
+    // A script may have started the first agent a moment ago.
+    var adviceTime: Deadline? = Deadline(after: .seconds(3))
     while true {
+      if adviceTime?.hasPassed == true, agent.directory.isFresh {
+        Terminal.note("waiting: \(NotRunning(directory: agent.directory))")
+        adviceTime = nil
+      }
       let left = end.map { max($0.remaining, .seconds(1)) } ?? .seconds(60)
       do {
         let wait = left.components.seconds
@@ -146,8 +152,8 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
         // The agent runs no Kubernetes.
         return nil
       }
-    } catch is NotRunning {
-      return "muster is not running"
+    } catch let error as NotRunning {
+      return agent.directory.isFresh ? error.line : "muster is not running"
     } catch let error as APIError where error.exitCode.mayPass {
       return error.error
     } catch let error as Failure where error.exitCode == .timedOut {

@@ -23,7 +23,7 @@ import Testing
 
   private func reports(
     _ nodes: ObservedKubernetes.Nodes, servers: Set<NodeID> = ProjectionsTests.nodes(1, 2, 3),
-    dead: Int? = nil
+    dead: Int? = nil, after seconds: Int64 = 0, roleChanges: [NodeID: Timestamp] = [:]
   ) -> (status: StatusReport, failures: [String]) {
     let alive = (1...4).filter { $0 != dead }.map { NodeID(UInt64($0)) }
     var health = ObservedHealth(
@@ -38,9 +38,52 @@ import Testing
       },
       comparedAt: 1, divergent: [], endpointIndexes: [NodeID(4): cluster.endpointIndex])
     return (
-      StatusReport(cluster, now: now, observedHealth: health, basis: .confirmed),
+      StatusReport(
+        cluster, now: time(seconds), observedHealth: health, basis: .confirmed,
+        roleChanges: roleChanges),
       Health(facts).assertions.filter { !$0.holds }.map { "\($0.id): \($0.detail)" }
     )
+  }
+
+  private func time(_ seconds: Int64) -> Timestamp {
+    Timestamp(milliseconds: now.milliseconds + seconds * 1000)
+  }
+
+  @Test("A new node is starting, and programs still read that it is not ready")
+  func starting() {
+    let (status, failures) = reports(.known(problems: [NodeID(4): "the Node is missing"]))
+    #expect(status.pretty.contains("\n  n4 is starting\n") && status.next == nil)
+    #expect(status.pretty.contains("worker   starting") && !status.pretty.contains("not Ready"))
+    #expect(status.yaml.contains("state: not ready\n") && status.yaml.contains("starting: True\n"))
+    #expect(failures == ["kubernetes: n4 is not Ready: the Node is missing"])
+  }
+
+  @Test("A start ends after two minutes, also by a clock that is behind", arguments: [120, -3600])
+  func slowStart(seconds: Int64) {
+    let status = reports(.known(problems: [NodeID(4): "why"]), after: seconds).status
+    #expect(status.pretty.contains("n4 is not Ready: why") && !status.pretty.contains("starting"))
+    #expect(status.next == "muster doctor on n4 says what its Kubernetes lacks")
+  }
+
+  @Test("A promoted node is starting, and hides neither another fault nor its own death")
+  func promoted() {
+    let problems = ObservedKubernetes.Nodes.known(problems: [NodeID(2): "why", NodeID(4): "why"])
+    let changes = [NodeID(2): time(500)]
+    let status = reports(problems, after: 619, roleChanges: changes).status
+    #expect(status.pretty.contains("  n4 is not Ready: why\n  n2 is starting\n"))
+    #expect(status.next?.hasPrefix("muster doctor on n4") == true)
+    let dead = reports(problems, dead: 2, after: 619, roleChanges: changes).status
+    #expect(!dead.pretty.contains("starting"))
+  }
+
+  @Test("Status names the releases, except in the text of which nodes compare digests")
+  func releases() {
+    var status = reports(.known(problems: [:])).status
+    #expect(status.pretty.contains("kubernetes: 3 of 3 api servers ready, release 1.34.3\n"))
+    status.nodes.rows[0].kubernetes = KubernetesRelease("1.34.10")
+    #expect(status.pretty.contains("ready, releases 1.34.3 and 1.34.10\n"))
+    status.basis = .replayed
+    #expect(status.pretty.contains("kubernetes: 3 of 3 api servers ready\n"))
   }
 
   @Test("With Ready Nodes and API servers, nothing is reported")

@@ -73,7 +73,8 @@ extension Program {
         // It asks to check the path, because an agent at a wrong one would form a new cluster.
         let message =
           "muster is not running: there is no directory \(node.data). See whether --data-dir "
-          + "(MUSTER_DATA_DIR) is right; a new node, of a cluster of its own, begins there with: "
+          + "(MUSTER_DATA_DIR) is right\nTo begin a new cluster: muster init --data-dir "
+          + "\(node.data)\nTo join a cluster with muster join, first start the agent: "
           + "muster agent --data-dir \(node.data)\n"
         for format in ["pretty", "short"] {
           let status = try await node.run("status", "--format", format)
@@ -110,8 +111,8 @@ extension Program {
           #expect(
             outcome.code == 1
               && (outcome.err + outcome.out).contains(
-                "muster is not running. Start it with: muster agent --data-dir \(node.data); what "
-                  + "its log holds: muster status --at HEAD --data-dir \(node.data)\n"),
+                "muster is not running. Start it with: muster agent --data-dir \(node.data)\n"
+                  + "To see what its log holds: muster status --at HEAD --data-dir \(node.data)\n"),
             "\(command): \(outcome)")
         }
         let folder = sandbox.folder.path

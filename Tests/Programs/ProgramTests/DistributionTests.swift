@@ -5,7 +5,7 @@ import Testing
 
 extension Sandbox {
   /// Returns a folder with programs that lead to stand-ins, also from a copy.
-  fileprivate func release(_ release: String) throws -> String {
+  func release(_ release: String) throws -> String {
     let (target, path) = (try standIns(release), folder.path + "/release-" + release)
     mkdir(path, 0o700)
     for name in ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet"] {

@@ -19,7 +19,7 @@ extension ProgramInTrouble {
     }
 
     private func isRequestingMembership(_ join: MusterProcess) -> Bool {
-      join.err.contains("request membership\n")
+      join.err.contains("ask to join as ")
     }
 
     @Test(
@@ -62,7 +62,7 @@ extension ProgramInTrouble {
         let agent = try #require(cluster.agent)
         _ = kill(agent.id, SIGSTOP)
         let join = try joiner.startCommand("join", string)
-        try await eventually("the join contacts the cluster") { join.err.contains("contact: ") }
+        try await eventually("the join contacts the cluster") { join.err.contains("verify the ") }
         let cancelled = try await joiner.run("join", "--cancel")
         _ = kill(agent.id, SIGCONT)
         #expect(
@@ -148,7 +148,7 @@ extension ProgramInTrouble {
         #expect(joined.code == 0, "\(joined)")
         let archive = try #require(node.archived("log-\(id)-before-join-"))
         #expect(FileManager.default.fileExists(atPath: archive + "/ca.key"))
-        #expect(joined.err.contains("archive the log of this node's own cluster"), "\(joined)")
+        #expect(joined.err.contains("the data of this node's previous cluster"), "\(joined)")
         #expect(joined.err.contains(archive), "\(joined)")
         #expect(joined.err.contains("local (hostpath) volumes stay on their node"), "\(joined)")
         let kept = try await node.succeed("events", "-o", "json", "--file", archive)

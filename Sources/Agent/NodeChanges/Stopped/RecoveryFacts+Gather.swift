@@ -15,12 +15,7 @@ extension RecoveryFacts {
     option = directory.option
     (moveNode, movedPath) = directory.commandToMoveAside(directory.path)
     moveObjects = directory.commandToMoveAside(directory.datastore).command
-    let isService =
-      option.isEmpty && directory.exists("/run/systemd/system")
-      && ["/etc", "/usr/local/lib", "/usr/lib", "/lib"].contains {
-        directory.exists("\($0)/systemd/system/muster.service")
-      }
-    if !isService { startCommand = "muster agent\(option)" }
+    if !directory.hasService { startCommand = "muster agent\(option)" }
   }
 
   /// Examines a node whose agent has no plan for a recovery.

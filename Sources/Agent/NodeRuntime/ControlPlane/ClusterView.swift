@@ -11,6 +11,8 @@ package struct ClusterView: Sendable {
   package var basis: StatusReport.Basis
   /// Who reported each suspected node.
   var suspicions: [NodeID: Suspicion]
+  /// When nodes were last promoted or demoted.
+  var roleChanges: [NodeID: Timestamp]
 
   /// Returns this node's current view, confirmed by the leader if that takes no longer than
   /// `timeout`.
@@ -28,12 +30,13 @@ package struct ClusterView: Sendable {
       basis: confirmed
         ? .confirmed
         : .local(sinceLeader: timeSinceLeader.map { Int64(clamping: $0.nanoseconds / 1_000_000) }),
-      suspicions: Suspicion.all(cluster, in: node.log))
+      suspicions: Suspicion.all(cluster, in: node.log),
+      roleChanges: cluster.runsKubernetes ? node.log.roleChanges(in: cluster) : [:])
   }
 
   package func report(realAPIServers: Bool) -> StatusReport {
     StatusReport(
       state, now: .now, observedHealth: observedHealth, basis: basis, suspicions: suspicions,
-      realAPIServers: realAPIServers)
+      roleChanges: roleChanges, realAPIServers: realAPIServers)
   }
 }

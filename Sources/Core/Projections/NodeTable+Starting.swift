@@ -1,0 +1,32 @@
+// Tells a node whose Kubernetes is still starting from one that has a fault.
+
+import Membership
+
+extension NodeTable {
+  /// The milliseconds that a Node has to become Ready after a join or a change of role.
+  private static let startGracePeriod: Int64 = 120_000
+
+  /// Marks the nodes that are in contact, got their role a moment ago, and are not Ready yet.
+  /// - Parameter roleChanges: when nodes were last promoted or demoted.
+  mutating func markStarting(in cluster: Cluster, now: Timestamp, roleChanges: [NodeID: Timestamp])
+  {
+    for (position, row) in rows.enumerated() {
+      guard let reason = row.reason, let member = cluster.node(row.id), row.kubernetes != nil,
+        [.notReady, .unknown, .joining].contains(row.state)
+      else { continue }
+      // Without muster's network, the Node waits until the operator installs a plugin.
+      if NodeRow.isLackOfNetwork(reason), !cluster.setup.has(.network) { continue }
+      let since = roleChanges[row.id] ?? member.joined
+      // A recorded time that is far ahead of this clock must not hide a fault.
+      rows[position].isStarting = abs(now.milliseconds - since.milliseconds) < Self.startGracePeriod
+    }
+  }
+
+  /// Like `reasons`, but nodes that are starting share one sentence that says so.
+  var statusSentences: [String] {
+    var others = self
+    others.rows.removeAll(where: \.isStarting)
+    let starting = rows.filter(\.isStarting).map(\.name)
+    return others.reasons + (starting.isEmpty ? [] : [Self.sentence(starting, are: "starting")])
+  }
+}
