@@ -8,10 +8,13 @@ final class MixedCluster {
   enum InstalledVersion: String {
     /// The release without a datastore, which reads only event schema 1.
     case firstRelease = "0.1.0"
-    case lastRelease = "0.2.0"
+    /// The release without settings, which reads event schemas up to 2.
+    case secondRelease = "0.2.0"
+    case lastRelease = "0.3.0"
     case new
 
-    static let releases: [Self] = [.lastRelease, .firstRelease]
+    static let releasesWithDatastore: [Self] = [.lastRelease, .secondRelease]
+    static let releases = releasesWithDatastore + [.firstRelease]
 
     var program: URL {
       self == .new ? Program.executable : URL(filePath: "\(releasedPath ?? "")/muster-\(rawValue)")

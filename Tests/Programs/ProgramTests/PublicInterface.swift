@@ -17,6 +17,7 @@ struct PublicInterface {
     "blame", "why ha", "why leader", "why n2", "why endpoints", "why policy", "what-if remove n2",
     "verify", "replay",
     "policy", "token list", "version", "bisect --expect ha.canLose>=1", "add-node",
+    "get", "user list",
   ]
 
   init() {}
@@ -140,7 +141,8 @@ struct PublicInterface {
   /// Adds the files of a data directory. `N` replaces the numbers in their names.
   mutating func add(directory: String, of role: String) {
     for file in FileManager.default.enumerator(atPath: directory) ?? .init() {
-      guard let path = file as? String else { continue }
+      // No component runs here, so their files say nothing about this program.
+      guard let path = file as? String, !path.hasPrefix("components/") else { continue }
       let name = path.replacing(/[0-9a-f]{8,}|[0-9]+/) { _ in "N" }
       lines.insert("file \(role) \(name)")
     }

@@ -53,16 +53,22 @@ extension Program {
         try await checkInterface(release, sandbox, nodes)
         guard Self.releasesWithDatastore.contains(release) else { return }
         try await checkArbiter(nodes)
-        try await checkDatastore(try Recording(folder), nodes)
+        let recording = try ReleaseRecording(folder)
+        try await checkDatastore(recording, nodes)
+        guard Self.releasesWithSettings.contains(release) else { return }
+        for name in ["n1", "n2"] {
+          try await checkSettings(recording, on: try #require(nodes[name]), isRestored: false)
+        }
+        try await checkComponents(recording, on: node, in: sandbox)
       }
     }
 
     @Test("A release's backup restores its objects and history", arguments: releasesWithDatastore)
     func backup(release: String) async throws {
-      let recording = try Recording(Self.fixtures.appending(path: release))
+      let recording = try ReleaseRecording(Self.fixtures.appending(path: release))
       try await withSandbox { sandbox in
         let node = sandbox.addNode("n1")
-        let key = try String(contentsOfFile: recording.path("backup.key"), encoding: .utf8)
+        let key = try recording.text("backup.key")
         try await node.succeed(
           "restore", recording.path("cluster.backup"), "--key-file", "-", "--address", node.address,
           input: key)
@@ -74,18 +80,21 @@ extension Program {
         let events = try await node.events()
         #expect(events.map(\.hash).starts(with: recording.events[..<taken].map(\.hash)))
         try await node.succeed("verify")
+        guard Self.releasesWithSettings.contains(release) else { return }
+        try await checkSettings(recording, on: node, isRestored: true)
+        try await checkComponents(recording, on: node, in: sandbox)
       }
     }
 
     @Test("A release's exports are read and imported whole", arguments: releasesWithDatastore)
     func exports(release: String) async throws {
-      let recording = try Recording(Self.fixtures.appending(path: release))
+      let recording = try ReleaseRecording(Self.fixtures.appending(path: release))
       try await withSandbox { sandbox in
         let (node, history) = (sandbox.addNode("m1"), recording.path("history.muster"))
         let hashes = recording.events.map(\.hash)
         try await node.succeed("verify", "--file", history)
         let read = try await node.succeed("events", "--file", history, "-o", "json")
-        #expect(try Recording.events(in: read).map(\.hash) == hashes)
+        #expect(try ReleaseRecording.events(in: read).map(\.hash) == hashes)
 
         try await node.succeed(
           "import", history, "--seed", "--name", node.name, "--address", node.address)
@@ -108,7 +117,8 @@ extension Program {
     }
 
     /// Checks that every control-plane node has the recorded objects, and gets a new one.
-    private func checkDatastore(_ recording: Recording, _ nodes: [String: Node]) async throws {
+    private func checkDatastore(_ recording: ReleaseRecording, _ nodes: [String: Node]) async throws
+    {
       let controlPlane = try ["n1", "n2", "n3", "n4"].map { try #require(nodes[$0]) }
       for node in controlPlane {
         let stored = try await node.objects()
@@ -179,7 +189,7 @@ extension Program {
 }
 
 /// A release's own account of its recorded cluster.
-private struct Recording {
+struct ReleaseRecording {
   /// What `etcdctl get --write-out json` prints.
   private struct RangeAnswer: Decodable {
     struct Header: Decodable { var revision: UInt64 }
@@ -205,6 +215,10 @@ private struct Recording {
   }
 
   func path(_ file: String) -> String { folder.appending(path: file).path }
+
+  func text(_ file: String) throws -> String {
+    try String(contentsOfFile: path(file), encoding: .utf8)
+  }
 
   static func events(in lines: String) throws -> [EventAnswer] {
     try lines.split(separator: "\n").map {

@@ -36,9 +36,7 @@ extension ProgramInTrouble {
       }
     }
 
-    @Test(
-      "A Kubernetes of the last release is not hardened unasked, and records the ranges that it has"
-    )
+    @Test("A Kubernetes of 0.2.0 is not hardened unasked, and records the ranges that it has")
     func kubernetes() async throws {
       try await withSandbox { sandbox in
         let (n1, n2, w1) = (sandbox.addNode("n1"), sandbox.addNode("n2"), sandbox.addNode("w1"))
@@ -46,7 +44,7 @@ extension ProgramInTrouble {
           node.flags = ["--kubernetes", try sandbox.standIns("1.34.0")]
           try node.setFlags("--container-runtime-endpoint=unix:///dev/null", of: "kubelet")
           try node.setFlags("--service-cluster-ip-range=10.43.0.0/16", of: "kube-apiserver")
-          try await node.start(.lastRelease)
+          try await node.start(.secondRelease)
           if node !== n1 { try await n1.admit(node, worker: node === w1) }
           try await node.readyComponents()
         }
@@ -73,13 +71,47 @@ extension ProgramInTrouble {
       }
     }
 
+    @Test("Kubelets outlast an upgrade and the way back, and either version rolls settings out")
+    func settings() async throws {
+      try await withSandbox { sandbox in
+        let (n1, n2, w1) = (sandbox.addNode("n1"), sandbox.addNode("n2"), sandbox.addNode("w1"))
+        for node in sandbox.nodes {
+          node.flags = ["--kubernetes", try sandbox.standIns("1.34.0")]
+          try node.setFlags("--container-runtime-endpoint=unix:///dev/null", of: "kubelet")
+          try await node.start(.lastRelease)
+          if node !== n1 { try await n1.admit(node, worker: node === w1) }
+          try await node.readyComponents()
+        }
+        let keys = try await n1.file("encryption-provider-config", of: "kube-apiserver")
+        // n1 is the only voter, so each version leads a rollout on nodes of the other.
+        let steps: [(nodes: [Node], version: InstalledVersion)] = [
+          ([n1], .new), ([n2, w1], .new), ([n1], .lastRelease),
+        ]
+        for (number, step) in steps.enumerated() {
+          for node in step.nodes {
+            let kubelet = try #require(try await node.readyComponents()["kubelet"])
+            try #require(try await node.stop() == 0)
+            try await node.start(step.version)
+            #expect(try await node.readyComponents()["kubelet"] == kubelet, "on \(node.name)")
+          }
+          try await n2.succeed("set", "kubelet.v=\(number)")
+          for node in sandbox.nodes {
+            #expect(try await node.arguments(of: "kubelet").contains("--v=\(number)"))
+          }
+        }
+        for node in [n1, n2] {
+          #expect(try await node.file("encryption-provider-config", of: "kube-apiserver") == keys)
+        }
+      }
+    }
+
     @Test(
       "Objects written through old and new nodes survive an upgrade and the way back",
-      arguments: [false, true])
-    func objects(isKilled: Bool) async throws {
-      try await MixedCluster.run(.lastRelease) { cluster in
+      arguments: InstalledVersion.releasesWithDatastore, [false, true])
+    func objects(release: InstalledVersion, isKilled: Bool) async throws {
+      try await MixedCluster.run(release) { cluster in
         try await cluster.writeObjects(through: cluster.voters)
-        for version in [InstalledVersion.new, .lastRelease] {
+        for version in [.new, release] {
           for node in try await cluster.voters(leaderAt: 1) {
             if isKilled { node.kill() } else { try #require(try await node.stop() == 0) }
             // The node must fetch these with its next version.
@@ -94,12 +126,14 @@ extension ProgramInTrouble {
       }
     }
 
-    @Test("The datastore, backups and arbiters do not wait for a node of the last release")
-    func noRefusals() async throws {
+    @Test(
+      "The datastore, backups and arbiters do not wait for a node of a release that has them",
+      arguments: InstalledVersion.releasesWithDatastore)
+    func noRefusals(release: InstalledVersion) async throws {
       try await MixedCluster.run(.new) { cluster in
         let nodes = try await cluster.voters(leaderAt: 0)
         let (new, old) = (nodes[0], nodes[2])
-        try await cluster.install(.lastRelease, on: old)
+        try await cluster.install(release, on: old)
         try await cluster.writeObjects(through: [new, old])
         for node in [new, old] { try await backUp(node) }
         #expect(
