@@ -30,10 +30,8 @@ ENVIRONMENT = {
 }
 
 # A program that was built without its libraries finds them in /shared.
-INSTALL = """
-[ ! -d /shared/libraries ] || { echo /shared/libraries >/etc/ld.so.conf.d/lab.conf; ldconfig; }
-dpkg --install --force-unsafe-io /shared/muster.deb >/dev/null
-"""
+FIND_LIBRARIES = "[ ! -d /shared/libraries ] || { echo /shared/libraries >/etc/ld.so.conf.d/lab.conf; ldconfig; }"
+INSTALL = f"{FIND_LIBRARIES}; dpkg --install --force-unsafe-io /shared/muster.deb >/dev/null"
 
 
 class LabError(Exception):
@@ -174,7 +172,9 @@ class Machine:
             os.kill(pid, signal.SIGKILL)
             wait_until(f"the end of {self.name}", lambda: not self.pid)
         if (file := self.folder / "cgroups").exists():
-            for group in filter(os.path.exists, file.read_text().split("\n")):
+            groups = list(filter(os.path.exists, file.read_text().split("\n")))
+            report_processor_time(groups)
+            for group in groups:
                 remove_cgroup(group)
             file.unlink()
 
@@ -219,6 +219,20 @@ class Machine:
             groups.append(group)
         write(self.folder / "cgroups", "\n".join(map(str, groups)))
         return groups
+
+
+def report_processor_time(groups: Sequence[str]) -> None:
+    """Appends the seconds that a machine has used to the file in PROCESSOR_TIMES, since no parent counts them."""
+    if not (report := os.environ.get("PROCESSOR_TIMES")):
+        return
+    seconds = 0.0
+    for group in map(Path, groups):
+        if (group / "cpuacct.usage").exists():
+            seconds = int((group / "cpuacct.usage").read_text()) / 1e9
+        elif (group / "cgroup.controllers").exists():
+            seconds = int(re.findall(r"usage_usec (\d+)", (group / "cpu.stat").read_text())[0]) / 1e6
+    with open(report, "a") as file:
+        print(seconds, file=file)
 
 
 def remove_cgroup(path: str) -> None:
@@ -276,6 +290,13 @@ def up(names: Sequence[str], package: Path | None) -> None:
         machine.boot()
         if package:
             machine.shell(INSTALL)
+
+
+def save_journals() -> None:
+    for machine in machines():
+        if machine.pid:
+            (LAB / f"{machine.name}.log").write_text(machine.shell("journalctl --output short-precise"))
+    print(f"The machines' journals are in {LAB}.")
 
 
 def down() -> None:

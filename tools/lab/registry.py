@@ -8,15 +8,19 @@ import json
 import os
 import re
 import socket
+import ssl
 import tarfile
 import threading
 from collections.abc import Sequence
 from pathlib import Path
 
 import mirror
-from machines import DESK, ENVIRONMENT, LAB
+from machines import DESK, ENVIRONMENT, LAB, run
 
 IMAGES = LAB / "images"
+# The desk answers for these with HTTPS. Only the machines of bare.py know that, and trust its certificate.
+PUBLIC_HOSTS = ["dl.k8s.io", "github.com", "registry-1.docker.io"]
+CERTIFICATE = LAB / "machines/desk/public.crt"
 
 
 def store(kind: str, content: bytes) -> dict[str, str | int]:
@@ -68,12 +72,12 @@ def add_image(
 
 class Registry(http.server.BaseHTTPRequestHandler):
     def do_GET(self) -> None:
-        if file := mirror.locate(self.path.removeprefix("/mirror/")):
+        if file := mirror.locate(self.path.removeprefix("/mirror/")) or mirror.locate(self.headers["Host"] + self.path):
             return self.send_file(file, {})
-        match = re.fullmatch(r"/v2/([\w./-]+)/(manifests|blobs)/([\w.:-]+)\?ns=([\w.-]+)", self.path)
+        match = re.fullmatch(r"/v2/([\w./-]+)/(manifests|blobs)/([\w.:-]+)(?:\?ns=([\w.-]+))?", self.path)
         if not match or ".." in self.path:
             return self.send_error(404)
-        name, kind, reference, host = match.groups()
+        name, kind, reference, host = match.groups(default="docker.io")
         path = f"blobs/{reference}" if ":" in reference else f"tags/{host}/{name}:{reference}"
         file = (IMAGES / path).resolve()
         headers = {"Content-Type": "application/vnd.oci.image.manifest.v1+json"} if kind == "manifests" else {}
@@ -94,9 +98,22 @@ class Registry(http.server.BaseHTTPRequestHandler):
     do_HEAD = do_GET
 
 
+def public_server() -> http.server.ThreadingHTTPServer:
+    key = CERTIFICATE.with_suffix(".key")
+    request = "openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=lab".split()
+    names = "subjectAltName=" + ",".join(f"DNS:{host}" for host in PUBLIC_HOSTS)
+    run(*request, "-addext", names, "-keyout", key, "-out", CERTIFICATE)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(CERTIFICATE, key)
+    server = http.server.ThreadingHTTPServer((DESK, 443), Registry)
+    server.socket = tls.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
+    return server
+
+
 def serve() -> None:
     registry = http.server.ThreadingHTTPServer((DESK, 5000), Registry)
     threading.Thread(target=registry.serve_forever, daemon=True).start()
+    threading.Thread(target=public_server().serve_forever, daemon=True).start()
     with socket.socket(type=socket.SOCK_DGRAM) as dns:
         dns.bind((DESK, 53))
         while True:

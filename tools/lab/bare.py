@@ -1,0 +1,41 @@
+"""Machines as a new user has them: nothing is installed, and the desk stands in for the internet."""
+
+import shutil
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+
+import machines
+from cluster import stock_desk
+from machines import DESK, FIND_LIBRARIES, Machine, run, wait_until
+from registry import CERTIFICATE, PUBLIC_HOSTS, add_image
+
+# The lab's Debian has these only to fill the mirror.
+RUNTIME = "containerd runc containernetworking-plugins"
+
+
+def add_busybox() -> None:
+    """Makes Debian's busybox stand in for the image that the manual uses."""
+    with tempfile.TemporaryDirectory() as root:
+        Path(root, "tmp").mkdir()
+        programs = Path(root, "bin")
+        programs.mkdir()
+        shutil.copy("/bin/busybox", programs)
+        for name in set(run("/bin/busybox", "--list").split()) - {"busybox"}:
+            (programs / name).symlink_to("busybox")
+        add_image("busybox:1.37", [Path(root)], cmd=["sh"])
+
+
+def up(names: Sequence[str], package: Path) -> None:
+    """Makes and boots machines that have the package as a file in /root."""
+    stock_desk()
+    add_busybox()
+    machines.share(package)
+    machines.up(names, package=None)
+    wait_until("the desk's HTTPS", lambda: machines.desk().shell("ss --no-header --listening --tcp sport 443"))
+    for machine in map(Machine, names):
+        machine.shell(FIND_LIBRARIES)
+        machine.shell(f"dpkg --purge --force-unsafe-io {RUNTIME}")
+        machine.shell("cat >>/etc/hosts", stdin=f"{DESK} {' '.join(PUBLIC_HOSTS)}\n")
+        machine.shell("cat >>/etc/ssl/certs/ca-certificates.crt", stdin=CERTIFICATE.read_text())
+        shutil.copy(package, machine.path("/root"))
