@@ -215,7 +215,11 @@ def servers(folder):
                     assert time.monotonic() < end and all(p.poll() is None for p in processes), f"{host} does not serve"
                     time.sleep(0.05)
                 if host == hosts[0]:
-                    members = Server(f"{host}:{PORT}").call("Cluster/MemberList").messages(2)
+                    # The other members may still be starting, and then there is no leader yet.
+                    while isinstance(answer := Server(f"{host}:{PORT}").call("Cluster/MemberList"), Refusal):
+                        assert time.monotonic() < end, f"{host} refuses to list the members: {answer.text}"
+                        time.sleep(0.05)
+                    members = answer.messages(2)
                     assert [member.number(5) for member in members] == [0] * 3, "served before three members vote"
             yield [f"{host}:{PORT}" for host in hosts + [etcd]]
         except Exception:

@@ -16,12 +16,15 @@ extension Program {
       .deletingLastPathComponent()
       .deletingLastPathComponent().deletingLastPathComponent()
 
-    @Test("The commands and options of a page exist", arguments: pages)
-    func commandsExist(page: String) async throws {
+    @Test("The commands and options of every page exist")
+    func commandsExist() async throws {
       let interface = try await readInterface()
-      for command in try ManualPage(Self.root.appending(path: page)).mentionedCommands {
-        #expect(
-          interface.unknownWord(in: command) == nil, "muster \(command.joined(separator: " "))")
+      #expect(Self.pages.count > 10, "the manual was not found")
+      for page in Self.pages {
+        for command in try ManualPage(Self.root.appending(path: page)).mentionedCommands {
+          let text = command.joined(separator: " ")
+          #expect(interface.unknownWord(in: command) == nil, "\(page): muster \(text)")
+        }
       }
     }
 

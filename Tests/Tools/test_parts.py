@@ -1,0 +1,113 @@
+"""Every test runs in one part, the default tier keeps its budget, and a pass holds only for its sources."""
+
+import collections
+import contextlib
+import os
+import re
+import runpy
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+TOOLS = Path(__file__).resolve().parents[2] / "tools"
+sys.path += [str(TOOLS / "test-files"), str(TOOLS / "lab")]
+
+import parts  # noqa: E402
+from changes import Passes, changed_files, touches  # noqa: E402
+from lanes import Result  # noqa: E402
+from parts import BUDGET, Part  # noqa: E402
+
+TABLE = parts.parse(parts.TABLE.read_text())
+
+
+def runs(part, table, test):
+    chosen, *skipped = parts.selection(part.name, table)[1::2]
+    return re.search(chosen, test) and not any(re.search(pattern, test) for pattern in skipped)
+
+
+class TableTests(unittest.TestCase):
+    def test_a_test_runs_in_the_narrowest_part_alone(self):
+        homes = {
+            "RaftTests.Votes/once()": "RaftTests",
+            "RaftTests.Search/all(seed:)": "RaftTests.Search",
+            "RaftTests.SearchMore/all()": "RaftTests",
+            "ProgramTests.Program/JoinTests/worker()": "Program/JoinTests/worker",
+            "ProgramTests.Program/JoinTests/workers()": "Program/JoinTests",
+        }
+        table = [Part(name) for name in set(homes.values())]
+        for test, home in homes.items():
+            self.assertEqual([part.name for part in table if runs(part, table, test)], [home])
+            self.assertEqual(parts.count_tests([test], table), {home: 1})
+
+    def test_a_new_suite_and_an_empty_part_are_named(self):
+        table = [Part("GoneTests")]
+        new, gone = parts.complaints(table, parts.count_tests(["ProgramTests.Program/NewTests/a()"], table))
+        self.assertIn("--record Program/NewTests", new)
+        self.assertIn("GoneTests has no tests", gone)
+
+    def test_one_more_test_breaks_a_full_budget(self):
+        table = [Part("ATests", processor=BUDGET, tests=10), Part("simulation", "long", processor=BUDGET)]
+        self.assertEqual(parts.complaints(table, collections.Counter(ATests=10)), [])
+        self.assertIn("budget", parts.complaints(table, collections.Counter(ATests=11))[0])
+
+    def test_the_default_tier_keeps_its_budget_and_judges_no_seconds(self):
+        default = [part for part in TABLE if part.tier == "default"]
+        self.assertLessEqual(sum(part.processor for part in default), BUDGET)
+        self.assertNotIn("alone", [part.lane for part in default])
+
+    def test_a_mistyped_tier_is_refused(self):
+        self.assertRaises(ValueError, parts.parse, "slow waiting 1 1 1 RaftTests")
+
+    def test_every_fault_and_procedure_of_the_lab_is_played(self):
+        story = runpy.run_path(str(TOOLS / "lab/story"))
+        names = [part.name.removeprefix("lab/") for part in TABLE if part.name.startswith("lab/")]
+        played = {scene.partition(":")[0] for name in names for scene in story["GROUPS"].get(name, [name])}
+        self.assertEqual({*story["FAULTS"], *story["PROCEDURES"]} - played, set())
+
+    def test_a_part_that_left_something_out_is_not_complete(self):
+        self.assertTrue(Result(Part("etcd"), True, "all agree\n").is_complete)
+        self.assertFalse(Result(Part("etcd"), True, 'start\n➜ Comparison skipped: "no etcd"\n').is_complete)
+
+
+class ChangeTests(unittest.TestCase):
+    def setUp(self):
+        self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
+        self.save("Package.swift", "first")
+        self.save(".gitignore", "passed")
+        for words in "init", "add .", "-c user.name=test -c user.email= commit --no-gpg-sign -m first":
+            subprocess.run(["git", *words.split()], check=True, capture_output=True)
+
+    def save(self, path, text, time=1):
+        Path(path).write_text(text)
+        os.utime(path, (time, time))
+
+    def passes(self):
+        return Passes(Path("passed"), build_start=2)
+
+    def test_raft_and_unknown_files_touch_every_part(self):
+        for path in "Sources/Core/Raft/Quorum.swift", "tools/new":
+            self.assertEqual([part for part in TABLE if not touches(path, part.name)], [])
+
+    def test_the_agent_touches_the_lab_but_not_the_simulation(self):
+        self.assertTrue(touches("Sources/Agent/Agent/Daemon.swift", "lab/faults"))
+        self.assertFalse(touches("Sources/Agent/Agent/Daemon.swift", "simulation"))
+
+    def test_new_and_deleted_files_are_changes(self):
+        self.assertEqual(changed_files(""), [])
+        os.rename("Package.swift", "new")
+        self.assertEqual(changed_files(""), ["Package.swift", "new"])
+
+    def test_a_pass_lasts_until_a_file_of_the_part_or_its_command_changes(self):
+        self.passes().add("simulation", [])
+        self.save("README.md", "words")
+        self.assertTrue(self.passes().has("simulation", []))
+        self.assertFalse(self.passes().has("simulation", ["--skip"]))
+        self.save("Package.swift", "second")
+        self.assertFalse(self.passes().has("simulation", []))
+
+    def test_an_edit_after_the_start_of_the_build_leaves_no_pass(self):
+        self.save("Package.swift", "second", time=3)
+        self.passes().add("simulation", [])
+        self.assertFalse(self.passes().has("simulation", []))
