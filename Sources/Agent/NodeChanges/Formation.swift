@@ -68,8 +68,10 @@ package enum Formation {
 
   /// Creates a cluster with this node alone: keys in `folder`, `log.new`, and the start of its
   /// hooks. It counts once its node.json is written.
+  /// - Parameter setup: what the cluster takes over from the one before it.
   static func form(
-    _ file: NodeFile, _ settings: Settings, identity folder: String, datastore: FirstDatastore
+    _ file: NodeFile, _ settings: Settings, identity folder: String, datastore: FirstDatastore,
+    setup: [SetupEvent] = []
   ) throws {
     let directory = settings.dataDirectory
     let (cluster, node) = try file.identity()
@@ -82,6 +84,8 @@ package enum Formation {
       Event.clusterFormed(.init(cluster: cluster, first: firstNode(node, key: key, settings)))
     ]
     if datastore.isFounded { events.append(.datastoreFounded(DatastoreFounded(voters: [node]))) }
+    let founding = UInt64(events.count)
+    events += setup.map(Event.setup)
     let time = Timestamp.now
     try directory.removeTree(directory.newLog)
     try createLog(
@@ -89,7 +93,7 @@ package enum Formation {
       events: events.map {
         Envelope(time: time, command: .generate(), fingerprint: 0, actor: settings.name, event: $0)
       })
-    try create(datastore, directory, for: node, founding: UInt64(events.count))
+    try create(datastore, directory, for: node, founding: founding)
     try HookLedger.startCluster(file.cluster, after: 0, directory)
   }
 
@@ -115,7 +119,7 @@ package enum Formation {
   }
 
   /// Renames a node that is alone in its cluster. It forms a new cluster with a new identity and
-  /// the same Kubernetes objects, and its old log is archived.
+  /// the same Kubernetes objects, settings and users. Its old log is archived.
   /// - Returns: the new node.json.
   /// - Throws: `Failure` if other nodes know it by its old name.
   package static func rename(_ old: NodeFile, _ settings: Settings) async throws -> NodeFile {
@@ -124,16 +128,27 @@ package enum Formation {
       try old.checkRename(to: settings.name, in: directory, state: directory.recordedState)
     }
     try directory.requireRoomToArchive()
+    let setup = firstEvents(keeping: try directory.recordedState().setup)
     let file = NodeFile(firstNodeWith: settings)
     let change = NodeChange.restore(file) {
       let objects = try StoredDatastore.open(
         directory.datastore, in: directory, orElse: "Start the node as \(old.name)")
       try form(
         file, settings, identity: directory.newIdentity,
-        datastore: objects.map { .copy(of: $0) } ?? .later)
+        datastore: objects.map { .copy(of: $0) } ?? .later, setup: setup)
     }
     try await ChangeRunner(old).run(change, settings)
     return file
+  }
+
+  /// The objects depend on the settings: on the ranges, and on the key of the Secrets.
+  private static func firstEvents(keeping setup: KubernetesSetup) -> [SetupEvent] {
+    let users = setup.users.values.sorted { $0.index < $1.index }.map(\.value)
+    var events = users.map(SetupEvent.userAdded)
+    if setup.since != nil {
+      events.insert(.settingsRecorded(Setting.list(setup.settings.mapValues(\.value))), at: 0)
+    }
+    return events
   }
 
   /// Returns the record of a cluster's first node.

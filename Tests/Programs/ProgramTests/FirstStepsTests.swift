@@ -120,6 +120,29 @@ extension Program {
       }
     }
 
+    @Test("A renamed node keeps the settings that its objects depend on, and its users")
+    func renamedWithSettings() async throws {
+      try await withSandbox { sandbox in
+        let node = sandbox.addNode("n1")
+        try node.setFlags("--container-runtime-endpoint=unix:///dev/null", of: "kubelet")
+        try await node.succeed(
+          "init", "--from", try sandbox.release("1.34.0"), "--address", node.address)
+        try await node.start()
+        try await node.readyComponents()
+        try await node.succeed("user", "add", "reader", "--role", "view")
+        let key = try await node.succeed("get", "secrets.key")
+        try #require(key.hasPrefix("sha256:"))
+        #expect(try await node.stop() == 0)
+
+        node.launcher = ["/bin/sh", "-c", "exec \"$0\" agent --name new --data-dir '\(node.data)'"]
+        try await node.start()
+        #expect(try await node.status().nodes.map(\.name) == ["new"])
+        #expect(try await node.succeed("get", "secrets.key") == key)
+        #expect(try await node.succeed("user", "list").contains("reader"))
+        try await node.readyComponents()
+      }
+    }
+
     @Test("The options of init last, and hold for a machine that joins without them")
     func initAndJoin() async throws {
       try await withSandbox { sandbox in
