@@ -109,7 +109,7 @@ package struct NodeProblem: Hashable, Sendable {
     }
     if member.id == health.observer { return words(reason) }
     guard let observation = health.observations[member.id] else {
-      return "not heard from since it leads"
+      return "no contact since the last election"
     }
     if !observation.ready || (observation.contactAge ?? 0) >= contactTimeout {
       let age = observation.contactAge.map { " for \(Age(milliseconds: $0).precise)" }

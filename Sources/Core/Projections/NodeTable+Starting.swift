@@ -20,6 +20,12 @@ extension NodeTable {
       // A recorded time that is far ahead of this clock must not hide a fault.
       rows[position].isStarting = abs(now.milliseconds - since.milliseconds) < Self.startGracePeriod
     }
+    // An observer that is starting cannot see the other Nodes yet, which says nothing about them.
+    guard rows.contains(where: { $0.isHere && $0.isStarting }) else { return }
+    for (position, row) in rows.enumerated() where !row.isHere && row.status == .unknown {
+      rows[position].isStarting = false
+      rows[position].reason = nil
+    }
   }
 
   /// Like `reasons`, but nodes that are starting share one sentence that says so.

@@ -108,14 +108,15 @@ package struct FirstOptions {
   private func refusal(_ key: String, _ value: String, present: String) -> Failure {
     let edit = "set `\(key): \(value)` in \(given.file)"
     let option = DataDirectory(given.dataDirectory).option
+    let restart = option.isEmpty ? "run `systemctl restart muster`" : "restart the agent"
     let advice =
       switch key {
-      case "address": "To move the node, \(edit), and restart the agent"
-      case "name": "To rename a node that is alone in its cluster, \(edit), and restart the agent"
+      case "address": "To move the node, \(edit), and \(restart)"
+      case "name": "A node takes another name when it joins a cluster, with muster join --name"
       case SettingKey.domain: "To change it: muster set \(key)=\(value)\(option)"
       default:
         "Only a new cluster can have another. To give up all objects on a node that is alone, "
-          + "\(edit), restart the agent, and run: muster reset\(option)"
+          + "\(edit), \(restart), and then: muster reset\(option)"
       }
     return Failure(
       "this node has the \(key) \(present) already, and nothing was changed. To keep it, leave "

@@ -53,7 +53,8 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
     let (directory, store) = (agent.directory, ProgramStore(agent.directory))
     try directory.requireReadable()
     guard directory.path != DataDirectory.defaultPath || geteuid() == 0 else {
-      throw Failure("run it as root: sudo muster init")
+      let words = CommandLine.arguments.dropFirst().map(shellQuoted)
+      throw Failure("run it as root: sudo muster \(words.joined(separator: " "))")
     }
     let optionsFile = try await checkedOptionsFile()
     try directory.prepare()

@@ -91,7 +91,7 @@ struct Join: AsyncParsableCommand {
   private func prepareNode() async throws {
     let directory = agent.directory
     if directory.isFresh, directory.hasService, geteuid() != 0 {
-      throw Failure("run it as root: sudo muster join ...")
+      throw Failure("run it as root: repeat the command with sudo before it")
     }
     var flags = AgentOptions()
     flags.address = address

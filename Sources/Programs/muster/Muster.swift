@@ -12,7 +12,7 @@ struct Muster: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "muster",
     abstract:
-      "A Kubernetes control plane that survives the loss of a node: members, votes, objects.",
+      "Turn a few machines into a Kubernetes that survives the loss of one.",
     discussion: """
       On the first machine: muster init. There, muster add-node prints what to type on another \
       one: muster join. Three control-plane nodes make it highly available.

@@ -76,6 +76,14 @@ import Testing
     #expect(!dead.pretty.contains("starting"))
   }
 
+  @Test("A starting node that sees no Nodes yet blames no other node", arguments: [0, 500])
+  func startingObserver(seconds: Int64) {
+    let changes = [NodeID(1): time(seconds)]
+    let status = reports(.unknown("why"), after: seconds, roleChanges: changes).status
+    #expect(status.pretty.contains("\n  n1 is starting\n") && !status.pretty.contains("not Ready"))
+    #expect(status.next == nil)
+  }
+
   @Test("Status names the releases, except in the text of which nodes compare digests")
   func releases() {
     var status = reports(.known(problems: [:])).status

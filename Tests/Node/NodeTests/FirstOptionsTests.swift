@@ -33,7 +33,7 @@ import Testing
   @Test(
     "Other values are refused, with the way to change them",
     arguments: [
-      ("name: n2", "To rename"), ("address: fd00::2", "To move"),
+      ("name: n2", "join --name"), ("address: fd00::2", "To move"),
       ("pod-range: 172.20.0.0/17", "muster reset"), ("cluster-domain: a.b", "muster set"),
     ])
   func different(text: String, advice: String) throws {

@@ -97,7 +97,7 @@ extension ProgramInTrouble {
             let status = try await node.succeed("status")
             return status.contains("high-availability: no\n")
               && status.contains("\(name) does not count now\n")
-              && (status.contains("no contact for ") || status.contains("not heard from since"))
+              && (status.contains("no contact for ") || status.contains("no contact since"))
               && status.contains(
                 "next: bring \(name) back (muster doctor there says what is wrong)")
           }
