@@ -19,9 +19,10 @@ private func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }
 private struct Abort: Error {}
 
 @Suite struct TableTests {
-  let directory: TemporaryDirectory
   let environment: Environment
   let table: Table
+  /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
+  let directory: TemporaryDirectory
 
   init() throws {
     directory = try TemporaryDirectory()

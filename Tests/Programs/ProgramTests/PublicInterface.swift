@@ -23,14 +23,21 @@ struct PublicInterface {
   init() {}
 
   /// Collects the interface of a running cluster, and of the source that its program is built from.
-  init(of nodes: [String: Node], source root: URL) async throws {
+  init(of nodes: [String: Node], source root: URL, hasDatastore: Bool) async throws {
     let node = try #require(nodes["n1"])
     try add(
       help: try await Program.MusterProcess(["--experimental-dump-help"], in: node.folder).result()
         .out)
     for question in Self.questions {
       let words = question.split(separator: " ").map(String.init)
-      let answer = try await node.run(words + ["-o", "json"])
+      var answer = try await node.run(words + ["-o", "json"])
+      if question == "datastore status", hasDatastore {
+        // The members' lag is missing if the leader does not answer in time.
+        try await eventually("the datastore's leader reports on its members") {
+          answer = try await node.run(words + ["-o", "json"])
+          return answer.out.contains("\"lag\"")
+        }
+      }
       try #require(!answer.out.isEmpty, "muster \(question): \(answer)")
       try add(json: answer.out, of: words[0])
     }

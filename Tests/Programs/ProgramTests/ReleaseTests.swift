@@ -154,7 +154,8 @@ extension Program {
     private func checkInterface(
       _ release: String, _ sandbox: Sandbox, _ nodes: [String: Node]
     ) async throws {
-      let interface = try await PublicInterface(of: nodes, source: Self.root)
+      let interface = try await PublicInterface(
+        of: nodes, source: Self.root, hasDatastore: Self.releasesWithDatastore.contains(release))
       let promised = Self.fixtures.appending(path: release).appending(path: "interface.txt")
       let added = Self.fixtures.appending(path: "additions.txt")
       if ProcessInfo.processInfo.environment["RECORD_INTERFACE"] == release {

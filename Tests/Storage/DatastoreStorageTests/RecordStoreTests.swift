@@ -3,9 +3,10 @@ import DatastoreStorage
 import Testing
 
 @Suite struct RecordStoreTests {
-  let folder: TemporaryFolder
   var records: RecordStore
   var store: Store
+  /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
+  let folder: TemporaryFolder
 
   init() throws {
     folder = try TemporaryFolder()

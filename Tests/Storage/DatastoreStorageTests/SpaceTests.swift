@@ -9,10 +9,11 @@ import Testing
 
 /// What the records count, and how their space comes back.
 @Suite struct SpaceTests {
-  let folder: TemporaryFolder
   let folders: RecordFolders
   let records: RecordStore
   var store: Store
+  /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
+  let folder: TemporaryFolder
 
   init() throws {
     folder = try TemporaryFolder()

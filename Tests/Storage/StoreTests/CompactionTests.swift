@@ -4,9 +4,10 @@ import Testing
 
 /// What stays readable after a compaction, both before and after the disk removed old records.
 @Suite struct CompactionTests {
-  let folder: TemporaryFolder
   let records: RecordStore
   var store: Store
+  /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
+  let folder: TemporaryFolder
 
   /// Revisions: 2 a=1, 3 b=1, 4 c=1, 5 a=2, 6 b deleted, 7 a=3, 8 c deleted, 9 b=2.
   init() throws {

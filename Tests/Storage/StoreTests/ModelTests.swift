@@ -5,7 +5,6 @@ import Testing
 
 /// A store with its files beside the model, and all requests so far.
 private struct ModelRun {
-  let folder: TemporaryFolder
   var generator: RequestGenerator
   var records: RecordStore
   var store: Store
@@ -14,6 +13,8 @@ private struct ModelRun {
   var flush: (content: Store.Flush, position: Int, isWritten: Bool)?
   var smaller: SmallerRecords?
   var shrinks = 0
+  /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
+  let folder: TemporaryFolder
 
   init(seed: UInt64) throws {
     folder = try TemporaryFolder()
