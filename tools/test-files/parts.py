@@ -8,7 +8,7 @@ from pathlib import Path
 
 TABLE = Path(__file__).with_name("times")
 # The processor seconds that the parts of the default tier may use together.
-BUDGET = 720
+BUDGET = 780
 TIERS = ["default", "long"]
 LANES = ["computing", "waiting", "serial", "alone"]
 # These Swift tests have no row: tools/lint or the part that is named runs them.
