@@ -4,7 +4,7 @@ import subprocess
 
 from addons import require_clean
 from cluster import Cluster, objects, ready_condition
-from machines import ENVIRONMENT, LabError, wait_until
+from machines import ENVIRONMENT, LabError, run, wait_until
 from truth import expect
 
 KUBELET = "muster kubectl get --raw /api/v1/nodes/n4/proxy/healthz"
@@ -13,6 +13,12 @@ KUBELET = "muster kubectl get --raw /api/v1/nodes/n4/proxy/healthz"
 def rotate_ca(cluster: Cluster) -> None:
     """The CA is replaced while a client with the old kubeconfig reads."""
     server, worker = cluster.machines[0], cluster.machines[3]
+
+    def rotate(command: str) -> None:
+        # It restarts every component twice, which takes longer than other commands may.
+        cluster.show(f"{server.name}$ {command}")
+        cluster.show(run(*server.enter(), "sh", "-c", f"{command} 2>&1", limit=1200))
+
     worker.shell("umask 077; cat >/root/old.conf", stdin=server.shell("muster config"))
     token = server.shell("muster kubectl create token default").strip()
     worker.shell("umask 077; cat >/root/token", stdin=f"Authorization: Bearer {token}")
@@ -21,14 +27,14 @@ def rotate_ca(cluster: Cluster) -> None:
     reads = f"rm -f /root/done; until [ -e /root/done ]; do {as_admin} >/dev/null; sleep 1; done"
     with subprocess.Popen([*worker.enter(), "sh", "-ec", reads], env=ENVIRONMENT) as client:
         try:
-            cluster.type(server, "muster kubernetes rotate-ca")
+            rotate("muster kubernetes rotate-ca")
         finally:
             worker.shell("touch /root/done")
     if client.returncode:
         raise LabError("a read failed during the rotation")
     expect("an old token works after the rotation", worker, as_pod, "APIVersions")
     expect("the API server reaches a kubelet after the rotation", server, KUBELET, "ok")
-    cluster.type(server, "muster kubernetes rotate-ca --finish")
+    rotate("muster kubernetes rotate-ca --finish")
     expect("the old token is refused at the end", worker, as_pod, "Unauthorized")
     expect("the old kubeconfig is refused at the end", worker, f"{as_admin} || echo refused", "refused")
     expect("the API server reaches a kubelet at the end", server, KUBELET, "ok")
