@@ -1,5 +1,5 @@
 import AgentAPI
-package import Components
+import Components
 import Hooks
 import Logging
 package import Membership
@@ -18,8 +18,8 @@ package struct Services: Sendable {
   let agent: RunningNode
   private let notify: NoticeHandler
   private let isListening: @Sendable () -> Bool
-  private let clock = SystemClock()
-  private var logger: Logger { agent.logger }
+  let clock = SystemClock()
+  var logger: Logger { agent.logger }
 
   /// - Parameter isListening: returns whether the cluster port is open.
   package init(
@@ -168,69 +168,6 @@ package struct Services: Sendable {
       addOnKeeper(node, observation.addOns, proxy: proxy),
       failover(node, observation, proxy: proxy),
     ]
-  }
-
-  /// For as long as muster runs Kubernetes on this node.
-  package func beside(_ supervisor: Supervisor) -> [(any NodeService)?] {
-    [
-      agent.file.nodeID.map {
-        ComponentReporter(
-          ownID: $0, problems: { await supervisor.answer.alerts(on: agent.settings.name) },
-          known: agent.componentAlerts,
-          servers: otherControlPlaneNodes, client: agent.client, clock: clock)
-      },
-      settingsFollower(),
-      agent.file.nodeID.map { id in
-        OwnFlagsReporter(
-          changes: supervisor.changes, flags: { await supervisor.ownFlags },
-          report: {
-            try await Configuring(agent).append(.flagsReported(id, $0), actor: agent.settings.name)
-          }, clock: clock)
-      },
-      RegistrationWatch(supervisor: supervisor, group: agent.httpGroup),
-      networkKeeper(supervisor),
-      ImageKeeper(
-        images: { await supervisor.imageImport }, note: { await supervisor.noteImageProblem($0) },
-        clock: clock),
-      TrashKeeper(folders: VolumeFolders(agent.directory), clock: clock, logger: logger),
-      agent.localProxy.map {
-        PodFailover(supervisor: supervisor, proxy: $0, context: agent.context, clock: clock)
-      },
-    ] + failover(beside: supervisor)
-  }
-
-  /// Follows the settings of Kubernetes. A control-plane node without components keeps their files,
-  /// since it may be the only one to survive.
-  package func settingsFollower() -> (any NodeService)? {
-    let configuring = Configuring(agent)
-    switch agent.mode {
-    case .worker(let worker):
-      guard agent.componentNode != nil else { return nil }
-      return SettingsFollower(
-        changes: worker.listChanges, index: { nil },
-        refresh: {
-          try await configuring.refresh()
-          return true
-        }, clock: clock, logger: logger)
-    case .controlPlane(let node):
-      let hasComponents = agent.componentNode != nil
-      return SettingsFollower(
-        changes: node.applied, index: { await node.driver.withReplica { $0.cluster.setup.index } },
-        refresh: {
-          if !hasComponents, await node.cluster().setup.since == nil { return true }
-          try await configuring.refresh()
-          return hasComponents ? try await configuring.recordExisting() : true
-        }, clock: clock, logger: logger)
-    case .starting, .departed: return nil
-    }
-  }
-
-  private func networkKeeper(_ supervisor: Supervisor) -> (any NodeService)? {
-    guard let id = agent.file.nodeID else { return nil }
-    let networking = Networking(agent)
-    return NetworkKeeper(
-      supervisor: supervisor, node: id, cluster: agent.file.cluster, poll: networking.change,
-      claim: { try await networking.claim($0, in: $1) }, clock: clock)
   }
 
   private func addOnKeeper(_ node: ControlPlane, _ watch: AddOnWatch, proxy: Address?)

@@ -39,27 +39,6 @@ extension Services {
     ]
     return OnceSetUp(log: node, services: all, clock: clock)
   }
-
-  /// Those of a node that runs components.
-  func failover(beside supervisor: Supervisor) -> [(any NodeService)?] {
-    let clock = SystemClock()
-    var all: [(any NodeService)?] = [
-      agent.file.nodeID.map {
-        HeartbeatSender(
-          cluster: agent.file.cluster, node: $0,
-          targets: { otherControlPlaneNodes().map { $0.preferring(agent.settings.peers) } },
-          clock: clock)
-      },
-      ComebackReporter(
-        supervisor: supervisor, comeBack: { try await Fencing(agent).comeBack() }, clock: clock),
-    ]
-    if case .controlPlane(let node) = agent.mode {
-      all.append(
-        ForeignAddressServer(
-          log: node, supervisor: supervisor, context: agent.context, clock: clock))
-    }
-    return all
-  }
 }
 
 /// Runs services once the log has the settings of Kubernetes.
