@@ -361,6 +361,12 @@ let laws: [Target] = [
       "Platform", "Schema",
     ]),
   tests(
+    "Tests/Kubernetes/ComponentsTests",
+    [
+      "AgentAPI", "Certificates", "Components", "Membership", "NodeFiles", "NodeServices",
+      "Platform", "PodNetwork", "Transport", "Logging",
+    ]),
+  tests(
     "Tests/Kubernetes/KubernetesTests",
     [
       "AgentAPI", "Certificates", "History", "KubernetesAPI", "Membership", "MicroK8s",

@@ -77,7 +77,7 @@ final class Roles: RoleHost {
     try await agent.reload()
     agent.reportedDeparture.replace(by: nil)
     // Before the datastore serves: the node may have changed its cluster while no agent ran.
-    await Supervisor.clear(agent.directory, keeping: agent.componentNode)
+    await Supervisor.clear(agent.directory, keeping: agent.componentNode, logger: agent.logger)
     do {
       if let departure = agent.file.departed {
         agent.enter(.departed(departure))
@@ -186,13 +186,14 @@ final class Roles: RoleHost {
     guard let node = agent.componentNode, let folder = agent.settings.kubernetes else {
       return besideComponents.start([services.settingsFollower()])
     }
+    let conditions = LocalConditions(logger: agent.logger)
     let supervisor = Supervisor(
-      node, folder: folder, host: ComponentCluster(agent), group: agent.httpGroup,
-      logger: agent.logger)
+      node, folder: folder, conditions: conditions, host: ComponentCluster(agent),
+      group: agent.httpGroup, logger: agent.logger)
     if let release = await supervisor.release { agent.setKubernetesRelease(release) }
     await supervisor.begin()
     agent.supervisor.replace(by: supervisor)
-    besideComponents.start(services.beside(supervisor))
+    besideComponents.start(services.beside(supervisor, conditions))
   }
 
   /// Stops supervising the components, which go on.
@@ -213,7 +214,7 @@ final class Roles: RoleHost {
   /// Stops the components, before this node changes its cluster or role.
   private func stopComponents() async {
     await releaseComponents()
-    await Supervisor.clear(agent.directory, keeping: nil)
+    await Supervisor.clear(agent.directory, keeping: nil, logger: agent.logger)
     agent.componentAlerts.replace(by: ComponentAlerts())
   }
 }

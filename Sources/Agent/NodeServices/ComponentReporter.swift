@@ -1,7 +1,6 @@
 import AgentAPI
-import Components
+import Logging
 import Membership
-import NIOCore
 import NodeRuntime
 import Platform
 import Projections
@@ -16,29 +15,34 @@ struct ComponentReporter: NodeService {
   let servers: @Sendable () -> [NodeAddress]
   let client: any NodeCaller
   let clock: any ServiceClock
+  let logger: Logger
+
+  private static let interval = Duration.seconds(1)
+  private static let callLimit = Duration.seconds(1)
 
   func run() async {
-    var (reported, due): ([Alert], UInt64) = ([], 0)
-    while await clock.sleep(.seconds(1)) {
-      let (alerts, now) = (await problems(), clock.now)
-      guard alerts != reported || !alerts.isEmpty && now >= due else { continue }
-      (reported, due) = (alerts, now + ComponentAlerts.interval)
+    var reported: [Alert] = []
+    var nextReport: UInt64 = 0
+    while await clock.sleep(Self.interval) {
+      let alerts = await problems()
+      let now = clock.now
+      let mustRepeat = !alerts.isEmpty && now >= nextReport
+      guard alerts != reported || mustRepeat else { continue }
+      reported = alerts
+      nextReport = now + ComponentAlerts.interval
       known.withLock { $0.note(alerts, from: ownID, at: now) }
       await withDiscardingTaskGroup { calls in
         for server in servers() {
-          calls.addTask {
-            _ = try? await client.call(API.alerts(alerts), at: server, timeout: .seconds(1))
-          }
+          calls.addTask { await send(alerts, to: server) }
         }
       }
     }
   }
-}
 
-/// Has the kubelet register again if its Node is deleted.
-struct RegistrationWatch: NodeService {
-  let supervisor: Supervisor
-  let group: any EventLoopGroup
-
-  func run() async { await supervisor.keepRegistered(group: group) }
+  private func send(_ alerts: [Alert], to server: NodeAddress) async {
+    do { _ = try await client.call(API.alerts(alerts), at: server, timeout: Self.callLimit) } catch
+    {
+      logger.debug("the problems of the components did not reach \(server.address): \(error)")
+    }
+  }
 }

@@ -6,55 +6,70 @@ import Platform
 /// Keeps the pause image in muster's own containerd, and imports the archives in `images/`.
 struct ImageKeeper: NodeService {
   /// Returns nil while that containerd does not run.
-  let images: @Sendable () async -> ImageImport?
-  let note: @Sendable (String?) async -> Void
-  let clock: any ServiceClock
-
-  func run() async {
-    var (due, failures): (UInt64, Int) = (0, 0)
-    // What was seen of each archive in the last round, and why it failed in that state.
-    var seen: [String: (mark: String, problem: String?)] = [:]
-    let began = clock.now
-    while await clock.sleep(
-      .milliseconds(due == 0 && clock.now < began + 60_000_000_000 ? 250 : 2000))
-    {
-      guard let images = await images() else { continue }
-      do {
-        if clock.now >= due {
-          try await images.ensurePauseImage()
-          (due, failures) = (clock.now + Duration.seconds(60).nanoseconds, 0)
-          seen = seen.filter { $1.problem == nil }
-        }
-      } catch {
-        failures += 1
-        if failures > 5 { await note("the pause image cannot be imported: \(error)") }
-        continue
-      }
-      let before = exchange(&seen, with: [:])
-      for (name, mark) in images.waiting {
-        seen[name] = before[name]?.mark == mark ? before[name] : (mark, nil)
-        // An archive that has changed since the last round is still being copied.
-        guard before[name]?.mark == mark, seen[name]?.problem == nil else { continue }
-        do { try await images.add(name, mark: mark) } catch {
-          seen[name]?.problem = "images/\(escapedForDisplay(name)) cannot be imported: \(error)"
-        }
-      }
-      await note(seen.values.compactMap(\.problem).min())
-    }
-  }
-}
-
-/// Deletes the volumes that have been in the trash for long enough.
-struct TrashKeeper: NodeService {
-  let folders: VolumeFolders
+  let importer: @Sendable () async -> (any ImageImporter)?
+  let conditions: LocalConditions
   let clock: any ServiceClock
   let logger: Logger
 
+  /// An archive as the last round saw it, and why it failed in that state.
+  private struct Archive {
+    var mark: String
+    var problem: String?
+  }
+
+  private static let interval = Duration.seconds(2)
+  /// No pod starts without the pause image, so the first attempts come faster.
+  private static let startInterval = Duration.milliseconds(250)
+  private static let startPeriod = Duration.seconds(60)
+  /// The time after which the pause image is checked again, and failed archives are retried.
+  private static let checkInterval = Duration.seconds(60)
+  /// A containerd that has just started does not answer yet.
+  private static let toleratedFailures = 5
+
   func run() async {
-    while await clock.sleep(.seconds(3600)) {
-      do { try await folders.emptyTrash(at: clock.wall) } catch {
-        if !Task.isCancelled { logger.warning("the trash of the volumes is not emptied: \(error)") }
+    var nextCheck: UInt64 = 0
+    var failures = 0
+    var archives: [String: Archive] = [:]
+    let startEnd = clock.now + Self.startPeriod.nanoseconds
+    while true {
+      let isStarting = nextCheck == 0 && clock.now < startEnd
+      guard await clock.sleep(isStarting ? Self.startInterval : Self.interval) else { return }
+      guard let importer = await importer() else { continue }
+      if clock.now >= nextCheck {
+        do { try await importer.ensurePauseImage() } catch {
+          let problem = "the pause image cannot be imported: \(error)"
+          logger.debug("\(problem)")
+          failures += 1
+          if failures > Self.toleratedFailures { conditions.noteImageProblem(problem) }
+          continue
+        }
+        nextCheck = clock.now + Self.checkInterval.nanoseconds
+        failures = 0
+        archives = archives.filter { $0.value.problem == nil }
       }
+      archives = await importArchives(with: importer, seenBefore: archives)
+      conditions.noteImageProblem(archives.values.compactMap(\.problem).min())
     }
+  }
+
+  /// Returns the archives that this round has seen, by name.
+  private func importArchives(with importer: any ImageImporter, seenBefore: [String: Archive]) async
+    -> [String: Archive]
+  {
+    var seen: [String: Archive] = [:]
+    for (name, mark) in importer.waiting {
+      guard var archive = seenBefore[name], archive.mark == mark else {
+        // An archive that has changed since the last round is still being copied.
+        seen[name] = Archive(mark: mark)
+        continue
+      }
+      if archive.problem == nil {
+        do { try await importer.add(name, mark: mark) } catch {
+          archive.problem = "images/\(escapedForDisplay(name)) cannot be imported: \(error)"
+        }
+      }
+      seen[name] = archive
+    }
+    return seen
   }
 }

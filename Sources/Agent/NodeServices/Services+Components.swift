@@ -14,13 +14,15 @@ import Schema
 
 extension Services {
   /// For as long as muster runs Kubernetes on this node.
-  package func beside(_ supervisor: Supervisor) -> [(any NodeService)?] {
+  package func beside(_ supervisor: Supervisor, _ conditions: LocalConditions) -> [(
+    any NodeService
+  )?] {
     [
       agent.file.nodeID.map {
         ComponentReporter(
           ownID: $0, problems: { await supervisor.answer.alerts(on: agent.settings.name) },
           known: agent.componentAlerts,
-          servers: otherControlPlaneNodes, client: agent.client, clock: clock)
+          servers: otherControlPlaneNodes, client: agent.client, clock: clock, logger: logger)
       },
       settingsFollower(),
       agent.file.nodeID.map { id in
@@ -30,16 +32,18 @@ extension Services {
             try await Configuring(agent).append(.flagsReported(id, $0), actor: agent.settings.name)
           }, clock: clock)
       },
-      RegistrationWatch(supervisor: supervisor, group: agent.httpGroup),
-      networkKeeper(supervisor),
+      OwnNodeWatch(supervisor.node, group: agent.httpGroup, logger: logger) {
+        conditions.noteNode(exists: $0)
+      },
+      networkKeeper(supervisor, conditions),
       ImageKeeper(
-        images: { await supervisor.imageImport }, note: { await supervisor.noteImageProblem($0) },
-        clock: clock),
+        importer: { await supervisor.imageImporter }, conditions: conditions, clock: clock,
+        logger: logger),
       TrashKeeper(folders: VolumeFolders(agent.directory), clock: clock, logger: logger),
       agent.localProxy.map {
         PodFailover(supervisor: supervisor, proxy: $0, context: agent.context, clock: clock)
       },
-    ] + failover(beside: supervisor)
+    ] + failover(beside: supervisor, conditions)
   }
 
   /// Follows the settings of Kubernetes. A control-plane node without components keeps their files,
@@ -68,16 +72,25 @@ extension Services {
     }
   }
 
-  private func networkKeeper(_ supervisor: Supervisor) -> (any NodeService)? {
+  private func networkKeeper(_ supervisor: Supervisor, _ conditions: LocalConditions) -> (
+    any NodeService
+  )? {
     guard let id = agent.file.nodeID else { return nil }
     let networking = Networking(agent)
+    let ranges = RangeFollower(
+      node: id, poll: networking.change, claim: { try await networking.claim($0, in: $1) },
+      clock: clock, logger: logger)
     return NetworkKeeper(
-      supervisor: supervisor, node: id, cluster: agent.file.cluster, poll: networking.change,
-      claim: { try await networking.claim($0, in: $1) }, clock: clock)
+      node: supervisor.node, cluster: agent.file.cluster,
+      isWanted: { await supervisor.networkDemand.isWanted },
+      wish: { await supervisor.networkDemand.wish() }, changes: supervisor.changes, ranges: ranges,
+      conditions: conditions, clock: clock, logger: logger)
   }
 
   /// Those of a node that runs components.
-  func failover(beside supervisor: Supervisor) -> [(any NodeService)?] {
+  func failover(beside supervisor: Supervisor, _ conditions: LocalConditions) -> [(
+    any NodeService
+  )?] {
     var all: [(any NodeService)?] = [
       agent.file.nodeID.map {
         HeartbeatSender(
@@ -86,7 +99,9 @@ extension Services {
           clock: clock)
       },
       ComebackReporter(
-        supervisor: supervisor, comeBack: { try await Fencing(agent).comeBack() }, clock: clock),
+        conditions: conditions, isAwaited: { await supervisor.awaitsComeback },
+        changes: supervisor.changes, comeBack: { try await Fencing(agent).comeBack() }, clock: clock
+      ),
     ]
     if case .controlPlane(let node) = agent.mode {
       all.append(

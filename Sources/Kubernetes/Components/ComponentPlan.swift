@@ -26,8 +26,11 @@ struct ComponentPlan: Sendable {
     _ component: Component, on node: ComponentNode, settings: [String: String] = [:],
     overrides: ComponentFlags, minor: Int = .max, machine: MachineFacts = MachineFacts()
   ) {
-    (self.component, self.node, self.overrides) = (component, node, overrides)
-    (self.settings, self.machine) = (settings, machine)
+    self.component = component
+    self.node = node
+    self.overrides = overrides
+    self.settings = settings
+    self.machine = machine
     shared = ComponentFlags(
       of: component, in: settings, path: SettingFiles(node.directory, as: node.role).path)
     let own =

@@ -36,6 +36,40 @@ struct ComponentRecords: Codable, Equatable, Sendable {
   var provenFlags: [Component: ComponentFlags] = [:]
   var rejections: [Component: Rejection] = [:]
 
+  func settings(of component: Component) -> [String: String] { settings?[component] ?? [:] }
+
+  /// Returns whether the pods of this node have an add-on.
+  func has(_ addOn: AddOn) -> Bool { addOn.isOn(in: settings(of: .kubelet)) }
+
+  /// Forgets what belongs to another cluster or role.
+  mutating func enter(scope new: String) {
+    let isOtherCluster = scope?.split(separator: "/").first != new.split(separator: "/").first
+    if hasNoPods == true, isOtherCluster {
+      // The operator stopped the Kubernetes of the earlier cluster.
+      isStopped = false
+      hasNoPods = nil
+    }
+    guard scope != new else { return }
+    scope = new
+    pinned = nil
+    forgetReleaseAndSettings()
+  }
+
+  mutating func forgetReleaseAndSettings() {
+    release = nil
+    settings = nil
+    awaitsSettings = true
+  }
+
+  /// Uses the folder that the agent's option names, if the operator has changed that option.
+  mutating func follow(option new: String) {
+    if option != new, folder != new {
+      folder = new
+      pinned = nil
+    }
+    option = new
+  }
+
   /// Reads the file. Without a readable one, everything is made and checked again.
   static func load(_ directory: DataDirectory) -> ComponentRecords {
     (try? JSON.decode(Self.self, directory.read(path(directory)) ?? [])) ?? ComponentRecords()

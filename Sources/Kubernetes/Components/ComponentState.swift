@@ -1,31 +1,32 @@
 import AgentAPI
 import Membership
-import Transport
+import Platform
 
 /// Something that an operator has to know about a component.
 struct ComponentProblem: Error, Equatable {
   var text: String
   var fix: String?
   var lastLines: [String] = []
+
+  /// Returns the problem as a command prints it.
+  func failure(of component: Component) -> Failure {
+    let lines = lastLines.map { "\n    \($0)" }.joined()
+    let next = fix.map { "\nnext: \($0)" } ?? ""
+    return Failure("\(component.rawValue): \(text)\(lines)\(next)")
+  }
 }
 
 /// What a `Supervisor` knows about one component.
 final class ComponentState {
+  let component: Component
   var process: ComponentProcess?
   var policy = RestartPolicy()
   var verdict = RestartPolicy.Verdict.starting
   var restarts = 0
-  /// Whether an operator asked for a restart.
+  /// Whether an operator or a rule asked for a restart.
   var mustRestart = false
-  /// Whether an earlier agent started the process, and it has not been ready since.
-  var isOrphan = false
-  /// Whether an API server is kept from starting.
-  var isHeld = false
   /// Whether something kept it from starting when its settings last changed.
   var wasBlocked = false
-  /// Whether a kubelet may have registered its Node, and since when that is gone.
-  var mayBeRegistered = false
-  var unregisteredSince: Duration?
 
   /// The operator's flags in use; nil until their file is read.
   var overrides: ComponentFlags?
@@ -33,8 +34,6 @@ final class ComponentState {
   var plan: ComponentPlan?
   var inputs: String?
   var nextCheck = Duration.zero
-  /// The credentials with which an API server is asked whether it is ready.
-  var credentials: ClientCredentials?
 
   /// Why it last ended, or is not ready.
   var failure: ComponentProblem?
@@ -44,6 +43,8 @@ final class ComponentState {
   /// Why the operator's file is not used.
   var flagsProblem: ComponentProblem?
 
+  init(_ component: Component) { self.component = component }
+
   var isReady: Bool { process != nil && (verdict == .ready || verdict == .stable) }
   var isStarting: Bool { process != nil && !isOutdated && [.starting, .ready].contains(verdict) }
   /// Whether it runs stably, and as it should.
@@ -52,15 +53,17 @@ final class ComponentState {
 
   /// Forgets earlier failures, since their cause may be gone.
   func retryNow() {
-    (failure, obstacle, nextCheck) = (nil, nil, .zero)
+    failure = nil
+    obstacle = nil
+    nextCheck = .zero
     policy.forgive()
   }
 
-  func row(_ component: Component, isStopped: Bool) -> ComponentsAnswer.Row {
+  func row(isStopped: Bool) -> ComponentsAnswer.Row {
     let state: ComponentsAnswer.State =
       if isStopped {
         .stopped
-      } else if failure != nil || obstacle != nil && !isReady {
+      } else if failure != nil || (obstacle != nil && !isReady) {
         .failing
       } else if process == nil {
         .waiting
@@ -68,9 +71,12 @@ final class ComponentState {
         isReady ? .ready : .starting
       }
     var row = ComponentsAnswer.Row(name: component.rawValue, state: state)
-    (row.pid, row.restarts) = (process?.pid, restarts)
+    row.pid = process?.pid
+    row.restarts = restarts
     if let problem = obstacle ?? failure ?? flagsProblem {
-      (row.problem, row.fix, row.lastLines) = (problem.text, problem.fix, problem.lastLines)
+      row.problem = problem.text
+      row.fix = problem.fix
+      row.lastLines = problem.lastLines
     }
     return row
   }

@@ -1,12 +1,23 @@
 import NodeFiles
 import Platform
 
-/// Imports image archives into muster's own containerd: the pause image, and those in `images/`.
-package struct ImageImport: Sendable {
+/// Imports image archives into a container runtime: the pause image, and those in `images/`.
+package protocol ImageImporter: Sendable {
+  /// Imports the pause image unless the runtime has it.
+  func ensurePauseImage() async throws
+  /// The archives that are new or have changed, each with a text that changes with it.
+  var waiting: [(name: String, mark: String)] { get }
+  /// Imports a waiting archive.
+  func add(_ name: String, mark: String) async throws
+}
+
+/// Imports into muster's own containerd.
+struct ImageImport: ImageImporter {
   private let directory: DataDirectory
   private let ctr: [String]
   /// Keeps the kubelet from collecting an image as garbage.
   private static let pinned = "io.cri-containerd.pinned=pinned"
+  private static let importLimit = Duration.seconds(3600)
 
   init(_ directory: DataDirectory, programs: String) {
     self.directory = directory
@@ -14,7 +25,7 @@ package struct ImageImport: Sendable {
   }
 
   /// No pod starts without it, and containerd 1.6 lets the kubelet collect it as garbage.
-  package func ensurePauseImage() async throws {
+  func ensurePauseImage() async throws {
     let name = OwnRuntime.pauseImage
     guard let archive = OwnRuntime.pauseArchive,
       try await !ChildProcess.tool(ctr + ["list", "--quiet", "name==" + name]).contains("/")
@@ -23,8 +34,7 @@ package struct ImageImport: Sendable {
     try await ChildProcess.tool(ctr + ["label", name, Self.pinned])
   }
 
-  /// The archives that are new or have changed, each with a text that changes with it.
-  package var waiting: [(name: String, mark: String)] {
+  var waiting: [(name: String, mark: String)] {
     FileSystem.names(in: directory.images).filter { $0.hasSuffix(".tar") }.compactMap { name in
       guard let file = FileStatus("\(directory.images)/\(name)", followingLinks: true) else {
         return nil
@@ -37,13 +47,13 @@ package struct ImageImport: Sendable {
   /// It lies with the images, so that both are deleted together.
   private func note(_ name: String) -> String { "\(directory.containers)/imported/\(name)" }
 
-  package func add(_ name: String, mark: String) async throws {
+  func add(_ name: String, mark: String) async throws {
     // containerd 1.6 knows neither that option nor the label.
     let pins =
       try await ChildProcess.tool(ctr + ["import", "--help"]).firstRange(of: "--label") != nil
     let words =
       ["import"] + (pins ? ["--label", Self.pinned] : []) + ["\(directory.images)/\(name)"]
-    try await ChildProcess.tool(ctr + words, .init(limit: .seconds(3600)))
+    try await ChildProcess.tool(ctr + words, .init(limit: Self.importLimit))
     try directory.write(Array(mark.utf8), to: note(name))
   }
 }

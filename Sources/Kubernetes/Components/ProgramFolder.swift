@@ -11,7 +11,7 @@ struct ProgramFolder: Sendable {
 
   /// Asks each program for its version.
   /// - Throws: `Failure` that says what is wrong with the folder.
-  init(_ path: String, for role: NodeRole) async throws {
+  init(_ path: String, for role: NodeRole, launcher: any ComponentLauncher) async throws {
     files = Self.files(in: path)
     let wanted = Component.all(for: role)
     let found = wanted.filter { FileStatus("\(path)/\($0.rawValue)", followingLinks: true) != nil }
@@ -22,9 +22,9 @@ struct ProgramFolder: Sendable {
         "\(path) has no \(joinedList(missing, "and")); put the official programs of one release "
           + "there")
     }
-    let first = try await Self.release(of: "\(path)/\(found[0].rawValue)")
+    let first = try await launcher.release(of: "\(path)/\(found[0].rawValue)")
     for component in found.dropFirst() {
-      let other = try await Self.release(of: "\(path)/\(component.rawValue)")
+      let other = try await launcher.release(of: "\(path)/\(component.rawValue)")
       guard other == first else {
         throw Failure(
           "\(path) has \(found[0].rawValue) \(first), but \(component.rawValue) \(other); put the "
@@ -38,7 +38,8 @@ struct ProgramFolder: Sendable {
     let companions = Component.companions.filter {
       FileStatus("\(path)/\($0.rawValue)", followingLinks: true) != nil
     }
-    (self.path, release) = (path, first)
+    self.path = path
+    release = first
     components = Component.allCases.filter((found + companions).contains)
   }
 
@@ -73,18 +74,5 @@ struct ProgramFolder: Sendable {
 
   private static func files(in path: String) -> [FileStatus?] {
     Component.allCases.map { FileStatus("\(path)/\($0.rawValue)", followingLinks: true) }
-  }
-
-  private static func release(of program: String) async throws -> KubernetesRelease {
-    guard (FileStatus(program, followingLinks: true)?.mode ?? 0) & 0o111 != 0 else {
-      throw Failure("\(program) is not executable; run: chmod +x \(shellQuoted(program))")
-    }
-    let lines = try await ChildProcess.run([program, "--version"])
-    let releases = lines.compactMap { KubernetesRelease($0.trimmingPrefix("Kubernetes v")) }
-    guard let release = releases.last else {
-      throw Failure(
-        "\(program) --version names no release of Kubernetes; put the official program there")
-    }
-    return release
   }
 }

@@ -26,6 +26,7 @@ struct RestartPolicy: Sendable {
   static let unreadyLimit = Duration.seconds(10)
   static let silenceLimit = Duration.seconds(60)
   static let longestBackoff = Duration.seconds(30)
+  static let forgivenAfter = Duration.seconds(60)
 
   private var readySince: Duration?
   private var lateAt = Duration.zero
@@ -36,28 +37,35 @@ struct RestartPolicy: Sendable {
   private(set) var nextStart = Duration.zero
 
   mutating func started(at now: Duration) {
-    (readySince, lateAt) = (nil, now + Self.startLimit)
+    readySince = nil
+    lateAt = now + Self.startLimit
     hungAt = lateAt + Self.silenceLimit
   }
 
   /// Notes that it ended, hung or could not start. The first restart is immediate.
   mutating func failed(at now: Duration) {
-    nextStart = now + min(.seconds((1 << min(failures, 8)) / 2), Self.longestBackoff)
+    let backoff = Duration.seconds((1 << min(failures, 8)) / 2)
+    nextStart = now + min(backoff, Self.longestBackoff)
     failures += 1
   }
 
   /// Allows the next start at once.
-  mutating func forgive() { (failures, nextStart) = (0, .zero) }
+  mutating func forgive() {
+    failures = 0
+    nextStart = .zero
+  }
 
   mutating func observe(_ answer: Answer, at now: Duration) -> Verdict {
     if answer != .silence { hungAt = now + Self.silenceLimit }
     guard answer == .ready else {
       readySince = nil
-      return now >= hungAt ? .hung : now >= lateAt ? .late : .starting
+      if now >= hungAt { return .hung }
+      return now >= lateAt ? .late : .starting
     }
     let since = readySince ?? now
-    (readySince, lateAt) = (since, now + Self.unreadyLimit)
-    if now - since >= .seconds(60) { failures = 0 }
+    readySince = since
+    lateAt = now + Self.unreadyLimit
+    if now - since >= Self.forgivenAfter { failures = 0 }
     return now - since >= Self.stableAfter ? .stable : .ready
   }
 }

@@ -8,60 +8,30 @@ extension Supervisor {
   /// Whether the components have never run in this cluster, and wait for its settings.
   package var awaitsSettings: Bool { records.awaitsSettings == true }
 
+  /// What the settings ask of the pods' network on this node.
+  package var networkDemand: NetworkDemand {
+    NetworkDemand(records: records, folder: folder, isManaged: node.hasManagedPrograms)
+  }
+
   /// Notes why the settings are not known yet.
   package func noteSettingsProblem(_ text: String?) { settingsProblem = text }
 
   /// Stores settings, whose files are here, and has the components that they change restarted.
   package func adopt(_ settings: NodeSettings) throws {
     guard !settings.version.lexicographicallyPrecedes(settingsVersion) else { return }
-    for (component, state) in states
-    where settings.components[component] ?? [:] != records.settings?[component] ?? [:] {
+    for (component, state) in states {
+      let new = settings.components[component] ?? [:]
+      guard new != records.settings(of: component) else { continue }
       state.wasBlocked = !startableComponents.contains(component)
       state.retryNow()
     }
     records.settings = settings.isRecorded ? settings.components : nil
-    (records.awaitsSettings, settingsProblem, settingsVersion) = (nil, nil, settings.version)
+    records.awaitsSettings = nil
+    settingsProblem = nil
+    settingsVersion = settings.version
     wake()
     try saveRecords()
   }
-
-  /// The flags from `args/` that differ from the settings, as `flags.reported` has them; nil if
-  /// the cluster has no settings.
-  package var ownFlags: [Setting]? {
-    guard let settings = records.settings else { return nil }
-    var digests: [String: String] = [:]
-    for component in Component.all(for: node.role) {
-      for flag in records.provenFlags[component]?.all ?? []
-      where !SettingKey.ofOneNode.contains(flag.name) && flag.name.utf8.count <= 100 {
-        let key = "\(component.rawValue).\(escapedForDisplay(flag.name))"
-        var value = flag.value ?? "true"
-        if SettingKey.namesFile(key), let bytes = try? SettingFiles.content(of: value) {
-          value = SettingKey.value(ofFile: SettingFiles.digest(of: bytes))
-        }
-        guard value != settings[component]?[SettingKey.behind(flag.name, of: component)] else {
-          continue
-        }
-        digests[key] = String(Digest(secret: (digests[key] ?? "") + value).description.prefix(8))
-      }
-    }
-    return Array(Setting.list(digests).prefix(200))
-  }
-
-  /// Returns the flags with which a component runs, and where each comes from.
-  package func flags(of component: Component) throws -> FlagList {
-    guard let plan = states[component]?.plan else {
-      throw Failure("\(node.name) runs no \(component.rawValue); see: muster kubernetes status")
-    }
-    return FlagList(
-      zip(plan.flags.arguments, plan.flags.all).map {
-        FlagList.Row(flag: $0, origin: plan.origin(of: $1.name))
-      })
-  }
-
-  package var hasReadyAPIServer: Bool { states[.apiserver]?.isReady == true }
-
-  /// Whether this node's API server has been ready for a while.
-  package var hasSettledAPIServer: Bool { states[.apiserver]?.isSettled == true }
 
   // MARK: Before a rollout
 
@@ -70,7 +40,7 @@ extension Supervisor {
   package func check(_ plan: RolloutPlan) async throws -> KubernetesRelease? {
     if !plan.isForced, plan.task != .reboot { try requireStarted() }
     if plan.task == .upgrade {
-      let new = try await ProgramFolder(plan.folder, for: node.role)
+      let new = try await readPrograms(in: plan.folder)
       try requireCompanions(in: new)
       for component in new.components where runs(component) {
         guard let running = states[component]?.plan else { continue }
@@ -78,28 +48,20 @@ extension Supervisor {
       }
       return new.release
     }
-    let needsKey = plan.changes.contains {
-      $0.key.hasPrefix("secrets.") || $0 == Setting(SettingKey.hardening, "on")
+    var values: [String: String] = [:]
+    for change in plan.changes { values[change.key] = change.value }
+    try rules.apiServer.requirePossible(plan.changes, on: self)
+    if AddOn.network.isOn(in: values) {
+      try await networkDemand.requirePossible(in: node.directory)
     }
-    if node.role == .controlPlane, needsKey,
-      records.settings?[.apiserver]?[SettingKey.ownEncryption] == nil,
-      let own = node.directory.ownFlag(Self.encryption, of: .apiserver) ?? provenEncryption
-    {
-      throw Failure(
-        "its args/ encrypt Secrets with a key of yours. Give that to the cluster first: muster set "
-          + "\(SettingKey.ownEncryption)=\(escapedForDisplay(shellQuoted(own)))", .refused)
-    }
-    let values = Dictionary(plan.changes.map { ($0.key, $0.value) }) { $1 }.compactMapValues(\.self)
-    try await requirePossible(values)
+    try rules.coreDNS.requirePossible(values, on: self)
+    try rules.containerd.requirePossible(values, on: self)
     for component in plan.components where runs(component) {
       let flags = ComponentFlags(of: component, in: values) { _ in "/dev/null" }
-      try await programs(of: component)?.requireKnown(flags, by: component)
+      try await programs[component]?.requireKnown(flags, by: component)
     }
     return nil
   }
-
-  static let encryption = "encryption-provider-config"
-  private var provenEncryption: String? { records.provenFlags[.apiserver]?[Self.encryption] }
 
   // MARK: A turn
 
@@ -110,73 +72,28 @@ extension Supervisor {
     return try await alone {
       guard let component = turn.component else {
         try await nextRound()
-        try await settle(startableComponents) { _ in }
+        try await settle(startableComponents)
         return .done
       }
-      guard programs == nil || runs(component), let state = states[component] else {
+      guard programs.main == nil || runs(component), let state = states[component] else {
         return .done
       }
       // One that could not be started before says nothing about the change.
       let canStart = startableComponents.contains(component)
       switch turn.task {
-      case .upgrade: return try await upgrade(component, to: turn.folder, canStart, isDrained)
+      case .upgrade:
+        return try await upgrade(
+          component, to: turn.folder, canStart: canStart, isDrained: isDrained)
       case .restart where canStart: _ = try await restart([component.rawValue]) { _ in }
       case .set:
         try await nextRound()
-        guard !state.wasBlocked || startableComponents.contains(component) else { break }
-        try await settle([component]) { _ in }
-        if component == .kubelet { try await settleNetwork() }
+        let staysBlocked = state.wasBlocked && !startableComponents.contains(component)
+        if staysBlocked { break }
+        try await settle([component])
+        try await rules[component].confirmSettings(on: self)
       case .restart, .reboot: break
       }
       return .done
     }
-  }
-
-  /// Runs one component from another folder. That is remembered only once it works, so after a
-  /// crash the old program runs.
-  private func upgrade(_ component: Component, to path: String, _ canStart: Bool, _ isDrained: Bool)
-    async throws -> StepOutcome
-  {
-    guard let old = programs(of: component) else {
-      throw Failure(folderProblem?.text ?? "Kubernetes is starting", .timedOut)
-    }
-    let judges = canStart ? [component] : []
-    if old.path != path {
-      let new = try await component == lead ? checked(path) : ProgramFolder(path, for: node.role)
-      if component == .kubelet, canStart, new.release.minor != old.release.minor, !isDrained {
-        return .needsDrain
-      }
-      try await use(new, for: component)
-      do {
-        try await settle(judges) { _ in }
-      } catch {
-        try await use(old, for: component)
-        try? await settle(judges) { _ in }
-        throw Failure("it runs \(old.release) again. \(error)", error.exitStatus)
-      }
-    }
-    guard let programs else { return .pending }
-    (records.folder, records.pinned) = (
-      programs.path, pinned.isEmpty ? nil : pinned.mapValues(\.path)
-    )
-    await accept(programs.release)
-    try saveRecords()
-    return .done
-  }
-
-  /// The component whose release the log has for this node.
-  private var lead: Component { node.role == .worker ? .kubelet : .apiserver }
-
-  private func use(_ folder: ProgramFolder, for component: Component) async throws {
-    try await wait { !isInRound }
-    var all: [Component: ProgramFolder] = [:]
-    for each in Component.allCases where each == lead || runs(each) {
-      all[each] = programs(of: each)
-    }
-    all[component] = folder
-    programs = all[lead]
-    pinned = all.filter { $0.value.path != programs?.path }
-    states[component]?.retryNow()
-    states[component]?.inputs = nil
   }
 }

@@ -332,7 +332,7 @@ struct ServiceTests {
     let reporter = ComponentReporter(
       ownID: NodeID(1), problems: { problems.value }, known: known,
       servers: { [NodeAddress("n2", at: server.endpoints.cluster, key: server.key)] },
-      client: nodes, clock: clock)
+      client: nodes, clock: clock, logger: quietLogger)
     await running(reporter, on: clock) {
       await clock.pass(seconds: 30)
       #expect(nodes.requests.value.isEmpty)

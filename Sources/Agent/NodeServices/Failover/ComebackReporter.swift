@@ -2,25 +2,34 @@ import Components
 import Membership
 import Platform
 
-/// Asks the cluster whether this node may start its kubelet.
+/// Asks the cluster whether this node may start its kubelet, until it may.
 struct ComebackReporter: NodeService {
-  let supervisor: Supervisor
+  let conditions: LocalConditions
+  /// Returns whether the kubelet waits for the answer.
+  let isAwaited: @Sendable () async -> Bool
+  /// Grows when the settings have changed.
+  let changes: VersionSignal
+  /// Throws why the kubelet may not start.
   let comeBack: @Sendable () async throws -> Void
   let clock: any ServiceClock
 
+  private static let checkInterval = Duration.seconds(2)
+  private static let retryInterval = Duration.seconds(1)
+
   func run() async {
-    while case let version = supervisor.changes.version, await !supervisor.isBack {
-      guard await supervisor.awaitsComeback else {
-        await clock.wait(for: supervisor.changes, above: version, atMost: .seconds(2))
+    while conditions.comeback != .allowed {
+      let version = changes.version
+      guard await isAwaited() else {
+        await clock.wait(for: changes, above: version, atMost: Self.checkInterval)
         guard !Task.isCancelled else { return }
         continue
       }
       do {
         try await comeBack()
-        await supervisor.note(.allowed)
+        conditions.noteComeback(.allowed)
       } catch {
-        await supervisor.note(.refused("\(error)"))
-        guard await clock.sleep(.seconds(1)) else { return }
+        conditions.noteComeback(.refused("\(error)"))
+        guard await clock.sleep(Self.retryInterval) else { return }
       }
     }
   }

@@ -9,12 +9,7 @@ import Testing
 
 @Suite("The rules for Kubernetes components")
 struct ComponentRuleTests {
-  private func member(_ number: Int, _ suffix: String) -> Member {
-    var member = DoctorTests.member(number)
-    member.record.versionField = "0.2.0+" + suffix
-    if suffix.hasPrefix("kubelet") { (member.record.role, member.datastoreRole) = (.worker, nil) }
-    return member
-  }
+  private let now = Timestamp(milliseconds: 1_792_811_520_000)
 
   @Test("A file of flags is read as editors save it")
   func flags() throws {
@@ -87,93 +82,6 @@ struct ComponentRuleTests {
     #expect(restartsAfterAgent(crashes: 3) && !restartsAfterAgent(crashes: 1))
   }
 
-  @Test("A node may run the releases that the skew policy allows")
-  func skew() {
-    func allowed(_ suffixes: [String], on node: UInt64, as role: NodeRole) -> [Int] {
-      let cluster = DoctorTests.state(zip(1..., suffixes).map(member))
-      return (25...40).compactMap { KubernetesRelease("1.\($0).0") }.filter {
-        cluster.skewViolation(of: $0, on: NodeID(node), as: role) == nil
-      }.map(\.minor)
-    }
-    let mixed = ["kubernetes.1.34.1", "kubernetes.1.33.4", "arbiter"]
-    #expect(allowed(mixed, on: 1, as: .controlPlane) == [33, 34])
-    #expect(allowed(mixed, on: 2, as: .controlPlane) == [33, 34])
-    #expect(allowed(mixed, on: 9, as: .worker) == [31, 32, 33])
-    #expect(allowed([mixed[0]], on: 1, as: .controlPlane) == [34, 35])
-    #expect(allowed([mixed[0], "kubelet.1.31.0"], on: 1, as: .controlPlane) == [34])
-  }
-
-  @Test("A former member loses its rights, and its Node unless a machine goes on under that name")
-  func access() {
-    func gone(_ id: UInt8, _ name: String, _ how: DepartedNode.How) -> DepartedNode {
-      DepartedNode(
-        node: NodeID(UInt64(id)), name: name, key: DoctorTests.digest(id), how: how, index: 1,
-        time: DoctorTests.now, actor: "", reason: "")
-    }
-    let cluster = Cluster(
-      id: ClusterID(1), incarnation: 1, formed: DoctorTests.now,
-      nodes: [member(1, "kubernetes.1.34.0"), member(2, "kubelet.1.34.0"), member(3, "arbiter")],
-      departed: [
-        gone(4, "n4", .left), gone(5, "n2", .replaced(by: NodeID(2))),
-        gone(6, "n6", .clusterSuperseded),
-      ])
-    let access = NodeAccess(
-      roles: objects(1...7), bindings: objects([1, 6]),
-      nodes: [
-        "n1": .init(address: "10.0.0.1"), "n2": .init(address: "10.0.0.2"),
-        "foreign": .init(isLabelled: true),
-      ])
-    let expected: [NodeAccess.Change] = [
-      .revoke(NodeID(6)), .remove(NodeID(3), node: "n3"), .remove(NodeID(4), node: "n4"),
-      .remove(NodeID(5), node: nil), .remove(NodeID(6), node: nil),
-      .label(node: "n1", isControlPlane: true), .grant(NodeID(2), name: "n2"), .admitAPIServers,
-    ]
-    #expect(access.changes(toward: cluster) == expected)
-  }
-
-  private func objects(_ ids: some Sequence<UInt64>) -> [String: Bool] {
-    Dictionary(uniqueKeysWithValues: ids.map { ("\(NodeAccess.prefix)\(NodeID($0))", true) })
-  }
-
-  @Test("A Node gets its member's address unless its kubelet has reported one")
-  func address() {
-    var worker = member(1, "kubelet.1.34.0")
-    worker.record.endpoints.cluster = DoctorTests.address("10.8.0.1:25000")
-    func isGiven(_ address: String?, last: String?) -> Bool {
-      NodeAccess(nodes: ["n1": .init(address: address, givenAddress: last)])
-        .changes(toward: DoctorTests.state([worker]))
-        .contains(.address(node: "n1", .ipv4(0x0a08_0001)))
-    }
-    #expect(isGiven(nil, last: nil) && isGiven("10.7.0.1", last: "10.7.0.1"))
-    #expect(!isGiven("10.8.0.1", last: "10.8.0.1") && !isGiven("10.9.0.1", last: "10.8.0.1"))
-  }
-
-  @Test("The taint of a drain is reported, and goes once its Node is uncordoned")
-  func taint() {
-    let cluster = DoctorTests.state([member(1, "kubelet.1.34.0")])
-    var access = NodeAccess(
-      roles: objects([1]), bindings: objects([1]),
-      nodes: ["n1": .init(address: "10.0.0.1", isCordoned: true, isLeaving: true)])
-    #expect(!access.changes(toward: cluster).contains(.untaint(node: "n1")))
-    #expect(access.problems(in: cluster)[NodeID(1)]?.hasSuffix("kubectl uncordon n1") == true)
-    access.nodes["n1"]?.isCordoned = false
-    #expect(access.changes(toward: cluster).contains(.untaint(node: "n1")))
-  }
-
-  @Test("A member has a problem if its Node is not Ready, missing, without address or rights")
-  func problems() {
-    let members = (1...5).map { member($0, "kubelet.1.34.0") } + [member(6, "arbiter")]
-    let good = NodeAccess.NodeSummary(address: "10.0.0.1")
-    let access = NodeAccess(
-      roles: objects(1...5), bindings: objects(1...4),
-      nodes: ["n1": good, "n2": .init(unreadiness: "no network"), "n3": .init(), "n5": good])
-    let expected = [
-      NodeID(2): "no network", NodeID(3): "the Node has no address",
-      NodeID(4): "the Node is missing", NodeID(5): "the kubelet has no rights in Kubernetes",
-    ]
-    #expect(access.problems(in: DoctorTests.state(members)) == expected)
-  }
-
   @Test("Only the established connections that conntrack lists are ended, each by both its ends")
   func socketFilter() {
     let flows = """
@@ -196,9 +104,9 @@ struct ComponentRuleTests {
     defer { try? directory.removeTree(directory.path) }
     let text = try CertificateKind.node.issue(
       by: try KubernetesFiles(directory).authority(), for: NodeID(1), names: [],
-      now: DoctorTests.now)
+      now: now)
     let end = try CertificateDates.validity(ofPEM: text).until
-    #expect(end == DoctorTests.now.milliseconds / 1000 + 365 * 86_400)
+    #expect(end == now.milliseconds / 1000 + 365 * 86_400)
   }
 
   @Test("Certificates stay until they are old, damaged, or of another address or CA")
@@ -214,7 +122,7 @@ struct ComponentRuleTests {
       let flags: ComponentFlags = ["service-cluster-ip-range": "10.152.183.9/24"]
       let files = ComponentFiles(
         plan: ComponentPlan(.apiserver, on: node, overrides: flags), server: "",
-        now: DoctorTests.now.adding(seconds: day * 86_400), fetch: { _ in "" })
+        now: now.adding(seconds: day * 86_400), fetch: { _ in "" })
       return digests.insert(try await files.update()).inserted
     }
     // The first clock is years behind, as on a board without a battery.

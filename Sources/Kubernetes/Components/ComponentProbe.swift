@@ -1,0 +1,66 @@
+import AgentAPI
+import AsyncHTTPClient
+import Membership
+import NIOCore
+import NIOHTTP1
+import NIOSSL
+import NodeFiles
+import Platform
+import Proxy
+import Transport
+
+/// Looks at the components and at their machine, and changes nothing.
+protocol ComponentProbe: Sendable {
+  /// Reads the page on which a component says whether it is ready.
+  func ask(_ url: String, with credentials: ClientCredentials?) async -> RestartPolicy.Answer
+  /// Names the process that listens at an address; nil if none is found.
+  func holder(of address: Address) -> String?
+  /// Returns whether the socket of a container runtime exists.
+  func hasRuntime(at socket: String) -> Bool
+  /// Asks the machine's containerd for its configuration and version.
+  func askRuntime() async -> RuntimeFacts
+  /// Closes the probe's connections.
+  func close() async throws
+}
+
+/// Probes this machine.
+struct SystemProbe: ComponentProbe {
+  private static let answerLimit = TimeAmount.seconds(3)
+  private static let bodyLimit = Duration.seconds(1)
+
+  private let directory: DataDirectory
+  private let http: HTTPClient
+
+  init(_ directory: DataDirectory, group: any EventLoopGroup) {
+    self.directory = directory
+    var configuration = ClusterClient.configuration
+    configuration.httpVersion = .http1Only
+    http = HTTPClient(eventLoopGroupProvider: .shared(group), configuration: configuration)
+  }
+
+  func ask(_ url: String, with credentials: ClientCredentials?) async -> RestartPolicy.Answer {
+    // The checks send no secret, and some components sign their own certificates.
+    var tls = TLSConfiguration.makeClientConfiguration()
+    tls.certificateVerification = .none
+    tls.trustRoots = .certificates([])
+    credentials?.apply(to: &tls)
+    var request = HTTPClientRequest(url: url)
+    request.tlsConfiguration = tls
+    guard let response = try? await http.execute(request, timeout: Self.answerLimit) else {
+      return .silence
+    }
+    // Reading the whole body lets the connection be reused.
+    _ = await TimeLimit.run(Self.bodyLimit) { try? await response.body.collect(upTo: 64 << 10) }
+    return response.status == .ok ? .ready : .unready
+  }
+
+  func holder(of address: Address) -> String? {
+    PortHolder.find(host: "\(address.host)", port: Int(address.port))
+  }
+
+  func hasRuntime(at socket: String) -> Bool { directory.exists(socket) }
+
+  func askRuntime() async -> RuntimeFacts { await RuntimeFacts.ofMachine() }
+
+  func close() async throws { try await http.shutdown() }
+}

@@ -1,0 +1,38 @@
+import Membership
+import NodeFiles
+import Platform
+package import PodNetwork
+
+/// What the settings ask of the pods' network on one node, at one moment.
+package struct NetworkDemand: Sendable {
+  let records: ComponentRecords
+  /// The folder of the programs, and whether muster has fetched it.
+  let folder: String
+  let isManaged: Bool
+
+  /// Whether this node is to have muster's network; nil while that is not known.
+  package var isWanted: Bool? {
+    if records.hasNoPods == true { return false }
+    if records.awaitsSettings == true { return nil }
+    return records.has(.network)
+  }
+
+  /// Returns the network to set up; nil unless it is wanted and has a range.
+  package func wish() async -> NetworkWish? {
+    let settings = records.settings(of: .kubelet)
+    guard isWanted == true, let ranges = PodRanges(settings[SettingKey.podRange]) else {
+      return nil
+    }
+    return NetworkWish(
+      ranges, alwaysTunnels: settings[AddOn.network.rawValue] == AddOn.alwaysTunnel,
+      plugins: await NetworkPlugins.of(folder, isManaged: isManaged))
+  }
+
+  /// Throws why this machine cannot have muster's network.
+  func requirePossible(in directory: DataDirectory) async throws {
+    let plugins = await NetworkPlugins.of(folder, isManaged: isManaged)
+    if let why = await NodeNetwork.obstacle(plugins, in: directory) {
+      throw Failure(why, .refused)
+    }
+  }
+}

@@ -1,0 +1,39 @@
+import Membership
+import Platform
+
+/// muster's own containerd runs only from programs that muster has fetched. It needs no API server.
+final class ContainerdRules: ComponentRules {
+  override func isEnabled(on supervisor: isolated Supervisor) -> Bool {
+    supervisor.node.hasManagedPrograms
+  }
+
+  override func mayStart(_ state: ComponentState, on supervisor: isolated Supervisor) async -> Bool
+  {
+    true
+  }
+
+  override func willStart(on supervisor: isolated Supervisor) throws {
+    try supervisor.launcher.claimRuntime()
+  }
+
+  /// Returns the folder of its program; nil if the node uses the machine's runtime.
+  func folder(on supervisor: isolated Supervisor) -> String? {
+    supervisor.runs(.containerd) ? supervisor.programs[.containerd]?.path : nil
+  }
+
+  /// Refuses a mirror on a node that uses the machine's runtime.
+  func requirePossible(_ changes: [String: String], on supervisor: isolated Supervisor) throws {
+    let setsMirror = changes.keys.contains { $0.hasPrefix(SettingKey.registry) }
+    if setsMirror, !supervisor.runs(.containerd) {
+      throw Failure("it uses the machine's runtime; give the mirror to that", .refused)
+    }
+  }
+}
+
+extension Supervisor {
+  /// Imports images into muster's own containerd; nil unless that runs.
+  package var imageImporter: (any ImageImporter)? {
+    guard states[.containerd]?.process != nil, let folder = machine.ownRuntime else { return nil }
+    return ImageImport(node.directory, programs: folder)
+  }
+}

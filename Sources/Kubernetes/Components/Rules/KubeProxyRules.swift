@@ -1,0 +1,73 @@
+import Logging
+import Membership
+import Platform
+
+/// A kube-proxy that finds no API server doubles its pause between attempts, up to a minute. Its
+/// machine's Services follow no change during that pause, so it is restarted. The firewall rules
+/// that it has made stay.
+final class KubeProxyRules: ComponentRules {
+  private var contact = APIContact()
+
+  override var prerequisites: [Component] { [.kubelet] }
+
+  override func roundsWillBegin(_ state: ComponentState, on supervisor: isolated Supervisor) {
+    contact = APIContact(after: supervisor.records, at: supervisor.now)
+    supervisor.records.endedAt = nil
+  }
+
+  override func roundsDidEnd(on supervisor: isolated Supervisor) {
+    let lastContact = contact.lostAt ?? supervisor.now
+    supervisor.records.endedAt = lastContact.nanoseconds
+  }
+
+  override func didObserve(_ state: ComponentState, on supervisor: isolated Supervisor) async {
+    guard state.process != nil else {
+      contact = APIContact()
+      return
+    }
+    let isInContact = await supervisor.host.reachesAPIServer()
+    guard contact.observe(isInContact: isInContact, at: supervisor.now) else { return }
+    supervisor.logger.info(
+      "kube-proxy had no API server for a while, and restarts to catch up at once")
+    state.mustRestart = true
+  }
+
+  override func mayStart(_ state: ComponentState, on supervisor: isolated Supervisor) async -> Bool
+  {
+    // It needs the Node that the kubelet registers.
+    if state.process == nil, supervisor.states[.kubelet]?.process == nil { return false }
+    return await super.mayStart(state, on: supervisor)
+  }
+}
+
+/// Notices when a node reaches an API server again after a long time.
+struct APIContact {
+  /// After this time, a client pauses for longer than its restart takes.
+  static let longGap = Duration.seconds(10)
+
+  /// Since when the node has reached none; nil while it does.
+  var lostAt: Duration?
+
+  /// Returns whether this observation ends a long gap.
+  mutating func observe(isInContact: Bool, at now: Duration) -> Bool {
+    let since = lostAt ?? now
+    lostAt = isInContact ? nil : since
+    return isInContact && now - since >= Self.longGap
+  }
+}
+
+extension APIContact {
+  /// An agent is in a crash loop after this many short runs in a row.
+  private static let crashLoopStarts = 3
+
+  /// The contact of components that have outlived the last agent, whose proxy they need.
+  init(after records: ComponentRecords, at now: Duration) {
+    let isCrashLoop = (records.unsteadyStarts ?? 0) >= Self.crashLoopStarts
+    lostAt = isCrashLoop ? now - Self.longGap : records.endedAt.map { .nanoseconds($0) }
+  }
+}
+
+extension Supervisor {
+  /// Whether kube-proxy has a process here. Some network plugins replace it.
+  package var runsKubeProxy: Bool { states[.proxy]?.process != nil }
+}

@@ -1,0 +1,144 @@
+import Logging
+import Membership
+import NodeFiles
+import Platform
+
+/// The kubelet waits for its runtime, and for the cluster's word that its machine is not fenced. It
+/// registers only once, so it restarts when its Node is deleted.
+final class KubeletRules: ComponentRules {
+  /// The Node of a node that leaves is deleted, too. Its components stop within this time.
+  private static let deletionGrace = Duration.seconds(3)
+  /// The time that the network has to follow new settings.
+  private static let networkLimit = Duration.seconds(60)
+
+  /// Whether the process may have registered its Node, and since when that is gone.
+  private var mayBeRegistered = false
+  private var unregisteredSince: Duration?
+  /// What the machine's containerd said when the kubelet last started.
+  private var runtime: RuntimeFacts?
+
+  // MARK: Its Node and its pods
+
+  override func roundsWillBegin(_ state: ComponentState, on supervisor: isolated Supervisor) {
+    mayBeRegistered = state.process != nil
+  }
+
+  override func didStop() { mayBeRegistered = false }
+
+  override func reset() {
+    super.reset()
+    unregisteredSince = nil
+  }
+
+  override func didObserve(_ state: ComponentState, on supervisor: isolated Supervisor) async {
+    checkRegistration(state, on: supervisor)
+    if state.process != nil { notePods(on: supervisor) }
+  }
+
+  /// Has the kubelet restarted if its Node is gone. A kubelet that has never registered keeps
+  /// trying by itself.
+  private func checkRegistration(_ state: ComponentState, on supervisor: isolated Supervisor) {
+    let exists = supervisor.conditions.hasNode
+    if exists == true, state.process != nil { mayBeRegistered = true }
+    guard exists == false, mayBeRegistered else {
+      unregisteredSince = nil
+      return
+    }
+    let now = supervisor.now
+    let since = unregisteredSince ?? now
+    unregisteredSince = since
+    guard now - since >= Self.deletionGrace else { return }
+    supervisor.logger.warning(
+      "the Node \(supervisor.node.name) was deleted; the kubelet restarts to register again")
+    state.mustRestart = true
+    mayBeRegistered = false
+  }
+
+  /// Notes for `PodRemoval` that this node's kubelet runs.
+  private func notePods(on supervisor: isolated Supervisor) {
+    let directory = supervisor.node.directory
+    let mark = PodRemoval.mark(in: directory)
+    let removesPods = supervisor.runs(.containerd) || supervisor.records.has(.network)
+    guard removesPods, !directory.exists(mark) else { return }
+    do { try directory.write([], to: mark) } catch {
+      supervisor.logger.debug("\(error); the next round tries again")
+    }
+  }
+
+  // MARK: Its fence and its runtime
+
+  override func mayPlan(_ state: ComponentState, on supervisor: isolated Supervisor) -> Bool {
+    guard state.process == nil else {
+      // The cluster is asked only before the first start.
+      supervisor.conditions.noteComeback(.allowed)
+      return true
+    }
+    if supervisor.awaitsComeback { return false }
+    // Before muster's containerd listens, the kubelet would end at once.
+    return !supervisor.runs(.containerd) || supervisor.probe.hasRuntime(at: OwnRuntime.socket)
+  }
+
+  /// The kubelet needs the same cgroup driver as the machine's containerd.
+  override func willPlan(_ state: ComponentState, on supervisor: isolated Supervisor) async {
+    guard supervisor.machine.ownRuntime == nil else { return }
+    guard state.process == nil || runtime == nil else { return }
+    if supervisor.probe.hasRuntime(at: ComponentPlan.defaultRuntime) {
+      runtime = await supervisor.probe.askRuntime()
+    } else {
+      runtime = RuntimeFacts(configuration: RuntimeFacts.file, version: "")
+    }
+    supervisor.machine.usesSystemdCgroups = runtime?.usesSystemd == true
+  }
+
+  override func didPlan(_ state: ComponentState, on supervisor: isolated Supervisor) throws {
+    guard let socket = state.plan?.runtime, state.isOutdated,
+      !supervisor.probe.hasRuntime(at: socket)
+    else { return }
+    state.inputs = nil
+    state.nextCheck = .zero
+    throw ComponentProblem(
+      text: "there is no container runtime at \(escapedForDisplay(socket))",
+      fix: "apt-get install containerd")
+  }
+
+  // MARK: Rollouts
+
+  override func needsDrain(from old: KubernetesRelease, to new: KubernetesRelease) -> Bool {
+    new.minor != old.minor
+  }
+
+  /// The network follows the kubelet's settings, so the kubelet's turn waits for it.
+  override func confirmSettings(on supervisor: isolated Supervisor) async throws {
+    let deadline = supervisor.now + Self.networkLimit
+    try await supervisor.wait {
+      let isPending = supervisor.records.has(.network) && supervisor.conditions.network.isPending
+      return !isPending || supervisor.now > deadline
+    }
+    let network = supervisor.conditions.network
+    if supervisor.records.has(.network), network.address == nil {
+      throw Failure("the network of the pods: \(network.problem ?? "this node got no range")")
+    }
+  }
+
+  // MARK: Status
+
+  func trouble(on supervisor: isolated Supervisor) -> String? {
+    guard supervisor.awaitsComeback, case .refused(let why) = supervisor.conditions.comeback else {
+      return nil
+    }
+    return "the kubelet waits: \(why)"
+  }
+
+  func note(on supervisor: isolated Supervisor) -> String? {
+    guard let release = supervisor.programs.main?.release else { return nil }
+    return runtime?.misfit(with: release)
+  }
+}
+
+extension Supervisor {
+  /// Whether the kubelet has to wait until the cluster allows its start.
+  package var awaitsComeback: Bool {
+    let hasFailover = records.settings(of: .kubelet)[SettingKey.failover] == "on"
+    return hasFailover && conditions.comeback != .allowed && states[.kubelet]?.process == nil
+  }
+}

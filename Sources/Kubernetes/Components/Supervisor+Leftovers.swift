@@ -1,0 +1,55 @@
+// Stops components that have outlived their supervisor.
+
+package import Logging
+import Membership
+package import NodeFiles
+
+extension Supervisor {
+  /// Stops components and deletes their credentials, unless they are those of `node`.
+  package static func clear(
+    _ directory: DataDirectory, keeping node: ComponentNode?, logger: Logger
+  ) async {
+    guard node != nil || directory.exists(directory.components) else { return }
+    let launcher = SystemLauncher(directory)
+    let foreign = launcher.running().filter { $0.scope != node?.scope }
+    await launcher.stopAll(foreign, hasDatastore: false)
+    var records = ComponentRecords.load(directory)
+    guard node == nil || records.scope != node?.scope else { return }
+    do { try directory.removeTree(ComponentFile.folder(in: directory)) } catch {
+      logger.debug("the files of the components are not deleted: \(error)")
+    }
+    // The other nodes may be upgraded before this one runs Kubernetes again.
+    let before = records
+    records.forgetReleaseAndSettings()
+    guard records != before else { return }
+    do { try records.save(directory) } catch {
+      logger.debug("the records of the components are not saved: \(error)")
+    }
+  }
+
+  /// Stops the components of a node whose agent does not run, until `muster kubernetes start`.
+  package static func stop(_ directory: DataDirectory, withPods: Bool = false) async throws {
+    let launcher = SystemLauncher(directory)
+    await launcher.stopAll(launcher.running(), hasDatastore: false)
+    var records = ComponentRecords.load(directory)
+    records.isStopped = true
+    if withPods {
+      await PodRemoval.run(in: directory)
+      records.hasNoPods = true
+    }
+    try records.save(directory)
+  }
+
+  /// Kills an API server that has outlived its agent, if another one is ready. Its clients then
+  /// connect anew, and it cannot put itself back into the Service before it serves. This must be
+  /// called before the datastore accepts clients.
+  package static func endOrphanedAPIServer(_ directory: DataDirectory, host: any ComponentHost)
+    async
+  {
+    guard directory.exists(directory.components) else { return }
+    let launcher = SystemLauncher(directory)
+    let orphan = launcher.running().first { $0.component == .apiserver }
+    guard let orphan, await host.hasOtherReadyAPIServer() else { return }
+    await launcher.stop(orphan, isOrderly: false)
+  }
+}

@@ -1,0 +1,124 @@
+// The programs from which the components run, and the release that the log has for this node.
+
+import Logging
+package import Membership
+import NodeFiles
+import Platform
+
+/// The folders from which the components of a node run.
+struct ProgramChoice {
+  /// The folder of all components that are not pinned; nil until one has passed its check.
+  var main: ProgramFolder?
+  /// The components that run from another folder, in the middle of an upgrade.
+  var pinned: [Component: ProgramFolder] = [:]
+  /// Whether the release is accepted only once the API server runs.
+  var isOnTrial = false
+  /// Why no component is started, and when the programs are checked again.
+  var problem: (text: String, retry: Duration)?
+
+  subscript(component: Component) -> ProgramFolder? { pinned[component] ?? main }
+}
+
+extension Supervisor {
+  private static let programRetryInterval = Duration.seconds(5)
+  private static let programPollInterval = Duration.milliseconds(20)
+
+  /// The release that the cluster has accepted for this node.
+  package var release: KubernetesRelease? { records.release.flatMap { KubernetesRelease($0) } }
+
+  var folder: String { programs.main?.path ?? records.folder ?? "" }
+
+  /// The component whose release the log has for this node.
+  var lead: Component { node.role == .worker ? .kubelet : .apiserver }
+
+  /// Returns whether a component is to run here.
+  func runs(_ component: Component) -> Bool {
+    guard let folder = programs[component] else {
+      return Component.all(for: node.role).contains(component)
+    }
+    return rules[component].isEnabled(on: self) && folder.components.contains(component)
+  }
+
+  /// Waits until the programs have been checked once.
+  package func waitForPrograms() async {
+    while programs.main == nil || release == nil, rounds == 0, !Task.isCancelled {
+      await clock.sleep(Self.programPollInterval)
+    }
+  }
+
+  /// Accepts the programs at the start, and again when they are replaced.
+  func checkPrograms() async {
+    if let main = programs.main, !main.hasChanged {
+      programs.problem = nil
+      return
+    }
+    if let problem = programs.problem, now < problem.retry { return }
+    do {
+      let found = try await allowedPrograms(in: folder)
+      let pinned = await readPinnedPrograms()
+      try Task.checkCancellation()
+      use(found, pinned: pinned)
+      // The log has a new minor version only once it works, since there is no way back from it.
+      let before = release ?? node.directory.inheritedRelease
+      let isNewMinor = found.release.minor > (before?.minor ?? .max)
+      programs.isOnTrial = node.role == .controlPlane && isNewMinor
+      if !programs.isOnTrial { await accept(found.release) }
+    } catch {
+      let text = escapedForDisplay("\(error)")
+      if text != programs.problem?.text, !Task.isCancelled {
+        logger.error("Kubernetes is not started: \(text)")
+      }
+      programs.problem = (text, now + Self.programRetryInterval)
+    }
+  }
+
+  private func readPinnedPrograms() async -> [Component: ProgramFolder] {
+    var pinned: [Component: ProgramFolder] = [:]
+    for (component, path) in records.pinned ?? [:] {
+      do { pinned[component] = try await readPrograms(in: path) } catch {
+        logger.debug("\(component.rawValue) cannot stay with its earlier program: \(error)")
+      }
+    }
+    return pinned
+  }
+
+  func readPrograms(in path: String) async throws -> ProgramFolder {
+    try await ProgramFolder(path, for: node.role, launcher: launcher)
+  }
+
+  /// Returns the programs in a folder if this node may run them.
+  func allowedPrograms(in path: String) async throws -> ProgramFolder {
+    let found = try await readPrograms(in: path)
+    // The cluster is asked only about a new release, so that a node can start without it.
+    if found.release != release, let violation = try await host.skewViolation(of: found.release) {
+      throw Failure("\(path) has Kubernetes \(found.release), but \(violation)", .refused)
+    }
+    return found
+  }
+
+  /// Has the next round plan every component anew, with these programs.
+  func use(_ found: ProgramFolder, pinned: [Component: ProgramFolder] = [:]) {
+    programs.main = found
+    programs.pinned = pinned
+    programs.problem = nil
+    for state in states.values {
+      state.retryNow()
+      state.inputs = nil
+      state.overrides = nil
+    }
+  }
+
+  /// Ends the trial of a release once it works.
+  func acceptProvenRelease() async {
+    guard programs.isOnTrial, states[lead]?.isSettled == true, let main = programs.main else {
+      return
+    }
+    await accept(main.release)
+  }
+
+  func accept(_ release: KubernetesRelease) async {
+    records.release = release.description
+    programs.isOnTrial = false
+    await host.announce(release)
+  }
+}

@@ -1,0 +1,83 @@
+import AgentAPI
+import Foundation
+import Membership
+import NodeFiles
+import Platform
+import PodNetwork
+import Testing
+
+@testable import Components
+
+@Suite struct AddOnTests {
+  @Test("A deleted folder stays in the trash for a week, and no name leads elsewhere")
+  func trash() async throws {
+    let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
+    defer { try? FileManager.default.removeItem(atPath: base) }
+    let folders = VolumeFolders(DataDirectory(base + "/data"))
+    let now = Timestamp.now
+    #expect(throws: Failure.self) { try folders.perform(.init(.make, "pvc-1/../.."), at: now) }
+    #expect(try folders.perform(.init(.find, "pvc-1"), at: now) == "")
+    #expect(try folders.perform(.init(.make, "pvc-1"), at: now).hasSuffix("/data-volumes/pvc-1"))
+    for _ in 0..<2 { #expect(try folders.perform(.init(.trash, "pvc-1"), at: now) == "") }
+    for (days, left) in [(6, 1), (8, 0)] as [(Int64, Int)] {
+      try await folders.emptyTrash(at: now.adding(seconds: days * 86_400))
+      #expect(FileSystem.names(in: base + "/data-volumes/trash").count == left)
+    }
+  }
+
+  @Test("Only the rules and mounts of pods are removed")
+  func removal() {
+    let saved = """
+      *filter
+      :FORWARD DROP [0:0]
+      :DOCKER - [0:0]
+      :KUBE-FORWARD - [0:0]
+      :CNI-HOSTPORT-DNAT - [0:0]
+      -A CNI-HOSTPORT-DNAT -m comment --comment "dnat name: podman" -j CNI-DN-1
+      -A FORWARD -m comment --comment "a b" -j KUBE-FORWARD
+      -A FORWARD -j DOCKER
+      -A KUBE-FORWARD -j KUBE-FORWARD
+      COMMIT
+      """
+    #expect(
+      PodRemoval.removal(ofRulesIn: saved) == """
+        *filter
+        -D FORWARD -m comment --comment "a b" -j KUBE-FORWARD
+        -F KUBE-FORWARD
+        -X KUBE-FORWARD
+        COMMIT
+
+        """)
+    let table = "a /var/lib/kubelet x\na /run/muster/a\\040b x\na /run/containerd/c x\n"
+    #expect(PodRemoval.mounts(below: ["/run/muster/"], in: table) == ["/run/muster/a b"])
+  }
+
+  @Test("What containerd 1 and 2 say of themselves is read")
+  func runtimeFacts() throws {
+    let old = RuntimeFacts(
+      configuration: "  bin_dir = \"/usr/lib/cni\"\n  SystemdCgroup = true\n",
+      version: "containerd github.com/containerd/containerd 1.6.20~ds1 1.6.20~ds1-1")
+    let new = RuntimeFacts(
+      configuration: "bin_dir = ''\nbin_dirs = ['/a', '/b']\n# SystemdCgroup = true\n",
+      version: "containerd github.com/containerd/containerd/v2 v2.2.1 dea7da5")
+    #expect(old.usesSystemd && old.plugins.programs == "/usr/lib/cni")
+    #expect(!new.usesSystemd && new.plugins.programs == "/a")
+    let release = try #require(KubernetesRelease("1.36.0"))
+    #expect(old.misfit(with: release) != nil && new.misfit(with: release) == nil)
+  }
+
+  @Test("CoreDNS never forwards to itself, and the operator's zones listen where it does")
+  func corefile() {
+    let node = ComponentNode(
+      directory: DataDirectory("/none"), id: NodeID(7), name: "n1", role: .worker,
+      address: .ipv4(0x0a00_0001), listen: .ipv4(0x0a00_0001), scope: "")
+    let text = "nameserver 10.96.0.10\r\n#nameserver 1.1.1.1\nnameserver\t127.0.0.1\n"
+    let plan = ComponentPlan(
+      .dns, on: node, overrides: [:], machine: MachineFacts(resolvers: NodeDNS.servers(in: text)))
+    let file = NodeDNS.configuration(
+      plan, kubeconfig: "k", zones: "lan { # ours\r\n  hosts {\r\n  }\r\n}")
+    #expect(
+      file.contains("forward . 127.0.0.1\n") && file.contains("allow net 10.244.0.0/16 10.0.0.1"))
+    #expect(file.hasSuffix("lan { # ours\n  import node\n  hosts {\n  }\n}\n"))
+  }
+}

@@ -1,0 +1,128 @@
+import AgentAPI
+import Membership
+import NodeFiles
+import Platform
+import Testing
+
+@testable import Components
+
+@Suite("What is special about the components of every node", .timeLimit(.minutes(5)))
+struct NodeRulesTests {
+  @Test("The kubelet of a fenced machine waits, and kube-proxy and CoreDNS wait for it")
+  func fence() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.begin(["failover": "on", "dns": "on"])
+      try await bench.clock.pass(seconds: 5)
+      bench.conditions.noteComeback(.refused("n1 is fenced"))
+      try await bench.clock.pass(seconds: 5)
+      #expect(Set(bench.machine.alive.value.keys) == [.apiserver, .controllers, .scheduler])
+      #expect(await bench.supervisor.answer.troubles == ["the kubelet waits: n1 is fenced"])
+      bench.conditions.noteComeback(.allowed)
+      try await bench.clock.pass(seconds: 0)
+      #expect(
+        bench.machine.takeEvents().suffix(3) == [
+          "start kubelet", "start kube-proxy", "start coredns",
+        ])
+    }
+  }
+
+  @Test("A kubelet that has run restarts without asking the cluster")
+  func noSecondComeback() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      try await bench.adopt(["failover": "on"])
+      bench.machine.alive.withLock { $0[.kubelet] = nil }
+      try await bench.clock.pass { bench.machine.runs(.kubelet) }
+    }
+  }
+
+  @Test("The kubelet restarts once if the Node that it has registered is deleted")
+  func deletedNode() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      for exists in [false, true, nil] {
+        bench.conditions.noteNode(exists: exists)
+        try await bench.clock.pass(seconds: 8)
+      }
+      bench.conditions.noteNode(exists: false)
+      try await bench.clock.pass(seconds: 2)
+      #expect(bench.machine.takeEvents().isEmpty)
+      try await bench.clock.pass(seconds: 20)
+      #expect(bench.machine.takeEvents() == ["stop kubelet", "start kubelet"])
+    }
+  }
+
+  @Test("A missing runtime is reported, and commands do not wait for the kubelet")
+  func missingRuntime() async throws {
+    try await SupervisorBench.run { bench in
+      bench.machine.sockets.replace(by: [])
+      try await bench.begin(["dns": "on"])
+      try await bench.perform { try await $0.reloadFiles() }
+      #expect(await bench.row(.kubelet)?.fix == "apt-get install containerd")
+      bench.machine.sockets.replace(by: [ComponentPlan.defaultRuntime])
+      try await bench.clock.pass { bench.machine.runs(.dns) }
+    }
+  }
+
+  @Test("muster's containerd starts first, and the kubelet waits for its socket")
+  func ownRuntime() async throws {
+    try await SupervisorBench.run { bench in
+      bench.node.hasManagedPrograms = true
+      try await bench.begin()
+      #expect(
+        bench.machine.takeEvents() == [
+          "claim the runtime", "start containerd", "start kube-apiserver",
+        ])
+      try await bench.clock.pass(seconds: 5)
+      #expect(await bench.row(.kubelet)?.state == .waiting)
+      #expect(await bench.supervisor.imageImporter != nil)
+      bench.machine.sockets.replace(by: [OwnRuntime.socket])
+      try await bench.clock.pass { await bench.row(.kubelet)?.state == .ready }
+      #expect(bench.node.directory.exists(PodRemoval.mark(in: bench.node.directory)))
+    }
+  }
+
+  @Test("kube-proxy restarts when it reaches an API server again after a long time")
+  func reconnection() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      bench.cluster.reachesServer.replace(by: false)
+      try await bench.clock.pass(seconds: 15)
+      #expect(bench.machine.takeEvents().isEmpty)
+      bench.cluster.reachesServer.replace(by: true)
+      try await bench.clock.pass(seconds: 5)
+      #expect(bench.machine.takeEvents() == ["stop kube-proxy", "start kube-proxy"])
+    }
+  }
+
+  @Test("CoreDNS waits for its address, and moves to a new one once it has an API server")
+  func dnsAddress() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.begin(["dns": "on", "network": "on"])
+      try await bench.clock.pass(seconds: 5)
+      #expect(!bench.machine.runs(.dns))
+      bench.conditions.noteNetwork(NetworkCondition(address: .ipv4(0x0af4_0100)))
+      try await bench.clock.pass { bench.machine.runs(.dns) }
+      bench.cluster.reachesServer.replace(by: false)
+      bench.conditions.noteNetwork(NetworkCondition(address: .ipv4(0x0af4_0200)))
+      try await bench.clock.pass(seconds: 2)
+      #expect(bench.machine.starts(of: .dns).count == 1)
+      bench.cluster.reachesServer.replace(by: true)
+      try await bench.clock.pass(seconds: 2)
+      let hosts = bench.machine.starts(of: .dns).map { "\($0.plan.dnsHost)" }
+      #expect(hosts == ["10.244.1.0", "10.244.2.0"])
+    }
+  }
+
+  @Test("The kubelet's turn fails if the network does not follow its settings")
+  func networkTurn() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled(["network": "on"])
+      bench.conditions.noteNetwork(NetworkCondition(problem: "no VXLAN"))
+      let words = await failure { _ = try await bench.take(.set, of: .kubelet) }
+      #expect(words == "the network of the pods: no VXLAN")
+      bench.conditions.noteNetwork(NetworkCondition(address: .ipv4(0x0af4_0100)))
+      #expect(try await bench.take(.set, of: .kubelet) == .done)
+    }
+  }
+}

@@ -1,0 +1,178 @@
+import AgentAPI
+import Membership
+import NodeFiles
+import Platform
+import Testing
+
+@testable import Components
+
+@Suite("The supervisor keeps programs running", .timeLimit(.minutes(5)))
+struct SupervisorTests {
+  @Test("Nothing starts before the settings, and no client before the API server is ready")
+  func startOrder() async throws {
+    try await SupervisorBench.run { bench in
+      bench.machine.answers.replace(by: [.apiserver: .unready])
+      try await bench.begin(nil)
+      try await bench.clock.pass(seconds: 5)
+      #expect(bench.machine.takeEvents().isEmpty)
+      try await bench.adopt([:])
+      try await bench.clock.pass(seconds: 5)
+      #expect(bench.machine.takeEvents() == ["start kube-apiserver"])
+      bench.machine.answers.replace(by: [:])
+      try await bench.clock.pass { bench.machine.runs(.proxy) }
+      let clients = ["kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy"]
+      #expect(bench.machine.takeEvents() == clients.map { "start \($0)" })
+    }
+  }
+
+  @Test("A component that keeps ending is started ever more slowly")
+  func crashLoop() async throws {
+    try await SupervisorBench.run { bench in
+      bench.machine.crashes.replace { $0.plan.component == .scheduler }
+      try await bench.begin()
+      try await bench.clock.pass { bench.machine.starts(of: .scheduler).count == 8 }
+      let times = bench.machine.starts(of: .scheduler).map(\.second)
+      for (index, backoff) in [0, 1, 2, 4, 8, 16, 30].enumerated() {
+        let pause = times[index + 1] - times[index]
+        #expect((backoff...backoff + 3).contains(pause))
+      }
+      let row = await bench.row(.scheduler)
+      #expect(row?.state == .failing)
+      #expect(row?.restarts == 7)
+      #expect(row?.lastLines == ["last words"])
+    }
+  }
+
+  @Test("A silent process is restarted after a minute, and an unready one is only reported")
+  func hungProcess() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      bench.machine.answers.replace(by: [.scheduler: .silence, .controllers: .unready])
+      try await bench.clock.pass(seconds: 55)
+      #expect(bench.machine.takeEvents().isEmpty)
+      try await bench.clock.pass(seconds: 10)
+      #expect(bench.machine.takeEvents() == ["stop kube-scheduler", "start kube-scheduler"])
+      #expect(await bench.row(.controllers)?.problem == "it says that it is not ready")
+    }
+  }
+
+  @Test("A component waits while another program has its port")
+  func takenPort() async throws {
+    try await SupervisorBench.run { bench in
+      bench.machine.takenPorts.replace(by: [10259])
+      try await bench.begin()
+      try await bench.clock.pass { bench.machine.runs(.proxy) }
+      #expect(await bench.row(.scheduler)?.problem == "port 10259 is in use by process 7 (nginx)")
+      bench.machine.takenPorts.replace(by: [])
+      try await bench.clock.pass { bench.machine.runs(.scheduler) }
+    }
+  }
+
+  @Test("Flags with which a component ends are taken back, but only with a majority")
+  func flagsTakenBack() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      bench.machine.crashes.replace { $0.plan.flags.has("bad") }
+      try bench.writeFlags("--bad", of: .scheduler)
+      bench.cluster.hasMajority.replace(by: false)
+      let first = await failure { try await bench.change(.restart(components: ["kube-scheduler"])) }
+      #expect(first.hasPrefix("kube-scheduler: it ended with exit code 1"))
+      bench.cluster.hasMajority.replace(by: true)
+      let second = await failure {
+        try await bench.change(.restart(components: ["kube-scheduler"]))
+      }
+      #expect(second.hasPrefix("kube-scheduler: it keeps its earlier flags"))
+      #expect(await bench.row(.scheduler)?.state == .ready)
+    }
+  }
+
+  @Test("A setting restarts only the component whose flags it changes")
+  func newSetting() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      try await bench.adopt(["kube-scheduler.v": "4"])
+      try await bench.clock.pass(seconds: 5)
+      #expect(bench.machine.takeEvents() == ["stop kube-scheduler", "start kube-scheduler"])
+      #expect(await bench.supervisor.flag("v", of: .scheduler) == "4")
+    }
+  }
+
+  @Test("The next agent takes the processes over without a restart")
+  func takeover() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      await bench.supervisor.end()
+      try await bench.begin(nil)
+      try await bench.change(.start)
+      #expect(bench.machine.takeEvents().isEmpty)
+    }
+  }
+
+  @Test("A stop ends the API server last, and outlasts the agent")
+  func stop() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      try await bench.change(.stop)
+      #expect(bench.machine.takeEvents().dropFirst(4) == ["stop kube-apiserver"])
+      await bench.supervisor.end()
+      try await bench.begin()
+      #expect(bench.machine.running().isEmpty)
+      try await bench.change(.start)
+      #expect(bench.machine.running().count == 5)
+    }
+  }
+
+  @Test("An upgrade whose API server fails is undone, and stops nothing else")
+  func failedUpgrade() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      let new = try bench.folder("1.35.0")
+      bench.machine.crashes.replace { $0.program.hasPrefix(new) }
+      let words = await failure { try await bench.change(.upgrade(folder: new)) }
+      #expect(words.hasPrefix("the upgrade to 1.35.0 failed and was undone."))
+      #expect(Set(bench.machine.takeEvents()) == ["stop kube-apiserver", "start kube-apiserver"])
+      #expect(await bench.supervisor.hasSettledAPIServer)
+      #expect(bench.cluster.announced.value == ["1.34.0"])
+
+      bench.machine.crashes.replace { _ in false }
+      try await bench.change(.upgrade(folder: new))
+      #expect(bench.cluster.announced.value == ["1.34.0", "1.35.0"])
+      #expect(bench.node.directory.programFolder == new)
+    }
+  }
+
+  @Test("A turn upgrades one component or is undone, and the kubelet's needs a drain")
+  func upgradeInTurns() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      let new = try bench.folder("1.35.0")
+      #expect(try await bench.take(.upgrade, of: .apiserver, folder: new) == .done)
+      await bench.supervisor.end()
+      try await bench.begin()
+      try await bench.change(.start)
+      #expect(bench.machine.takeEvents() == ["stop kube-apiserver", "start kube-apiserver"])
+
+      #expect(try await bench.take(.upgrade, of: .kubelet, folder: new) == .needsDrain)
+      bench.machine.crashes.replace { $0.program.hasPrefix(new) }
+      let words = await failure {
+        _ = try await bench.take(.upgrade, of: .kubelet, folder: new, isDrained: true)
+      }
+      #expect(words.hasPrefix("it runs 1.34.0 again."))
+      #expect(bench.machine.runs(.kubelet))
+    }
+  }
+
+  @Test("The log gets a new minor version only once its API server works")
+  func trial() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      await bench.supervisor.end()
+      bench.machine.answers.replace(by: [.apiserver: .unready])
+      try await bench.begin(release: "1.35.0")
+      try await bench.clock.pass(seconds: 5)
+      #expect(bench.cluster.announced.value == ["1.34.0"])
+      bench.machine.answers.replace(by: [:])
+      try await bench.clock.pass { bench.cluster.announced.value.last == "1.35.0" }
+    }
+  }
+}
