@@ -71,7 +71,7 @@ package enum Formation {
   /// - Parameter setup: what the cluster takes over from the one before it.
   static func form(
     _ file: NodeFile, _ settings: Settings, identity folder: String, datastore: FirstDatastore,
-    setup: [SetupEvent] = []
+    setup: KubernetesSetup = KubernetesSetup()
   ) throws {
     let directory = settings.dataDirectory
     let (cluster, node) = try file.identity()
@@ -85,7 +85,7 @@ package enum Formation {
     ]
     if datastore.isFounded { events.append(.datastoreFounded(DatastoreFounded(voters: [node]))) }
     let founding = UInt64(events.count)
-    events += setup.map(Event.setup)
+    events += firstEvents(keeping: setup, after: founding).map(Event.setup)
     let time = Timestamp.now
     try directory.removeTree(directory.newLog)
     try createLog(
@@ -128,7 +128,7 @@ package enum Formation {
       try old.checkRename(to: settings.name, in: directory, state: directory.recordedState)
     }
     try directory.requireRoomToArchive()
-    let setup = firstEvents(keeping: try directory.recordedState().setup)
+    let setup = try directory.recordedState().setup
     let file = NodeFile(firstNodeWith: settings)
     let change = NodeChange.restore(file) {
       let objects = try StoredDatastore.open(
@@ -142,13 +142,11 @@ package enum Formation {
   }
 
   /// The objects depend on the settings: on the ranges, and on the key of the Secrets.
-  private static func firstEvents(keeping setup: KubernetesSetup) -> [SetupEvent] {
+  private static func firstEvents(keeping setup: KubernetesSetup, after index: UInt64)
+    -> [SetupEvent]
+  {
     let users = setup.users.values.sorted { $0.index < $1.index }.map(\.value)
-    var events = users.map(SetupEvent.userAdded)
-    if setup.since != nil {
-      events.insert(.settingsRecorded(Setting.list(setup.settings.mapValues(\.value))), at: 0)
-    }
-    return events
+    return setup.settingEvents(after: index) + users.map(SetupEvent.userAdded)
   }
 
   /// Returns the record of a cluster's first node.

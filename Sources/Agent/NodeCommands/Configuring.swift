@@ -117,31 +117,26 @@ package struct Configuring: NodeOperation {
 
   /// Records the settings of a new Kubernetes. Flags in `args/` count where no option is given.
   private func found(_ cluster: Cluster) async throws {
-    let (options, address) = (settings.options, agent.componentNode?.address)
+    let chosen = settings.options.firstSettings
+    let address = agent.componentNode?.address
     let hosts = address.map { [$0] } ?? []
     let networks = ThisMachine.networks(of: hosts)
     let ranges = ClusterRanges(
-      pods: options.podRange ?? directory.ownFlag("cluster-cidr", of: .controllers),
-      services: options.serviceRange
+      pods: chosen[SettingKey.podRange] ?? directory.ownFlag("cluster-cidr", of: .controllers),
+      services: chosen[SettingKey.serviceRange]
         ?? directory.ownFlag("service-cluster-ip-range", of: .apiserver),
       isIPv6: agent.componentNode?.isIPv6 == true, beside: networks)
     if let why = ranges.problem(beside: hosts) ?? ranges.overlap(with: networks) {
       throw Failure("\(why). Give the agent another --pod-range or --service-range")
     }
-    var values = try values(with: ranges)
+    var values = await Provisioning(agent).firstSettings(of: cluster)
+    values.merge(try self.values(with: ranges)) { _, own in own }
     values[SettingKey.domain] =
-      options.clusterDomain ?? directory.ownFlag("cluster-domain", of: .kubelet)
-    for key in [SettingKey.hardening, SettingKey.failover, SettingKey.loadBalancer] {
-      values[key] = "on"
-    }
-    values.merge(await Provisioning(agent).firstSettings()) { $1 }
+      chosen[SettingKey.domain] ?? directory.ownFlag("cluster-domain", of: .kubelet)
     // Beside nodes of release 0.2.0, Kubernetes begins as it does there.
     if let refusal = try await outdated(values) {
-      let isChosen =
-        [options.podRange, options.serviceRange, options.clusterDomain] != [nil, nil, nil]
-      guard isChosen || cluster.controlPlane.allSatisfy(\.record.reported.hasSettings) else {
-        return
-      }
+      let allHaveSettings = cluster.controlPlane.allSatisfy(\.record.reported.hasSettings)
+      if chosen.isEmpty, !allHaveSettings { return }
       throw refusal
     }
     if values[SettingKey.ownEncryption] == nil {

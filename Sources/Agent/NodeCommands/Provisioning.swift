@@ -26,17 +26,23 @@ package struct Provisioning: NodeOperation {
     return try store.chunk(of: request.name, inSet: request.set, at: request.offset)
   }
 
-  /// Returns the settings with which a cluster begins whose programs muster has fetched.
-  func firstSettings() async -> [String: String] {
-    guard settings.hasManagedPrograms, let set = store.current else { return [:] }
+  /// Returns the table's values for a new cluster, and its programs if muster has fetched them.
+  /// An add-on that this machine cannot run begins as off.
+  func firstSettings(of cluster: Cluster) async -> [String: String] {
+    let set = settings.hasManagedPrograms ? store.current : nil
+    var values = SettingTable.newValues(for: cluster, hasPrograms: set != nil)
+    guard let set else { return values }
+    values[SettingKey.programs] = set.description
+    if await !canConnectPods(with: set) { values[AddOn.network.rawValue] = "off" }
+    if set.digests[Component.dns.rawValue] == nil { values[AddOn.dns.rawValue] = "off" }
+    return values
+  }
+
+  private func canConnectPods(with set: ProgramSet) async -> Bool {
+    // A node on loopback shares its machine.
+    guard !settings.address.isLoopback else { return false }
     let plugins = await NetworkPlugins.of(store.folder(of: set), isManaged: true)
-    let obstacle =
-      settings.address.isLoopback ? "" : await NodeNetwork.obstacle(plugins, in: directory)
-    return [
-      SettingKey.programs: set.description, AddOn.storage.rawValue: "on",
-      AddOn.network.rawValue: obstacle == nil ? "on" : "off",
-      AddOn.dns.rawValue: set.digests[Component.dns.rawValue] == nil ? "off" : "on",
-    ]
+    return await NodeNetwork.obstacle(plugins, in: directory) == nil
   }
 
   /// Gets all that this node needs in a cluster, before it asks to join.

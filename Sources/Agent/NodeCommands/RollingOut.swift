@@ -11,6 +11,13 @@ import Schema
 /// Carries out `muster set`, `upgrade`, `restart`, `reboot` and `rollout`. It checks, appends one
 /// event and then only watches: the leader's `RolloutDriver` takes the steps.
 package struct RollingOut: NodeOperation {
+  private static let checkTimeout = Duration.seconds(60)
+  private static let fetchTimeout = Duration.seconds(7200)
+  /// How long a step takes before the command says what it waits for.
+  private static let silentWait = Duration.seconds(30)
+  /// How long the leader may take to begin the next stage of a new key for Secrets.
+  private static let nextStageTimeout = Duration.seconds(180)
+
   let agent: RunningNode
 
   package init(_ agent: RunningNode) { self.agent = agent }
@@ -21,16 +28,11 @@ package struct RollingOut: NodeOperation {
     let (node, cluster) = try await configuring.confirmed(to: "change all nodes")
     switch request.action {
     case .begin(var plan, let isDryRun):
-      if plan.task != .set || !plan.changes.allSatisfy({ cluster.setup[$0.key] == $0.value }) {
-        if plan.task == .set {
-          plan.changes.removeAll { cluster.setup[$0.key] == $0.value }
-          plan.components = RolloutPlan(changing: plan.changes).components
+      if plan.task == .set {
+        plan = try effective(plan, in: cluster.setup, report)
+        if plan.changes.isEmpty {
+          return report(ProgressLine(output: "The cluster has these settings already."))
         }
-      } else if cluster.setup.openRollout == nil {
-        if let why = plan.changes.lazy.compactMap({ SettingKey.problem($0) }).first {
-          throw Failure(why, .usage)
-        }
-        return report(ProgressLine(output: "The cluster has these settings already."))
       }
       if plan.task == .upgrade, plan.programs == nil {
         plan.folder = await folder(for: plan.folder)
@@ -57,6 +59,26 @@ package struct RollingOut: NodeOperation {
     if let address = await node.cluster().sharedAPIAddress, address != cluster.sharedAPIAddress {
       await Floating(agent).awaitAPI(at: address)
     }
+  }
+
+  /// Returns a plan with the defaults of what it unsets, and without what the cluster has already.
+  private func effective(_ plan: RolloutPlan, in setup: KubernetesSetup, _ report: ProgressHandler)
+    throws -> RolloutPlan
+  {
+    var result = plan
+    result.changes = []
+    for requested in plan.changes {
+      if let why = SettingKey.problem(requested) { throw Failure(why, .usage) }
+      let change = setup.resolved(requested)
+      if change != requested {
+        report(ProgressLine(progress: "the cluster began with \(change.key)=\(change.summary)"))
+      }
+      // An open rollout may still change the value.
+      let isInEffect = setup[change.key] == change.value && setup.openRollout == nil
+      if !isInEffect { result.changes.append(change) }
+    }
+    result.components = RolloutPlan(changing: result.changes).components
+    return result
   }
 
   /// A release like `1.35` stands for the folder of that name beside the one in use.
@@ -126,7 +148,8 @@ package struct RollingOut: NodeOperation {
     try await Floating(agent).requireFree(plan.changes, in: cluster)
     let turns = Set(Rollout(plan, at: 0).steps(in: cluster).map(\.node))
     let members = cluster.nodes.filter { $0.isActive && $0.isControlPlane || turns.contains($0.id) }
-    var (notes, releases): ([String], [String: String]) = ([], [:])
+    var notes: [String] = []
+    var releases: [String: String] = [:]
     for (member, result) in await ask(members, about: plan, withFiles: withFiles) {
       switch result {
       case .success(let release): if !release.isEmpty { releases[release] = member.name }
@@ -176,7 +199,8 @@ package struct RollingOut: NodeOperation {
     -> [(Member, Result<String, APIError>)]
   {
     await withTaskGroup(of: (Member, Result<String, APIError>).self) { calls in
-      var (open, answers) = (members[...], [(Member, Result<String, APIError>)]())
+      var open = members[...]
+      var answers: [(Member, Result<String, APIError>)] = []
       func startNext() {
         guard let member = open.popFirst() else { return }
         calls.addTask {
@@ -206,7 +230,7 @@ package struct RollingOut: NodeOperation {
     }
     let route = API.checkRollout(plan).query("files=\(withFiles)")
     // An upgrade's check includes fetching the programs.
-    let timeout = Duration.seconds(plan.programs == nil ? 60 : 7200)
+    let timeout = plan.programs == nil ? Self.checkTimeout : Self.fetchTimeout
     do { return try await call(route, at: member, timeout: timeout) } catch {
       // A connection from before the node lost its power fails once.
       guard error.exitStatus == .unreachable else { throw error }
@@ -243,7 +267,8 @@ package struct RollingOut: NodeOperation {
   private func follow(_ node: ControlPlane, isStopWanted: Bool, _ report: ProgressHandler)
     async throws
   {
-    var (said, since): (Set<String>, UInt64) = ([], MonotonicClock.now())
+    var said: Set<String> = []
+    var since = MonotonicClock.now()
     func say(_ text: String?, in rollout: Rollout) {
       guard let text, said.insert("\(rollout.positionIndex) \(text)").inserted else { return }
       since = MonotonicClock.now()
@@ -258,10 +283,10 @@ package struct RollingOut: NodeOperation {
       if rollout.isMoving {
         if said.insert("\(rollout.index)").inserted { say(rollout.plan.purpose, in: rollout) }
         say(view.progress, in: rollout)
-        if waited > .seconds(30) { say(view.wait.map { "waiting: \($0)" }, in: rollout) }
+        if waited > Self.silentWait { say(view.wait.map { "waiting: \($0)" }, in: rollout) }
       } else if !cluster.setup.continuesWithSecrets {
         return try conclude(rollout, view.sentence, isWanted: isStopWanted, report)
-      } else if waited > .seconds(180) {
+      } else if waited > Self.nextStageTimeout {
         throw Failure(
           "\(view.sentence), but the key for Secrets is not in use yet. To see why, and to go on: "
             + "muster kubernetes rotate-secrets-key", .timedOut)

@@ -51,6 +51,14 @@ package struct NodeVersion: Hashable, Sendable {
   /// Whether it knows the settings of Kubernetes and their rollouts.
   package var hasSettings: Bool { !isFirstRelease && release != "0.2.0" }
 
+  /// Returns whether its release of muster is earlier than another, like `0.4.0`.
+  package func precedes(_ other: String) -> Bool {
+    func numbers(_ text: String) -> [Int] {
+      text.split(separator: ".").map { Int($0.prefix(while: \.isNumber)) ?? 0 }
+    }
+    return numbers(release).lexicographicallyPrecedes(numbers(other))
+  }
+
   package var duty: Duty? {
     if suffix.starts(with: Duty.apiServer.rawValue.utf8) { return .apiServer }
     if suffix.starts(with: Duty.kubelet.rawValue.utf8) { return .kubelet }

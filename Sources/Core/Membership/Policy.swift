@@ -6,7 +6,7 @@ package struct Policy: Hashable, Sendable {
   /// 0 to 7.
   package internal(set) var standbys: Int
   /// The milliseconds without contact until a node is suspected, and with contact until it has
-  /// recovered; nil for the leader's default of 10 s.
+  /// recovered; nil for `defaultDelay`.
   package internal(set) var suspectAfter: UInt32?
   package internal(set) var recoverAfter: UInt32?
   /// Whether votes move to failure domains that have none.
@@ -37,6 +37,9 @@ package struct Policy: Hashable, Sendable {
       recoverAfter: change.recoverAfter ?? recoverAfter, spread: change.spread ?? spread,
       datastoreLimit: change.datastoreLimit ?? datastoreLimit)
   }
+
+  /// `suspectAfter` and `recoverAfter` unless they are set, in milliseconds.
+  package static let defaultDelay: UInt32 = 10_000
 
   /// The allowed values of `suspectAfter` and `recoverAfter`, in milliseconds. With less, nodes
   /// would be suspected during elections.

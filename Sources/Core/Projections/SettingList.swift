@@ -3,28 +3,20 @@ package import Membership
 /// All settings of a cluster: what `muster get -o json` prints.
 package struct SettingList: Encodable, Sendable {
   package var schemaVersion: Int = 1
+  /// The values that are in effect, with the defaults.
   package var settings: [String: String]
   /// The flags in `args/` by which nodes differ.
   package var differences: [String]
   /// The rollout that is under way.
   package var rollout: String?
 
+  /// Lists the policy, and the settings of Kubernetes once they are recorded.
   package init(_ cluster: Cluster) {
-    let (policy, setup) = (cluster.policy, cluster.setup)
-    func time(_ milliseconds: UInt32?) -> String {
-      milliseconds.map { formattedDuration(milliseconds: $0) } ?? "default"
-    }
-    settings = setup.settings.mapValues(\.value).merging([
-      "voters": "\(policy.voters)", "standbys": "\(policy.standbys)",
-      "spread": policy.spread ? "on" : "off", "suspect-after": time(policy.suspectAfter),
-      "recover-after": time(policy.recoverAfter),
-      "datastore-limit": SizeText.of(mebibytes: policy.datastoreLimit),
-    ]) { $1 }
+    let setup = cluster.setup
+    settings = setup.settings.mapValues(\.value)
+    for row in SettingTable.policy { settings[row.definition.name] = row.value(cluster.policy) }
     if setup.since != nil {
-      settings[SettingKey.domain] = setup[SettingKey.domain] ?? "cluster.local"
-      for key in [SettingKey.hardening] + AddOn.allCases.map(\.rawValue) {
-        settings[key] = setup[key] ?? "off"
-      }
+      for row in SettingTable.recorded { settings[row.name] = setup.value(of: row) }
     }
     let releases = Set(cluster.nodes.filter(\.isActive).compactMap(\.record.kubernetes))
     if !releases.isEmpty {
@@ -34,10 +26,19 @@ package struct SettingList: Encodable, Sendable {
     rollout = setup.openRollout.map { RolloutView($0, in: cluster, health: nil).sentence }
   }
 
+  private var fileHint: String? {
+    let printable = settings.keys.filter { key in
+      guard let syntax = SettingTable.definition(of: key)?.syntax else { return false }
+      return syntax.isFile && !syntax.isSecret
+    }
+    return printable.min().map { "to print a file: muster get \(escapedForDisplay($0)) --content" }
+  }
+
   /// The text for people.
   package var pretty: String {
     let rows = Setting.list(settings).map { [$0.key, $0.summary].map { escapedForDisplay($0) } }
-    let notes = differences.map { "differs by args/: \($0)" } + [rollout].compactMap(\.self)
+    let notes =
+      differences.map { "differs by args/: \($0)" } + [rollout, fileHint].compactMap(\.self)
     return TextTable(header: ["SETTING", "VALUE"], rows: rows).render()
       + (notes.isEmpty ? "" : "\n" + notes.joined(separator: "\n") + "\n")
   }

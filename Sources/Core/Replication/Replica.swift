@@ -21,7 +21,7 @@ package struct Replica: Sendable {
     package var raft: Machine.Options
     /// How long a control-plane node is out of contact before it is suspected, and in contact
     /// before it recovers, in nanoseconds.
-    package var damping: UInt64 = 10_000_000_000
+    package var damping: UInt64 = UInt64(Policy.defaultDelay) * 1_000_000
     /// How long a node counts as alive after its last contact, for requests to remove it. In
     /// nanoseconds.
     package var livenessWindow: UInt64 = 30_000_000_000

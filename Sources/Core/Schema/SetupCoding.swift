@@ -173,6 +173,10 @@ extension PackedWriter {
     }
     events += setup.failover.events.map { ($0.index, .failover($0.event)) }
     put(setup.since) { $0.put($1) }
+    put(setup.firstSettings.sorted { $0.key < $1.key }) { out, setting in
+      out.put(setting.key)
+      out.put(setting.value)
+    }
     put(events) { out, dated in
       let bytes = serialized(WireEnvelope(bare: dated.event))
       out.put(dated.index)
@@ -186,6 +190,10 @@ extension PackedReader {
   mutating func setup() throws(MalformedData) -> KubernetesSetup {
     var setup = KubernetesSetup()
     setup.since = try flag() ? try number() : nil
+    for _ in 0..<(try count()) {
+      let key = try text()
+      setup.firstSettings[key] = try text()
+    }
     for _ in 0..<(try count()) {
       let (index, size) = (try number(), try count())
       switch try SetupEvent(bare: try WireEnvelope(parsing: Array(try raw(size)))) {

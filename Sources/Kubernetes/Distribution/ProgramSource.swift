@@ -89,7 +89,8 @@ package struct ProgramSource: Sendable {
   // MARK: The release
 
   private func release(_ version: String?) async throws -> KubernetesRelease {
-    let asked = String((version ?? Download.defaultRelease).trimmingPrefix("v"))
+    let typed = version ?? Download.defaultRelease
+    let asked = TypedValue.release(typed) ?? typed
     guard let lowest = KubernetesRelease(asked) ?? KubernetesRelease(asked + ".0"),
       ["1.\(lowest.minor)", "\(lowest)"].contains(asked)
     else { throw Failure("\(quoted(asked)) is no release like 1.34 or 1.34.3", .usage) }

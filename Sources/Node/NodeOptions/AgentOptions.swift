@@ -111,12 +111,19 @@ package struct AgentOptions: Equatable, Sendable {
     return settings
   }
 
-  func requireValidFirstSettings() throws(Failure) {
+  /// The ranges and the domain that were given for a new cluster, by key, in the log's spelling.
+  package var firstSettings: [String: String] {
     let given = [
-      Setting(SettingKey.podRange, podRange), Setting(SettingKey.serviceRange, serviceRange),
-      Setting(SettingKey.domain, clusterDomain),
+      SettingKey.podRange: podRange, SettingKey.serviceRange: serviceRange,
+      SettingKey.domain: clusterDomain,
     ]
-    for setting in given {
+    var values: [String: String] = [:]
+    for case (let key, let text?) in given { values[key] = Setting(key, typed: text).value }
+    return values
+  }
+
+  func requireValidFirstSettings() throws(Failure) {
+    for setting in Setting.list(firstSettings) {
       if let why = SettingKey.problem(setting) { throw Failure("--\(setting.key): \(why)", .usage) }
     }
   }

@@ -46,9 +46,7 @@ package struct FirstOptions {
   }
 
   /// Whether a range or the domain was given.
-  package var concernsNetwork: Bool {
-    [given.podRange, given.serviceRange, given.clusterDomain].contains { $0 != nil }
-  }
+  package var concernsNetwork: Bool { !given.firstSettings.isEmpty }
 
   /// Checks the options against the node and this machine. Writes nothing.
   /// - Returns: the new content of `agent.yaml`; nil if the file stays as it is.
@@ -78,7 +76,9 @@ package struct FirstOptions {
     if given.name != nil { _ = try given.nodeName(nil) }
     if let address = given.address { _ = try AgentOptions.host(address, "--address") }
     return try Self.definitions.filter { option in
-      guard let value = option.text(in: given) else { return false }
+      guard let value = given.firstSettings[option.name] ?? option.text(in: given) else {
+        return false
+      }
       guard let present = try presentValue(of: option, network) else { return true }
       guard Self.normalized(value) == Self.normalized(present) else {
         throw refusal(option.name, value, present: present)
@@ -150,7 +150,8 @@ extension AgentOptions {
   /// Refuses ranges with which a cluster cannot begin at that address, on those networks.
   func checkRanges(at address: Host, beside networks: [AddressRange]) throws(Failure) {
     let ranges = ClusterRanges(
-      pods: podRange, services: serviceRange, isIPv6: address.isIPv6, beside: networks)
+      pods: firstSettings[SettingKey.podRange], services: firstSettings[SettingKey.serviceRange],
+      isIPv6: address.isIPv6, beside: networks)
     if let why = ranges.problem(beside: [address]) ?? ranges.overlap(with: networks) {
       throw Failure("\(why). Give another --pod-range or --service-range", .usage)
     }

@@ -22,16 +22,13 @@ extension AgentOptions {
       }
       switch option.property {
       case .text(let path, _), .folder(let path): self[keyPath: path] = text
-      case .list(let path, _): self[keyPath: path] = text.split(separator: ",").map(String.init)
+      case .list(let path, _): self[keyPath: path] = TypedValue.items(text).filter { !$0.isEmpty }
       case .number(let path, _):
         guard let number = Int(text) else { throw wrong("a number") }
         self[keyPath: path] = number
       case .boolean(let path):
-        switch text {
-        case "1", "true", "yes": self[keyPath: path] = true
-        case "0", "false", "no": self[keyPath: path] = false
-        default: throw wrong("true or false")
-        }
+        guard let truth = TypedValue.truth(text) else { throw wrong("true or false") }
+        self[keyPath: path] = truth
       }
       fromEnvironment.insert(option.name)
     }

@@ -72,7 +72,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       let restored = directory.inheritedRelease?.description
       programs = store.folder(of: try await source.fetch(version ?? restored, into: store))
     } else if let version, let release = store.current?.release,
-      !["1.\(release.minor)", "\(release)"].contains(String(version.trimmingPrefix("v")))
+      !["1.\(release.minor)", "\(release)"].contains(TypedValue.release(version) ?? version)
     {
       throw Failure("this node has Kubernetes \(release); run: muster upgrade \(version)", .refused)
     }

@@ -1,8 +1,14 @@
 import AgentAPI
 import ArgumentParser
 import Membership
-import NodeOptions
 import Platform
+
+extension PolicyRow {
+  fileprivate var helpLine: String {
+    "\(definition.name): \(definition.syntax.summary) (default: \(value(Policy())))\n"
+      + "    \(definition.help)"
+  }
+}
 
 struct PolicyCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -27,11 +33,16 @@ struct PolicyCommand: AsyncParsableCommand {
     }
   }
 
-  enum SettingName: String, ExpressibleByArgument, CaseIterable {
-    case voters, standbys, spread
-    case suspectAfter = "suspect-after"
-    case recoverAfter = "recover-after"
-    case datastoreLimit = "datastore-limit"
+  struct SettingName: ExpressibleByArgument {
+    static var allValueStrings: [String] { SettingTable.policy.map(\.definition.name) }
+    static var defaultCompletionKind: CompletionKind { .list(allValueStrings) }
+
+    let row: PolicyRow
+
+    init?(argument: String) {
+      guard let row = PolicyRow(named: argument) else { return nil }
+      self.row = row
+    }
   }
 
   struct SetPolicy: AsyncParsableCommand {
@@ -39,12 +50,7 @@ struct PolicyCommand: AsyncParsableCommand {
       commandName: "set",
       abstract: "Change a setting, for the whole cluster.",
       discussion: """
-        voters 1, 3, 5 or 7 (3): how many nodes vote, if there are enough.
-        standbys 0 to 7 (3): how many more keep a copy of the log, ready to vote.
-        suspect-after 3s to 1h (10s): how long a voter is unreachable before it is replaced.
-        recover-after 3s to 1h (10s): how long it is back in contact before it is trusted again.
-        spread on or off (on): whether votes move to failure domains that have none.
-        datastore-limit 16MiB to 8GiB (2GiB): the size above which the datastore takes no writes.
+        \(SettingTable.policy.map(\.helpLine).joined(separator: "\n"))
 
         Examples:
 
@@ -63,27 +69,21 @@ struct PolicyCommand: AsyncParsableCommand {
     @OptionGroup var confirmation: ConfirmationOptions
 
     func run() async throws {
-      var change = PolicySettings(command: CommandID.generate().description, reason: reason)
-      switch setting {
-      case .voters: change.voters = try number()
-      case .standbys: change.standbys = try number()
-      case .suspectAfter: change.suspectAfterMilliseconds = try milliseconds()
-      case .recoverAfter: change.recoverAfterMilliseconds = try milliseconds()
-      case .datastoreLimit:
-        guard let size = SizeText.mebibytes(value) else {
-          throw ValidationError(
-            "datastore-limit is a whole number of MiB or GiB, like 1536MiB or 8GiB, not "
-              + "\(quoted(value))")
-        }
-        change.datastoreLimitMebibytes = size
-      case .spread:
-        guard value == "on" || value == "off" else {
-          throw ValidationError("spread is on or off, not \(quoted(value))")
-        }
-        change.spread = value == "on"
+      let name = setting.row.definition.name
+      let syntax = setting.row.definition.syntax
+      let value = syntax.normalized(self.value)
+      guard let parsed = setting.row.change(to: value) else {
+        throw ValidationError("\(name) is \(syntax.summary), not \(quoted(value))")
       }
+      var change = PolicySettings(command: CommandID.generate().description, reason: reason)
+      change.voters = parsed.voters
+      change.standbys = parsed.standbys
+      change.spread = parsed.spread
+      change.suspectAfterMilliseconds = parsed.suspectAfter
+      change.recoverAfterMilliseconds = parsed.recoverAfter
+      change.datastoreLimitMebibytes = parsed.datastoreLimit
       let time = change.suspectAfterMilliseconds ?? change.recoverAfterMilliseconds
-      let target = "\(setting.rawValue),\(time.map(String.init) ?? value)"
+      let target = "\(name),\(time.map(String.init) ?? value)"
       let warning = await warning(about: change.datastoreLimitMebibytes)
       guard
         try await confirmation.shouldProceed(
@@ -92,7 +92,7 @@ struct PolicyCommand: AsyncParsableCommand {
       let appended = try await agent.client.append(
         API.changePolicy(change), timeout: patience.duration)
       if let size = change.datastoreLimitMebibytes { try await requireLimit(size) }
-      Terminal.out("\(setting.rawValue) is \(value) since index \(appended.last).\n")
+      Terminal.out("\(name) is \(value) since index \(appended.last).\n")
     }
 
     /// Returns nil unless the datastore is larger than a new limit.
@@ -112,16 +112,6 @@ struct PolicyCommand: AsyncParsableCommand {
         "the limit is not \(value) on this node. The agents of all control-plane nodes must run "
           + "muster 0.3.0 or later: see muster nodes -o wide, then run the same command again",
         .refused)
-    }
-
-    private func number() throws -> UInt32 {
-      guard value.utf8.allSatisfy({ (0x30...0x39).contains($0) }), let number = UInt32(value)
-      else { throw ValidationError("\(setting.rawValue) is a number, not \(quoted(value))") }
-      return number
-    }
-
-    private func milliseconds() throws -> UInt32 {
-      UInt32(clamping: try DurationText.seconds(value) * 1000)
     }
   }
 }

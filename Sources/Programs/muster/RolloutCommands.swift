@@ -70,19 +70,26 @@ struct UpgradeCommand: AsyncParsableCommand {
   @OptionGroup var secret: BackupSecretOptions
   @OptionGroup var options: RolloutOptions
 
+  /// The release that the argument names; nil for a folder, even if that is called `v1.35`.
+  private var release: String? {
+    guard let number = TypedValue.release(target) else { return nil }
+    let isFolder = number != target && FileStatus(target, followingLinks: true) != nil
+    return isFolder ? nil : number
+  }
+
   func run() async throws {
     var plan = RolloutPlan(.upgrade)
-    let isVersion = target.hasPrefix("1.") && target.allSatisfy { $0 == "." || $0.isNumber }
-    plan.folder = isVersion ? target : DataDirectory.absolute(DataDirectory(target).path)
+    plan.folder = release ?? DataDirectory.absolute(DataDirectory(target).path)
     let store = ProgramStore(agent.directory)
     if let current = store.current {
       var source = source
-      source.from = isVersion ? source.from : plan.folder
+      if release == nil { source.from = plan.folder }
       guard try NodeFile.load(agent.directory)?.role == .controlPlane else {
         throw Failure("this node is a worker; run the command on a control-plane node", .refused)
       }
-      let set = try await source.fetch(isVersion ? target : nil, into: store, after: current)
-      (plan.folder, plan.changes) = ("\(set.release)", [Setting(SettingKey.programs, "\(set)")])
+      let set = try await source.fetch(release, into: store, after: current)
+      plan.folder = "\(set.release)"
+      plan.changes = [Setting(SettingKey.programs, "\(set)")]
       Terminal.note("the other nodes fetch \(set.summary)")
     } else if source.from != nil {
       throw ValidationError("--from is for programs that muster init has fetched; name the folder")

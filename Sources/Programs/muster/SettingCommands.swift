@@ -1,24 +1,33 @@
+// muster set, unset and get. Their help and completions come from the `SettingTable`.
+
 import AgentAPI
 import ArgumentParser
 import Components
-import DatastoreCopy
 import Membership
 import NodeFiles
-import NodeOptions
 import Platform
 import Projections
 import Reports
-import YAML
+
+extension SettingDefinition {
+  /// The rows that `set` and `unset` complete.
+  fileprivate static let changeable = SettingTable.named.filter { $0.setBy == nil }
+
+  fileprivate var helpLine: String { "\(name): \(syntax.summary)\n    \(help)" }
+
+  fileprivate var assignments: [String] {
+    syntax.choices.isEmpty ? ["\(name)="] : syntax.choices.map { "\(name)=\($0)" }
+  }
+}
 
 struct SetCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "set", abstract: "Change settings of the whole cluster.",
     discussion: """
-      COMPONENT.FLAG is a flag of kube-apiserver, kube-controller-manager, kube-scheduler, kubelet \
-      or kube-proxy. If it names a file, that file goes to all nodes and into backups. muster get \
-      lists the other settings.
+      \(SettingTable.all.filter { $0.setBy == nil }.map(\.helpLine).joined(separator: "\n"))
 
-      The components restart node by node. If one does not come up, the change is taken back.
+      A file that a setting names goes to all nodes and into backups. The components restart node \
+      by node. If one does not come up, the change is taken back.
 
       Examples:
 
@@ -27,118 +36,88 @@ struct SetCommand: AsyncParsableCommand {
       """)
 
   @OptionGroup var agent: LocalAgent
-  @Argument(help: ArgumentHelp("Settings with their new values.", valueName: "key=value"))
+  @Argument(
+    help: ArgumentHelp("Settings with their new values.", valueName: "key=value"),
+    completion: .list(SettingDefinition.changeable.flatMap(\.assignments)))
   var settings: [String] = []
   @Option(file: "A file with more of them, one a line; - for standard input.")
   var file: String?
-  @OptionGroup var options: RolloutOptions
-  @Flag(
-    name: [.long, .customShort("y")], help: "Skip the countdown before a loss of availability.")
-  var yes = false
+  @OptionGroup var options: SettingOptions
 
   func run() async throws {
-    var changes = try settings.map { try Self.setting($0, in: "") }
-    if let file { changes += try read(file) }
-    guard !changes.isEmpty else {
-      throw ValidationError("name a setting, like kubelet.max-pods=200")
-    }
-    guard let own = changes.first(where: { SettingKey.policy.contains($0.key) }) else {
-      return try await options.change(changes, agent)
-    }
-    guard changes.count == 1 else {
-      throw ValidationError("\(own.key) needs no rollout; set it with a command of its own")
-    }
-    let flags =
-      (yes ? ["--yes"] : []) + (options.dryRun ? ["--dry-run"] : [])
-      + (options.reason.isEmpty ? [] : ["--reason=" + options.reason])
-    try await PolicyCommand.SetPolicy.parse(
-      ["--data-dir", agent.directory.path] + flags
-        + ["--", own.key, own.value ?? ""]
-    ).run()
-  }
-
-  /// - Parameter place: where the text comes from, which then is not quoted.
-  private static func setting(_ text: String, in place: String) throws -> Setting {
-    guard let sign = text.firstIndex(of: "=") else {
-      throw Failure(
-        (place.isEmpty ? quoted(text) : place) + " is not like KEY=VALUE. To remove a setting: "
-          + "muster unset KEY", .usage)
-    }
-    func trimmed(_ part: Substring) -> String {
-      String(part.drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed())
-    }
-    return Setting(trimmed(text[..<sign]), trimmed(text[sign...].dropFirst()))
-  }
-
-  private func read(_ path: String) throws -> [Setting] {
-    var bytes: [UInt8] = []
-    let source = try ReadableFile(path)
-    while let more = try source.next() {
-      bytes += more
-      guard bytes.count <= 64 << 10 else { throw Failure("\(path) is larger than 64 KiB", .usage) }
-    }
-    let text: String
-    do throws(TextError) {
-      text = TextFile.normalizeTypography(try TextFile.decode(bytes))
-    } catch {
-      throw Failure(path, error, .usage)
-    }
-    return try text.split(separator: "\n", omittingEmptySubsequences: false).enumerated()
-      .filter { ![nil, "#"].contains($1.first { !$0.isWhitespace }) }
-      .map { try Self.setting(String($1), in: "\(escapedForDisplay(path)):\($0 + 1)") }
+    var given = try settings.map { try GivenSetting($0) }
+    if let file { given += try GivenSetting.all(in: file) }
+    guard !given.isEmpty else { throw ValidationError("name a setting, like kubelet.max-pods=200") }
+    try await options.change(given, agent)
   }
 }
 
 struct UnsetCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "unset", abstract: "Give settings of Kubernetes their defaults again.",
+    commandName: "unset", abstract: "Give settings the defaults that the cluster began with.",
     discussion: """
       Examples:
 
         muster unset kubelet.max-pods
+        muster unset network --dry-run
       """)
 
   @OptionGroup var agent: LocalAgent
-  @Argument(help: ArgumentHelp("Their names.", valueName: "key"))
+  @Argument(
+    help: ArgumentHelp("Their names.", valueName: "key"),
+    completion: .list(SettingDefinition.changeable.map(\.name)))
   var keys: [String]
-  @OptionGroup var options: RolloutOptions
+  @OptionGroup var options: SettingOptions
 
   func run() async throws {
-    if let key = keys.first(where: SettingKey.policy.contains) {
-      throw ValidationError("\(key) always has a value; change it: muster set \(key)=VALUE")
-    }
-    try await options.change(keys.map { Setting($0, nil) }, agent)
+    try await options.change(keys.map(GivenSetting.init(unsetting:)), agent)
   }
 }
 
-extension RolloutOptions {
+/// What `set` and `unset` share.
+struct SettingOptions: ParsableArguments {
+  @OptionGroup var rollout: RolloutOptions
+  @Flag(
+    name: [.long, .customShort("y")], help: "Skip the countdown before a loss of availability.")
+  var yes = false
+
+  /// Changes one setting of the policy, or any number of the others.
+  func change(_ given: [GivenSetting], _ agent: LocalAgent) async throws {
+    var keys: Set<String> = []
+    for one in given {
+      let key = one.setting.key
+      guard keys.insert(key).inserted else { throw one.failure("\(quoted(key)) is named twice") }
+    }
+    if given.count == 1, let row = PolicyRow(named: given[0].setting.key) {
+      try await changePolicy(row, given[0], agent)
+    } else {
+      try await rollOut(given, agent)
+    }
+  }
+
+  private func changePolicy(_ row: PolicyRow, _ given: GivenSetting, _ agent: LocalAgent)
+    async throws
+  {
+    let value = given.setting.value ?? row.value(Policy())
+    if let why = row.problem(with: value) { throw given.failure(why) }
+    var words = ["--data-dir", agent.directory.path]
+    if yes { words.append("--yes") }
+    if rollout.dryRun { words.append("--dry-run") }
+    if !rollout.reason.isEmpty { words.append("--reason=" + rollout.reason) }
+    try await PolicyCommand.SetPolicy.parse(words + ["--", given.setting.key, value]).run()
+  }
+
   /// Sends the files that settings name, and rolls the settings out.
-  fileprivate func change(_ typed: [Setting], _ agent: LocalAgent) async throws {
-    if let twice = Dictionary(grouping: typed, by: \.key).first(where: { $1.count > 1 }) {
-      throw ValidationError("\(quoted(twice.key)) is named twice")
-    }
-    var (changes, files): ([Setting], [[UInt8]]) = ([], [])
-    for var change in typed {
-      if [SettingKey.secretsKey, SettingKey.nextSecretsKey].contains(change.key) {
-        throw Failure("muster makes \(change.key): muster kubernetes rotate-secrets-key", .refused)
-      }
-      if SettingKey.namesFile(change.key), let path = change.value, SettingKey.file(path) == nil {
-        // What is wrong with the key comes before what is wrong with the file.
-        if let why = SettingKey.problem(Setting(change.key, "none")) { throw Failure(why, .usage) }
-        let bytes = try SettingFiles.content(of: path)
-        if change.key == SettingKey.previousSecretsKey {
-          _ = try SettingFiles.secretsKeys(in: bytes)
-        }
-        files.append(bytes)
-        change.value = SettingKey.value(ofFile: SettingFiles.digest(of: bytes))
-      }
-      if let why = SettingKey.problem(change) { throw Failure(why, .usage) }
-      changes.append(change)
-    }
-    for bytes in files where !dryRun {
+  private func rollOut(_ given: [GivenSetting], _ agent: LocalAgent) async throws {
+    let checked = try given.map { try $0.checked() }
+    for bytes in checked.compactMap(\.file) where !rollout.dryRun {
       _ = try await agent.client.call(API.storeSettingFile(bytes))
     }
-    try await begin(RolloutPlan(changing: changes), agent)
+    do {
+      try await rollout.begin(RolloutPlan(changing: checked.map(\.change)), agent)
+    } catch  where [.usage, .refused].contains(error.exitStatus) {
+      throw GivenSetting.locating(error, among: given)
+    }
   }
 }
 
@@ -153,25 +132,61 @@ struct GetCommand: AsyncParsableCommand {
 
         muster get
         muster get voters
+        muster get dns.zones --content
       """)
 
   @OptionGroup var origin: HistoryOrigin
   @OptionGroup var moment: AtOption
   @OptionGroup var output: OutputOptions
-  @Argument(help: "One setting.")
+  @Argument(help: "One setting.", completion: .list(SettingTable.named.map(\.name)))
   var key: String?
+  @Flag(help: "Print the file that the setting names, in place of its digest.")
+  var content = false
+
+  func validate() throws {
+    guard content else { return }
+    if key == nil { throw ValidationError("--content needs a setting, like dns.zones") }
+    if origin.file != nil {
+      throw ValidationError("a history has only the digests of files; leave out --file")
+    }
+  }
 
   func run() async throws {
     let list = SettingList(try moment.state(try await origin.open()))
-    guard let key else {
-      return Terminal.out(
-        try Rendering.text(list, pretty: list.pretty, format: output.format.rawValue))
+    guard let key else { return try show(list, pretty: list.pretty) }
+    guard let value = list.settings[key] else { throw absence(of: key) }
+    guard content else { return try show([key: value], pretty: value + "\n") }
+    let text = try fileContent(of: key, value)
+    try show([key: text], pretty: text)
+  }
+
+  private func show(_ answer: some Encodable, pretty: String) throws {
+    Terminal.out(try Rendering.text(answer, pretty: pretty, format: output.format.rawValue))
+  }
+
+  private func absence(of key: String) -> Failure {
+    guard let why = SettingKey.problem(Setting(key, nil)) else {
+      return Failure("\(escapedForDisplay(key)) is not set")
     }
-    guard let value = list.settings[key] else {
-      throw SettingKey.problem(Setting(key, nil)).map { Failure($0, .usage) }
-        ?? Failure("\(escapedForDisplay(key)) is not set")
+    return Failure("\(why)\nFor objects of Kubernetes: muster kubectl get", .usage)
+  }
+
+  /// Reads from the data directory, so the caller needs the right to read the file itself.
+  private func fileContent(of key: String, _ value: String) throws -> String {
+    guard let syntax = SettingTable.definition(of: key)?.syntax, syntax.isFile,
+      let digest = SettingKey.file(value)
+    else { throw Failure("\(escapedForDisplay(key)) names no file; leave out --content", .usage) }
+    let directory = origin.agent.directory
+    let path = SettingFiles(directory, as: .controlPlane).path(digest)
+    guard !syntax.isSecret else {
+      throw Failure("muster prints no keys. Each control-plane node has them in \(path)", .refused)
     }
-    Terminal.out(
-      try Rendering.text([key: value], pretty: value + "\n", format: output.format.rawValue))
+    guard let bytes = try directory.read(path), SettingFiles.digest(of: bytes) == digest else {
+      throw Failure("\(path) is missing or damaged; run the command on another control-plane node")
+    }
+    guard let text = String(validating: bytes, as: UTF8.self) else {
+      throw Failure("that file is not UTF-8 text; copy it from \(path)")
+    }
+    return text
   }
 }

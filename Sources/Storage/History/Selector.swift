@@ -88,15 +88,18 @@ package enum Selector: Hashable, Sendable {
     var rest = text[...]
     if rest.hasPrefix("now") { rest = rest.dropFirst(3) }
     if rest.hasPrefix("-") { rest = rest.dropFirst() }
-    let units: [Character: Int64] = ["s": 1, "m": 60, "h": 3600, "d": 86_400]
-    var (sum, number, hasUnit) = (Int64(0), Int64?.none, false)
+    var sum: Int64 = 0
+    var number: Int64?
+    var hasUnit = false
     for character in rest {
       if let digit = character.wholeNumberValue, character.isASCII {
         number = min((number ?? 0) * 10 + Int64(digit), Int64.max / 1_000_000)
       } else {
-        guard let unit = units[character], let count = number else { return nil }
-        let (total, isTooLong) = sum.addingReportingOverflow(count * unit)
-        (sum, number, hasUnit) = (isTooLong ? .max : total, nil, true)
+        let unit = TypedValue.durationUnits.first { $0.letter == character }
+        guard let unit, let count = number else { return nil }
+        sum = Int64(clamping: Int128(sum) + Int128(count) * Int128(unit.seconds))
+        number = nil
+        hasUnit = true
       }
     }
     return hasUnit && number == nil ? sum : nil

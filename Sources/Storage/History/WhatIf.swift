@@ -35,8 +35,11 @@ package enum WhatIfChange: Hashable, Sendable {
     case ("fail", 1...): self = .fail(names)
     case ("reboot", 1...): self = .reboot(names)
     case ("lose-zone", 1): self = .loseZone(names[0])
-    case ("unset", 1...): self = .settings(names.map { Setting($0, nil) })
-    case ("set", 1...): self = try Self.setting(words.dropFirst())
+    case ("unset", 1...): self = try Self.changing(names.map { Setting($0, nil) })
+    case ("set", 1...):
+      let changes = words.dropFirst().compactMap { Setting(typed: $0) }
+      guard changes.count == words.count - 1 else { throw Self.usageError }
+      self = try Self.changing(changes)
     case ("policy", 2):
       guard let change = PolicyChanged(names[0], names[1]) else { throw Self.usageError }
       self = .policy(change)
@@ -53,18 +56,21 @@ package enum WhatIfChange: Hashable, Sendable {
     }
   }
 
-  private static func setting(_ words: ArraySlice<String>) throws(HistoryQueryError) -> Self {
-    let pairs = words.map {
-      $0.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-    }
-    guard pairs.allSatisfy({ $0.count == 2 }) else { throw usageError }
-    let changes = pairs.map { Setting(String($0[0]), String($0[1])) }
-    if changes.count == 1, let change = PolicyChanged(changes[0].key, String(pairs[0][1])) {
+  private static func changing(_ changes: [Setting]) throws(HistoryQueryError) -> Self {
+    if changes.count == 1, let row = PolicyRow(named: changes[0].key) {
+      let value = changes[0].value ?? row.value(Policy())
+      guard let change = PolicyChanged(changes[0].key, value) else {
+        throw row.problem(with: value).map { HistoryQueryError($0) } ?? usageError
+      }
       return .policy(change)
     }
     // The content of a file makes no difference here.
     let file = SettingKey.value(ofFile: Digest(words: [0, 0, 0, 0]))
-    return .settings(changes.map { SettingKey.namesFile($0.key) ? Setting($0.key, file) : $0 })
+    return .settings(
+      changes.map { change in
+        let hasFile = change.value != nil && SettingKey.namesFile(change.key)
+        return hasFile ? Setting(change.key, file) : change
+      })
   }
 
   private static var usageError: HistoryQueryError {
@@ -189,7 +195,8 @@ package struct WhatIf: Sendable {
       simulation.lose(members)
     case .join(let count, let role): simulation.join(count, role)
     case .policy(let change): simulation.change(change)
-    case .settings(let changes): simulation.rollOut(RolloutPlan(changing: changes))
+    case .settings(let changes):
+      simulation.rollOut(RolloutPlan(changing: changes.map(cluster.setup.resolved)))
     }
   }
 
@@ -262,22 +269,14 @@ extension WhatIfChange {
 }
 
 extension PolicyChanged {
-  /// Creates a change of one setting as `muster policy` names it, with times in milliseconds; nil
-  /// if the name or the value is invalid.
+  /// Creates a change of one setting; nil if the name or the value is invalid. A time without a
+  /// unit is in milliseconds, as `muster policy` sends it for its preview.
   fileprivate init?(_ setting: String, _ value: String) {
-    self.init()
-    switch (setting, UInt32(value), value) {
-    case ("voters", let count?, _): voters = count
-    case ("standbys", let count?, _): standbys = count
-    case ("suspect-after", let time?, _): suspectAfter = time
-    case ("recover-after", let time?, _): recoverAfter = time
-    case ("datastore-limit", _, _):
-      guard let size = SizeText.mebibytes(value) else { return nil }
-      datastoreLimit = size
-    case ("spread", _, "on"): spread = true
-    case ("spread", _, "off"): spread = false
-    default: return nil
-    }
+    guard let change = PolicyRow(named: setting)?.change(to: value) else { return nil }
+    self = change
+    guard let milliseconds = UInt32(value) else { return }
+    if suspectAfter != nil { suspectAfter = milliseconds }
+    if recoverAfter != nil { recoverAfter = milliseconds }
   }
 
   fileprivate var words: String {

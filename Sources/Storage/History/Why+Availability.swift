@@ -144,7 +144,7 @@ extension History {
   }
 
   /// The delay before a node is suspected or recovers, in milliseconds, if the policy sets none.
-  static let defaultHealthDelay: UInt32 = 10_000
+  static let defaultHealthDelay = Policy.defaultDelay
 
   /// Describes how often high availability was lost before an event, or at all, and names the
   /// command that lists all losses. Empty if it was never lost. Only the newest events are

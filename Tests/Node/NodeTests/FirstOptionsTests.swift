@@ -42,6 +42,13 @@ import Testing
     #expect(failure.exitCode == .refused && failure.message.contains(advice))
   }
 
+  @Test("A new cluster gets typed ranges in the log's spelling")
+  func typedRanges() throws {
+    let given = try flags("pod-range: 10.42.0.0/16, fd00:1::/56")
+    try given.requireValidFirstSettings()
+    #expect(given.firstSettings == ["pod-range": "10.42.0.0/16,fd00:1::/56"])
+  }
+
   @Test("A node takes ranges only until its Kubernetes has begun")
   func openRanges() throws {
     let given = try options("name: n1\npod-range: 172.21.0.0/16", on: node)

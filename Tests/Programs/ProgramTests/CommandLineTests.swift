@@ -53,6 +53,19 @@ extension Program {
       }
     }
 
+    @Test(
+      "An error in a file of settings has its line",
+      arguments: ["failover=maybe", "failover", "dns=no", "dns.zones=missing", "voters=5"])
+    func settingsFile(line: String) async throws {
+      try await withSandbox { sandbox in
+        let path = sandbox.folder.path + "/list"
+        try "\u{feff}dns=YES\r\n\r\n# more\r\n\(line)\r\n".write(
+          toFile: path, atomically: true, encoding: .utf8)
+        let outcome = try await sandbox.addNode("nobody").run("set", "--file", path)
+        #expect(outcome.code == 2 && outcome.err.contains("\(path):4"), "\(outcome)")
+      }
+    }
+
     @Test("Durations are a number of seconds or units from large to small")
     func durations() async throws {
       try await withSandbox { sandbox in

@@ -48,7 +48,7 @@ extension Program {
         var folders: Set<String> = []
         for mode in ["cut", "moved"] {
           try FileManager.default.removeItem(atPath: node.data)
-          let result = try await fetch(mode, "--version", "1.35")
+          let result = try await fetch(mode, "--version", "1.35/stable")
           try #require(result.code == 0, "\(result)")
           folders.insert(String(result.out.dropLast()))
         }

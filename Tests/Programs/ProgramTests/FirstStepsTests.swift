@@ -132,6 +132,7 @@ extension Program {
         try await node.succeed("user", "add", "reader", "--role", "view")
         let key = try await node.succeed("get", "secrets.key")
         try #require(key.hasPrefix("sha256:"))
+        try await node.succeed("set", "load-balancer=No")
         #expect(try await node.stop() == 0)
 
         node.launcher = ["/bin/sh", "-c", "exec \"$0\" agent --name new --data-dir '\(node.data)'"]
@@ -140,6 +141,9 @@ extension Program {
         #expect(try await node.succeed("get", "secrets.key") == key)
         #expect(try await node.succeed("user", "list").contains("reader"))
         try await node.readyComponents()
+        #expect(try await node.succeed("get", "load-balancer") == "off\n")
+        try await node.succeed("unset", "load-balancer")
+        #expect(try await node.succeed("get", "load-balancer") == "on\n")
       }
     }
 

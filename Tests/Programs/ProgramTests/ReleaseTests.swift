@@ -172,7 +172,10 @@ extension Program {
           Self.fixtures.appending(path: "\(release)/\($0)")
         }
       }.filter { FileManager.default.fileExists(atPath: $0.path) }.flatMap(Self.lines)
-      let new = interface.lines.subtracting(allReleased)
+      // The manual's table lists new settings.
+      let new = interface.lines.subtracting(allReleased).filter {
+        !$0.hasPrefix("json get .settings.")
+      }
       if ProcessInfo.processInfo.environment["UPDATE_GOLDEN"] != nil {
         let all = new.union((try? Self.lines(added)) ?? []).subtracting(allReleased).sorted()
         try all.map { $0 + "\n" }.joined().write(to: added, atomically: true, encoding: .utf8)

@@ -40,8 +40,14 @@ extension Program {
         try await n1.succeed("set", "kube-apiserver.audit-policy-file=\(policy)", "--file", list)
         #expect(try await w1.arguments(of: "kubelet").contains("--node-labels=a=$(b); c"))
         #expect(try await n1.succeed("blame", "settings").contains("rollout.begun"))
+        #expect(
+          try await n1.succeed("get", "kube-apiserver.audit-policy-file", "--content") == "rules")
+        let secret = try await n1.run("get", "secrets.key", "--content")
+        #expect(secret.code == 6 && secret.out.isEmpty)
 
-        let unknown = try await n1.run("set", "kubelet.max-pots=1")
+        try "kubelet.v=1\nkubelet.max-pots=1".write(toFile: list, atomically: true, encoding: .utf8)
+        let unknown = try await n1.run("set", "--file", list)
+        #expect(unknown.err.contains("list:2") && !unknown.err.contains("list:1"), "\(unknown)")
         #expect(unknown.code == 2 && unknown.err.contains("mean kubelet.max-pods?"), "\(unknown)")
         let failed = try await n1.run("set", "kubelet.bogus=1", "kube-scheduler.v=2")
         #expect(failed.code == 1 && failed.err.contains("unknown flag: --bogus"), "\(failed)")
@@ -94,7 +100,7 @@ extension Program {
           toFile: next + "/kube-scheduler.fails", atomically: true, encoding: .utf8)
         let key = sandbox.folder.path + "/key"
         try "a long enough passphrase".write(toFile: key, atomically: true, encoding: .utf8)
-        let paused = try await n2.run("upgrade", "1.34.0", "--key-file", key)
+        let paused = try await n2.run("upgrade", "v1.34.0", "--key-file", key)
         #expect(paused.code == 1 && paused.err.contains("is paused (step 5 of 10"), "\(paused)")
         #expect(paused.err.contains("backed up") && paused.err.contains("broken"), "\(paused)")
         n1.kill()

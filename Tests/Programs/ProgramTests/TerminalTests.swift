@@ -33,7 +33,7 @@ extension Program {
       }
     }
 
-    @Test("TAB in bash completes nodes, open invitations and files")
+    @Test("TAB in bash completes nodes, settings, open invitations and files")
     func completion() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
@@ -51,6 +51,8 @@ extension Program {
           ).result()
           return result.out + result.err
         }
+        #expect(try await completed("set", "harde") == "hardening=on hardening=off")
+        #expect(try await completed("unset dns", "harde") == "hardening")
         let option = "--data-dir \(node.data)"
         #expect(try await completed("remove-node \(option)") == "n1")
         #expect(try await completed("what-if \(option) fail") == "n1")

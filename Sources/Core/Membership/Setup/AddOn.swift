@@ -6,16 +6,26 @@ package enum AddOn: String, CaseIterable, Sendable {
   /// The value of `network` with which no route is direct.
   package static let alwaysTunnel: String = "tunnel"
 
-  var values: [String] { self == .network ? ["on", Self.alwaysTunnel, "off"] : ["on", "off"] }
+  /// Returns whether it is on in the settings of a component.
+  package func isOn(in settings: [String: String]) -> Bool {
+    SettingTable.rows[keyPath: row].read(settings[rawValue])
+  }
 
-  package func isOn(in settings: [String: String]) -> Bool { settings[rawValue] ?? "off" != "off" }
+  fileprivate var row: KeyPath<SettingTable, SettingRow<Bool>> {
+    switch self {
+    case .network: \.network
+    case .dns: \.dns
+    case .storage: \.storage
+    }
+  }
 }
 
 extension KubernetesSetup {
-  package func has(_ addOn: AddOn) -> Bool { self[addOn.rawValue] ?? "off" != "off" }
+  /// Returns whether an add-on is on.
+  package func has(_ addOn: AddOn) -> Bool { self[addOn.row] }
 
   /// The programs that nodes get from the cluster; nil if each brings its own.
-  package var programs: ProgramSet? { self[SettingKey.programs].flatMap(ProgramSet.init) }
+  package var programs: ProgramSet? { self[\.programs] }
 
   /// Returns whether a component has turns in a rollout.
   func hasTurns(_ component: Component, in plan: RolloutPlan) -> Bool {

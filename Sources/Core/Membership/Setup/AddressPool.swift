@@ -17,6 +17,24 @@ package struct AddressPool: Hashable, Sendable {
     }
   }
 
+  /// Returns a typed pool as `init` takes it: without blanks, and `10.0.0.200-220` written out.
+  static func normalized(_ text: String) -> String {
+    TypedValue.items(text).map(writtenOut).joined(separator: ",")
+  }
+
+  private static func writtenOut(_ range: String) -> String {
+    let dashes = "-\u{2013}"
+    let ends = range.split(omittingEmptySubsequences: false) { dashes.contains($0) }
+    guard ends.count == 2 else { return range }
+    let first = TypedValue.trimmed(ends[0])
+    let last = TypedValue.trimmed(ends[1])
+    let isShort = !last.isEmpty && last.allSatisfy(\.isHexDigit)
+    guard isShort, let separator = first.lastIndex(where: { $0 == "." || $0 == ":" }) else {
+      return "\(first)-\(last)"
+    }
+    return "\(first)-\(first[...separator])\(last)"
+  }
+
   /// Returns an IP address at which other machines can reach a node.
   package static func host(_ text: String) -> Host? {
     guard let host = try? Host(parsing: text), host.number != nil else { return nil }

@@ -5,13 +5,18 @@ package struct KubernetesSetup: Hashable, Sendable {
     package var value: Value
     package var index: UInt64
 
-    package init(_ value: Value, at index: UInt64) { (self.value, self.index) = (value, index) }
+    package init(_ value: Value, at index: UInt64) {
+      self.value = value
+      self.index = index
+    }
   }
 
   /// The index of `settings.recorded`; nil before.
   package var since: UInt64?
   /// The settings that all nodes have. Those of a rollout come here when it has finished.
   package var settings: [String: Dated<String>] = [:]
+  /// Those of `settings.recorded`, to which `muster unset` returns.
+  package var firstSettings: [String: String] = [:]
   /// The newest rollout, which may have ended.
   package var rollout: Rollout?
   package var ownFlags: [NodeID: Dated<[Setting]>] = [:]
@@ -23,9 +28,11 @@ package struct KubernetesSetup: Hashable, Sendable {
 
   package init() {}
 
+  /// The value in the log, without the row's default.
   package subscript(key: String) -> String? { settings[key]?.value }
 
-  package var isHardened: Bool { self[SettingKey.hardening] == "on" }
+  /// Whether the setting `hardening` is on.
+  package var isHardened: Bool { self[\.hardening] }
 
   /// The rollout unless it has ended.
   package var openRollout: Rollout? { rollout.flatMap { $0.hasEnded ? nil : $0 } }
@@ -77,6 +84,7 @@ package struct KubernetesSetup: Hashable, Sendable {
     case .settingsRecorded(let first):
       since = index
       apply(first, at: index)
+      firstSettings = settings.mapValues(\.value)
     case .rolloutBegun(let plan): rollout = Rollout(plan, at: index)
     case .rolloutAdvanced(let position):
       rollout?.position = position
@@ -117,6 +125,9 @@ extension KubernetesSetup {
       if let why = first.lazy.compactMap(SettingKey.problem).first { throw .policyInvalid(why) }
     case .rolloutBegun(let plan):
       try requirePossible(plan)
+      for row in plan.changes.compactMap({ SettingTable.definition(of: $0.key) }) {
+        if let why = row.obstacle(in: cluster) { throw .setupRefused(why) }
+      }
       if let why = floatingObstacle(to: plan.changes, in: cluster) { throw .setupRefused(why) }
     case .failover(let event): try requirePossible(event, in: cluster)
     case .flagsReported(let node, let flags):
@@ -190,7 +201,9 @@ extension KubernetesSetup {
       let isAdded = change.key != SettingKey.secretsKey && self[change.key] == nil
       return isStage || isAdded && change.value != nil
         ? nil : "\(change.key) changes only by: muster kubernetes rotate-secrets-key"
-    default: return nil
+    default:
+      let command = SettingTable.definition(of: change.key)?.setBy
+      return command.map { "\(change.key) changes only by: \($0)" }
     }
   }
 }

@@ -102,15 +102,15 @@ package struct FailoverState: Hashable, Sendable {
 
 extension KubernetesSetup {
   /// Whether muster moves traffic and pods off a machine that is down.
-  package var failsOver: Bool { self[SettingKey.failover] == "on" }
+  package var failsOver: Bool { self[\.failover] }
 
-  package var apiAddress: Host? { self[SettingKey.apiAddress].flatMap(AddressPool.host) }
-  package var pool: AddressPool? { self[SettingKey.pool].flatMap(AddressPool.init) }
+  /// The floating address of the API.
+  package var apiAddress: Host? { self[\.apiAddress] }
+  /// The floating addresses for Services.
+  package var pool: AddressPool? { self[\.pool] }
 
   /// Whether muster gives Services of the type LoadBalancer their addresses.
-  package var balancesLoad: Bool {
-    self[SettingKey.loadBalancer] ?? (self[SettingKey.pool] == nil ? "off" : "on") == "on"
-  }
+  package var balancesLoad: Bool { self[\.loadBalancer] }
 
   func requirePossible(_ event: FailoverEvent, in cluster: Cluster) throws(Refusal) {
     if let why = event.node.flatMap(cluster.inactiveReason) { throw .requestInvalid(why) }
@@ -133,8 +133,7 @@ extension KubernetesSetup {
     let pools = keys.compactMap { key in
       (changes.first { $0.key == key } ?? Setting(key, self[key])).value.flatMap(AddressPool.init)
     }
-    let ranges = [SettingKey.podRange, SettingKey.serviceRange].compactMap { self[$0] }
-      .flatMap { AddressRange.list($0) ?? [] }
+    let ranges = self[\.podRange] + self[\.serviceRange]
     var taken: [Host: String] = [:]
     for member in cluster.nodes where member.isActive {
       for address in member.record.endpoints.all { taken[address.host] = member.name }

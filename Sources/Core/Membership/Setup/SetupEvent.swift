@@ -7,7 +7,10 @@ package struct Setting: Hashable, Codable, Sendable {
   /// Nil removes it. A file is named by its digest: see `SettingKey.file`.
   package var value: String?
 
-  package init(_ key: String, _ value: String?) { (self.key, self.value) = (key, value) }
+  package init(_ key: String, _ value: String?) {
+    self.key = key
+    self.value = value
+  }
 
   /// Returns the settings sorted by key.
   package static func list(_ values: [String: String]) -> [Setting] {

@@ -1,0 +1,114 @@
+/// All settings of a cluster, one row each. Parsing, `muster get`, `unset`, help, completions and
+/// the manual's table follow from the rows. `setup[\.failover]` reads one, with its type.
+///
+/// A row's name, its `older` value and the values that it takes are frozen after a release.
+package struct SettingTable: Sendable {
+  // MARK: Add-ons
+
+  package let network = SettingRow(
+    "network", .onOff(or: AddOn.alwaysTunnel), new: "on", older: "off", needsPrograms: true,
+    restarts: [.controllers, .kubelet], since: "0.3.0",
+    help: "whether muster connects the pods; with tunnel, no route is direct", page: "AddOns.md")
+  package let dns = SettingRow(
+    "dns", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.dns, .kubelet],
+    since: "0.3.0", help: "whether muster runs the cluster's DNS", page: "AddOns.md")
+  package let dnsZones = SettingRow(
+    "dns.zones", .file, restarts: [.dns], since: "0.3.0", help: "further zones for CoreDNS",
+    page: "AddOns.md")
+  package let storage = SettingRow(
+    "hostpath-storage", .onOff, new: "on", older: "off", needsPrograms: true, since: "0.3.0",
+    help: "whether claims get folders on the nodes as volumes", page: "AddOns.md")
+
+  // MARK: Names and addresses
+
+  package let domain = SettingRow(
+    "cluster-domain", .domain, older: "cluster.local", restarts: [.apiserver, .dns, .kubelet],
+    since: "0.3.0", help: "the domain of the cluster's names")
+  package let apiNames = SettingRow(
+    "api-names", .hosts, restarts: [.apiserver], since: "0.3.0",
+    help: "further names in the API servers' certificates")
+  package let apiAddress = SettingRow(
+    "api-address", .address, restarts: [.apiserver], since: "0.3.0",
+    help: "the floating address of the API", page: "ReachingApplications.md")
+  package let loadBalancer = SettingRow(
+    "load-balancer", .onOff, new: "on", older: "off", impliedBy: "load-balancer-pool",
+    since: "0.3.0", help: "whether Services of the type LoadBalancer get addresses",
+    page: "ReachingApplications.md")
+  package let pool = SettingRow(
+    "load-balancer-pool", .pool, since: "0.3.0", help: "the floating addresses for Services",
+    page: "ReachingApplications.md")
+
+  // MARK: Safety
+
+  package let failover = SettingRow(
+    "failover", .onOff, new: "on", older: "off", restarts: [.kubelet], since: "0.3.0",
+    help: "whether traffic and pods move off a machine that is down", page: "Failover.md")
+  package let hardening = SettingRow(
+    "hardening", .onOff, new: "on", older: "off", restarts: [.apiserver, .kubelet], since: "0.3.0",
+    help: "whether Secrets are encrypted and components have stricter flags", page: "Security.md")
+  package let previousSecretsKey = SettingRow(
+    "secrets.previous-key", .secretFile, restarts: [.apiserver], since: "0.3.0",
+    help: "earlier keys, with which Secrets are only read", page: "Security.md")
+
+  // MARK: What other commands set
+
+  package let podRange = SettingRow(
+    "pod-range", .ranges, setBy: "muster init", restarts: [.controllers, .proxy, .dns, .kubelet],
+    since: "0.3.0", help: "the addresses of pods")
+  package let serviceRange = SettingRow(
+    "service-range", .ranges, setBy: "muster init",
+    restarts: [.apiserver, .controllers, .dns, .kubelet], since: "0.3.0",
+    help: "the addresses of Services")
+  package let programs = SettingRow(
+    "programs", .programs, setBy: "muster upgrade", since: "0.3.0",
+    help: "the programs that nodes get from the cluster, with their digests", page: "AddOns.md")
+  package let secretsKey = SettingRow(
+    "secrets.key", .secretFile, setBy: "muster kubernetes rotate-secrets-key",
+    restarts: [.apiserver], since: "0.3.0", help: "the key with which Secrets are written",
+    page: "Security.md")
+  package let nextSecretsKey = SettingRow(
+    "secrets.next-key", .secretFile, setBy: "muster kubernetes rotate-secrets-key",
+    restarts: [.apiserver], since: "0.3.0", help: "a new key, until all API servers have it",
+    page: "Security.md")
+}
+
+// The rows that have no single value in a `KubernetesSetup`.
+extension SettingTable {
+  static let flags = SettingDefinition(
+    name: "COMPONENT.FLAG", syntax: .flag,
+    help: "a flag of " + joinedList(Component.allCases.map(\.rawValue), "or"))
+  static let mirrors = SettingDefinition(
+    name: "registry.HOST", syntax: .mirrors, restarts: [.containerd],
+    help: "the mirrors of that registry", page: "WithoutInternet.md")
+  static let release = SettingDefinition(
+    name: "kubernetes", syntax: SettingType.text.syntax, setBy: "muster upgrade",
+    help: "the releases that the nodes report")
+
+  /// The rows of the `Policy`. They need no rollout.
+  package static let policy: [PolicyRow] = [
+    PolicyRow(
+      "voters", .number("1, 3, 5 or 7"), help: "how many nodes vote, if there are enough",
+      value: { "\($0.voters)" }, change: { PolicyChanged(voters: $0) }),
+    PolicyRow(
+      "standbys", .number("0 to 7"), help: "how many more keep a copy of the log, ready to vote",
+      value: { "\($0.standbys)" }, change: { PolicyChanged(standbys: $0) }),
+    PolicyRow(
+      "spread", .onOff, help: "whether votes move to failure domains that have none",
+      value: { $0.spread ? "on" : "off" }, change: { PolicyChanged(spread: $0) }),
+    PolicyRow(
+      "suspect-after", .milliseconds("3s to 1h"),
+      help: "how long a voter is unreachable before it is replaced",
+      value: { formattedDuration(milliseconds: $0.suspectAfter ?? Policy.defaultDelay) },
+      change: { PolicyChanged(suspectAfter: $0) }),
+    PolicyRow(
+      "recover-after", .milliseconds("3s to 1h"),
+      help: "how long a node is back in contact before it is trusted again",
+      value: { formattedDuration(milliseconds: $0.recoverAfter ?? Policy.defaultDelay) },
+      change: { PolicyChanged(recoverAfter: $0) }),
+    PolicyRow(
+      "datastore-limit", .mebibytes("16MiB to 8GiB"),
+      help: "the size above which the datastore takes no writes",
+      value: { SizeText.of(mebibytes: $0.datastoreLimit) },
+      change: { PolicyChanged(datastoreLimit: $0) }),
+  ]
+}

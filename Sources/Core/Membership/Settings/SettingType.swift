@@ -1,0 +1,193 @@
+// The types of settings. The log has one spelling of each value, which all releases read: commands
+// normalise what people type, and the rules accept only the result.
+
+/// How the values of a setting are written.
+package struct SettingSyntax: Sendable {
+  /// For help and messages, like `on or off`.
+  package var summary: String
+  /// All values, if there are few.
+  package var choices: [String] = []
+  /// Whether people give the path of a file, and the log has its digest.
+  package var isFile: Bool = false
+  /// Whether the file has keys, which `muster get` never prints.
+  package var isSecret: Bool = false
+  /// Returns the log's spelling of a typed value. A value that the log accepts stays as it is.
+  package var normalized: @Sendable (String) -> String = { $0 }
+  /// Returns why the log cannot have a value; nil if it can.
+  package var problem: @Sendable (_ key: String, _ value: String) -> String?
+}
+
+/// A syntax, and the `Value` that code gets for it.
+package struct SettingType<Value>: Sendable {
+  var syntax: SettingSyntax
+  /// Takes nil for a setting without a value.
+  let read: @Sendable (String?) -> Value
+}
+
+extension SettingType {
+  /// Creates a type whose values are those that `parse` accepts.
+  fileprivate init<Parsed>(
+    _ summary: String, normalized: @escaping @Sendable (String) -> String = { $0 },
+    parse: @escaping @Sendable (String) -> Parsed?
+  ) where Value == Parsed? {
+    syntax = SettingSyntax(summary: summary, normalized: normalized) { key, value in
+      parse(value) == nil ? "\(key) is \(summary), not \(quoted(value))" : nil
+    }
+    read = { $0.flatMap(parse) }
+  }
+}
+
+extension SettingType<Bool> {
+  /// `on` or `off`. No value means off.
+  package static var onOff: Self { Self(syntax: onOff(among: ["on", "off"])) { $0 == "on" } }
+
+  /// Like `onOff`, with a third value that is a way of being on.
+  static func onOff(or variant: String) -> Self {
+    Self(syntax: onOff(among: ["on", variant, "off"])) { $0 != nil && $0 != "off" }
+  }
+
+  private static func onOff(among choices: [String]) -> SettingSyntax {
+    let summary = joinedList(choices, "or")
+    return SettingSyntax(
+      summary: summary, choices: choices,
+      normalized: { text in TypedValue.truth(text).map { $0 ? "on" : "off" } ?? text.lowercased() },
+      problem: { choices.contains($1) ? nil : "\($0) is \(summary), not \(quoted($1))" })
+  }
+}
+
+extension SettingType<String?> {
+  /// Any printable text, except what nodes would take for the digest of a file.
+  package static var text: Self {
+    let syntax = SettingSyntax(summary: "text") { key, value in
+      SettingKey.file(value) == nil ? nil : "\(key) is text, not the digest of a file"
+    }
+    return Self(syntax: syntax) { $0 }
+  }
+
+  static var domain: Self {
+    let syntax = SettingSyntax(
+      summary: "a domain", normalized: { $0.lowercased() },
+      problem: { _, value in
+        NodeName.rfc1123Error(value).map { "\(quoted(value)) is no domain: \($0)" }
+      })
+    return Self(syntax: syntax) { $0 }
+  }
+}
+
+extension SettingType<UInt32?> {
+  /// A whole number. As in the next two types, `bounds` is for the help; `Policy` checks them.
+  static func number(_ bounds: String) -> Self {
+    Self(bounds, parse: { $0.allSatisfy(\.isNumber) ? UInt32($0) : nil })
+  }
+
+  static func mebibytes(_ bounds: String) -> Self {
+    Self("\(bounds), in whole MiB or GiB", parse: { SizeText.mebibytes($0) })
+  }
+
+  /// A duration, also as `muster get` prints it: `10 s` or `2 min`.
+  static func milliseconds(_ bounds: String) -> Self {
+    Self(
+      "a duration of \(bounds)",
+      normalized: {
+        $0.replacing(" s", with: "s").replacing(" min", with: "m").replacing(" h", with: "h")
+      },
+      parse: { text in
+        TypedValue.seconds(text).map {
+          UInt32(clamping: min($0, TypedValue.longestDuration) * 1000)
+        }
+      })
+  }
+}
+
+extension SettingType<Digest?> {
+  /// A file that goes to the nodes and into backups.
+  package static var file: Self {
+    let syntax = SettingSyntax(summary: "a file", isFile: true) { _, _ in nil }
+    return Self(syntax: syntax) { SettingKey.file($0) }
+  }
+
+  /// A file with keys.
+  package static var secretFile: Self {
+    var type = file
+    type.syntax.isSecret = true
+    return type
+  }
+}
+
+extension SettingType<Host?> {
+  static var address: Self { Self("one IP address", parse: { AddressPool.host($0) }) }
+}
+
+extension SettingType<AddressPool?> {
+  static var pool: Self {
+    Self(
+      "like 10.0.0.200-220,10.0.1.0/30 (up to \(AddressPool.limit) different IPs)",
+      normalized: { AddressPool.normalized($0) }, parse: { AddressPool($0) })
+  }
+}
+
+extension SettingType<[String]> {
+  static var hosts: Self {
+    let syntax = SettingSyntax(summary: "a list of names and addresses", normalized: compactList) {
+      key, value in
+      for name in value.split(separator: ",", omittingEmptySubsequences: false) {
+        do { _ = try Host(parsing: String(name)) } catch { return "\(key): \(error)" }
+      }
+      return nil
+    }
+    return Self(syntax: syntax) { $0.map(TypedValue.items) ?? [] }
+  }
+}
+
+extension SettingType<[AddressRange]> {
+  static var ranges: Self {
+    let syntax = SettingSyntax(summary: "one or two ranges", normalized: compactList) { _, value in
+      AddressRange.list(value) == nil ? SettingKey.noRange(value) : nil
+    }
+    return Self(syntax: syntax) { $0.flatMap(AddressRange.list) ?? [] }
+  }
+}
+
+extension SettingType<ProgramSet?> {
+  static var programs: Self {
+    let syntax = SettingSyntax(summary: "a list of programs") { _, value in
+      ProgramSet(value) == nil ? "that is no list of programs" : nil
+    }
+    return Self(syntax: syntax) { $0.flatMap(ProgramSet.init) }
+  }
+}
+
+extension SettingSyntax {
+  /// The component reads the value, so muster passes it on as it was typed.
+  static let flag = SettingSyntax(summary: "what the flag takes") { key, value in
+    guard let (component, name) = SettingKey.flag(key),
+      let why = SettingKey.sharedProblem(name, value, of: component)
+    else { return nil }
+    return "\(escapedForDisplay(key)) cannot be set: \(why)"
+  }
+
+  static let mirrors = SettingSyntax(summary: "a list of URLs", normalized: compactList) {
+    key, value in
+    guard isServer(key.dropFirst(SettingKey.registry.count)) else {
+      return "\(quoted(key)) names no registry; an example is registry.docker.io"
+    }
+    return value.split(separator: ",", omittingEmptySubsequences: false).allSatisfy(isMirror)
+      ? nil : "\(key) takes addresses like https://mirror.example:5000, without a password"
+  }
+
+  private static func isServer(_ text: Substring) -> Bool {
+    Address(String(text)) != nil || (try? Host(parsing: String(text))) != nil
+  }
+
+  private static func isMirror(_ url: Substring) -> Bool {
+    let parts = url.split(separator: "/", omittingEmptySubsequences: false)
+    let hasScheme = parts.count > 2 && ["http:", "https:"].contains(parts[0]) && parts[1].isEmpty
+    let needsNoQuoting = url.allSatisfy { $0.isASCII && !" \"\\".contains($0) }
+    return hasScheme && isServer(parts[2]) && needsNoQuoting
+  }
+}
+
+/// Returns a list without the blanks around its commas.
+private func compactList(_ text: String) -> String {
+  TypedValue.items(text).joined(separator: ",")
+}

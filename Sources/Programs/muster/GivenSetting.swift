@@ -1,0 +1,97 @@
+import AgentAPI
+import Components
+import DatastoreCopy
+import Membership
+import NodeOptions
+import Platform
+import YAML
+
+/// A change from the command line or from a file. Its errors name its line.
+struct GivenSetting {
+  private static let fileLimit = 64 << 10
+
+  let setting: Setting
+  /// Like `settings.txt:3`; nil on the command line.
+  private let place: String?
+
+  init(unsetting key: String) {
+    setting = Setting(key, nil)
+    place = nil
+  }
+
+  /// Parses `KEY=VALUE`. A malformed line of a file is not quoted, since it may be a secret.
+  init(_ text: String, at place: String? = nil) throws {
+    guard let setting = Setting(typed: text) else {
+      throw Failure(
+        "\(place ?? quoted(text)) is not like KEY=VALUE. To remove a setting: muster unset KEY",
+        .usage)
+    }
+    self.setting = setting
+    self.place = place
+  }
+
+  /// Reads a file with one change a line.
+  static func all(in path: String) throws -> [GivenSetting] {
+    var bytes: [UInt8] = []
+    let source = try ReadableFile(path)
+    while let more = try source.next() {
+      bytes += more
+      guard bytes.count <= fileLimit else { throw Failure("\(path) is larger than 64 KiB", .usage) }
+    }
+    let text: String
+    do throws(TextError) {
+      text = TextFile.normalizeTypography(try TextFile.decode(bytes))
+    } catch {
+      throw Failure(path, error, .usage)
+    }
+    let lines = text.split(separator: "\n", omittingEmptySubsequences: false)
+    return try zip(1..., lines).compactMap { number, line in
+      let content = TypedValue.trimmed(line)
+      if content.isEmpty || content.hasPrefix("#") { return nil }
+      return try GivenSetting(content, at: "\(escapedForDisplay(path)):\(number)")
+    }
+  }
+
+  /// Returns a failure that begins with the file and the line.
+  func failure(_ why: String, _ exitCode: ExitStatus = .usage) -> Failure {
+    Failure(place.map { "\($0): \(why)" } ?? why, exitCode)
+  }
+
+  /// Returns the change as the log takes it, and the content of the file that it names.
+  func checked() throws -> (change: Setting, file: [UInt8]?) {
+    let key = setting.key
+    if [SettingKey.secretsKey, SettingKey.nextSecretsKey].contains(key) {
+      throw failure("muster makes \(key): muster kubernetes rotate-secrets-key", .refused)
+    }
+    guard SettingKey.namesFile(key), let path = setting.value, SettingKey.file(path) == nil else {
+      if let why = SettingKey.problem(setting) { throw failure(why) }
+      return (setting, nil)
+    }
+    // What is wrong with the key comes before what is wrong with the file.
+    if let why = SettingKey.problem(Setting(key, "none")) { throw failure(why) }
+    do throws(Failure) {
+      let bytes = try SettingFiles.content(of: path)
+      if key == SettingKey.previousSecretsKey { _ = try SettingFiles.secretsKeys(in: bytes) }
+      return (Setting(key, SettingKey.value(ofFile: SettingFiles.digest(of: bytes))), bytes)
+    } catch {
+      throw failure(error.message, error.exitCode)
+    }
+  }
+
+  /// Adds to the cluster's refusal the lines whose key, flag or address it mentions.
+  static func locating(_ error: any Error, among given: [GivenSetting]) -> any Error {
+    let words = "\(error)".split { $0.isWhitespace || ",;=\"".contains($0) }
+    let mentioned = Set(words.map { String($0.hasSuffix(":") ? $0.dropLast() : $0) })
+    let lines = given.filter { !mentioned.isDisjoint(with: $0.terms) }.compactMap { one in
+      one.place.map { "\n\($0) sets \(escapedForDisplay(one.setting.key))" }
+    }
+    return lines.isEmpty ? error : Failure("\(error)" + lines.joined(), error.exitStatus)
+  }
+
+  /// The words by which a message may refer to this change.
+  private var terms: [String] {
+    if let flag = SettingKey.flag(setting.key) { return [setting.key, "--\(flag.name)"] }
+    let addresses = setting.value.flatMap(AddressPool.init)?.hosts ?? []
+    return [setting.key] + addresses.map(\.description)
+  }
+}
