@@ -78,6 +78,11 @@ let layers: [Target] = [
   library(
     "Sources/Core/Replication",
     ["Datastore", "Membership", "Projections", "Raft", "Schema", "DequeModule"]),
+  // One type for each kind of Kubernetes's objects, and queries and writes as values.
+  library("Sources/Core/KubernetesObjects", ["HashTreeCollections"]),
+  // What Kubernetes should have, given the log, and when a change is retried. Never knows a client.
+  library(
+    "Sources/Core/Controllers", ["KubernetesObjects", "Membership", "Projections", "Replication"]),
   // Histograms, and pages for Prometheus. Never knows what is measured.
   library("Sources/Core/Monitoring"),
 
@@ -191,8 +196,22 @@ let layers: [Target] = [
   library("Sources/Kubernetes/Distribution", ["Membership", "NodeFiles", "Platform", "Crypto"]),
   // Routes, tunnel and firewall for the pods of one node. Never knows the log, only a `RangeTable`.
   library("Sources/Kubernetes/PodNetwork", ["AgentAPI", "Membership", "NodeFiles", "Platform"]),
-  // Runs the programs of Kubernetes (`Supervisor`), and keeps its Nodes in line with the members.
-  // Never knows the log or the datastore, only a `ComponentHost`.
+  // Calls API servers, and caches what it watches. Never knows what an object should be.
+  library(
+    "Sources/Kubernetes/KubernetesClient",
+    [
+      "Certificates", "KubernetesObjects", "Membership", "NodeFiles", "Platform", "Transport",
+      "AsyncHTTPClient", "NIOCore", "NIOHTTP1", "NIOSSL",
+    ]),
+  // Wakes controllers, and carries out their changes. Never knows a node, only a `ControllerHost`.
+  library(
+    "Sources/Kubernetes/ControllerLoop",
+    [
+      "Controllers", "KubernetesClient", "KubernetesObjects", "Membership", "Platform",
+      "Projections", "Replication", "Logging",
+    ]),
+  // Runs the programs of Kubernetes (`Supervisor`). Never knows the log, the datastore or an object,
+  // only a `ComponentHost`.
   library(
     "Sources/Kubernetes/Components",
     [
@@ -219,8 +238,9 @@ let layers: [Target] = [
   library(
     "Sources/Agent/NodeRuntime",
     [
-      "AgentAPI", "Certificates", "Components", "Datastore", "DatastoreNode", "DatastoreStorage",
-      "EtcdAPI", "EventLog", "History", "Hooks", "Membership", "Monitoring", "NodeChanges",
+      "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "Datastore",
+      "DatastoreNode", "DatastoreStorage", "EtcdAPI", "EventLog", "History", "Hooks",
+      "KubernetesClient", "KubernetesObjects", "Membership", "Monitoring", "NodeChanges",
       "NodeFiles", "NodeOptions", "Platform", "PodNetwork", "Projections", "Proxy", "Raft",
       "Replication", "Reports", "Schema", "Transport", "WorkerProxy", "Logging", "NIOCore",
       "NIOPosix", "NIOSSL",
@@ -229,31 +249,32 @@ let layers: [Target] = [
   library(
     "Sources/Agent/NodeCommands",
     [
-      "AgentAPI", "Certificates", "Components", "DatastoreNode", "Distribution", "EventLog",
-      "History", "Hooks", "Membership", "MicroK8s", "Monitoring", "NodeChanges", "NodeFiles",
-      "NodeOptions", "NodeRuntime", "Platform", "PodNetwork", "Projections", "Proxy", "Raft",
-      "Replication", "Reports", "Schema", "Transport", "WorkerProxy", "Logging", "NIOCore",
-      "NIOPosix",
+      "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "DatastoreNode",
+      "Distribution", "EventLog", "History", "Hooks", "KubernetesClient", "KubernetesObjects",
+      "Membership", "MicroK8s", "Monitoring", "NodeChanges", "NodeFiles", "NodeOptions",
+      "NodeRuntime", "Platform", "PodNetwork", "Projections", "Proxy", "Raft", "Replication",
+      "Reports", "Schema", "Transport", "WorkerProxy", "Logging", "NIOCore", "NIOPosix",
     ]),
   // The handlers of the routes, and the read-only Kubernetes API.
   library(
     "Sources/Agent/AgentServer",
     [
-      "AgentAPI", "Certificates", "Components", "DatastoreNode", "EventLog", "History", "Hooks",
-      "KubernetesAPI", "Membership", "MicroK8s", "Monitoring", "NodeCommands", "NodeFiles",
-      "NodeOptions", "NodeRuntime", "Platform", "Projections", "Proxy", "Replication", "Reports",
-      "Schema", "Transport", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore",
-      "HummingbirdTLS", "Logging", "NIOCore", "NIOHTTP1", "NIOHTTPTypes", "NIOPosix", "NIOSSL",
-      "ServiceLifecycle",
+      "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "DatastoreNode",
+      "EventLog", "History", "Hooks", "KubernetesAPI", "Membership", "MicroK8s", "Monitoring",
+      "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "Platform", "Projections", "Proxy",
+      "Replication", "Reports", "Schema", "Transport", "Crypto", "HTTPTypes", "Hummingbird",
+      "HummingbirdCore", "HummingbirdTLS", "Logging", "NIOCore", "NIOHTTP1", "NIOHTTPTypes",
+      "NIOPosix", "NIOSSL", "ServiceLifecycle",
     ]),
   // The jobs in the background, and `Services`, which lists them.
   library(
     "Sources/Agent/NodeServices",
     [
-      "AgentAPI", "Certificates", "Components", "Datastore", "EtcdAPI", "Hooks", "Membership",
-      "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "Platform", "PodNetwork",
-      "Projections", "Proxy", "Replication", "Schema", "Transport", "WorkerProxy",
-      "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
+      "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "Datastore",
+      "EtcdAPI", "Hooks", "KubernetesClient", "KubernetesObjects", "Membership", "NodeCommands",
+      "NodeFiles", "NodeOptions", "NodeRuntime", "Platform", "PodNetwork", "Projections", "Proxy",
+      "Replication", "Schema", "Transport", "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore",
+      "NIOHTTP1", "NIOPosix", "NIOSSL",
     ]),
   // Options, signals and wiring. Only `muster agent` imports it.
   library(
@@ -296,7 +317,10 @@ let layers: [Target] = [
   // Runs replicas in a `World`, and checks `Invariants` after each step.
   library(
     "Sources/Simulation/Simulator",
-    ["Datastore", "Linearizability", "Membership", "Projections", "Raft", "Replication", "Schema"]),
+    [
+      "Controllers", "Datastore", "KubernetesObjects", "Linearizability", "Membership",
+      "Projections", "Raft", "Replication", "Schema",
+    ]),
   // Worlds that follow a script.
   library(
     "Sources/Simulation/Scenarios", ["Membership", "Raft", "Replication", "Schema", "Simulator"]),
@@ -318,6 +342,12 @@ let layers: [Target] = [
 
 let laws: [Target] = [
   .target(name: "Allocations", path: "Tests/Core/Allocations"),
+  tests(
+    "Tests/Core/ControllersTests",
+    [
+      "ControllerLoop", "Controllers", "FakeKubernetes", "KubernetesClient", "KubernetesObjects",
+      "Membership", "Platform", "Projections", "Replication", "Logging",
+    ]),
   tests("Tests/Core/MembershipTests", ["Membership", "Raft"]),
   tests("Tests/Core/MonitoringTests", ["Monitoring"]),
   tests("Tests/Core/ProjectionsTests", ["Membership", "Projections"]),
@@ -372,6 +402,15 @@ let laws: [Target] = [
       "AgentAPI", "Certificates", "History", "KubernetesAPI", "Membership", "MicroK8s",
       "NodeCommands", "NodeFiles", "Platform", "PodNetwork", "Projections", "Proxy", "Transport",
       "WorkerProxy", "NIOSSL",
+    ]),
+  library(
+    "Tests/Kubernetes/FakeKubernetes",
+    ["KubernetesClient", "KubernetesObjects", "Membership", "Platform"]),
+  tests(
+    "Tests/Kubernetes/KubernetesClientTests",
+    [
+      "FakeKubernetes", "KubernetesClient", "KubernetesObjects", "Membership", "NodeFiles",
+      "Platform", "NIOPosix",
     ]),
   tests(
     "Tests/Agent/AgentTests",

@@ -136,6 +136,14 @@ groups:
           summary: "{{ $labels.component }} is not ready on {{ $labels.instance }}"
           description: "On the node: muster kubernetes status"
 
+      - alert: MusterControllerFails
+        expr: muster_controller_failing > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The controller {{ $labels.controller }} on {{ $labels.instance }} cannot change Kubernetes"
+          description: "For the API server's answer: muster status"
+
       - alert: MusterHookFails
         expr: muster_hooks_failing > 0
         for: 10m

@@ -41,7 +41,14 @@ let package = Package(
       ],
       swiftSettings: settings),
     .target(
-      name: "Simulator", dependencies: ["Linearizability", "Replication"],
+      name: "KubernetesObjects",
+      dependencies: [.product(name: "HashTreeCollections", package: "swift-collections")],
+      swiftSettings: settings),
+    .target(
+      name: "Controllers", dependencies: ["KubernetesObjects", "Replication"],
+      swiftSettings: settings),
+    .target(
+      name: "Simulator", dependencies: ["Controllers", "Linearizability", "Replication"],
       swiftSettings: settings),
     .target(name: "Scenarios", dependencies: ["Simulator"], swiftSettings: settings),
     .executableTarget(name: "muster-sim", dependencies: ["Scenarios"], swiftSettings: settings),

@@ -184,7 +184,7 @@ final class Roles: RoleHost {
       await PodRemoval.run(in: agent.directory)
     }
     guard let node = agent.componentNode, let folder = agent.settings.kubernetes else {
-      return besideComponents.start([services.settingsFollower()])
+      return besideComponents.start(services.withoutComponents())
     }
     let conditions = LocalConditions(logger: agent.logger)
     let supervisor = Supervisor(

@@ -4,6 +4,8 @@
 
 import AgentAPI
 import Components
+import ControllerLoop
+import Controllers
 import DatastoreNode
 import EventLog
 import Hooks
@@ -47,6 +49,7 @@ struct AgentMetrics: Sendable {
         await addLog(of: node, to: &page)
         await addLinks(of: node, to: &page)
         await addDatastore(of: node, to: &page)
+        addControllers(of: node, to: &page)
         if let backup = await agent.backupStatus(node) { add(backup, to: &page) }
         if let proxy = agent.controlPlaneProxy.value { add(proxy, to: &page) }
       case .worker(let worker): if agent.settings.hasProxy { add(worker.proxy, to: &page) }
@@ -174,6 +177,16 @@ struct AgentMetrics: Sendable {
     page.add(
       "muster_clock_offset_seconds", .gauge,
       "How far this node's clock is ahead of the median of the voters' clocks.", offsets)
+  }
+
+  private func addControllers(of node: ControlPlane, to page: inout MetricsPage) {
+    let loops = node.kubernetes.value?.controllers.loops ?? []
+    page.add(
+      "muster_controller_failing", .gauge, "Changes and watches that keep failing.",
+      loops.map { (["controller": $0.name], $0.lastingFailures.count { !$0.isQuestion }) })
+    page.add(
+      "muster_controller_failures_total", .counter, "Requests of a controller that failed.",
+      loops.map { (["controller": $0.name], $0.state.failureCount) })
   }
 
   private func add(_ backup: BackupStatus, to page: inout MetricsPage) {

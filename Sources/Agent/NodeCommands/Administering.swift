@@ -1,6 +1,10 @@
 package import AgentAPI
 import Certificates
-import Components
+import ControllerLoop
+import Controllers
+import KubernetesClient
+import KubernetesObjects
+import Logging
 package import Membership
 import NodeFiles
 import NodeOptions
@@ -13,24 +17,13 @@ package struct Administering: NodeOperation {
 
   package init(_ agent: RunningNode) { self.agent = agent }
 
-  /// Runs `body` with any API server that serves.
-  func withClient<Value>(_ body: (KubernetesClient) async throws -> Value) async throws -> Value {
-    let servers = await (try agent.controlPlane("call Kubernetes")).cluster().servingAPIServers
-    let direct = (servers.first { $0.id == file.nodeID } ?? servers.first)?.record.endpoints
-    // The proxy finds a server also while this node's own has withdrawn.
-    guard let server = agent.localProxy == nil ? direct?.apiserver : settings.proxyAddress else {
-      throw Failure("the cluster has no API server")
-    }
-    return try await KubernetesClient.with(server, directory, group: httpGroup, body)
-  }
-
-  /// Does the same, and repeats it for half a minute while no API server answers.
+  /// Calls Kubernetes, and repeats that for half a minute while no API server answers.
   func insisting<Value>(_ body: (KubernetesClient) async throws -> Value) async throws -> Value {
     let deadline = Deadline(after: .seconds(30))
     while true {
-      do { return try await withClient(body) } catch {
-        let problem = KubernetesClient.problem(error)
-        guard problem.mayPass, !deadline.hasPassed else { throw Failure(problem.text) }
+      do { return try await body(agent.kubernetes) } catch {
+        let problem = ChangeFailure(error)
+        guard problem.mayPass, !deadline.hasPassed else { throw Failure(problem.description) }
         try await Task.sleep(for: .milliseconds(500))
       }
     }
@@ -46,16 +39,14 @@ package struct Administering: NodeOperation {
   /// Cordons a Node for as long as the log has a reason for it, and evicts pods for some seconds.
   /// - Returns: what is left to do; nil if nothing is.
   package func drain(_ name: String) async -> String? {
-    do {
-      let left = try await withClient { client in
-        try await client.cordonForAWhile(name)
-        return try await client.evictPods(
-          of: name, until: Deadline(after: .seconds(5)).end, endsDaemonSets: false
-        ) { isStopping }
-      }
-      return left == 0 ? nil : "\(counted(left, "pod")) left, still ending or held by a budget"
-    } catch {
-      return KubernetesClient.problem(error).text
+    guard case .controlPlane(let node) = mode, let controllers = node.kubernetes.value?.controllers
+    else { return "the agent is starting" }
+    var drain = DrainController(node: name, for: .pause)
+    return switch await controllers.run(&drain, for: .seconds(5), mustStop: { isStopping }) {
+    case .podsLeft(0): nil
+    case .podsLeft(let count): "\(counted(count, "pod")) left, still ending or held by a budget"
+    case .failed(let failure): failure.description
+    case .interrupted: "the drain was interrupted"
     }
   }
 
@@ -98,13 +89,24 @@ package struct Administering: NodeOperation {
       id: Random.number(), name: request.name, role: request.role,
       expires: Timestamp(milliseconds: end * 1000))
     try await Configuring(agent).append(.userAdded(user), actor: actor, reason: request.reason)
-    // If this fails, the reconciler grants the rights, or `status` says why not.
-    try? await withClient { try await $0.grant(user) }
+    await anticipate(ObjectWrite(.create, user.binding))
     let pem = try authority.certify(user.commonName, names: [], until: end)
     let text = KubernetesFiles.kubeconfig(
       server: server, authority: authority.certificatePEM, pem: pem)
     let list = Self.servers(of: cluster)
     return KubernetesFiles.kubeconfig(text, shared: list.shared, nodes: list.nodes)
+  }
+
+  /// Makes a write of `AccessController` at once, and returns whether that worked. If not, the
+  /// controller makes it later, or `status` says why it cannot.
+  @discardableResult
+  private func anticipate(_ write: ObjectWrite) async -> Bool {
+    do {
+      return try await agent.kubernetes.perform(write) == .done
+    } catch {
+      logger.info("the binding \(write.object.fullName) has to wait: \(ChangeFailure(error))")
+      return false
+    }
   }
 
   /// Returns where clients reach the API servers that muster runs.
@@ -124,7 +126,7 @@ package struct Administering: NodeOperation {
       throw Failure("there is no user \(quoted(name)); see: muster user list", .refused)
     }
     try await Configuring(agent).append(.userRevoked(name: name), actor: actor, reason: reason)
-    guard (try? await withClient { try await $0.revoke(user) }) != nil else {
+    guard await anticipate(ObjectWrite(.delete, user.binding)) else {
       return "\(name) is revoked in the log, and loses the rights once an API server is ready.\n"
     }
     return "\(name) has no rights any more. Watches that are open go on until: muster restart "

@@ -1,5 +1,6 @@
 import AgentAPI
 package import Components
+import KubernetesClient
 package import Membership
 import NIOCore
 import NodeFiles
@@ -70,12 +71,7 @@ package struct ComponentCluster: NodeOperation, ComponentHost {
     }
     return await withTaskGroup { checks in
       for address in others.compactMap(\.record.endpoints.apiserver) {
-        checks.addTask {
-          let isReady = try? await KubernetesClient.with(
-            address, directory, group: httpGroup, patience: .seconds(2)
-          ) { await $0.isReady() }
-          return isReady == true
-        }
+        checks.addTask { (try? await agent.administratorConnection.isReady(address)) == true }
       }
       defer { checks.cancelAll() }
       return await checks.contains(true)
@@ -106,12 +102,9 @@ package struct ComponentCluster: NodeOperation, ComponentHost {
 
   /// Returns the address of the cluster's DNS Service, and whether it answers this machine.
   package func askDNS(_ supervisor: Supervisor) async throws -> (String?, Bool)? {
-    guard let server = supervisor.node.anyAPIServer else { return nil }
-    let address = try await KubernetesClient.with(
-      server, as: file.role == .worker ? .kubelet(supervisor.node.name) : .administrator, directory,
-      group: httpGroup
-    ) { try await $0.dnsAddress() }
-    guard let address else { return (nil, false) }
+    guard supervisor.node.anyAPIServer != nil else { return nil }
+    let kubernetes = file.role == .worker ? agent.kubernetesAsKubelet : agent.kubernetes
+    guard let address = try await kubernetes.dnsAddress() else { return (nil, false) }
     let domain = await supervisor.flag("cluster-domain", of: .kubelet) ?? "cluster.local"
     return (address, await ClusterDNS.answers(at: address, domain: domain, group: httpGroup))
   }

@@ -1,5 +1,6 @@
 package import AgentAPI
 import Components
+import KubernetesClient
 package import Membership
 import NodeFiles
 import NodeOptions
@@ -152,12 +153,11 @@ package struct Configuring: NodeOperation {
       return true
     }
     guard let supervisor = agent.supervisor.value, await supervisor.hasSettledAPIServer,
-      try await outdated([:]) == nil, let server = supervisor.node.anyAPIServer,
+      try await outdated([:]) == nil,
       let pods = await supervisor.flag("cluster-cidr", of: .controllers),
       let services = await supervisor.flag("service-cluster-ip-range", of: .apiserver),
       case let ranges = ClusterRanges(pods: pods, services: services, isIPv6: false),
-      try await KubernetesClient.with(
-        server, directory, group: httpGroup, { try await $0.uses(ranges) })
+      try await agent.kubernetes.uses(ranges)
     else { return false }
     try await record(try values(with: ranges))
     return true

@@ -1,5 +1,9 @@
 import AgentAPI
 import Components
+import ControllerLoop
+import Controllers
+import KubernetesClient
+import KubernetesObjects
 import Logging
 package import Membership
 import NodeFiles
@@ -75,8 +79,7 @@ package struct Drain: NodeOperation {
   private func setWithdrawn(_ isWithdrawn: Bool, on member: Member) async {
     if member.id == file.nodeID { return await setWithdrawn(isWithdrawn) }
     // Release 0.2.0 does not know this request.
-    _ = try? await client.call(
-      API.withdraw.query("on=\(isWithdrawn)"), at: NodeAddress(member), timeout: .seconds(12))
+    _ = try? await call(API.withdraw.query("on=\(isWithdrawn)"), at: member, timeout: .seconds(12))
   }
 
   /// Returns a member if muster runs Kubernetes on it, and it is in contact.
@@ -121,52 +124,30 @@ package struct Drain: NodeOperation {
   private func drain(
     _ target: String, on node: ControlPlane, within limit: Duration
   ) async -> (summary: String, undo: @Sendable () async -> Void)? {
-    let servers = await node.driver.withReplica { $0.cluster.servingAPIServers }
-    let direct = (servers.first { $0.id == file.nodeID } ?? servers.first)?.record.endpoints
-      .apiserver
-    // The proxy finds a server also while this node's own has withdrawn.
-    guard let member = await reachableKubernetesMember(target, on: node),
-      let server = agent.controlPlaneProxy.value == nil ? direct : settings.proxyAddress
+    guard let name = await reachableKubernetesMember(target, on: node)?.name,
+      let controllers = node.kubernetes.value?.controllers
     else { return nil }
-    let (name, start) = (member.name, MonotonicClock.now())
-    let deadline = start + limit.nanoseconds
-    // Without any answer, Kubernetes may be down for good. Later, another API server takes over.
-    var lastAttempt = min(deadline, start + Duration.seconds(10).nanoseconds)
-    var isCordoned = false
-    var summary = "The drain of \(name) was interrupted."
-    while !isInterrupted {
-      do {
-        let left = try await KubernetesClient.with(server, directory, group: httpGroup) { client in
-          if try await client.cordon(name, true) { isCordoned = true }
-          lastAttempt = deadline
-          return try await client.evictPods(of: name, until: deadline) { self.isStopping }
-        }
-        summary =
-          left == 0
-          ? "\(name) was drained."
-          : "\(name) was drained but for \(counted(left, "pod")), which did not end in time."
-        break
-      } catch  where !isInterrupted {
-        let problem = KubernetesClient.problem(error)
-        if !problem.mayPass || MonotonicClock.now() >= lastAttempt {
-          summary = "\(name) was not drained: \(problem.text)."
-          break
-        }
-        try? await Task.sleep(for: .milliseconds(500))
-      } catch {}
-    }
-    logger.notice("\(summary)")
-    return (
-      summary,
-      { [self, isCordoned] in
-        _ = await uncancelled {
-          try? await KubernetesClient.with(server, directory, group: httpGroup) {
-            if isCordoned { _ = try? await $0.cordon(name, false) }
-            try await $0.markLeaving(name, false)
-          }
-        }
+    var drain = DrainController(node: name, for: .departure)
+    let summary =
+      switch await controllers.run(&drain, for: limit, mustStop: { isStopping }) {
+      case .podsLeft(0): "\(name) was drained."
+      case .podsLeft(let count):
+        "\(name) was drained but for \(counted(count, "pod")), which did not end in time."
+      case .failed(let failure): "\(name) was not drained: \(failure)."
+      case .interrupted: "The drain of \(name) was interrupted."
       }
-    )
+    logger.notice("\(summary)")
+    return (summary, { [drain] in await uncancelled { await undo(drain, of: name) } })
+  }
+
+  private func undo(_ drain: DrainController, of name: String) async {
+    guard drain.hasBegun else { return }
+    do {
+      try await agent.kubernetes.update(Node.self, named: name) { drain.undo(on: &$0) }
+    } catch {
+      logger.warning(
+        "\(name) takes no pods: \(ChangeFailure(error)). Run: muster kubectl uncordon \(name)")
+    }
   }
 }
 

@@ -73,11 +73,7 @@ package struct Fencing: NodeOperation {
   /// Has all control-plane nodes look for machines.
   package func survey(_ suspects: [NodeID], in cluster: Cluster) async -> OutageWatch.Answers {
     let ids = suspects.map(\.description)
-    let peers = agent.failover.signs.withLock { signs in
-      cluster.controlPlane.filter {
-        cluster.setup.failover.outages[$0.id] == nil || signs.hearsAgent($0.id, at: now)
-      }
-    }
+    let peers = OutageWatch.witnesses(in: cluster, agent.failover.signs.value, at: now)
     return await withTaskGroup(of: (NodeID, [NodeID: Duration]?).self) { calls in
       for peer in peers {
         calls.addTask {
@@ -128,7 +124,7 @@ package struct Fencing: NodeOperation {
     try await configuring.append(
       .failover(.fenced(member.id, outage: outage?.index ?? 0)), actor: actor,
       reason: request.reason)
-    let claims = node.kubernetes.value?.addOns.claims(on: member.name) ?? []
+    let claims = node.kubernetes.value?.claims(on: member.name, in: cluster) ?? []
     return "\(member.name) is fenced, and its pods start elsewhere"
       + (claims.isEmpty ? "" : ", but for those of \(shortList(claims)), whose data is only there")
       + ". When it is switched on again, it comes back by itself.\n"
@@ -148,7 +144,7 @@ package struct Fencing: NodeOperation {
           $0.knownSilence(of: member.id, at: now), $0.silence(of: member.id, at: now) != nil
         )
       }
-      let isUnready = isDown || node.kubernetes.value?.watch.isUnready(member.name) == true
+      let isUnready = isDown || node.kubernetes.value?.isUnready(member.name) == true
       guard silence > now - start + SignsOfLife.interval, isKnown || isUnready,
         await !refuses(member)
       else {

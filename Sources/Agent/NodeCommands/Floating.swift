@@ -91,10 +91,10 @@ package struct Floating: NodeOperation {
     return .otherLink
   }
 
-  /// Returns the ports that a node's programs use; nil if it does not answer.
-  package func ports(of member: Member) async -> [String]? {
+  /// Returns the ports that a node's programs use.
+  func ports(of member: Member) async throws -> [String] {
     if member.id == file.nodeID { return Array(ProcFiles.openPorts()) }
-    return try? await call(API.ports, at: member, timeout: .seconds(2))
+    return try await call(API.ports, at: member, timeout: .seconds(2))
   }
 
   package func reachesAPI(at address: Address) async -> Bool {

@@ -1,5 +1,7 @@
 package import AgentAPI
 import Components
+import KubernetesClient
+import Logging
 package import Membership
 import NIOCore
 import NodeFiles
@@ -30,16 +32,24 @@ package struct Networking: NodeOperation {
     var wish = NodeRange(node: id, number: nil, address: ThisMachine.withPrefix(node.address))
     guard wish.address != known?.address else { return }
     // A Node from before the network keeps its range.
-    if known == nil, let server = node.anyAPIServer {
-      let range = try? await KubernetesClient.with(
-        server, as: .node, directory, group: httpGroup, patience: .seconds(2)
-      ) { try await $0.podRange(of: node.name) }
-      wish.number = range.flatMap(ranges.number)
-    }
+    if known == nil { wish.number = await podRange(of: node.name).flatMap(ranges.number) }
     try await Configuring(agent).append(.rangeAssigned(wish), actor: settings.name)
   }
 
-  package func volume(on member: Member, _ request: VolumeRequest) async throws -> String {
+  /// A new cluster has no API server yet, and its network does not wait for one.
+  private func podRange(of name: String) async -> AddressRange? {
+    let answer = await TimeLimit.run(.seconds(2)) { () -> AddressRange? in
+      do {
+        return try await agent.kubernetesAsNode.podRange(of: name)
+      } catch {
+        logger.debug("it is not known whether the Node \(name) has a range: \(error)")
+        return nil
+      }
+    }
+    return answer ?? nil
+  }
+
+  func volume(on member: Member, _ request: VolumeRequest) async throws -> String {
     if member.id == file.nodeID { return try VolumeFolders(directory).perform(request, at: .now) }
     return try await call(API.volume(request), at: member, timeout: .seconds(5))
   }

@@ -27,12 +27,9 @@ package struct Previewing: NodeOperation {
     if let preview = await RoleChanging(agent).arbiterPreview(verb, of: target) { return preview }
     let verb = verb == RoleChanging.arbiterRole ? "promote" : verb
     var preview = try await simulate(verb, of: target, force: force)
-    if ["leave", "fail", "remove"].contains(verb), case .controlPlane(let node) = mode,
-      let name = await node.cluster().node(matching: target)?.name,
-      let claims = node.kubernetes.value?.addOns.claims(on: name), !claims.isEmpty
-    {
-      preview.text += "  \(WhatIf.warning(of: shortList(claims), on: name))\n"
-      if verb != "fail" { preview.costsAvailability = true }
+    if ["leave", "fail", "remove"].contains(verb), let volumes = await volumeWarning(for: target) {
+      preview.text += "  \(volumes.text)\n"
+      if volumes.isCertain, verb != "fail" { preview.costsAvailability = true }
     }
     guard ["leave", "fail", "demote", "remove"].contains(verb), case .controlPlane(let node) = mode,
       let member = await node.driver.withReplica({ replica in
@@ -49,6 +46,18 @@ package struct Previewing: NodeOperation {
       preview.exitCode = .dangerous
     }
     return preview
+  }
+
+  /// Returns nil if a node is known to have no volumes.
+  private func volumeWarning(for target: String) async -> (text: String, isCertain: Bool)? {
+    guard case .controlPlane(let node) = mode else { return nil }
+    let cluster = await node.cluster()
+    guard let member = cluster.node(matching: target) else { return nil }
+    guard let claims = node.kubernetes.value?.claims(on: member.name, in: cluster) else {
+      let text = "WARNING: no API server has said yet whether \(member.name) has data of volumes"
+      return member.runs(.kubelet) ? (text, false) : nil
+    }
+    return claims.isEmpty ? nil : (WhatIf.warning(of: shortList(claims), on: member.name), true)
   }
 
   private func simulate(_ verb: String, of target: String, force: String?) async throws -> Preview {

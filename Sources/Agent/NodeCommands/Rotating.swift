@@ -1,6 +1,7 @@
 package import AgentAPI
 import Certificates
 import Components
+import KubernetesClient
 import Membership
 import NodeFiles
 package import NodeRuntime

@@ -2,6 +2,7 @@
 
 package import AgentAPI
 package import Components
+import ControllerLoop
 package import History
 package import Hooks
 package import Membership
@@ -81,11 +82,13 @@ extension RunningNode {
   package var alerts: [Alert] {
     guard case .controlPlane(let node) = mode else { return [] }
     let now = MonotonicClock.now()
-    return succession.value.alerts(node.memberDirectory, at: now)
-      + node.appliedState.duplicateAlerts
-      + componentAlerts.withLock { $0.current(at: now) } + rivals.value
-      + (node.kubernetes.value.map { $0.reconciler.alerts + $0.addOns.alerts } ?? [])
-      + failover.alerts.value.sorted { $0.key < $1.key }.flatMap(\.value)
+    var alerts = succession.value.alerts(node.memberDirectory, at: now)
+    alerts += node.appliedState.duplicateAlerts
+    alerts += componentAlerts.withLock { $0.current(at: now) }
+    alerts += rivals.value
+    alerts += node.kubernetes.value?.controllers.alerts ?? []
+    alerts += failover.addressAlerts.value
+    return alerts.distinct
   }
 
   /// Whether this node is alone in its cluster, and cannot leave it. A worker, or a node without

@@ -2,6 +2,7 @@ package import AgentAPI
 package import Certificates
 package import Components
 package import Hooks
+package import KubernetesClient
 package import Logging
 package import Membership
 package import NIOPosix
@@ -56,6 +57,9 @@ package final class RunningNode: Sendable {
 
   /// Nil while muster runs no Kubernetes here.
   package let supervisor = Shared<Supervisor?>(nil)
+  /// The connections to Kubernetes. Each is opened when it is first used.
+  package let administratorConnection: APIConnection
+  let nodeConnection: APIConnection
   package let controlPlaneProxy = Shared<TCPProxy?>(nil)
   /// The departure that a verified member reported during a leave, which is then complete, or
   /// during a join, which is then in vain.
@@ -76,6 +80,11 @@ package final class RunningNode: Sendable {
     hooks = HookRunner(settings, logger: logger)
     changes = ChangeLock(raising: changed)
     backups = BackupRecords(settings.dataDirectory, raising: changed)
+    let directory = settings.dataDirectory
+    administratorConnection = APIConnection(
+      APICredentials(of: .administrator, in: directory), group: httpGroup)
+    nodeConnection = APIConnection(
+      APICredentials(of: .node(file: directory.nodeCertificate), in: directory), group: httpGroup)
     let client = ClusterClient(identity: identity, group: httpGroup)
     state = Mutex(State(settings: settings, identity: identity, client: client))
   }

@@ -5,8 +5,8 @@ import NodeRuntime
 import Platform
 import Projections
 
-/// Sends the problems of this node's Kubernetes components to the control plane again and again,
-/// so that `status` and `health` show them on every node. A node without any sends nothing.
+/// Sends the problems of this node's components and controllers to the control plane again and
+/// again, so that `status` and `health` show them on every node. A node without any sends nothing.
 struct ComponentReporter: NodeService {
   let ownID: NodeID
   let problems: @Sendable () async -> [Alert]

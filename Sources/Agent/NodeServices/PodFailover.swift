@@ -1,6 +1,10 @@
 import Components
+import ControllerLoop
+import Controllers
 import Datastore
 import EtcdAPI
+import KubernetesClient
+import KubernetesObjects
 import Logging
 import Membership
 import NIOCore
@@ -11,10 +15,12 @@ import Proxy
 import Transport
 
 /// Moves pods off API servers that fail: carries out what `ServiceFailover` decides, for the
-/// outages that this node's proxy observes.
+/// outages that this node's proxy observes. It is no controller, since the cache may be fed by the
+/// very server that has failed.
 struct PodFailover: NodeService {
   let supervisor: Supervisor
   let proxy: TCPProxy
+  let kubernetes: KubernetesClient
   let context: NodeContext
   let clock: any ServiceClock
 
@@ -45,22 +51,37 @@ struct PodFailover: NodeService {
   }
 
   private func removeEndpoints(_ batches: AsyncStream<[String]>) async {
+    var failing: Set<String> = []
     for await hosts in batches {
-      for host in hosts { try? await removeEndpoint(host) }
+      failing.formIntersection(hosts)
+      for host in hosts {
+        do {
+          try await removeEndpoint(host)
+        } catch {
+          guard failing.insert(host).inserted, !Task.isCancelled else { continue }
+          context.logger.info("\(host) is still in the Service kubernetes: \(ChangeFailure(error))")
+        }
+      }
       await clock.sleep(.milliseconds(400))
     }
   }
 
+  /// Takes an API server out of the Service `kubernetes`, unless it is the last one there.
   private func removeEndpoint(_ host: String) async throws {
-    guard let server = supervisor.node.anyAPIServer else { return }
+    let found = try await kubernetes.get(EndpointSlice.self, named: "kubernetes", in: "default")
+    guard let slice = found else { return }
+    var rest = slice
+    rest.endpoints.removeAll { $0.addresses == [host] }
+    guard rest != slice, !rest.endpoints.isEmpty else { return }
+
+    // The other servers would put it back from its lease.
     let prefix = await supervisor.flag("etcd-prefix", of: .apiserver) ?? "/registry"
-    let key =
-      "/" + (prefix.split(separator: "/") + ["masterleases", host[...]]).joined(separator: "/")
-    let isRemoved = try await KubernetesClient.with(server, context.directory, group: context.group)
-    {
-      try await $0.removeEndpoint(host) { try await delete(key) }
+    let lease: [Substring] = prefix.split(separator: "/") + ["masterleases", host[...]]
+    try await delete("/" + lease.joined(separator: "/"))
+    // Another node may have been first.
+    if try await kubernetes.perform(ObjectWrite(.update(from: slice), rest)) == .done {
+      context.logger.warning("\(host) is taken out of the Service kubernetes")
     }
-    if isRemoved { context.logger.warning("\(host) is taken out of the Service kubernetes") }
   }
 
   private func delete(_ key: String) async throws {

@@ -1,5 +1,6 @@
 import AgentAPI
 package import Components
+import ControllerLoop
 import Hooks
 import Logging
 import Membership
@@ -18,12 +19,7 @@ extension Services {
     any NodeService
   )?] {
     [
-      agent.file.nodeID.map {
-        ComponentReporter(
-          ownID: $0, problems: { await supervisor.answer.alerts(on: agent.settings.name) },
-          known: agent.componentAlerts,
-          servers: otherControlPlaneNodes, client: agent.client, clock: clock, logger: logger)
-      },
+      problemReporter(),
       settingsFollower(),
       agent.file.nodeID.map { id in
         OwnFlagsReporter(
@@ -32,7 +28,9 @@ extension Services {
             try await Configuring(agent).append(.flagsReported(id, $0), actor: agent.settings.name)
           }, clock: clock)
       },
-      OwnNodeWatch(supervisor.node, group: agent.httpGroup, logger: logger) {
+      OwnNodeWatch(
+        name: supervisor.node.name, kubernetes: agent.kubernetesAsNode, clock: clock, logger: logger
+      ) {
         conditions.noteNode(exists: $0)
       },
       networkKeeper(supervisor, conditions),
@@ -41,14 +39,36 @@ extension Services {
         logger: logger),
       TrashKeeper(folders: VolumeFolders(agent.directory), clock: clock, logger: logger),
       agent.localProxy.map {
-        PodFailover(supervisor: supervisor, proxy: $0, context: agent.context, clock: clock)
+        PodFailover(
+          supervisor: supervisor, proxy: $0, kubernetes: agent.kubernetes, context: agent.context,
+          clock: clock)
       },
     ] + failover(beside: supervisor, conditions)
   }
 
+  /// For as long as muster runs no Kubernetes on this node. An arbiter may lead all the same.
+  package func withoutComponents() -> [(any NodeService)?] {
+    guard case .controlPlane = agent.mode else { return [settingsFollower()] }
+    return [problemReporter(), settingsFollower()]
+  }
+
+  private func problemReporter() -> (any NodeService)? {
+    guard let id = agent.file.nodeID else { return nil }
+    return ComponentReporter(
+      ownID: id, problems: localProblems, known: agent.componentAlerts,
+      servers: otherControlPlaneNodes, client: agent.client, clock: clock, logger: logger)
+  }
+
+  /// Returns the problems with Kubernetes that no other node can see.
+  private func localProblems() async -> [Alert] {
+    let ofComponents = await agent.supervisor.value?.answer.alerts(on: agent.settings.name) ?? []
+    guard case .controlPlane(let node) = agent.mode else { return ofComponents }
+    return ofComponents + (node.kubernetes.value?.controllers.leaderAlerts ?? [])
+  }
+
   /// Follows the settings of Kubernetes. A control-plane node without components keeps their files,
   /// since it may be the only one to survive.
-  package func settingsFollower() -> (any NodeService)? {
+  private func settingsFollower() -> (any NodeService)? {
     let configuring = Configuring(agent)
     switch agent.mode {
     case .worker(let worker):

@@ -1,5 +1,7 @@
 import AgentAPI
 import Components
+import ControllerLoop
+import Controllers
 import Hooks
 import Logging
 package import Membership
@@ -158,25 +160,16 @@ package struct Services: Sendable {
 
   /// What a control-plane node runs for Kubernetes once it has its proxy.
   package func behindProxy(_ node: ControlPlane) async -> [(any NodeService)?] {
-    let observation = NodeObservation(through: agent.localProxy)
+    let controllers = ControllerGroup(
+      standingControllers, client: agent.kubernetes, host: ControllerCluster(agent, node),
+      clock: clock, logger: logger)
+    let observation = NodeObservation(controllers, through: agent.localProxy)
     node.kubernetes.replace(by: observation)
-    let proxy = agent.localProxy.map { _ in agent.settings.proxyAddress }
     return [
       await DatastoreServer.start(agent.context, node.datastore),
-      KubernetesObserver(
-        observation: observation, log: node, proxy: proxy, context: agent.context, clock: clock),
-      addOnKeeper(node, observation.addOns, proxy: proxy),
-      failover(node, observation, proxy: proxy),
+      DeferredServices(services: [controllers], log: node, clock: clock) { $0.runsKubernetes },
+      failover(node, observation),
     ]
-  }
-
-  private func addOnKeeper(_ node: ControlPlane, _ watch: AddOnWatch, proxy: Address?)
-    -> AddOnKeeper
-  {
-    AddOnKeeper(
-      log: node, watch: watch, isLeading: { await node.driver.withReplica(\.isLeader) },
-      api: KubernetesAccess(log: node, proxy: proxy, context: agent.context),
-      call: Networking(agent).volume, clock: clock)
   }
 
   private func rolloutDriver(_ node: ControlPlane) -> RolloutDriver {

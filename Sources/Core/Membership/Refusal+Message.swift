@@ -230,3 +230,8 @@ package func joinedList(_ items: [String], _ conjunction: String) -> String {
   guard let last = items.last, items.count > 1 else { return items.first ?? "" }
   return items.dropLast().joined(separator: ", ") + " \(conjunction) \(last)"
 }
+
+/// Joins up to six names. Of more, it joins the first five and counts the others.
+package func shortList(_ names: [String]) -> String {
+  joinedList(names.count > 6 ? names.prefix(5) + ["\(names.count - 5) more"] : names, "and")
+}

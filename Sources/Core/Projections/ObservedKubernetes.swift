@@ -52,8 +52,7 @@ extension NodeTable {
 
   /// Returns a sentence like `n1 and n2 are starting`, with six names at most.
   static func sentence(_ names: [String], are state: String) -> String {
-    let shown = names.count > 6 ? names.prefix(5) + ["\(names.count - 5) more"] : names[...]
-    return "\(joinedList(Array(shown), "and")) \(names.count == 1 ? "is" : "are") \(state)"
+    "\(shortList(names)) \(names.count == 1 ? "is" : "are") \(state)"
   }
 }
 

@@ -49,11 +49,11 @@ package enum CertificateKind: String, CaseIterable, Sendable {
   func user(_ node: NodeID) -> String {
     switch self {
     case .apiserver: "kube-apiserver"
-    case .kubeletClient: NodeAccess.apiserverUser
+    case .kubeletClient: KubernetesNames.apiserverUser
     case .frontProxy: "front-proxy-client"
     case .controllers: "system:kube-controller-manager"
     case .scheduler: "system:kube-scheduler"
-    case .kubelet, .node: NodeAccess.prefix + node.description
+    case .kubelet, .node: KubernetesNames.nodePrefix + node.description
     }
   }
 

@@ -4,22 +4,6 @@ package import NIOCore
 import NIOPosix
 import Platform
 
-extension KubernetesClient {
-  private struct Service: Decodable {
-    struct Spec: Decodable {
-      var clusterIP: String?
-    }
-    var spec: Spec?
-  }
-
-  /// Returns the address of the cluster's DNS Service; nil if there is none.
-  package func dnsAddress() async throws -> String? {
-    let path = "/api/v1/namespaces/kube-system/services?labelSelector=k8s-app%3Dkube-dns"
-    let services: [Service] = try await list(path)
-    return services.compactMap(\.spec?.clusterIP).first { $0 != "None" }
-  }
-}
-
 /// One question to a DNS server.
 package enum ClusterDNS {
   /// Returns whether the server at an IP address knows the Service `kubernetes`.

@@ -73,7 +73,7 @@ extension ComponentNode {
 
 extension Host {
   /// The IP address of a name, which Kubernetes needs; the name itself if it has none.
-  var resolved: Host {
+  package var resolved: Host {
     guard case .name(let name) = self,
       let text = (try? SocketAddress.makeAddressResolvingHost(name, port: 0))?.ipAddress
     else { return self }

@@ -133,7 +133,7 @@ struct ComponentFiles: Sendable {
   private func kubeconfig(_ component: Component) -> String {
     let certificate = path(.certificate(.client(of: component)))
     var user = ["client-certificate: \(certificate)", "client-key: \(certificate)"]
-    // See `NodeAccess` for the reason.
+    // See `AccessController` for the reason.
     if CertificateKind.client(of: component) == .node {
       let use: CertificateUse = component == .kubelet ? .kubelet : .proxy
       user.append("as: \(quoted(use.commonName(of: node.name)))")

@@ -4,7 +4,6 @@
 // Kubernetes by itself takes up to 25 s to drop a dead server from that Service, and never ends the
 // open connections to one that only lacks its datastore.
 
-import NIOHTTP1
 import Platform
 package import Proxy
 package import Transport
@@ -58,36 +57,5 @@ package struct ServiceFailover: Equatable, Sendable {
     }
     // An argument may have 128 KiB.
     return sockets.isEmpty ? nil : sockets.prefix(1000).joined(separator: " or ")
-  }
-}
-
-extension KubernetesClient {
-  private struct EndpointSlice: Decodable {
-    struct Endpoint: Decodable {
-      var addresses: [String]
-    }
-    var metadata: Metadata?
-    var endpoints: [Endpoint]?
-  }
-
-  /// Takes an API server out of the Service `kubernetes`, unless it is the last one there.
-  /// - Parameter endLease: deletes the server's lease, from which the other servers would put it
-  ///   back.
-  /// - Returns: whether it did.
-  package func removeEndpoint(_ host: String, endLease: () async throws -> Void) async throws
-    -> Bool
-  {
-    let path = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
-    guard let slice: EndpointSlice = try await get(path), let endpoints = slice.endpoints,
-      endpoints.count > 1, let index = endpoints.firstIndex(where: { $0.addresses == [host] })
-    else { return false }
-    try await endLease()
-    let version = slice.metadata?.resourceVersion ?? ""
-    let patch = [
-      PatchStep(op: "test", path: "/metadata/resourceVersion", value: version),
-      PatchStep(op: "remove", path: "/endpoints/\(index)"),
-    ]
-    // Another node may have been first.
-    return try await send(.PATCH, path, patch, tolerating: [409, 422]) != nil
   }
 }

@@ -66,7 +66,7 @@ package struct NetworkLayout: Equatable, Sendable {
   package static let device: String = "muster0"
   /// Not 8472 or 4789, which other overlays on the machine may have.
   package static let port: Int = 8473
-  package static let dnsPort: Int = 1053
+  package static let dnsPort: Int = KubernetesNames.dnsPort
   /// Marks muster's routes.
   package static let routeProtocol: UInt8 = 77
 

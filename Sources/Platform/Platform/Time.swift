@@ -52,6 +52,9 @@ package protocol ServiceClock: Sendable {
 }
 
 extension ServiceClock {
+  /// The monotonic time, as pure rules take it.
+  package var time: Duration { .nanoseconds(now) }
+
   /// Waits until a signal is above `version`, but no longer than `limit`.
   package func wait(for signal: VersionSignal, above version: UInt64, atMost limit: Duration) async
   {

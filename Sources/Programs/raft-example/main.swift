@@ -5,11 +5,11 @@ import Raft
 
 /// The running nodes, with a simulated network and clock.
 struct Network {
-  var nodes: [Node] = []
+  var nodes: [ExampleNode] = []
   var time = Time(monotonic: 0)
 
   /// Passes an input to a node, and delivers all messages that follow from it, as JSON.
-  func send(_ input: Input, to node: Node) throws {
+  func send(_ input: Input, to node: ExampleNode) throws {
     var packets = try node.handle(input, at: time).map(JSONEncoder().encode)
     while !packets.isEmpty {
       let message = try JSONDecoder().decode(Message.self, from: packets.removeFirst())
@@ -28,7 +28,7 @@ struct Network {
 
   /// Proposes a word to the leader, and returns the leader.
   @discardableResult
-  func append(_ word: String) throws -> Node {
+  func append(_ word: String) throws -> ExampleNode {
     guard let leader = nodes.first(where: { $0.machine.role == .leader }) else {
       throw Rejection.notLeader(leader: nil)
     }
@@ -39,7 +39,7 @@ struct Network {
 }
 
 var network = Network()
-network.nodes = [1, 2, 3].map { Node(id: $0, log: MemoryLog(), at: network.time) }
+network.nodes = [1, 2, 3].map { ExampleNode(id: $0, log: MemoryLog(), at: network.time) }
 try network.wait()
 let first = try network.append("hello")
 
@@ -49,6 +49,6 @@ try network.wait()
 try network.append("world")
 
 print("node \(first.machine.id) starts again")
-network.nodes.append(Node(id: first.machine.id, log: first.log, at: network.time))
+network.nodes.append(ExampleNode(id: first.machine.id, log: first.log, at: network.time))
 try network.wait()
 for node in network.nodes { print("node \(node.machine.id) has \(node.words)") }

@@ -48,8 +48,9 @@ extension Routes {
         return change
       },
       answer(API.claims) { call in
-        let watch = try agent.controlPlane("list volumes").kubernetes.value?.addOns
-        return watch?.claims(on: call.query.text("node") ?? "") ?? []
+        let node = try agent.controlPlane("list volumes")
+        let name = call.query.text("node") ?? ""
+        return node.kubernetes.value?.claims(on: name, in: await node.cluster()) ?? []
       },
       answer(API.volume) { try await VolumeFolders(agent.directory).perform($0.body, at: .now) },
       answer(API.flags) { call in

@@ -1,13 +1,10 @@
 package import AgentAPI
-package import Components
 import Hooks
 package import Membership
 package import Platform
 package import Projections
-package import Proxy
 import Replication
 import Schema
-import Transport
 
 /// The log of a control-plane node, as services use it. Every wait ends if the task is cancelled.
 package protocol ClusterLog: Sendable {
@@ -74,31 +71,6 @@ extension ControlPlane: ClusterLog, HookLogSource {
         ?? ObservedKubernetes(nodes: .unknown("the agent is starting"))
     }
     return (cluster, health)
-  }
-}
-
-/// A control-plane node's one view of Kubernetes, from which status, nodes, health, the doctor, the
-/// metrics and the page are made. `KubernetesObserver` keeps it current.
-package struct NodeObservation: Sendable {
-  package let watch = NodeWatch()
-  package let addOns = AddOnWatch()
-  package let reconciler: NodeReconciler
-  private let proxy: TCPProxy?
-
-  package init(through proxy: TCPProxy?) {
-    self.proxy = proxy
-    reconciler = NodeReconciler(watch)
-  }
-
-  func observed(in cluster: Cluster) -> ObservedKubernetes {
-    let servers = proxy.map { proxy in
-      let ready = Set(proxy.backends.filter(\.isReady).map(\.address))
-      return cluster.apiServers.filter { member in
-        member.record.endpoints.apiserver.map { ready.contains(HostPort($0)) } ?? false
-      }
-    }
-    return ObservedKubernetes(
-      nodes: watch.observed(in: cluster), readyServers: servers.map { Set($0.map(\.id)) })
   }
 }
 

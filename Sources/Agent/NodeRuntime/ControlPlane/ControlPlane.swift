@@ -123,6 +123,8 @@ package final class ControlPlane: Sendable {
     await links.shutdown()
     appliedState.close()
     log.close()
+    // The controllers refer to this node.
+    kubernetes.replace(by: nil)
   }
 
   private static func openLog(_ context: NodeContext) throws -> EventLog {

@@ -12,8 +12,11 @@ struct AddressKeeper: NodeService {
   let log: any ClusterLog
   let isLeading: @Sendable () -> Bool
   let memory: FailoverMemory
+  /// Returns the nodes that could hold each address of a Service; nil while that is not known.
+  let candidates: @Sendable () -> [Host: [NodeID]]?
   let nodes: Floating
-  let record: @Sendable (FailoverEvent) async throws -> Void
+  /// Returns whether the log has taken the event.
+  let record: @Sendable (FailoverEvent) async -> Bool
   let clock: any ServiceClock
 
   /// What the holders have said.
@@ -30,13 +33,13 @@ struct AddressKeeper: NodeService {
     let (reports, news) = (Shared(Reports()), VersionSignal())
     // A renewal never waits for a move.
     async let renewals: Void = keepRenewing(reports, news)
-    while await clock.sleep(.milliseconds(250)) {
+    while await clock.sleep(AddressPlacement.lookInterval) {
       let alerts = isLeading() ? await place(reports, news) : []
-      memory.alerts.withLock { $0["addresses"] = alerts }
+      memory.addressAlerts.replace(by: alerts)
       if await !hasWork { await clock.sleep(.milliseconds(750)) }
     }
     await renewals
-    memory.alerts.withLock { $0["addresses"] = nil }
+    memory.addressAlerts.replace(by: [])
   }
 
   private var hasWork: Bool {
@@ -89,7 +92,8 @@ struct AddressKeeper: NodeService {
   /// Moves the addresses that have to, and returns what keeps others from it.
   private func place(_ reports: Shared<Reports>, _ news: VersionSignal) async -> [Alert] {
     let cluster = await log.cluster()
-    let (state, services) = (cluster.setup.failover, memory.wanted.value)
+    let state = cluster.setup.failover
+    let services = candidates()
     var wanted = services ?? [:]
     let pool = cluster.setup.balancesLoad ? cluster.setup.pool?.hosts ?? [] : []
     // The addresses of Services go on floating while no API server answers.
@@ -123,7 +127,7 @@ struct AddressKeeper: NodeService {
         reports.answers[id]?.isResigning = false
         reports.answers[id]?.declined[host.description] = nil
       }
-      guard (try? await record(.addressAssigned(move))) != nil else { break }
+      guard await record(.addressAssigned(move)) else { break }
       reports.withLock { reports in
         guard let id = old?.value.node else { return }
         reports.former[id] = clock.time + AddressLeases.succession

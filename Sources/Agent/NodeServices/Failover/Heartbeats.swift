@@ -46,8 +46,3 @@ struct HeartbeatReceiver: NodeService {
     } while await clock.sleep(.milliseconds(250))
   }
 }
-
-extension ServiceClock {
-  /// The monotonic time, as the rules of failover take it.
-  var time: Duration { .nanoseconds(now) }
-}

@@ -13,9 +13,8 @@ struct KubeletFinder: NodeService {
   func run() async {
     var pause = 1
     while await clock.sleep(.seconds(1)) {
-      let (index, known) = (log.applied.version, signs.withLock { $0.reachable })
-      let cluster = await log.cluster()
-      let open = cluster.nodes.filter { OutageWatch.watches($0) && !known.contains($0.id) }
+      let index = log.applied.version
+      let open = OutageWatch.unreached(in: await log.cluster(), signs.value)
       await withTaskGroup(of: Void.self) { probes in
         for (place, member) in open.enumerated() {
           if place >= 64 { await probes.next() }

@@ -4,32 +4,32 @@ import NodeRuntime
 import Platform
 import Replication
 
-/// While this node leads, records which machines are down, and which are back.
+/// While this node leads, records which machines are down.
 struct OutageDetector: NodeService {
   let log: any ClusterLog
   let isLeading: @Sendable () -> Bool
   let signs: Shared<SignsOfLife>
   let isUnready: @Sendable (String) -> Bool
   let survey: @Sendable ([NodeID], Cluster) async -> OutageWatch.Answers
-  let record: @Sendable (FailoverEvent) async throws -> Void
+  /// Returns whether the log has taken the event.
+  let record: @Sendable (FailoverEvent) async -> Bool
   let clock: any ServiceClock
 
   func run() async {
-    var (watch, version, members) = (OutageWatch(), UInt64.max, [NodeID]())
+    var watch = OutageWatch()
+    var version: UInt64?
+    var members: [NodeID] = []
     var state = FailoverState()
-    while await clock.sleep(.milliseconds(250)) {
+    while await clock.sleep(OutageWatch.lookInterval) {
       guard isLeading() else {
         watch = OutageWatch()
         continue
       }
       if case let applied = log.applied.version, applied != version {
         let cluster = await log.cluster()
-        (version, state) = (applied, cluster.setup.failover)
+        version = applied
+        state = cluster.setup.failover
         members = cluster.nodes.filter(OutageWatch.watches).map(\.id)
-      }
-      for (node, outage) in state.outages where outage.fence == nil {
-        guard signs.withLock({ $0.isAlive(node, at: clock.time) }) else { continue }
-        try? await record(.up(node, fence: 0))
       }
       let start = clock.time
       let suspects = signs.withLock { watch.suspects(among: members, state, $0, at: start) }
@@ -45,8 +45,7 @@ struct OutageDetector: NodeService {
         let silence = signs.withLock { $0.knownSilence(of: node, at: clock.time) }
         let since = clock.wall.milliseconds - Int64(silence.nanoseconds / 1_000_000)
         // If this takes long, the others are judged again.
-        guard (try? await record(.down(node, since: Timestamp(milliseconds: since)))) != nil
-        else { break }
+        guard await record(.down(node, since: Timestamp(milliseconds: since))) else { break }
       }
     }
   }

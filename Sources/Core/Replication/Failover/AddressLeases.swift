@@ -70,6 +70,8 @@ package struct AddressPlacement: Sendable {
   /// The time between two calls to a holder, and how long it may take to answer.
   package static let interval: Duration = .milliseconds(500)
   package static let answerLimit: Duration = .seconds(1)
+  /// The time between two looks whether an address has to move.
+  package static let lookInterval: Duration = .milliseconds(250)
 
   /// Since when each holder has failed to renew.
   private var failing: [NodeID: Duration] = [:]

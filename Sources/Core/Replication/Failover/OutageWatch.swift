@@ -49,15 +49,20 @@ package struct SignsOfLife: Sendable {
     heartbeats[node].map { now - $0 < Self.patience } ?? false
   }
 
+  /// Returns whether this node has had a heartbeat of that agent since it started.
+  func hasHeard(_ node: NodeID) -> Bool { heartbeats[node] != nil }
+
   /// Returns whether the agent was heard at some time, but not lately.
   package func missesAgent(_ node: NodeID, at now: Duration) -> Bool {
-    heartbeats[node] != nil && !hearsAgent(node, at: now)
+    hasHeard(node) && !hearsAgent(node, at: now)
   }
 }
 
 /// A leader's judgement of which machines are down.
 package struct OutageWatch: Sendable {
   package static let downAfter: Duration = .seconds(8)
+  /// The time between two looks for suspects.
+  package static let lookInterval: Duration = .milliseconds(250)
   /// How long a connection, and the answer of a control-plane node, may take.
   package static let probeLimit: Duration = .seconds(1)
   package static let answerLimit: Duration = .seconds(2)
@@ -82,6 +87,19 @@ package struct OutageWatch: Sendable {
   /// Returns whether a member sends heartbeats, and has pods to lose.
   package static func watches(_ member: Member) -> Bool {
     member.runs(.kubelet) && !member.record.isKeyless && member.record.reported.hasSettings
+  }
+
+  /// Returns the members whose kubelet this node has yet to reach for the first time.
+  package static func unreached(in cluster: Cluster, _ signs: SignsOfLife) -> [Member] {
+    cluster.nodes.filter { watches($0) && !signs.reachable.contains($0.id) }
+  }
+
+  /// Returns the control-plane nodes that a survey asks.
+  package static func witnesses(in cluster: Cluster, _ signs: SignsOfLife, at now: Duration)
+    -> [Member]
+  {
+    let outages = cluster.setup.failover.outages
+    return cluster.controlPlane.filter { outages[$0.id] == nil || signs.hearsAgent($0.id, at: now) }
   }
 
   /// Returns the machines to look for now.
@@ -112,7 +130,7 @@ package struct OutageWatch: Sendable {
 
   /// Returns the machines that are down, after a survey that began at `start`.
   /// - Parameter unready: the members whose Node is not Ready. That decides for one that has been
-  ///   silent since the control plane started.
+  ///   silent since this node started.
   package mutating func judge(
     _ suspects: [NodeID], _ answers: Answers, _ signs: inout SignsOfLife, in cluster: Cluster,
     unready: Set<NodeID>, from start: Duration, to now: Duration
@@ -130,9 +148,8 @@ package struct OutageWatch: Sendable {
     }
     guard suffices else { return [] }
     for node in suspects where outages[node] == nil {
-      let isKnown =
-        signs.reachable.contains(node)
-        || signs.silence(of: node, at: now) == nil && unready.contains(node)
+      let wasGoneAtStart = !signs.hasHeard(node) && unready.contains(node)
+      let isKnown = signs.reachable.contains(node) || wasGoneAtStart
       guard isKnown, signs.knownSilence(of: node, at: now) > now - start else { continue }
       let old = streaks[node]
       streaks[node] = Streak(first: old?.first ?? start, last: now, count: (old?.count ?? 0) + 1)

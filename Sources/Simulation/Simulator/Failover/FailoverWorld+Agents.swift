@@ -1,5 +1,7 @@
-// The services of failover, as steps.
+// The services of failover, as steps. They decide nothing: the rules are those of the agent.
 
+import Controllers
+import KubernetesObjects
 import Membership
 import Raft
 import Replication
@@ -11,16 +13,20 @@ extension FailoverWorld {
     guard machine.isOn, !machine.hasAgent || now == 0 else { return }
     machine.hasAgent = true
     machine.signs = SignsOfLife(at: time(of: machine))
-    machine.signs.reachable = Set(machines.map(\.id))
     machine.leases = AddressLeases(
       succession: bug == .successorDoesNotWait ? .seconds(2) : AddressLeases.succession)
-    (machine.watch, machine.placement, machine.isRenewing) = (OutageWatch(), .init(), false)
+    machine.watch = OutageWatch()
+    machine.placement = AddressPlacement()
+    machine.failover = Reconciliation(FailoverController())
+    machine.isRenewing = false
     beat(machine)
     comeBack(machine)
     guard machine.isControlPlane else { return }
     detect(machine)
-    respond(machine)
-    keepAddress(machine)
+    findKubelets(machine)
+    reconcile(machine)
+    keepRenewing(machine)
+    placeAddress(machine)
   }
 
   private func beat(_ machine: Machine) {
@@ -60,30 +66,41 @@ extension FailoverWorld {
 
   // MARK: Dead machines
 
+  private func findKubelets(_ machine: Machine) {
+    let unreached = OutageWatch.unreached(in: cluster, machine.signs).map(\.id)
+    guard !unreached.isEmpty else { return }
+    on(machine, after: .seconds(1)) {
+      for other in self.machines where other.hasKubelet && self.connects(machine, other) {
+        machine.signs.reachable.insert(other.id)
+      }
+      self.findKubelets(machine)
+    }
+  }
+
+  private func unready(among suspects: [NodeID]) -> Set<NodeID> {
+    guard bug != .nodesAreIgnored else { return [] }
+    return Set(suspects.filter { kubernetes.objects.isUnready(cluster.name(of: $0)) })
+  }
+
   private func detect(_ machine: Machine) {
-    func again() { on(machine, after: .milliseconds(250)) { self.detect(machine) } }
+    func again() { on(machine, after: OutageWatch.lookInterval) { self.detect(machine) } }
     guard machine.leadsUntil > now else {
       machine.watch = OutageWatch()
       return again()
     }
     let (start, known) = (time(of: machine), cluster)
-    for other in machines
-    where state.outages[other.id] != nil && machine.signs.isAlive(other.id, at: start) {
-      record(.up(other.id, fence: 0), by: machine)
-    }
     let suspects = machine.watch.suspects(
       among: machines.map(\.id), state, machine.signs, at: start)
     guard !suspects.isEmpty else { return again() }
-    let peers = machines.filter {
-      $0.isControlPlane
-        && (state.outages[$0.id] == nil || machine.signs.hearsAgent($0.id, at: start))
-    }
+    let witnesses = OutageWatch.witnesses(in: known, machine.signs, at: start).map(\.id)
+    let peers = machines.filter { witnesses.contains($0.id) }
     var (answers, isOver): (OutageWatch.Answers, Bool) = ([:], false)
     func judge() {
       guard !isOver else { return }
       isOver = true
       let down = machine.watch.judge(
-        suspects, answers, &machine.signs, in: known, unready: [], from: start,
+        suspects, answers, &machine.signs, in: known, unready: unready(among: suspects),
+        from: start,
         to: time(of: machine))
       for id in down {
         on(machine) { self.record(.down(id, since: Timestamp(milliseconds: 0)), by: machine) }
@@ -120,58 +137,48 @@ extension FailoverWorld {
     }
   }
 
-  /// Sets and lifts the taints of fences. A write fails if the Node has changed since it was read.
-  private func respond(_ machine: Machine) {
-    on(machine, after: .milliseconds(500)) { self.respond(machine) }
-    guard machine.leadsUntil > now else { return }
-    let read = taintVersion
-    confirm(machine) { state in
-      guard let state, read == self.taintVersion, self.reachesLeader(machine) else { return }
-      for other in self.machines {
-        let fence = state.outages[other.id]?.fence
-        if (fence != nil) != self.tainted.contains(other.id) {
-          self.tainted.formSymmetricDifference([other.id])
-          self.taintVersion += 1
-          if fence != nil { self.requireFence(other) }
-        } else if let fence, machine.signs.isAlive(other.id, at: self.time(of: machine)) {
-          self.record(.up(other.id, fence: fence), by: machine)
-        }
-      }
-    }
-  }
-
   // MARK: The floating address
 
-  private func keepAddress(_ machine: Machine) {
-    func again() { on(machine, after: AddressPlacement.interval) { self.keepAddress(machine) } }
-    guard machine.leadsUntil > now else {
+  private func keepRenewing(_ machine: Machine) {
+    func again() { on(machine, after: AddressPlacement.interval) { self.keepRenewing(machine) } }
+    guard machine.leadsUntil > now, let holder = recordedHolder else {
       machine.placement = AddressPlacement()
       return again()
     }
-    let (start, old) = (time(of: machine), state.holders[Self.address])
-    let holder = machines.first { $0.id == old?.value.node }
+    let start = time(of: machine)
     var isOver = false
-    func place(hasRenewed: Bool) {
+    func note(hasRenewed: Bool) {
       guard !isOver else { return }
       isOver = true
-      if let holder { machine.placement.note(holder.id, hasRenewed: hasRenewed, askedAt: start) }
-      // Now and then, a holder's agent is about to stop.
-      let successors = machine.placement.successors(
-        for: Self.address, among: machines.filter(\.isControlPlane).map(\.id),
-        isDeclined: movesOften && dice.chance(percent: 3), state, machine.signs,
-        at: time(of: machine))
-      let fit = machines.filter { isRunning($0) && connects(machine, $0) }.map(\.id)
-      if let next = successors.first(where: fit.contains) {
-        let move = AddressHolder(address: Self.address, node: next, after: old?.index ?? 0)
-        record(.addressAssigned(move), by: machine)
-        if let holder {
-          on(machine, after: .milliseconds(20)) { self.renew(holder, for: machine) {} }
-        }
-      }
+      machine.placement.note(holder.id, hasRenewed: hasRenewed, askedAt: start)
       again()
     }
-    if let holder { renew(holder, for: machine) { place(hasRenewed: true) } }
-    on(machine, after: AddressPlacement.answerLimit) { place(hasRenewed: false) }
+    renew(holder, for: machine) { note(hasRenewed: true) }
+    on(machine, after: AddressPlacement.answerLimit) { note(hasRenewed: false) }
+  }
+
+  private var recordedHolder: Machine? {
+    let id = state.holders[Self.address]?.value.node
+    return machines.first { $0.id == id }
+  }
+
+  private func placeAddress(_ machine: Machine) {
+    on(machine, after: AddressPlacement.lookInterval) { self.placeAddress(machine) }
+    guard machine.leadsUntil > now else { return }
+    // Now and then, a holder's agent is about to stop.
+    let successors = machine.placement.successors(
+      for: Self.address, among: machines.filter(\.isControlPlane).map(\.id),
+      isDeclined: hasFaults && dice.chance(percent: 2), state, machine.signs,
+      at: time(of: machine))
+    let fit = successors.compactMap { id in machines.first { $0.id == id } }
+    guard let next = fit.first(where: { isRunning($0) && connects(machine, $0) }) else { return }
+    machine.placement.note(next.id, hasRenewed: true, askedAt: time(of: machine))
+    let last = state.holders[Self.address]?.index ?? 0
+    let move = AddressHolder(address: Self.address, node: next.id, after: last)
+    record(.addressAssigned(move), by: machine)
+    if let former = recordedHolder {
+      on(machine, after: .milliseconds(20)) { self.renew(former, for: machine) {} }
+    }
   }
 
   private func renew(_ holder: Machine, for caller: Machine, then: @escaping () -> Void) {

@@ -1,5 +1,7 @@
 // What goes wrong, and what has to hold all the same.
 
+import Controllers
+import KubernetesObjects
 import Membership
 import Raft
 import Replication
@@ -35,17 +37,20 @@ extension FailoverWorld {
     (machine.hasAgent, machine.run, machine.pausedUntil) = (false, machine.run + 1, 0)
   }
 
-  private func switchOff(_ machine: Machine, for length: UInt64) {
+  func switchOff(_ machine: Machine, for length: UInt64) {
     guard machine.isOn else { return }
     endAgent(machine)
-    (machine.isOn, machine.hasKubelet, machine.addressEnd) = (false, false, 0)
+    machine.isOn = false
+    machine.hasKubelet = false
+    machine.pods = []
+    machine.addressEnd = 0
     after(length) {
       machine.isOn = true
       self.startAgent(machine)
     }
   }
 
-  /// A hook cuts the power of a machine that is down, perhaps only for a moment, and says so late.
+  /// An operator cuts the power of a machine that is down, perhaps briefly, and says so late.
   private func fence() {
     guard let machine = dice.pick(machines.filter { state.outages[$0.id] != nil }),
       let index = state.outages[machine.id]?.index
@@ -82,23 +87,38 @@ extension FailoverWorld {
     fail("\(cluster.name(of: id)) is marked, but is healthy and reachable")
   }
 
-  func requireFence(_ machine: Machine) {
-    guard state.outages[machine.id]?.fence == nil else { return }
-    fail("\(cluster.name(of: machine.id)) got the taint without a fence")
+  func requireFence(of name: String) {
+    guard let id = cluster.node(named: name)?.id, state.outages[id]?.fence == nil else { return }
+    fail("\(name) got the taint without a fence")
   }
 
   /// Once the faults are over, all is whole. Then the holder dies.
   func requireFailover() {
-    guard state.outages.isEmpty, tainted.isEmpty, machines.allSatisfy(\.hasKubelet),
+    let isTainted = kubernetes.nodes.contains { $0.has(.outOfService) }
+    guard state.outages.isEmpty, !isTainted, machines.allSatisfy(\.hasKubelet),
       let holder = machines.first(where: { $0.addressEnd > now })
     else { return fail("the cluster is not whole again") }
     let start = now
-    switchOff(holder, for: 100 * second)
+    switchOff(holder, for: 13 * second)
     run(until: start + 10 * second)
     if !machines.contains(where: { $0.addressEnd > now }) {
       fail("the address has not moved in 10 s")
     }
     run(until: start + 12 * second)
     if Array(state.outages.keys) != [holder.id] { fail("a dead machine is not down after 12 s") }
+  }
+
+  /// A worker and two voters lose power. One voter returns and leads: it has never reached the
+  /// worker, which the third voter remembers.
+  func requireVerdictOfLateLeader() {
+    run(until: now + 10 * second)
+    guard violation == nil, let worker = machines.last else { return }
+    switchOff(worker, for: 100 * second)
+    switchOff(voters[0], for: 5 * second)
+    switchOff(voters[1], for: 10 * second)
+    run(until: now + 5 * second)
+    leader = voters[0]
+    run(until: now + SimulatedKubernetes.nodeGrace + 10 * second)
+    if state.outages[worker.id] == nil { fail("a leader that started late finds no machine down") }
   }
 }

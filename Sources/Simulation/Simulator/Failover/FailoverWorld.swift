@@ -4,6 +4,8 @@
 //
 // A step of a process waits while the process is paused, so a pause falls between any two steps.
 
+import Controllers
+import KubernetesObjects
 import Membership
 import Raft
 import Replication
@@ -13,7 +15,7 @@ package final class FailoverWorld {
   /// A mistake that the invariants have to find.
   package enum Bug: CaseIterable, Sendable {
     case successorDoesNotWait, holderDoesNotConfirm, kubeletIsIgnored, witnessesAreIgnored
-    case fenceOutlastsOutage, kubeletDoesNotAsk
+    case fenceOutlastsOutage, kubeletDoesNotAsk, writesHaveNoPrecondition, nodesAreIgnored
   }
 
   final class Machine {
@@ -39,6 +41,11 @@ package final class FailoverWorld {
     var watch = OutageWatch()
     var placement = AddressPlacement()
     var leases = AddressLeases()
+    var failover = Reconciliation(FailoverController())
+    /// When its kubelet last reached an API server.
+    var lastReport: UInt64 = 0
+    /// The names of the pods that its kubelet runs.
+    var pods: [String] = []
     var isRenewing = false
     var ended: [UInt64] = []
 
@@ -56,10 +63,8 @@ package final class FailoverWorld {
   var machines: [Machine] = []
   private(set) var voters: [Machine] = []
   var leader: Machine?
-  /// The nodes with the taint of a fence.
-  var tainted: Set<NodeID> = []
-  var taintVersion = 0
-  var movesOften = true
+  var kubernetes = SimulatedKubernetes()
+  var hasFaults = true
   /// The last time in which the agent of some control-plane node was paused.
   var lastPause: (start: UInt64, end: UInt64) = (0, 0)
   private var steps = EventQueue<() -> Void>()
@@ -73,17 +78,20 @@ package final class FailoverWorld {
   package init(seed: UInt64, duration: UInt64, bug: Bug? = nil) {
     (self.bug, dice) = (bug, SplitMix64(seed: seed, stream: 1))
     form(servers: dice.chance(percent: 70) ? 3 : 5, workers: Int(dice.between(1, 3)))
+    for member in cluster.nodes { kubernetes.store(Node(named: member.name)) }
     for machine in machines { startAgent(machine) }
     every(100 * millisecond) { self.elect() }
+    every(second) { self.runKubernetes() }
     every(50 * millisecond) { self.check() }
     run(until: 15 * second)
     while now < duration, violation == nil {
       injectFault()
       run(until: now + dice.spread(200 * millisecond, 20 * second))
     }
-    movesOften = false
+    hasFaults = false
     run(until: now + 90 * second)
     requireFailover()
+    requireVerdictOfLateLeader()
     steps = EventQueue()
   }
 

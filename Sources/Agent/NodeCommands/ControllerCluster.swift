@@ -1,0 +1,78 @@
+import AgentAPI
+import Components
+import ControllerLoop
+package import Controllers
+import Hooks
+import Logging
+package import Membership
+import NodeFiles
+import NodeOptions
+package import NodeRuntime
+package import Platform
+package import Replication
+
+/// Gives the controllers of a control-plane node its log, and runs their errands.
+package struct ControllerCluster: NodeOperation, ControllerHost {
+  private static let confirmationLimit = Duration.seconds(1)
+  private static let appendLimit = Duration.seconds(2)
+  private static let resolverLimit = Duration.seconds(15)
+
+  let agent: RunningNode
+  private let node: ControlPlane
+
+  package init(_ agent: RunningNode, _ node: ControlPlane) {
+    self.agent = agent
+    self.node = node
+  }
+
+  package var signals: [VersionSignal] { [node.applied, node.appliedState.contactChanges] }
+  package var isLeading: Bool { node.hasLeader && node.appliedState.leader == file.nodeID }
+  package var signs: SignsOfLife { agent.failover.signs.value }
+
+  package func cluster() async -> Cluster { await node.cluster() }
+  package func confirm() async -> Bool { await node.confirm(within: Self.confirmationLimit) }
+
+  package func record(_ event: SetupEvent) async throws {
+    _ = try await Submitting(agent).append(
+      .setUp(event), id: .generate(), actor: settings.name, timeout: Self.appendLimit)
+  }
+
+  package func run(_ errand: Errand) async throws -> ErrandResult {
+    switch errand {
+    case .makeFolder(let volume, let id): return try await folder(.make, volume, on: id)
+    case .findFolder(let volume, let id): return try await folder(.find, volume, on: id)
+    case .trashFolder(let volume, let id): return try await folder(.trash, volume, on: id)
+    case .switchOff(let id, _): return try await switchOff(member(id))
+    case .listPorts(let id): return .ports(try await Floating(agent).ports(of: member(id)))
+    case .probe(let host):
+      let members = LoadBalancerController.servingMembers(of: await cluster())
+      return .addressIsFree(await Floating(agent).probe(host, from: members) == .fit)
+    case .resolve(let host):
+      let address = await TimeLimit.runBlocking(Self.resolverLimit) { host.resolved }
+      guard let address else { throw Failure("no name server answers", .timedOut) }
+      return .resolved(address)
+    }
+  }
+
+  private func member(_ id: NodeID) async throws -> Member {
+    guard let member = await cluster().node(id) else { throw Failure("it is no member any more") }
+    return member
+  }
+
+  private func folder(_ action: VolumeRequest.Action, _ volume: String, on id: NodeID) async throws
+    -> ErrandResult
+  {
+    let path = try await Networking(agent).volume(on: member(id), VolumeRequest(action, volume))
+    return path.isEmpty ? .noFolder : .folder(path: path)
+  }
+
+  private func switchOff(_ member: Member) async -> ErrandResult {
+    guard let hook = FenceHook(directory) else { return .notSwitchedOff(problem: nil) }
+    logger.notice("\(hook.path) is to switch \(member.name) off")
+    guard let problem = await hook.run(for: member, limit: .seconds(settings.hookTimeout)) else {
+      return .switchedOff
+    }
+    logger.warning("\(hook.path) has not switched \(member.name) off: \(problem)")
+    return .notSwitchedOff(problem: "\(hook.path) failed: \(problem)")
+  }
+}

@@ -1,0 +1,38 @@
+// How a node reaches the API servers.
+
+import Components
+package import KubernetesClient
+import Membership
+import NodeFiles
+import NodeOptions
+import Platform
+
+extension RunningNode {
+  /// Calls Kubernetes with all rights, which only a control-plane node can.
+  package var kubernetes: KubernetesClient {
+    KubernetesClient(HTTPTransport(administratorConnection, servers: apiServers))
+  }
+
+  /// Calls Kubernetes as this node, which may read Nodes.
+  package var kubernetesAsNode: KubernetesClient {
+    KubernetesClient(HTTPTransport(nodeConnection, servers: apiServers))
+  }
+
+  /// Calls Kubernetes as this node's kubelet.
+  package var kubernetesAsKubelet: KubernetesClient {
+    KubernetesClient(HTTPTransport(nodeConnection, asKubeletOf: file.name, servers: apiServers))
+  }
+
+  /// Returns this node's proxy, which finds a server also while the node's own has withdrawn.
+  /// Without a proxy, it returns the servers themselves, the node's own first.
+  private func apiServers() async -> [Address] {
+    if controlPlaneProxy.value != nil { return [settings.proxyAddress] }
+    let local = [supervisor.value?.node.anyAPIServer].compactMap(\.self)
+    guard case .controlPlane(let node) = mode else { return local }
+    let serving = await node.cluster().servingAPIServers
+    let own = serving.filter { $0.id == file.nodeID }
+    let others = serving.filter { $0.id != file.nodeID }
+    let recorded = (own + others).compactMap(\.record.endpoints.apiserver)
+    return recorded + local.filter { !recorded.contains($0) }
+  }
+}

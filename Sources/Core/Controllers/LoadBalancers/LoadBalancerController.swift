@@ -1,0 +1,167 @@
+import KubernetesObjects
+package import Membership
+import Projections
+import Replication
+
+/// Gives Services of the type LoadBalancer an address of the pool, or else those of the nodes.
+package struct LoadBalancerController: Controller {
+  private static let services = ObjectQuery<Service>(fields: ["spec.type": "LoadBalancer"])
+  /// Without a pool, a Service has the addresses of this many nodes at most.
+  private static let nodeLimit = 16
+  private static let alertLimit = 5
+  /// How often a node is asked for its ports, and the link about an address that is taken.
+  private static let portInterval = Duration.seconds(30)
+  private static let probeInterval = Duration.seconds(60)
+
+  package let name: String = "load-balancers"
+  /// The nodes that could hold each address of the pool that is in use; nil while that is not
+  /// known. `AddressKeeper` chooses among them.
+  package private(set) var candidates: [Host: [NodeID]]?
+  /// The addresses that each Service may have from muster.
+  private var given: [String: Set<Host>] = [:]
+  /// The Services without an address, and when the last of them was first seen.
+  private var unserved: Set<String> = []
+  private var lastArrival = Duration.zero
+
+  package mutating func plan(_ pass: inout ControllerPass) {
+    guard pass.cluster.setup.balancesLoad else { return takeAddressesBack(&pass) }
+    guard let list = pass.list(Self.services) else {
+      candidates = nil
+      return
+    }
+    let services = list.filter(\.isBalanced).sorted {
+      $0.metadata.creationTimestamp < $1.metadata.creationTimestamp
+    }
+    given = given.filter { list[$0.key] != nil }
+    guard let homes = homes(of: services, &pass) else { return }
+    if let pool = pass.cluster.setup.pool {
+      serve(services, from: pool, homes: homes, &pass)
+    } else {
+      serveFromNodes(services, homes: homes, &pass)
+    }
+  }
+
+  /// Returns the members that can serve an address.
+  package static func servingMembers(of cluster: Cluster) -> [Member] {
+    let outages = cluster.setup.failover.outages
+    return cluster.nodes.filter { OutageWatch.watches($0) && outages[$0.id] == nil }
+  }
+
+  /// Returns the names of the nodes with a ready pod, for each local Service.
+  private func homes(of services: [Service], _ pass: inout ControllerPass)
+    -> [String: Set<String>]?
+  {
+    var homes: [String: Set<String>] = [:]
+    for service in services where service.isLocal { homes[service.fullName] = [] }
+    guard !homes.isEmpty else { return [:] }
+    guard let slices = pass.list(EndpointSlice.all) else { return nil }
+    for slice in slices {
+      guard let service = slice.metadata.labels[EndpointSlice.serviceLabel] else { continue }
+      let ready = slice.endpoints.filter { $0.conditions["ready"] != false }
+      homes["\(slice.metadata.namespace)/\(service)"]?.formUnion(ready.compactMap(\.nodeName))
+    }
+    return homes
+  }
+
+  // MARK: With a pool
+
+  /// The leader asks the link about each address before a Service gets it.
+  private mutating func serve(
+    _ services: [Service], from pool: AddressPool, homes: [String: Set<String>],
+    _ pass: inout ControllerPass
+  ) {
+    let own = Set(services.flatMap(\.addresses) + pass.cluster.setup.failover.holders.keys)
+    var unproven: Set<Host> = []
+    let plan = ServiceAddresses(services, pool: pool) { host in
+      if own.contains(host) { return true }
+      if pass.situation.isLeading {
+        let reply = pass.ask("probe \(host)", .probe(host), every: Self.probeInterval)
+        if case .addressIsFree(let isFree) = reply?.result { return isFree }
+      }
+      unproven.insert(host)
+      return true
+    }
+    let members = Self.servingMembers(of: pass.cluster)
+    candidates = [:]
+    for service in services {
+      let hosts = plan.addresses[service.fullName] ?? []
+      guard unproven.isDisjoint(with: hosts) else { continue }
+      let eligible = members.filter { homes[service.fullName]?.contains($0.name) ?? true }
+      for host in hosts { candidates?[host] = eligible.map(\.id) }
+      publish(hosts, of: service, &pass)
+    }
+    report(plan, &pass)
+  }
+
+  // MARK: Without a pool
+
+  private mutating func serveFromNodes(
+    _ services: [Service], homes: [String: Set<String>], _ pass: inout ControllerPass
+  ) {
+    candidates = [:]
+    // A new Service must not get a port that a program has opened since the last question.
+    let waiting = Set(services.filter(\.addresses.isEmpty).map(\.metadata.uid))
+    if !waiting.isSubset(of: unserved) { lastArrival = pass.now }
+    unserved = waiting
+
+    let members = Self.servingMembers(of: pass.cluster)
+    let allHomes = Set(homes.values.joined())
+    let further = members.dropFirst(Self.nodeLimit).filter { allHomes.contains($0.name) }
+    guard !services.isEmpty,
+      let machines = machines(Array(members.prefix(Self.nodeLimit)) + further, &pass)
+    else { return }
+    let plan = ServiceAddresses(services, on: machines, homes: homes)
+    for service in services { publish(plan.addresses[service.fullName] ?? [], of: service, &pass) }
+    report(plan, &pass)
+  }
+
+  /// Returns nil until each member was asked. One whose agent is away keeps the ports that it had.
+  private func machines(_ members: [Member], _ pass: inout ControllerPass)
+    -> [ServiceAddresses.Machine]?
+  {
+    let replies = members.compactMap { member in
+      pass.ask(
+        "ask \(member.name) for its ports", .listPorts(of: member.id), every: Self.portInterval,
+        since: lastArrival)
+    }
+    guard let pods = pass.list(Pod.all), replies.count == members.count else { return nil }
+    // No program listens at these.
+    var hostPorts: [String: [String]] = [:]
+    for pod in pods { hostPorts[pod.spec.nodeName, default: []] += pod.hostPorts }
+    return zip(members, replies).compactMap { member, reply in
+      guard case .ports(let ports) = reply.result else { return nil }
+      return ServiceAddresses.Machine(member, ports: ports + hostPorts[member.name, default: []])
+    }
+  }
+
+  // MARK: The result
+
+  private mutating func publish(_ hosts: [Host], of service: Service, _ pass: inout ControllerPass)
+  {
+    given[service.fullName] = Set(hosts + service.addresses)
+    guard hosts != service.addresses else { return }
+    pass.updateStatus(of: service, to: "set the addresses of the Service \(service.fullName)") {
+      $0.status.loadBalancer.ingress = hosts.map { .init(ip: $0.description) }
+    }
+  }
+
+  private func report(_ plan: ServiceAddresses, _ pass: inout ControllerPass) {
+    for (name, problem) in plan.problems.sorted(by: { $0.key < $1.key }).prefix(Self.alertLimit) {
+      pass.alerts.append(
+        Alert(
+          kind: Alert.failover, text: "the Service \(name) has no address: \(problem)",
+          fix: "muster set \(SettingKey.pool)=FIRST-LAST"))
+    }
+  }
+
+  /// After the setting was turned off. Addresses that another load balancer has given stay.
+  private mutating func takeAddressesBack(_ pass: inout ControllerPass) {
+    candidates = [:]
+    guard !given.isEmpty, let services = pass.list(Self.services) else { return }
+    let before = exchange(&given, with: [:])
+    for service in services where !service.addresses.isEmpty {
+      guard before[service.fullName]?.isSuperset(of: service.addresses) == true else { continue }
+      publish([], of: service, &pass)
+    }
+  }
+}

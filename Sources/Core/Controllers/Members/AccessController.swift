@@ -1,0 +1,104 @@
+// Kubernetes cannot revoke a certificate. So that of a node names a user without rights of its own,
+// `muster:node:ID`, and a role lets this user act as the node's kubelet and kube-proxy. Deleting
+// the role's binding revokes the certificate, also if another machine takes the node's name.
+//
+// A user's certificate is revoked in the same way.
+
+package import KubernetesObjects
+package import Membership
+
+/// Gives members and users their rights in Kubernetes. Takes them, and the Node, from former ones.
+struct AccessController: Controller {
+  fileprivate static let userPrefix = "muster:user:"
+
+  let name = "access"
+  /// A revocation must not wait for a leader that reaches no API server.
+  let needsLeadership = false
+
+  func plan(_ pass: inout ControllerPass) {
+    let roles = pass.list(ClusterRole.allManaged)
+    let bindings = pass.list(ClusterRoleBinding.allManaged)
+    let nodes = pass.list(Node.all)
+    guard let roles, let bindings, let nodes else { return }
+
+    let cluster = pass.cluster
+    for id in formerMembers(among: roles.names + bindings.names, in: cluster) {
+      let name = cluster.name(of: id)
+      if let binding = bindings[Self.user(of: id)] {
+        pass.change("revoke the rights of \(name)", .write(.delete, binding))
+      }
+      // The role goes last: while it exists, an interrupted removal is repeated.
+      var steps: [PlannedChange.Step] = []
+      if let node = nodes[name], !keepsNode(id, in: cluster) { steps.append(.write(.delete, node)) }
+      if let role = roles[Self.user(of: id)] { steps.append(.write(.delete, role)) }
+      pass.change("delete the Node or the role of \(name)", steps: steps)
+    }
+    planUsers(bindings, &pass)
+    for member in cluster.nodes where member.runs(.kubelet) {
+      let user = Self.user(of: member.id)
+      if roles[user] == nil || bindings[user] == nil { grant(member, &pass) }
+    }
+    var binding = ClusterRoleBinding.managed("muster:" + KubernetesNames.apiserverUser)
+    if bindings[binding.fullName] == nil {
+      binding.bind(user: KubernetesNames.apiserverUser, toRole: "system:kubelet-api-admin")
+      pass.change("let API servers call kubelets", .write(.create, binding))
+    }
+  }
+
+  static func user(of id: NodeID) -> String { KubernetesNames.nodePrefix + id.description }
+
+  /// An unknown id is not among them: it may be that of a member which this log does not have yet.
+  private func formerMembers(among names: [String], in cluster: Cluster) -> [NodeID] {
+    Set(names).compactMap { NodeID(String($0.trimmingPrefix(KubernetesNames.nodePrefix))) }
+      .filter { cluster.departed($0) != nil || cluster.node($0)?.record.isArbiter == true }
+      .sorted()
+  }
+
+  /// Returns whether a machine goes on under the name of a former member.
+  private func keepsNode(_ id: NodeID, in cluster: Cluster) -> Bool {
+    // The machines of a restored cluster come back, and their pods must go on.
+    if cluster.departed(id)?.how == .clusterSuperseded { return true }
+    guard let successor = cluster.node(named: cluster.name(of: id)) else { return false }
+    return successor.isActive && !successor.record.isArbiter
+  }
+
+  private func grant(_ member: Member, _ pass: inout ControllerPass) {
+    let user = Self.user(of: member.id)
+    let components = CertificateUse.allCases.map { $0.commonName(of: member.name) }
+    var role = ClusterRole.managed(user)
+    role.rules = [
+      .init(["impersonate"], on: "users", named: components),
+      .init(["impersonate"], on: "groups", named: ["system:nodes"]),
+      .init(["get", "list", "watch"], on: "nodes"),
+    ]
+    var binding = ClusterRoleBinding.managed(user)
+    binding.bind(user: user, toRole: user)
+    pass.change(
+      "give \(member.name) its rights", steps: [.write(.create, role), .write(.create, binding)])
+  }
+
+  private func planUsers(_ bindings: ObjectList<ClusterRoleBinding>, _ pass: inout ControllerPass) {
+    let users = pass.cluster.setup.users.values.map(\.value).sorted { $0.name < $1.name }
+    let valid = Set(users.map(\.binding.fullName))
+    for binding in bindings {
+      let name = binding.fullName
+      guard name.hasPrefix(Self.userPrefix), !valid.contains(name) else { continue }
+      pass.change("delete the binding \(name) of a revoked user", .write(.delete, binding))
+    }
+    for user in users where bindings[user.binding.fullName] == nil {
+      pass.change("give the user \(user.name) the rights", .write(.create, user.binding))
+    }
+  }
+}
+
+extension KubernetesUser {
+  /// The name in the user's certificate and in the audit log.
+  package var commonName: String { "\(AccessController.userPrefix)\(name):\(hex(id))" }
+
+  /// The object that gives the user the rights.
+  package var binding: ClusterRoleBinding {
+    var binding = ClusterRoleBinding.managed(AccessController.userPrefix + hex(id))
+    binding.bind(user: commonName, toRole: role == .admin ? "cluster-admin" : role.rawValue)
+    return binding
+  }
+}

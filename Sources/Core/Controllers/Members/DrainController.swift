@@ -1,0 +1,90 @@
+package import KubernetesObjects
+import Membership
+
+/// Moves the pods off one node, as `kubectl drain --ignore-daemonsets --force` does. It runs for as
+/// long as the command or the rollout that needs it.
+package struct DrainController: Controller {
+  /// Why a node is drained.
+  package enum Purpose: Sendable {
+    /// A maintenance or a turn in a rollout. `NodeController` uncordons the Node afterwards, unless
+    /// the operator had cordoned it.
+    case pause
+    /// The pods of DaemonSets end, too: a Service must not lead to a machine that has left.
+    case departure
+  }
+
+  /// Marks a cordon that muster has to end.
+  static let cordonAnnotation = "muster/cordoned"
+
+  package let name: String = "drain"
+  package let needsLeadership: Bool = false
+  private let nodeName: String
+  private let purpose: Purpose
+  private var hasCordoned = false
+  /// Whether the Node was ever read.
+  package private(set) var hasBegun: Bool = false
+  /// The pods that still have to move; nil until the Node is cordoned.
+  package private(set) var podsLeft: Int?
+  package private(set) var isFinished: Bool = false
+
+  package init(node: String, for purpose: Purpose) {
+    nodeName = node
+    self.purpose = purpose
+  }
+
+  package mutating func plan(_ pass: inout ControllerPass) {
+    guard isWanted(in: pass.cluster), let nodes = pass.list(Node.all) else { return }
+    hasBegun = true
+    let node = nodes[nodeName]
+    if let node, !node.spec.unschedulable { return cordon(node, &pass) }
+    guard let pods = pass.list(Pod.on(node: nodeName)) else { return }
+
+    // A mirror pod would come back at once.
+    let moving = pods.filter { !$0.metadata.isOwned(by: "DaemonSet") && !$0.isMirror }
+    for pod in moving where !pod.metadata.isEnding {
+      pass.change("evict the pod \(pod.fullName)", .write(.evict, pod))
+    }
+    // Network plugins and storage drivers tolerate every taint, and so stay to the end.
+    let hasDaemons = pods.contains {
+      $0.metadata.isOwned(by: "DaemonSet") && $0.tolerations(of: .leaving).isEmpty
+    }
+    let waitsForDaemons = purpose == .departure && hasDaemons
+    if moving.isEmpty, waitsForDaemons, let node {
+      pass.update(node, to: "taint the Node \(nodeName)") { $0.add(.leaving) }
+    }
+    podsLeft = moving.count
+    isFinished = moving.isEmpty && !waitsForDaemons
+  }
+
+  /// Lets pods come to a Node again whose departure has failed.
+  package func undo(on node: inout Node) {
+    if hasCordoned { node.spec.unschedulable = false }
+    node.remove(.leaving)
+  }
+
+  private func isWanted(in cluster: Cluster) -> Bool {
+    guard purpose == .pause else { return true }
+    guard let member = cluster.node(named: nodeName) else { return false }
+    return Self.isPaused(member, in: cluster)
+  }
+
+  /// Returns whether a member is in maintenance, or has its turn in a rollout.
+  static func isPaused(_ member: Member, in cluster: Cluster) -> Bool {
+    if member.maintenance != nil { return true }
+    guard let rollout = cluster.setup.rollout, rollout.isMoving else { return false }
+    return rollout.position.step?.node == member.id
+  }
+
+  private mutating func cordon(_ node: Node, _ pass: inout ControllerPass) {
+    hasCordoned = true
+    pass.update(node, to: "cordon the Node \(nodeName)") {
+      $0.spec.unschedulable = true
+      if purpose == .pause { $0.metadata.annotations[Self.cordonAnnotation] = "true" }
+    }
+  }
+}
+
+extension Taint {
+  /// Ends the pods of DaemonSets on a node that leaves.
+  static let leaving = Taint(key: "muster/leaving", effect: "NoExecute")
+}

@@ -1,0 +1,70 @@
+import KubernetesObjects
+import Membership
+
+/// Gives each member's Node its label, address and range, and ends what a drain has left there.
+struct NodeController: Controller {
+  static let controlPlaneLabel = "node-role.kubernetes.io/control-plane"
+  /// Has the last address that muster gave a Node.
+  static let addressAnnotation = "muster/address"
+
+  let name = "nodes"
+  let needsLeadership = false
+
+  func plan(_ pass: inout ControllerPass) {
+    guard let nodes = pass.list(Node.all) else { return }
+    let setup = pass.cluster.setup
+    let numbers = setup.has(.network) ? setup.numbers : [:]
+    for member in pass.cluster.nodes where member.runs(.kubelet) {
+      guard let node = nodes[member.name] else { continue }
+      let isLabelled = node.metadata.labels[Self.controlPlaneLabel] != nil
+      if isLabelled != member.isControlPlane {
+        pass.update(node, to: "label the Node \(member.name)") {
+          $0.metadata.labels[Self.controlPlaneLabel] = member.isControlPlane ? "" : nil
+        }
+      }
+      // Kubernetes lets this be set only once.
+      if node.spec.podCIDR == nil, let number = numbers[member.id], let ranges = setup.podRanges {
+        pass.update(node, to: "give the Node \(member.name) its range of pods") {
+          $0.spec.podCIDRs = ranges[number].map(\.description)
+          $0.spec.podCIDR = $0.spec.podCIDRs.first
+        }
+      }
+      endDrain(of: node, member, &pass)
+      giveAddress(to: node, member, &pass)
+    }
+  }
+
+  private func endDrain(of node: Node, _ member: Member, _ pass: inout ControllerPass) {
+    // The operator has uncordoned it after an interrupted drain.
+    if !node.spec.unschedulable {
+      pass.update(node, to: "remove a taint from the Node \(member.name)") { $0.remove(.leaving) }
+    }
+    let isOwnCordon = node.metadata.annotations[DrainController.cordonAnnotation] != nil
+    if isOwnCordon, !DrainController.isPaused(member, in: pass.cluster) {
+      pass.update(node, to: "uncordon the Node \(member.name)") {
+        $0.spec.unschedulable = false
+        $0.metadata.annotations[DrainController.cordonAnnotation] = nil
+      }
+    }
+  }
+
+  /// A kubelet reports only addresses of its own interfaces, so behind NAT it reports none.
+  private func giveAddress(to node: Node, _ member: Member, _ pass: inout ControllerPass) {
+    var host = member.record.endpoints.cluster.host
+    if case .name = host {
+      // Control-plane nodes may resolve a name differently, so the first one decides.
+      guard node.address == nil, let resolved = pass.resolve(host), resolved != host else { return }
+      host = resolved
+    }
+    let given = node.metadata.annotations[Self.addressAnnotation]
+    let isFromKubelet = node.address != nil && node.address != given
+    guard !isFromKubelet, !host.isLoopback, node.address != host.description else { return }
+    pass.updateStatus(of: node, to: "give the Node \(member.name) its address") {
+      $0.metadata.annotations[Self.addressAnnotation] = host.description
+      $0.status.addresses = [
+        .init(type: "InternalIP", address: host.description),
+        .init(type: "Hostname", address: member.name),
+      ]
+    }
+  }
+}

@@ -1,0 +1,69 @@
+import KubernetesObjects
+
+/// The attempts at one change, since passes began to ask for it.
+struct Attempts: Sendable {
+  private static let firstPause = Duration.milliseconds(100)
+  private static let longestPause = Duration.seconds(10)
+  /// The time for the cache to show a write. It also slows a fight with another controller.
+  private static let pauseAfterWrite = Duration.seconds(1)
+  /// A failure lasts if it happens again this long after the first one.
+  private static let patience = Duration.seconds(5)
+  /// After this many attempts, which take some 25 s, one without an effect counts as a failure.
+  private static let limitWithoutEffect = 10
+
+  let action: String
+  let isQuestion: Bool
+  var isRunning = false
+  private var count = 0
+  private var failingSince: Duration?
+  private(set) var notBefore = Duration.zero
+  /// Why the last attempt failed; nil if it has not.
+  private(set) var failure: ChangeFailure?
+  private(set) var isLasting = false
+
+  init(at change: PlannedChange) {
+    action = change.action
+    isQuestion = change.isQuestion
+  }
+
+  mutating func end(with outcome: ChangeOutcome, at now: Duration) {
+    let backOff = min(Self.firstPause * (1 << min(count, 10)), Self.longestPause)
+    isRunning = false
+    count += 1
+    let isInVain = count >= Self.limitWithoutEffect
+    switch outcome {
+    case .answered:
+      reset()
+    case .written(.postponed):
+      reset()
+      notBefore = now + Self.pauseAfterWrite
+    case .written(.done):
+      note(isInVain ? .other("Kubernetes accepts the request, but nothing changes") : nil, at: now)
+      notBefore = now + max(backOff, Self.pauseAfterWrite)
+    case .written(.outdated):
+      note(isInVain ? .other("the object is never as muster last saw it") : nil, at: now)
+      notBefore = now + backOff
+    case .failed(let failure):
+      note(failure, at: now)
+      notBefore = now + backOff
+    }
+  }
+
+  /// Forgets the attempts, once the change is not needed any more.
+  mutating func reset() {
+    count = 0
+    note(nil, at: .zero)
+  }
+
+  /// Returns whether a new attempt should still wait, although the change was not needed meanwhile.
+  func isRecent(at now: Duration) -> Bool {
+    isRunning || (now...now + Self.pauseAfterWrite).contains(notBefore)
+  }
+
+  private mutating func note(_ new: ChangeFailure?, at now: Duration) {
+    let since = failingSince ?? now
+    failure = new
+    failingSince = new == nil ? nil : since
+    isLasting = new != nil && now - since >= Self.patience
+  }
+}

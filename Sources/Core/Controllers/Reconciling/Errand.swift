@@ -1,0 +1,47 @@
+package import Membership
+
+/// What a controller needs from a machine rather than from Kubernetes.
+package enum Errand: Hashable, Sendable {
+  case makeFolder(volume: String, on: NodeID)
+  case findFolder(volume: String, on: NodeID)
+  case trashFolder(volume: String, on: NodeID)
+  /// Runs the operator's program that switches a machine off.
+  case switchOff(NodeID, outage: UInt64)
+  /// Asks for the ports that the programs of a machine use.
+  case listPorts(of: NodeID)
+  /// Asks the link whether a node can hold an address that no machine has.
+  case probe(Host)
+  case resolve(Host)
+
+  /// Whether it changes nothing, and so needs neither leadership nor a majority.
+  var isQuestion: Bool {
+    switch self {
+    case .makeFolder, .trashFolder, .switchOff: false
+    case .findFolder, .listPorts, .probe, .resolve: true
+    }
+  }
+}
+
+/// The answer to an `Errand`.
+package enum ErrandResult: Equatable, Sendable {
+  case folder(path: String)
+  case noFolder
+  case switchedOff
+  /// The problem is nil if the operator has no such program.
+  case notSwitchedOff(problem: String?)
+  /// Like `TCP/22`.
+  case ports([String])
+  case addressIsFree(Bool)
+  /// The IP address of a name; the name itself if it has none.
+  case resolved(Host)
+}
+
+/// What became of the attempts at an errand.
+struct ErrandReply: Sendable {
+  /// The last answer, which a later failure does not remove.
+  var result: ErrandResult?
+  /// Why the last attempt failed; nil if it has not.
+  var failure: ChangeFailure?
+  /// When the last attempt ended.
+  var time: Duration
+}

@@ -1,0 +1,40 @@
+import HashTreeCollections
+
+/// The objects that match a query, in the order of their full names.
+package struct ObjectList<Object: APIObject>: Sequence, Sendable {
+  /// Copies share their unchanged parts, so a change costs little while readers hold older lists.
+  private var objects: TreeDictionary<String, Object> = [:]
+
+  package init(_ objects: [Object] = []) {
+    for object in objects { self[object.fullName] = object }
+  }
+
+  /// The object with a full name, like `default/web` or `n1`.
+  package subscript(fullName: String) -> Object? {
+    get { objects[fullName] }
+    set { objects[fullName] = newValue }
+  }
+
+  /// The full names, sorted.
+  package var names: [String] { objects.keys.sorted() }
+
+  package var isEmpty: Bool { objects.isEmpty }
+
+  package func makeIterator() -> IndexingIterator<[Object]> {
+    names.compactMap { objects[$0] }.makeIterator()
+  }
+}
+
+/// What a node knows of Kubernetes at one moment.
+package struct CachedObjects: Sendable {
+  private var lists: [AnyObjectQuery: any Sendable]
+
+  /// - Parameter lists: an `ObjectList` of its kind for each query whose answer is known.
+  package init(_ lists: [AnyObjectQuery: any Sendable] = [:]) { self.lists = lists }
+
+  /// The answer to a query. Nil means that it is not known, and never that there are no objects.
+  package subscript<Object>(query: ObjectQuery<Object>) -> ObjectList<Object>? {
+    get { lists[query.erased] as? ObjectList<Object> }
+    set { lists[query.erased] = newValue }
+  }
+}

@@ -1,0 +1,103 @@
+/// An application's request for a volume.
+package struct PersistentVolumeClaim: APIObject {
+  package struct Spec: OmittedIfEmpty, Sendable {
+    package var accessModes: [String] = []
+    package var resources: Resources = .init()
+    package var storageClassName: String = ""
+    package var volumeMode: String?
+    package var volumeName: String?
+    package var selector: Unread?
+    package var dataSourceRef: Unread?
+
+    package init() {}
+  }
+
+  package struct Resources: OmittedIfEmpty, Sendable {
+    package var requests: [String: String] = [:]
+
+    package init() {}
+  }
+
+  /// A field of which only its presence matters.
+  package struct Unread: Codable, Equatable, Sendable {}
+
+  package static let kind: ObjectKind = .init(
+    "PersistentVolumeClaim", resource: "persistentvolumeclaims")
+
+  package var metadata: ObjectMetadata = .init()
+  package var spec: Spec = .init()
+
+  package init() {}
+}
+
+/// Storage that outlasts pods.
+package struct PersistentVolume: APIObject {
+  package struct Spec: OmittedIfEmpty, Sendable {
+    package var storageClassName: String = ""
+    package var persistentVolumeReclaimPolicy: String = ""
+    package var accessModes: [String] = []
+    package var capacity: [String: String] = [:]
+    package var claimRef: ObjectReference = .init()
+    var local: Folder?
+    var nodeAffinity: Affinity?
+
+    package init() {}
+
+    /// Makes the volume a folder on one node.
+    package mutating func place(at path: String, on node: String) {
+      let hostname = Requirement(key: "kubernetes.io/hostname", operator: "In", values: [node])
+      let selector = NodeSelector(nodeSelectorTerms: [Term(matchExpressions: [hostname])])
+      local = Folder(path: path)
+      nodeAffinity = Affinity(required: selector)
+    }
+  }
+
+  package struct Status: OmittedIfEmpty, Sendable {
+    package var phase: String = ""
+
+    package init() {}
+  }
+
+  struct Folder: Codable, Equatable, Sendable {
+    var path: String
+  }
+
+  struct Affinity: Codable, Equatable, Sendable {
+    var required: NodeSelector?
+  }
+
+  struct NodeSelector: Codable, Equatable, Sendable {
+    var nodeSelectorTerms: [Term]
+  }
+
+  struct Term: Codable, Equatable, Sendable {
+    var matchExpressions: [Requirement]
+  }
+
+  struct Requirement: Codable, Equatable, Sendable {
+    var key: String
+    var `operator`: String
+    var values: [String]
+  }
+
+  package static let kind: ObjectKind = .init("PersistentVolume", resource: "persistentvolumes")
+
+  package var metadata: ObjectMetadata = .init()
+  package var spec: Spec = .init()
+  package var status: Status = .init()
+
+  package init() {}
+}
+
+/// Says who makes the volumes for a claim.
+package struct StorageClass: APIObject {
+  package static let kind: ObjectKind = .init(
+    "StorageClass", resource: "storageclasses", apiVersion: "storage.k8s.io/v1")
+
+  package var metadata: ObjectMetadata = .init()
+  package var provisioner: String = ""
+  package var volumeBindingMode: String?
+  package var reclaimPolicy: String?
+
+  package init() {}
+}

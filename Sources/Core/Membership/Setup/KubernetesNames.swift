@@ -1,0 +1,9 @@
+/// Names and numbers on which a node's components and the objects in Kubernetes have to agree.
+package enum KubernetesNames {
+  /// The user as which API servers call kubelets.
+  package static let apiserverUser: String = "kube-apiserver-kubelet-client"
+  /// Begins the name of a node's user, role and binding. The node's id follows.
+  package static let nodePrefix: String = "muster:node:"
+  /// Where CoreDNS listens on each node.
+  package static let dnsPort: Int = 1053
+}

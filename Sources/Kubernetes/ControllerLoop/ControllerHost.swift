@@ -1,0 +1,23 @@
+package import Controllers
+package import Membership
+package import Platform
+package import Replication
+
+/// What a `ControllerLoop` needs from its node, beside Kubernetes.
+package protocol ControllerHost: Sendable {
+  /// They grow when the log or the leader may have changed.
+  var signals: [VersionSignal] { get }
+  /// Whether this node takes itself for the leader.
+  var isLeading: Bool { get }
+  /// When each machine was last known to be alive.
+  var signs: SignsOfLife { get }
+
+  /// Returns the applied state.
+  func cluster() async -> Cluster
+  /// Returns whether a majority confirms that the applied state is current.
+  func confirm() async -> Bool
+  /// Appends an event to the log.
+  func record(_ event: SetupEvent) async throws
+  /// Has a machine do or answer something.
+  func run(_ errand: Errand) async throws -> ErrandResult
+}

@@ -1,0 +1,90 @@
+package import KubernetesObjects
+import Membership
+import Platform
+
+/// Carries requests to an API server. Tests replace it with `FakeAPIServer`.
+package protocol APITransport: Sendable {
+  /// Returns the body of the answer.
+  /// - Throws: `RefusedRequest` unless the answer reports success.
+  func send(_ request: ObjectRequest) async throws -> [UInt8]
+
+  /// Passes on each line of the answer, until the server ends it.
+  func stream(_ request: ObjectRequest, to handle: ([UInt8]) throws -> Void) async throws
+}
+
+/// One request to an API server.
+package struct ObjectRequest: Sendable {
+  /// The body of a PATCH is always a JSON merge patch.
+  package enum Method: String, Sendable {
+    case get = "GET"
+    case post = "POST"
+    case patch = "PATCH"
+    case delete = "DELETE"
+  }
+
+  package var method: Method = .get
+  package var kind: ObjectKind
+  package var namespace: String = ""
+  /// Empty for a list, a watch or a new object.
+  package var name: String = ""
+  package var subresource: String = ""
+  package var parameters: [String: String] = [:]
+  package var body: JSONValue?
+  /// Whether the items of a list are to have only their metadata.
+  var wantsOnlyMetadata = false
+
+  /// Like `/api/v1/nodes/n1/status`.
+  package var path: String {
+    let root = kind.apiVersion.contains("/") ? "/apis/" : "/api/"
+    let scope = namespace.isEmpty ? [] : ["namespaces", namespace]
+    let parts = (scope + [kind.resource, name, subresource]).filter { !$0.isEmpty }
+    return root + kind.apiVersion + parts.map { "/" + percentEncoded($0) }.joined()
+  }
+
+  /// The path with the parameters.
+  var target: String {
+    let pairs = parameters.filter { !$0.value.isEmpty }.map { "\($0)=\(percentEncoded($1))" }
+    return pairs.isEmpty ? path : path + "?" + pairs.sorted().joined(separator: "&")
+  }
+}
+
+extension ObjectRequest {
+  /// Creates a request for the objects that match a query.
+  package init(listing query: AnyObjectQuery) {
+    func selector(_ values: [String: String]) -> String {
+      values.map { "\($0)=\($1)" }.sorted().joined(separator: ",")
+    }
+    self.init(kind: query.type.kind, namespace: query.namespace)
+    parameters["labelSelector"] = selector(query.labels)
+    parameters["fieldSelector"] = selector(query.fields)
+  }
+}
+
+/// The API server answered, and did not do what was asked.
+package struct RefusedRequest: Error, CustomStringConvertible {
+  /// The body of such an answer.
+  struct Status: Decodable {
+    var code: UInt?
+    var message: String?
+  }
+
+  static let unauthorized: UInt = 401
+  static let notFound: UInt = 404
+  static let conflict: UInt = 409
+  static let gone: UInt = 410
+  static let tooManyRequests: UInt = 429
+  static let serverError: UInt = 500
+
+  package let status: UInt
+  /// The server's own words, safe to print.
+  package let description: String
+
+  package init(status: UInt, words: String?) {
+    let words = words ?? "the API server answered with \(status)"
+    self.status = status
+    description = escapedForDisplay(String(words.prefix(500)))
+  }
+
+  /// Whether the same request may succeed later without anybody's help.
+  package var mayPass: Bool { status == Self.tooManyRequests || status >= Self.serverError }
+}

@@ -1,0 +1,123 @@
+package import KubernetesObjects
+import Platform
+
+extension KubernetesClient {
+  /// How often `update` reads an object that others keep changing.
+  private static let updateAttempts = 5
+
+  /// Carries out a write.
+  /// - Throws: `RefusedRequest`, or why no API server answers.
+  @discardableResult
+  package func perform(_ write: ObjectWrite) async throws -> WriteOutcome {
+    do {
+      let answer = try await transport.send(ObjectRequest(write))
+      guard case .requireUnchanged = write.verb else { return .done }
+      return try Self.isSameVersion(answer, as: write.object) ? .done : .outdated
+    } catch let refusal as RefusedRequest {
+      guard let outcome = write.verb.outcome(of: refusal) else { throw refusal }
+      return outcome
+    }
+  }
+
+  private static func isSameVersion<Object: APIObject>(_ answer: [UInt8], as object: Object) throws
+    -> Bool
+  {
+    try JSON.decode(Object.self, answer).metadata.resourceVersion == object.metadata.resourceVersion
+  }
+
+  /// Reads an object and changes it. Does nothing if there is none.
+  package func update<Object: APIObject>(
+    _ type: Object.Type, named name: String, _ edit: (inout Object) -> Void
+  ) async throws {
+    for _ in 0..<Self.updateAttempts {
+      guard let old = try await get(type, named: name) else { return }
+      var new = old
+      edit(&new)
+      guard new != old else { return }
+      if try await perform(ObjectWrite(.update(from: old), new)) == .done { return }
+    }
+    throw Failure("others keep changing the \(Object.kind.name) \(name)")
+  }
+}
+
+extension ObjectWrite.Verb {
+  /// Returns what a refusal means if it is no failure.
+  fileprivate func outcome(of refusal: RefusedRequest) -> WriteOutcome? {
+    switch (self, refusal.status) {
+    case (.create, RefusedRequest.conflict): .done
+    case (.create, _): nil
+    case (.evict, RefusedRequest.tooManyRequests): .postponed
+    case (.delete, RefusedRequest.notFound), (.deleteByForce, RefusedRequest.notFound): .done
+    case (.evict, RefusedRequest.notFound): .done
+    case (_, RefusedRequest.notFound), (_, RefusedRequest.conflict): .outdated
+    default: nil
+    }
+  }
+}
+
+private struct DeleteOptions: Encodable {
+  var preconditions: [String: String]
+  var gracePeriodSeconds: Int?
+
+  init(_ metadata: ObjectMetadata, gracePeriodSeconds: Int? = nil) {
+    let known = ["uid": metadata.uid, "resourceVersion": metadata.resourceVersion]
+    preconditions = known.filter { !$0.value.isEmpty }
+    self.gracePeriodSeconds = gracePeriodSeconds
+  }
+}
+
+private struct Eviction: Encodable {
+  let apiVersion = "policy/v1"
+  let kind = "Eviction"
+  var metadata = ObjectMetadata()
+  var deleteOptions: DeleteOptions
+
+  init(of pod: ObjectMetadata) {
+    metadata.name = pod.name
+    deleteOptions = DeleteOptions(pod)
+    // The eviction itself changes the pod's status before it deletes the pod.
+    deleteOptions.preconditions["resourceVersion"] = nil
+  }
+}
+
+extension ObjectRequest {
+  fileprivate init(_ write: ObjectWrite) throws {
+    let metadata = write.object.metadata
+    self.init(kind: type(of: write.object).kind, namespace: metadata.namespace, name: metadata.name)
+    switch write.verb {
+    case .requireUnchanged:
+      method = .get
+    case .create:
+      var object = try JSONValue(encoding: write.object)
+      object["apiVersion"] = .string(kind.apiVersion)
+      object["kind"] = .string(kind.name)
+      method = .post
+      name = ""
+      body = object
+    case .update(let old):
+      method = .patch
+      body = try Self.patch(from: old, to: write.object)
+    case .updateStatus(let old):
+      method = .patch
+      subresource = "status"
+      body = try Self.patch(from: old, to: write.object)
+    case .delete:
+      method = .delete
+      body = try JSONValue(encoding: DeleteOptions(metadata))
+    case .deleteByForce:
+      method = .delete
+      body = try JSONValue(encoding: DeleteOptions(metadata, gracePeriodSeconds: 0))
+    case .evict:
+      method = .post
+      subresource = "eviction"
+      body = try JSONValue(encoding: Eviction(of: metadata))
+    }
+  }
+
+  private static func patch(from old: any APIObject, to new: any APIObject) throws -> JSONValue {
+    var patch = try JSONValue(encoding: old).patch(to: JSONValue(encoding: new))
+    let version = old.metadata.resourceVersion
+    if !version.isEmpty { patch["metadata"]["resourceVersion"] = .string(version) }
+    return patch
+  }
+}

@@ -1,0 +1,97 @@
+import ControllerLoop
+import Controllers
+import FakeKubernetes
+import Membership
+import Platform
+import Replication
+
+/// The node on which controllers run, with its log and the other machines.
+final class FakeHost: ControllerHost {
+  struct State {
+    /// n1 is the control plane, n2 and n3 are workers.
+    var members = [member(1), member(2), member(3)]
+    var departed: [DepartedNode] = []
+    var settings = ["pod-range": "10.244.0.0/16"]
+    var setup = KubernetesSetup()
+    var isLeading = true
+    var hasMajority = true
+    /// Whether this node learns from a confirmation that another one leads.
+    var isDeposed = false
+    /// The machines whose heartbeats arrive.
+    var alive: [NodeID] = []
+    /// Answers in place of the usual ones.
+    var results: [Errand: Result<ErrandResult, Failure>] = [:]
+  }
+
+  let signals = [VersionSignal()]
+  let errands = Shared<[Errand]>([])
+  private let shared = Shared(State())
+  private let clock: ManualClock
+
+  init(clock: ManualClock) { self.clock = clock }
+
+  /// A change of it wakes the controllers.
+  var state: State {
+    get { shared.value }
+    set { edit { $0 = newValue } }
+  }
+
+  private func edit(_ change: (inout State) -> Void) {
+    shared.withLock(change)
+    signals[0].raise()
+  }
+
+  /// Returns a member with the address 10.0.0.ID. The members 2 and 12 are both named n2.
+  static func member(_ id: UInt64, isArbiter: Bool = false) -> Member {
+    let suffix = id == 1 ? "kubernetes.1.34.3" : "kubelet.1.34.3"
+    let record = NodeRecord(
+      id: NodeID(id), name: "n\(id % 10)", role: id == 1 || isArbiter ? .controlPlane : .worker,
+      endpoints: Endpoints(cluster: Address("10.0.0.\(id):25000")!),
+      key: Digest(words: [id, 0, 0, 0]), failureDomain: "1",
+      version: "0.4.0+" + (isArbiter ? "arbiter" : suffix))
+    return Member(record: record, joined: .now, joinIndex: id, endpointIndex: id)
+  }
+
+  var isLeading: Bool { state.isLeading }
+
+  var signs: SignsOfLife {
+    var signs = SignsOfLife(at: .zero)
+    // The clock may move on before the pass reads it.
+    for id in state.alive { signs.hear(id, at: clock.time + .seconds(3600)) }
+    return signs
+  }
+
+  func cluster() -> Cluster {
+    var state = state
+    state.setup.settings = state.settings.mapValues { .init($0, at: 1) }
+    return Cluster(
+      id: ClusterID(1), incarnation: 1, formed: clock.wall, nodes: state.members,
+      departed: state.departed, setup: state.setup)
+  }
+
+  func confirm() -> Bool {
+    shared.withLock { state in
+      if state.isDeposed { state.isLeading = false }
+      return state.hasMajority
+    }
+  }
+
+  /// Applies an event of failover, at index 7.
+  func record(_ event: SetupEvent) throws {
+    guard case .failover(let event) = event else { throw Failure("the fake cannot apply \(event)") }
+    edit { $0.setup.failover.apply(event, at: 7) }
+  }
+
+  func run(_ errand: Errand) throws -> ErrandResult {
+    errands.withLock { $0.append(errand) }
+    if let result = state.results[errand] { return try result.get() }
+    return switch errand {
+    case .makeFolder(let volume, _), .findFolder(let volume, _): .folder(path: "/volumes/" + volume)
+    case .trashFolder: .noFolder
+    case .switchOff: .notSwitchedOff(problem: nil)
+    case .listPorts: .ports([])
+    case .probe: .addressIsFree(true)
+    case .resolve(let host): .resolved(host)
+    }
+  }
+}

@@ -1,0 +1,97 @@
+import ControllerLoop
+import FakeKubernetes
+import KubernetesObjects
+import Membership
+import Platform
+import Testing
+
+@testable import Controllers
+
+extension ControllerCase {
+  static let drain = ControllerCase(
+    controller: DrainController(node: "n2", for: .departure), request: "evict pods a",
+    prepare: { bench in
+      try bench.addPod("a", of: "ReplicaSet")
+      try bench.addPod("b", of: "StatefulSet")
+      try bench.addPod("daemon", of: "DaemonSet")
+    },
+    isDone: { $0.isEnding("a") }, isRestDone: { $0.isEnding("b") })
+}
+
+@Suite struct DrainControllerTests {
+  private let bench: ControllerBench
+
+  /// The drain runs beside the controller of the Nodes, as in an agent.
+  init() async throws {
+    bench = try ControllerBench(.nodes)
+    try ControllerCase.drain.prepare(bench)
+    bench.start()
+    try await bench.settle()
+  }
+
+  private var node: Node { bench.api[Node.self, "n2"] ?? Node() }
+
+  /// Drains n2, whose kubelet ends pods at once.
+  /// - Parameter isLate: returns whether the drain's time is to be over.
+  private func drain(for purpose: DrainController.Purpose, isLate: () -> Bool = { false })
+    async throws -> (outcome: DrainOutcome, drain: DrainController)
+  {
+    let limit = Duration.seconds(3600)
+    let hasEnded = Shared(false)
+    let sent = bench.api.requests.count
+    let task = Task { [group = bench.group] in
+      defer { hasEnded.replace(by: true) }
+      var drain = DrainController(node: "n2", for: purpose)
+      let outcome = await group.run(&drain, for: limit) { false }
+      return (outcome: outcome, drain: drain)
+    }
+    defer { task.cancel() }
+    try await bench.clock.wait(for: "its first request", moving: false) {
+      bench.api.requests[sent...].contains { $0 != "watch nodes" }
+    }
+    try await bench.wait(for: "the end of the drain") {
+      for pod in ["a", "b"] where bench.isEnding(pod) { bench.api.remove(Pod.self, "shop/" + pod) }
+      if node.has(.leaving) { bench.api.remove(Pod.self, "shop/daemon") }
+      if isLate() { bench.clock.advance(by: limit) }
+      return hasEnded.value
+    }
+    return await task.value
+  }
+
+  @Test("A departure ends all pods, and undoes only its own cordon", arguments: [true, false])
+  func departure(wasCordoned: Bool) async throws {
+    try bench.api.edit(Node.self, "n2") { $0.spec.unschedulable = wasCordoned }
+    try await bench.settle()
+    let before = node.spec
+    let result = try await drain(for: .departure)
+    #expect(result.outcome == .podsLeft(0) && node.spec.unschedulable)
+    #expect(try bench.api.objects(Pod.all) == [])
+    var undone = node
+    result.drain.undo(on: &undone)
+    #expect(undone.spec == before)
+  }
+
+  @Test("A pause keeps the pods of DaemonSets, and its cordon ends with the maintenance")
+  func pause() async throws {
+    bench.host.state.members[1].maintenance = .init(index: 1, since: .now, until: nil)
+    #expect(try await drain(for: .pause).outcome == .podsLeft(0))
+    #expect(try bench.api.objects(Pod.all).map(\.fullName) == ["shop/daemon"])
+    #expect(node.spec.unschedulable)
+    bench.host.state.members[1].maintenance = nil
+    try await bench.wait(for: "the end of the cordon") { !node.spec.unschedulable }
+  }
+
+  @Test("A refusal ends a drain with its words, once the other pods have gone")
+  func refused() async throws {
+    bench.api.set(.refuse("no"), for: "evict pods a")
+    #expect(try await drain(for: .departure).outcome == .failed(.refused("no", mayPass: false)))
+    #expect(bench.api[Pod.self, "shop/b"] == nil)
+  }
+
+  @Test("A disruption budget is waited for until the time is over")
+  func budget() async throws {
+    bench.api.set(.refuse("the budget", status: 429), for: "evict")
+    let result = try await drain(for: .departure) { bench.api.writes.count > 20 }
+    #expect(result.outcome == .podsLeft(2))
+  }
+}

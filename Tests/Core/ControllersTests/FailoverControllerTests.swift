@@ -1,0 +1,119 @@
+import FakeKubernetes
+import KubernetesObjects
+import Membership
+import Platform
+import Testing
+
+@testable import Controllers
+
+extension ControllerBench {
+  /// Adds a ready pod on n2, in the namespace shop.
+  func addPod(_ name: String, of owner: String, tolerating toleration: String? = nil) throws {
+    var pod = Pod(named: name, in: "shop")
+    pod.metadata.ownerReferences = [.init(kind: owner)]
+    pod.spec.nodeName = "n2"
+    pod.status.conditions.setReady("True", reason: "", at: "")
+    try api.put(pod, with: toleration.map { #"{"spec": {"tolerations": [{\#($0)}]}}"# } ?? "{}")
+  }
+
+  func isEnding(_ pod: String) -> Bool { api[Pod.self, "shop/" + pod]?.metadata.isEnding == true }
+
+  fileprivate var outage: Outage? { host.state.setup.failover.outages[NodeID(2)] }
+}
+
+extension ControllerCase {
+  static let failover = ControllerCase(
+    controller: FailoverController(), request: "delete pods a",
+    prepare: { bench in
+      bench.host.state.settings["failover"] = "on"
+      try bench.host.record(.failover(.down(NodeID(2), since: .now)))
+      try bench.addPod("a", of: "ReplicaSet")
+      try bench.addPod("b", of: "ReplicaSet")
+    },
+    isDone: { $0.isEnding("a") },
+    isRestDone: { $0.isEnding("b") && $0.api[Node.self, "n2"]?.has(.unreachable) == true })
+}
+
+@Suite struct FailoverControllerTests {
+  private let hook = Errand.switchOff(NodeID(2), outage: 7)
+
+  @Test("Traffic leaves a machine that is down, and its pods are replaced only after 20 s")
+  func diverting() async throws {
+    let bench = try ControllerBench(.failover)
+    var slice = EndpointSlice(named: "web", in: "shop")
+    slice.metadata.labels = EndpointSlice.allOfPods.erased.labels
+    try bench.api.put(slice, with: #"{"endpoints": [{"nodeName": "n2"}, {"nodeName": "n3"}]}"#)
+    // While a pod stays ready, the slices are watched however late it is.
+    bench.api.set(.refuse("no"), for: "update pods b")
+    bench.start()
+    try await bench.wait(for: "a deletion") { bench.isEnding("a") }
+    #expect(bench.clock.time >= .seconds(20))
+    try await bench.wait(for: "the endpoints") {
+      let endpoints = bench.api[EndpointSlice.self, "shop/web"]?.endpoints
+      return endpoints?.map(\.conditions) == [["ready": false, "serving": false], [:]]
+    }
+    try await bench.wait(for: "the pod") { bench.api[Pod.self, "shop/a"]?.isReady == false }
+  }
+
+  @Test("Without a fence, only pods of Deployments move, and none with a toleration of its own")
+  func pods() async throws {
+    let bench = try ControllerBench(.failover)
+    let key = #""key": "node.kubernetes.io/unreachable""#
+    try bench.addPod("usual", of: "ReplicaSet", tolerating: key + #", "tolerationSeconds": 300"#)
+    try bench.addPod("longer", of: "ReplicaSet", tolerating: key + #", "tolerationSeconds": 600"#)
+    try bench.addPod("always", of: "ReplicaSet", tolerating: #""operator": "Exists""#)
+    try bench.addPod("db", of: "StatefulSet")
+    bench.host.state.results[hook] = .success(.notSwitchedOff(problem: "no BMC"))
+    bench.start()
+    try await bench.wait(for: "a deletion") { bench.isEnding("a") }
+    try await bench.settle()
+    #expect(["usual", "longer", "always", "db"].filter(bench.isEnding) == ["usual"])
+    let advice = "until n2 is known to be off (no BMC). If it is: muster fence n2"
+    #expect(bench.alerts == ["shop/db cannot run elsewhere " + advice])
+  }
+
+  @Test("Nothing is touched in maintenance, or without the setting", arguments: [true, false])
+  func holdsBack(isInMaintenance: Bool) async throws {
+    let bench = try ControllerBench(.failover)
+    if isInMaintenance {
+      bench.host.state.members[1].maintenance = .init(index: 1, since: .now, until: nil)
+    } else {
+      bench.host.state.settings["failover"] = "off"
+    }
+    bench.start()
+    try await bench.settle()
+    bench.clock.advance(by: .seconds(60))
+    try await bench.settle()
+    bench.host.state.alive = [NodeID(2)]
+    try await bench.wait(for: "node.up") { bench.outage == nil }
+    #expect(bench.api.writes == [])
+  }
+
+  @Test("A refused deletion holds up neither hook nor fence, and the node returns only after it")
+  func fence() async throws {
+    let bench = try ControllerBench(.failover)
+    var isTainted: Bool { bench.api[Node.self, "n2"]?.has(.outOfService) == true }
+    try bench.addPod("db", of: "StatefulSet")
+    bench.api.set(.refuse("no"), for: "delete pods a")
+    bench.host.state.results[hook] = .success(.switchedOff)
+    bench.start()
+    try await bench.wait(for: "the fence") { isTainted && bench.api[Pod.self, "shop/db"] == nil }
+    bench.host.state.alive = [NodeID(2)]
+    try await bench.nextPass()
+    #expect(bench.outage?.fence != nil)
+
+    bench.api.set(nil, for: "delete pods a")
+    try await bench.wait(for: "the return") { bench.outage == nil && !isTainted }
+  }
+
+  @Test("No machine is switched off while the volumes are unknown")
+  func unknownVolumes() async throws {
+    let bench = try ControllerBench(.failover)
+    try bench.addPod("db", of: "StatefulSet")
+    bench.api.set(.delay, for: "list persistentvolumes")
+    bench.start()
+    try await bench.wait(for: "a deletion") { bench.isEnding("a") }
+    try await bench.nextPass()
+    #expect(bench.host.errands.value == [])
+  }
+}

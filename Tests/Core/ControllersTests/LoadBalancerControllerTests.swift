@@ -1,0 +1,109 @@
+import ControllerLoop
+import FakeKubernetes
+import KubernetesObjects
+import Membership
+import Platform
+import Testing
+
+@testable import Controllers
+
+extension ControllerBench {
+  fileprivate func addService(
+    _ name: String, port: Int = 80, _ edit: (inout Service) -> Void = { _ in }
+  )
+    throws
+  {
+    var service = Service(named: name, in: "shop")
+    service.spec.type = "LoadBalancer"
+    service.spec.ports = [ServicePort(name: "", protocol: "TCP", port: port)]
+    edit(&service)
+    try api.put(service)
+  }
+
+  /// Returns the last numbers of a Service's addresses.
+  fileprivate func addresses(_ name: String) -> [Int] {
+    let all = api[Service.self, "shop/" + name]?.status.loadBalancer.ingress ?? []
+    return all.compactMap { Int($0.ip.trimmingPrefix("10.0.0.")) }
+  }
+}
+
+extension ControllerCase {
+  static let loadBalancers = ControllerCase(
+    controller: LoadBalancerController(), request: "update services a",
+    prepare: { bench in
+      bench.host.state.settings[SettingKey.loadBalancer] = "on"
+      try bench.addService("a", port: 80)
+      try bench.addService("b", port: 81)
+    },
+    isDone: { $0.addresses("a") == [1, 2, 3] }, isRestDone: { $0.addresses("b") == [1, 2, 3] })
+}
+
+@Suite struct LoadBalancerControllerTests {
+  private let bench: ControllerBench
+
+  init() throws { bench = try ControllerBench(.loadBalancers) }
+
+  @Test("A Service keeps its address of the pool, and gets none that another or a machine has")
+  func pool() async throws {
+    bench.host.state.settings[SettingKey.pool] = "10.0.0.200-10.0.0.204"
+    bench.host.state.results[.probe(.ipv4(0x0a00_0000 + 202))] = .success(.addressIsFree(false))
+    for name in ["old", "twin"] {
+      try bench.addService(name) { $0.status.loadBalancer.ingress = [.init(ip: "10.0.0.200")] }
+    }
+    try bench.addService("picky") { $0.spec.loadBalancerIP = "10.0.0.201" }
+    bench.start()
+    try await bench.settle()
+    #expect(["old", "picky", "twin"].map(bench.addresses) == [[200], [201], []])
+    #expect(["a", "b"].flatMap(bench.addresses).sorted() == [203, 204])
+    #expect(bench.alerts.map { $0.hasPrefix("the Service shop/twin has no address") } == [true])
+
+    var count: Int? { bench.group.controller(LoadBalancerController.self)?.candidates?.count }
+    #expect(count == 4)
+    bench.api.set(.unreachable, for: "")
+    try await bench.wait(for: "the holders to be left alone") { count == nil }
+  }
+
+  @Test("Without a pool, no Service gets a port that a program, a pod or an older Service uses")
+  func ports() async throws {
+    bench.host.state.results[.listPorts(of: NodeID(1))] = .success(.ports(["TCP/80"]))
+    try bench.api.put(
+      Pod(named: "web", in: "shop"),
+      with: #"{"spec": {"nodeName": "n2", "containers": [{"ports": [{"hostPort": 80}]}]}}"#)
+    try bench.addService("late")
+    try bench.addService("ssh", port: 22)
+    try bench.addService("local", port: 82) { $0.spec.externalTrafficPolicy = "Local" }
+    var slice = EndpointSlice(named: "local-1", in: "shop")
+    slice.metadata.labels[EndpointSlice.serviceLabel] = "local"
+    try bench.api.put(slice, with: #"{"endpoints": [{"nodeName": "n2"}]}"#)
+    bench.start()
+    try await bench.settle()
+    #expect(["a", "late", "ssh", "local"].map(bench.addresses) == [[3], [], [], [2]])
+    #expect(bench.alerts.count == 2)
+  }
+
+  @Test("The nodes are asked anew for a new Service, and one whose agent is away keeps its address")
+  func newService() async throws {
+    bench.start()
+    try await bench.settle()
+    bench.host.state.results[.listPorts(of: NodeID(1))] = .success(.ports(["TCP/90"]))
+    bench.host.state.results[.listPorts(of: NodeID(3))] = .failure(Failure("no answer"))
+    try await bench.nextPass()
+    bench.clock.advance(by: .seconds(1))
+    try bench.addService("new", port: 90)
+    try await bench.wait(for: "addresses") { !bench.addresses("new").isEmpty }
+    #expect(bench.addresses("new") == [2, 3])
+    try await bench.wait(for: "the log line") { !bench.logLines.value.isEmpty }
+    #expect(bench.addresses("a") == [1, 2, 3] && bench.alerts == [])
+  }
+
+  @Test("Turning it off takes muster's addresses back, and leaves those of its successor")
+  func off() async throws {
+    bench.start()
+    try await bench.settle()
+    bench.host.state.settings[SettingKey.loadBalancer] = "off"
+    try await bench.settle()
+    try bench.addService("b") { $0.status.loadBalancer.ingress = [.init(ip: "10.0.0.99")] }
+    try await bench.settle()
+    #expect(["a", "b"].map(bench.addresses) == [[], [99]])
+  }
+}

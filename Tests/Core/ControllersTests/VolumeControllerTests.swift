@@ -1,0 +1,113 @@
+import ControllerLoop
+import FakeKubernetes
+import KubernetesClient
+import KubernetesObjects
+import Membership
+import Platform
+import Testing
+
+@testable import Controllers
+
+extension ControllerBench {
+  fileprivate func addClaim(_ name: String, on node: String?) throws {
+    var claim = PersistentVolumeClaim(named: name, in: "shop")
+    claim.metadata.uid = name
+    claim.metadata.annotations["volume.kubernetes.io/storage-provisioner"] = "muster/hostpath"
+    claim.metadata.annotations["volume.kubernetes.io/selected-node"] = node
+    try api.put(claim)
+  }
+
+  /// Deletes a claim, as Kubernetes does it.
+  fileprivate func release(_ name: String, policy: String) async throws {
+    api.remove(PersistentVolumeClaim.self, "shop/" + name)
+    try await settle()
+    try api.edit(PersistentVolume.self, "pvc-" + name) {
+      $0.status.phase = "Released"
+      $0.spec.persistentVolumeReclaimPolicy = policy
+    }
+  }
+
+  fileprivate var trashed: Set<String> {
+    Set(errands.compactMap { if case .trashFolder(let volume, _) = $0 { volume } else { nil } })
+  }
+
+  private var errands: [Errand] { host.errands.value }
+}
+
+extension ControllerCase {
+  static let volumes = ControllerCase(
+    controller: VolumeController(), request: "create persistentvolumes pvc-a",
+    prepare: { bench in
+      bench.host.state.settings["hostpath-storage"] = "on"
+      try bench.addClaim("a", on: "n2")
+      try bench.addClaim("b", on: "n3")
+    },
+    isDone: { $0.api[PersistentVolume.self, "pvc-a"]?.claim == "shop/a" },
+    isRestDone: { $0.api[PersistentVolume.self, "pvc-b"]?.node == "n3" })
+}
+
+@Suite struct VolumeControllerTests {
+  private let bench: ControllerBench
+
+  init() async throws {
+    bench = try ControllerBench(.volumes)
+    bench.start()
+    try await bench.settle()
+  }
+
+  @Test("A released volume goes to the trash, unless it is to be retained")
+  func release() async throws {
+    try await bench.release("a", policy: "Delete")
+    try await bench.release("b", policy: "Retain")
+    try await bench.settle()
+    #expect(try bench.api.objects(PersistentVolume.all).map(\.fullName) == ["pvc-b"])
+    #expect(bench.trashed == ["pvc-a"])
+  }
+
+  @Test("A volume that the operator has rescued keeps its folder, although the cache is behind")
+  func rescue() async throws {
+    bench.host.state.hasMajority = false
+    try await bench.release("a", policy: "Delete")
+    try await bench.wait(for: "the plan") { bench.loop.state.needsConfirmation }
+    bench.api.set(.delay, for: "watch")
+    try bench.api.edit(PersistentVolume.self, "pvc-a") {
+      $0.spec.persistentVolumeReclaimPolicy = "Retain"
+    }
+    bench.host.state.hasMajority = true
+    try await bench.nextPass()
+    #expect(bench.trashed == [] && bench.api[PersistentVolume.self, "pvc-a"] != nil)
+  }
+
+  @Test("A volume is lost while its node is no member, or a new one of that name lacks the folder")
+  func lost() async throws {
+    var claims: [String]? { bench.group.cache.current.claims(on: "n2", in: bench.host.cluster()) }
+    #expect(claims == ["shop/a"])
+    #expect(CachedObjects().claims(on: "n2", in: bench.host.cluster()) == nil)
+    bench.host.state.members.remove(at: 1)
+    try await bench.settle()
+    #expect(bench.alerts == ["the data of shop/a was on n2, which is no member"])
+
+    bench.host.state.results[.findFolder(volume: "pvc-a", on: NodeID(12))] = .success(.noFolder)
+    bench.host.state.members.append(FakeHost.member(12))
+    try await bench.settle()
+    #expect(bench.alerts == ["the data of shop/a was on n2, which has lost it"] && claims == [])
+    bench.host.state.results = [:]
+    try await bench.wait(for: "the folder to be found") { bench.alerts.isEmpty }
+  }
+
+  @Test("A claim on a former member is scheduled anew, and one without a folder is told why")
+  func obstacles() async throws {
+    try bench.addClaim("c", on: "n9")
+    try await bench.settle()
+    #expect(bench.api[PersistentVolumeClaim.self, "shop/c"]?.selectedNode == nil)
+
+    let errand = Errand.makeFolder(volume: "pvc-d", on: NodeID(2))
+    bench.host.state.results[errand] = .failure(Failure("no space"))
+    try bench.addClaim("d", on: "n2")
+    try await bench.wait(for: "the Event") {
+      bench.api[KubernetesEvent.self, "shop/pvc-d"]?.message == "muster tries again: no space"
+    }
+    try await bench.wait(for: "an alert for all nodes") { bench.group.leaderAlerts.count == 1 }
+    #expect(bench.alerts == ["muster cannot make a folder for the claim shop/d on n2: no space"])
+  }
+}

@@ -1,0 +1,52 @@
+import Membership
+import Replication
+import Testing
+
+@Suite struct OutageWatchTests {
+  private func member(_ id: UInt64) throws -> Member {
+    let record = NodeRecord(
+      id: NodeID(id), name: "n\(id)", role: id <= 3 ? .controlPlane : .worker,
+      endpoints: Endpoints(cluster: try #require(Address("10.0.0.\(id):25000"))),
+      key: Digest(words: [id, 0, 0, 0]), failureDomain: "1", version: "0.3.0+kubelet.1.34.3")
+    return Member(
+      record: record, joined: Timestamp(milliseconds: 0), joinIndex: id,
+      datastoreRole: id <= 3 ? .voter : nil,
+      endpointIndex: id)
+  }
+
+  /// Returns the nodes that are found down within half a minute in which some are silent.
+  private func down(
+    silent: [UInt64], away: UInt64 = 0, witnesses: UInt64 = 3, isReachable: Bool = true
+  )
+    throws -> [UInt64]
+  {
+    var members = try (1...8).map(member)
+    if away > 0 {
+      members[Int(away) - 1].maintenance = .init(
+        index: 1, since: Timestamp(milliseconds: 0), until: nil)
+    }
+    let cluster = Cluster(
+      id: ClusterID(1), incarnation: 1, formed: Timestamp(milliseconds: 0), nodes: members)
+    var (watch, signs, found) = (OutageWatch(), SignsOfLife(at: .zero), Set<NodeID>())
+    if isReachable { signs.reachable = Set(members.map(\.id)) }
+    for now in (0..<30).map({ Duration.seconds($0) }) {
+      for id in members.map(\.id) where !silent.contains(id.rawValue) || now == .zero {
+        signs.hear(id, at: now)
+      }
+      let suspects = watch.suspects(among: members.map(\.id), FailoverState(), signs, at: now)
+      let answers = Dictionary((1...witnesses).map { (NodeID($0), [NodeID: Duration]()) }) { $1 }
+      found.formUnion(
+        watch.judge(suspects, answers, &signs, in: cluster, unready: [], from: now, to: now))
+    }
+    return found.map(\.rawValue).sorted()
+  }
+
+  @Test("muster holds back in maintenance, without all witnesses, behind NAT, and if most vanish")
+  func holdsBack() throws {
+    #expect(try down(silent: [5, 6, 7, 8]) == [5, 6, 7, 8])
+    #expect(try down(silent: [4, 5, 6, 7, 8]) == [])
+    #expect(try down(silent: [5, 6], away: 5) == [6])
+    #expect(try down(silent: [5], witnesses: 2) == [])
+    #expect(try down(silent: [5], isReachable: false) == [])
+  }
+}
