@@ -18,6 +18,9 @@ package struct ObjectList<Object: APIObject>: Sequence, Sendable {
   /// The full names, sorted.
   package var names: [String] { objects.keys.sorted() }
 
+  /// The objects in any order, for a result that does not depend on it.
+  package var unsorted: AnySequence<Object> { AnySequence(objects.values) }
+
   package var isEmpty: Bool { objects.isEmpty }
 
   package func makeIterator() -> IndexingIterator<[Object]> {

@@ -11,6 +11,17 @@ package struct ObjectQuery<Object: APIObject>: Sendable {
   ) {
     erased = AnyObjectQuery(type: Object.self, namespace: namespace, labels: labels, fields: fields)
   }
+
+  /// Gives a query its type back.
+  package init(_ erased: AnyObjectQuery) { self.erased = erased }
+
+  /// Returns the query with a watch of its own for each occasion. Its answer is therefore no older
+  /// than the first pass that asks for it.
+  package func anew(for occasion: UInt64) -> Self {
+    var query = erased
+    query.occasion = occasion
+    return Self(query)
+  }
 }
 
 /// An `ObjectQuery` of any kind. Equal queries share one watch.
@@ -19,9 +30,11 @@ package struct AnyObjectQuery: Hashable, Sendable {
   package let namespace: String
   package let labels: [String: String]
   package let fields: [String: String]
+  var occasion: UInt64?
 
   package static func == (a: Self, b: Self) -> Bool {
     a.type == b.type && a.namespace == b.namespace && a.labels == b.labels && a.fields == b.fields
+      && a.occasion == b.occasion
   }
 
   package func hash(into hasher: inout Hasher) {

@@ -1,7 +1,8 @@
 /// A request about one object.
 ///
 /// If the object was read from Kubernetes, the request has no effect once that object has changed.
-/// So neither an outdated cache nor a former leader, however late, overwrites a newer state.
+/// So neither an outdated cache nor a former leader, however late, overwrites a newer state. An
+/// eviction or a deletion by force requires only that it is the same pod.
 package struct ObjectWrite: Sendable {
   /// What happens to the object.
   package enum Verb: Sendable {

@@ -59,9 +59,14 @@ private struct DeleteOptions: Encodable {
   var preconditions: [String: String]
   var gracePeriodSeconds: Int?
 
-  init(_ metadata: ObjectMetadata, gracePeriodSeconds: Int? = nil) {
+  init(_ metadata: ObjectMetadata) {
     let known = ["uid": metadata.uid, "resourceVersion": metadata.resourceVersion]
     preconditions = known.filter { !$0.value.isEmpty }
+  }
+
+  /// For a deletion in which the server first changes the pod. A version could stop that halfway.
+  init(anyVersionOf pod: ObjectMetadata, gracePeriodSeconds: Int? = nil) {
+    preconditions = ["uid": pod.uid]
     self.gracePeriodSeconds = gracePeriodSeconds
   }
 }
@@ -74,9 +79,7 @@ private struct Eviction: Encodable {
 
   init(of pod: ObjectMetadata) {
     metadata.name = pod.name
-    deleteOptions = DeleteOptions(pod)
-    // The eviction itself changes the pod's status before it deletes the pod.
-    deleteOptions.preconditions["resourceVersion"] = nil
+    deleteOptions = DeleteOptions(anyVersionOf: pod)
   }
 }
 
@@ -106,7 +109,7 @@ extension ObjectRequest {
       body = try JSONValue(encoding: DeleteOptions(metadata))
     case .deleteByForce:
       method = .delete
-      body = try JSONValue(encoding: DeleteOptions(metadata, gracePeriodSeconds: 0))
+      body = try JSONValue(encoding: DeleteOptions(anyVersionOf: metadata, gracePeriodSeconds: 0))
     case .evict:
       method = .post
       subresource = "eviction"

@@ -14,11 +14,17 @@ package final class ObjectCache: Sendable {
     var list: (any Sendable)?
     /// Since when that list is not followed.
     var lostAt: Duration?
+    /// When the list was last read whole.
+    var listedAt = Duration.zero
+    /// The last one, which may be over.
     var failure: (any Error)?
     /// Since when it fails although other watches work.
     var failsAloneSince: Duration?
 
     var isCurrent: Bool { list != nil && lostAt == nil }
+
+    /// Returns whether the watch works, too, and not only the list before it.
+    func isSteady(at now: Duration) -> Bool { isCurrent && now - listedAt > longestPause }
   }
 
   private static let firstPause = Duration.milliseconds(250)
@@ -57,13 +63,14 @@ package final class ObjectCache: Sendable {
   /// Returns why one of these lists is not followed; nil if none has failed.
   package func failure(of queries: Set<AnyObjectQuery>) -> (any Error)? {
     let sorted = queries.sorted { $0.type.kind.name < $1.type.kind.name }
-    return entries.withLock { entries in sorted.compactMap { entries[$0]?.failure }.first }
+    let chosen = entries.withLock { entries in sorted.compactMap { entries[$0] } }
+    return chosen.filter { !$0.isCurrent }.compactMap(\.failure).first
   }
 
   /// Returns why a list keeps failing although the API servers serve others; nil if it does not.
   package func lastingFailure(of query: AnyObjectQuery) -> (any Error)? {
     guard let entry = entries.withLock({ $0[query] }), let since = entry.failsAloneSince,
-      clock.time - since >= Self.patience
+      clock.time - since >= Self.patience, !entry.isSteady(at: clock.time)
     else { return nil }
     return entry.failure
   }
@@ -99,18 +106,16 @@ package final class ObjectCache: Sendable {
   }
 
   private func watch<Object: APIObject>(_: Object.Type, _ query: AnyObjectQuery, id: UInt64) async {
-    let typed = ObjectQuery<Object>(
-      namespace: query.namespace, labels: query.labels, fields: query.fields)
+    let typed = ObjectQuery<Object>(query)
     var pause = Duration.zero
     repeat {
       let start = clock.time
       do {
         try await client.follow(typed, clock: clock) { list in
           change(query, id: id) { entry in
+            if !entry.isCurrent { entry.listedAt = clock.time }
             entry.list = list
             entry.lostAt = nil
-            entry.failure = nil
-            entry.failsAloneSince = nil
           }
         }
       } catch {
@@ -125,6 +130,7 @@ package final class ObjectCache: Sendable {
     let now = clock.time
     let othersWork = entries.withLock { $0.contains { $0.key != query && $0.value.isCurrent } }
     change(query, id: id) { entry in
+      if entry.isSteady(at: now) { entry.failsAloneSince = nil }
       let since = entry.failsAloneSince ?? now
       entry.failure = failure
       entry.lostAt = entry.lostAt ?? now

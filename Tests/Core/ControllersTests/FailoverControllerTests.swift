@@ -1,3 +1,4 @@
+import ControllerLoop
 import FakeKubernetes
 import KubernetesObjects
 import Membership
@@ -43,16 +44,19 @@ extension ControllerCase {
     var slice = EndpointSlice(named: "web", in: "shop")
     slice.metadata.labels = EndpointSlice.allOfPods.erased.labels
     try bench.api.put(slice, with: #"{"endpoints": [{"nodeName": "n2"}, {"nodeName": "n3"}]}"#)
-    // While a pod stays ready, the slices are watched however late it is.
-    bench.api.set(.refuse("no"), for: "update pods b")
+    bench.api.set(.delay, for: "list endpointslices")
     bench.start()
     try await bench.wait(for: "a deletion") { bench.isEnding("a") }
     #expect(bench.clock.time >= .seconds(20))
+    try await bench.wait(for: "the pods") {
+      try !bench.api.objects(Pod.all).contains { $0.isReady }
+    }
+    try await bench.nextPass()
+    bench.api.set(nil, for: "list endpointslices")
     try await bench.wait(for: "the endpoints") {
       let endpoints = bench.api[EndpointSlice.self, "shop/web"]?.endpoints
       return endpoints?.map(\.conditions) == [["ready": false, "serving": false], [:]]
     }
-    try await bench.wait(for: "the pod") { bench.api[Pod.self, "shop/a"]?.isReady == false }
   }
 
   @Test("Without a fence, only pods of Deployments move, and none with a toleration of its own")
@@ -70,6 +74,11 @@ extension ControllerCase {
     #expect(["usual", "longer", "always", "db"].filter(bench.isEnding) == ["usual"])
     let advice = "until n2 is known to be off (no BMC). If it is: muster fence n2"
     #expect(bench.alerts == ["shop/db cannot run elsewhere " + advice])
+
+    bench.api.set(.unreachable, for: "")
+    try await bench.wait(for: "the end of the watches") { bench.api.openWatches == 0 }
+    bench.host.state.alive = [NodeID(2)]
+    try await bench.wait(for: "the end of the advice") { bench.alerts.isEmpty }
   }
 
   @Test("Nothing is touched in maintenance, or without the setting", arguments: [true, false])
@@ -115,5 +124,31 @@ extension ControllerCase {
     try await bench.wait(for: "a deletion") { bench.isEnding("a") }
     try await bench.nextPass()
     #expect(bench.host.errands.value == [])
+  }
+
+  @Test("A pod that is replaced on the same node is deleted once in 10 s")
+  func tiedToNode() async throws {
+    let bench = try ControllerBench(.failover)
+    bench.start()
+    for name in ["c", "d", "e"] {
+      try bench.addPod(name, of: "ReplicaSet")
+      try await bench.wait(for: "a deletion") { bench.isEnding(name) }
+    }
+    #expect(bench.clock.time >= .seconds(20 + 10 + 10))
+  }
+
+  @Test("A fenced node does not return while it has a pod that the cache has missed")
+  func missedPod() async throws {
+    let bench = try ControllerBench(.failover)
+    try bench.host.record(.failover(.fenced(NodeID(2), outage: 7)))
+    bench.start()
+    try await bench.settle()
+    bench.api.set(.delay, for: "watch pods")
+    try bench.addPod("db", of: "StatefulSet")
+    bench.host.state.alive = [NodeID(2)]
+    try await bench.nextPass()
+    try await bench.wait(for: "all lists") { bench.loop.state.isComplete }
+    try await bench.nextPass()
+    #expect(bench.outage?.fence != nil)
   }
 }

@@ -27,4 +27,15 @@ extension ControllerCase {
     bench.host.state.settings["network"] = "off"
     try await bench.wait(for: "the end of the alert") { bench.alerts.isEmpty }
   }
+
+  @Test("A watch that always fails after a good list is reported")
+  func failingWatch() async throws {
+    let bench = try ControllerBench(.networkPolicy)
+    var isReported: Bool { bench.alerts.contains { $0.hasSuffix("the networkpolicies: no") } }
+    bench.api.set(.refuse("no"), for: "watch networkpolicies")
+    bench.start()
+    try await bench.wait(for: "the alert") { isReported }
+    bench.api.set(nil, for: "watch networkpolicies")
+    try await bench.wait(for: "the end of the alert") { !isReported }
+  }
 }

@@ -65,7 +65,7 @@ import Testing
     #expect(times.count == 60 && alert == nil)
   }
 
-  @Test("However many failing changes hang, a new one starts at once")
+  @Test("However many failing changes hang, a new one starts at once, and each gets its turn")
   mutating func places() {
     let names = (0..<100).map { "a\($0)" }
     while case let changes = pass(names, at: .zero), !changes.isEmpty {
@@ -74,6 +74,9 @@ import Testing
     let hanging = pass(names, at: .seconds(1))
     let new = pass(names + ["b"], at: .seconds(1))
     #expect(!hanging.isEmpty && new.map(\.action) == ["delete b"])
+    for change in hanging { state.finish(change, with: refusal, at: .seconds(6)) }
+    let next = pass(names, at: .seconds(20)).map(\.action)
+    #expect(!next.isEmpty && Set(next).isDisjoint(with: hanging.map(\.action)))
   }
 
   @Test("A fight with another controller costs one write a second")

@@ -55,7 +55,7 @@ package struct LoadBalancerController: Controller {
     for service in services where service.isLocal { homes[service.fullName] = [] }
     guard !homes.isEmpty else { return [:] }
     guard let slices = pass.list(EndpointSlice.all) else { return nil }
-    for slice in slices {
+    for slice in slices.unsorted {
       guard let service = slice.metadata.labels[EndpointSlice.serviceLabel] else { continue }
       let ready = slice.endpoints.filter { $0.conditions["ready"] != false }
       homes["\(slice.metadata.namespace)/\(service)"]?.formUnion(ready.compactMap(\.nodeName))
@@ -127,7 +127,7 @@ package struct LoadBalancerController: Controller {
     guard let pods = pass.list(Pod.all), replies.count == members.count else { return nil }
     // No program listens at these.
     var hostPorts: [String: [String]] = [:]
-    for pod in pods { hostPorts[pod.spec.nodeName, default: []] += pod.hostPorts }
+    for pod in pods.unsorted { hostPorts[pod.spec.nodeName, default: []] += pod.hostPorts }
     return zip(members, replies).compactMap { member, reply in
       guard case .ports(let ports) = reply.result else { return nil }
       return ServiceAddresses.Machine(member, ports: ports + hostPorts[member.name, default: []])

@@ -24,13 +24,19 @@ struct AccessController: Controller {
     let cluster = pass.cluster
     for id in formerMembers(among: roles.names + bindings.names, in: cluster) {
       let name = cluster.name(of: id)
+      let role = roles[Self.user(of: id)]
       if let binding = bindings[Self.user(of: id)] {
-        pass.change("revoke the rights of \(name)", .write(.delete, binding))
+        let failure = pass.change("revoke the rights of \(name)", .write(.delete, binding))
+        // Until then, its kubelet could still register the Node.
+        if failure == nil, role != nil { continue }
+      }
+      var steps: [PlannedChange.Step] = []
+      if !keepsNode(id, in: cluster) {
+        // A Node that has just been registered may not be in the cache yet.
+        steps.append(.write(.delete, nodes[name] ?? Node(named: name)))
       }
       // The role goes last: while it exists, an interrupted removal is repeated.
-      var steps: [PlannedChange.Step] = []
-      if let node = nodes[name], !keepsNode(id, in: cluster) { steps.append(.write(.delete, node)) }
-      if let role = roles[Self.user(of: id)] { steps.append(.write(.delete, role)) }
+      if let role { steps.append(.write(.delete, role)) }
       pass.change("delete the Node or the role of \(name)", steps: steps)
     }
     planUsers(bindings, &pass)

@@ -31,10 +31,16 @@ package struct ControllerPass {
   /// Returns the objects that match a query; nil while they are not known. They are watched for as
   /// long as passes ask for them, and each change causes a new pass.
   mutating func list<Object>(_ query: ObjectQuery<Object>) -> ObjectList<Object>? {
-    queries.insert(query.erased)
-    let list = situation.objects[query]
+    let list = listIfKnown(query)
     if list == nil { isComplete = false }
     return list
+  }
+
+  /// Does the same for objects on which no alert depends. After a nil from `list`, the alerts of
+  /// the last complete pass stay.
+  mutating func listIfKnown<Object>(_ query: ObjectQuery<Object>) -> ObjectList<Object>? {
+    queries.insert(query.erased)
+    return situation.objects[query]
   }
 
   /// Has an errand run, and returns its reply; nil until the first attempt has ended. The reply is
@@ -103,12 +109,13 @@ package struct ControllerPass {
   }
 
   /// Does the same for the status, which Kubernetes takes only in a request of its own.
+  @discardableResult
   mutating func updateStatus<Object: APIObject>(
     of object: Object, to action: String, _ edit: (inout Object) -> Void
-  ) {
+  ) -> ChangeFailure? {
     var edited = object
     edit(&edited)
-    if edited != object { change(action, .write(.updateStatus(from: object), edited)) }
+    return edited == object ? nil : change(action, .write(.updateStatus(from: object), edited))
   }
 
   /// Creates, updates or deletes one object of muster's. An object of that name which muster has

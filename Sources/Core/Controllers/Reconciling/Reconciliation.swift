@@ -68,19 +68,20 @@ package struct Reconciliation: Sendable {
     }
   }
 
-  /// The changes that can start now, in the controller's order.
+  /// The changes that can start now: new ones in the controller's order, and then the retries that
+  /// have waited longest.
   private var due: [PlannedChange] {
-    var running = attempts.values.count(where: \.isRunning)
-    var chosen: Set<String> = []
-    return wanted.filter { change in
-      let earlier = attempts[change.id] ?? Attempts(at: change)
+    let waiting = wanted.map { (change: $0, earlier: attempts[$0.id] ?? Attempts(at: $0)) }
+      .filter { !$0.earlier.isRunning && $0.earlier.notBefore <= now }
+      .sorted { $0.earlier.notBefore < $1.earlier.notBefore }
+    let running = attempts.values.count(where: \.isRunning)
+    var chosen: [PlannedChange] = []
+    for (change, earlier) in waiting {
       let places = earlier.failure == nil ? Self.places : Self.places / 2
-      guard running < places, !earlier.isRunning, earlier.notBefore <= now,
-        chosen.insert(change.id).inserted
-      else { return false }
-      running += 1
-      return true
+      guard running + chosen.count < places else { continue }
+      if !chosen.contains(where: { $0.id == change.id }) { chosen.append(change) }
     }
+    return chosen
   }
 
   /// Whether a change is due that may start only with a confirmed log.

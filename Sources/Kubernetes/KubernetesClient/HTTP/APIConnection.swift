@@ -86,7 +86,7 @@ package final class APIConnection: Sendable {
     }
   }
 
-  /// Gives a session up after a request without an answer, unless its server is ready. A webhook
+  /// Gives a session up after a request has failed there, unless its server is ready. A webhook
   /// that hangs must not end all watches.
   func check(_ session: Session) async {
     let isDue = state.withLock {

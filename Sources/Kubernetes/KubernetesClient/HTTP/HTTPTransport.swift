@@ -69,6 +69,8 @@ package struct HTTPTransport: APITransport {
     } catch let refusal as RefusedRequest {
       if refusal.status == RefusedRequest.unauthorized {
         connection.credentials.discard(session.edition)
+      } else if refusal.status >= RefusedRequest.serverError {
+        await connection.check(session)
       }
       throw refusal
     } catch {

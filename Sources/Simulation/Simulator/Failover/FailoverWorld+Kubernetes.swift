@@ -15,7 +15,11 @@ extension FailoverWorld {
   func reconcile(_ machine: Machine) {
     func again() { on(machine, after: .milliseconds(500)) { self.reconcile(machine) } }
     guard machine.leadsUntil > now else { return again() }
-    let objects = kubernetes.objects
+    var objects = kubernetes.objects
+    for (id, outage) in state.outages {
+      let pods = Pod.on(node: cluster.name(of: id))
+      if let fence = outage.fence { objects[pods.anew(for: fence)] = objects[pods] }
+    }
     pass(on: machine, objects, cluster, isConfirmed: false)
     guard machine.failover.needsConfirmation else { return again() }
     on(machine) {

@@ -77,8 +77,7 @@ final class ControllerBench: Sendable {
   }
 
   private func catchUp<Object: APIObject>(_: Object.Type, _ query: AnyObjectQuery) async throws {
-    let typed = ObjectQuery<Object>(
-      namespace: query.namespace, labels: query.labels, fields: query.fields)
+    let typed = ObjectQuery<Object>(query)
     try await wait(for: "the cache") {
       guard loop.state.queries.contains(query) else { return true }
       return group.cache.current[typed].map { Array($0) } == (try api.objects(typed))
