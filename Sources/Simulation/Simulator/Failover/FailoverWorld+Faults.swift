@@ -27,9 +27,16 @@ extension FailoverWorld {
       let start = lastPause.end + 3 * second > now ? lastPause.start : now
       lastPause = (start, max(lastPause.end, victim.pausedUntil))
     case 3: dice.chance(percent: 50) ? cut(victim, other) : cut(other, victim)
-    case 4: for machine in machines { cut(victim, machine) }
+    case 4: isolate(victim, for: length)
     case 5: for machine in machines { cut(machine, victim) }
     default: fence()
+    }
+  }
+
+  /// Loses all packets that a machine sends.
+  private func isolate(_ victim: Machine, for length: UInt64) {
+    for other in machines where other !== victim {
+      victim.cuts[Int(other.id.rawValue)] = now + length
     }
   }
 
@@ -55,8 +62,15 @@ extension FailoverWorld {
     guard let machine = dice.pick(machines.filter { state.outages[$0.id] != nil }),
       let index = state.outages[machine.id]?.index
     else { return }
-    switchOff(machine, for: dice.spread(second, 30 * second))
-    after(dice.below(dice.chance(percent: 50) ? second : 40 * second)) {
+    let length = dice.spread(second, 30 * second)
+    var delay = dice.below(dice.chance(percent: 50) ? second : 40 * second)
+    switchOff(machine, for: length)
+    if dice.chance(percent: 25) {
+      // When the word arrives, the machine runs again, but is cut off.
+      after(length + 5 * second) { self.isolate(machine, for: 20 * second) }
+      delay = length + 20 * second
+    }
+    after(delay) {
       let current = self.bug == .fenceOutlastsOutage ? self.state.outages[machine.id]?.index : nil
       self.submit(.setUp(.failover(.fenced(machine.id, outage: current ?? index))))
     }
