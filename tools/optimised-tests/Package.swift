@@ -1,7 +1,8 @@
 // swift-tools-version:6.2
 // The simulator and the tests that search many cases, which tools/test-lanes builds with
 // optimisation. In the main package, that would also optimise all other targets and dependencies.
-// Symbolic links lead to the sources.
+// Symbolic links lead to the sources. Each target lists all that it imports, or it may not be
+// rebuilt when one of those changes.
 import PackageDescription
 
 let settings: [SwiftSetting] = [
@@ -45,20 +46,32 @@ let package = Package(
       dependencies: [.product(name: "HashTreeCollections", package: "swift-collections")],
       swiftSettings: settings),
     .target(
-      name: "Controllers", dependencies: ["KubernetesObjects", "Replication"],
+      name: "Controllers",
+      dependencies: ["KubernetesObjects", "Membership", "Projections", "Replication"],
       swiftSettings: settings),
     .target(
-      name: "Simulator", dependencies: ["Controllers", "Linearizability", "Replication"],
+      name: "Simulator",
+      dependencies: [
+        "Controllers", "Datastore", "KubernetesObjects", "Linearizability", "Membership",
+        "Projections", "Raft", "Replication", "Schema",
+      ],
       swiftSettings: settings),
-    .target(name: "Scenarios", dependencies: ["Simulator"], swiftSettings: settings),
-    .executableTarget(name: "muster-sim", dependencies: ["Scenarios"], swiftSettings: settings),
+    .target(
+      name: "Scenarios",
+      dependencies: ["Membership", "Raft", "Replication", "Schema", "Simulator"],
+      swiftSettings: settings),
+    .executableTarget(
+      name: "muster-sim", dependencies: ["Raft", "Scenarios", "Simulator"], swiftSettings: settings),
     .target(name: "Linearizability", swiftSettings: settings),
     .testTarget(
-      name: "DatastoreTests", dependencies: ["Simulator"],
+      name: "DatastoreTests", dependencies: ["Datastore", "Raft", "Replication", "Simulator"],
       swiftSettings: settings),
     .testTarget(name: "MembershipTests", dependencies: ["Membership"], swiftSettings: settings),
     .testTarget(
-      name: "SimulationTests", dependencies: ["Linearizability", "Scenarios"],
+      name: "SimulationTests",
+      dependencies: [
+        "Linearizability", "Membership", "Raft", "Replication", "Scenarios", "Schema", "Simulator",
+      ],
       swiftSettings: settings),
   ]
 )
