@@ -47,7 +47,8 @@ final class Roles: RoleHost {
       }
     case .stopNode(let keepsKubernetes): await stopNode(keepsKubernetes: keepsKubernetes)
     case .startNode: try await startNode()
-    case .removePods: await PodRemoval.run(in: agent.directory)
+    case .removePods:
+      await PodRemoval.run(in: agent.directory, longestGrace: PodRemoval.graceOfChange)
     case .closeClusterPort: await listeners.closeClusterPort()
     case .openClusterPort: try await listeners.openClusterPort()
     case .restartKubernetes:
@@ -179,9 +180,9 @@ final class Roles: RoleHost {
   // MARK: The components of Kubernetes
 
   private func startComponents() async {
-    await agent.failover.addresses.clear()
+    await agent.failover.addresses.clear(keepsServices: true)
     if agent.file.departed != nil || agent.settings.isArbiter {
-      await PodRemoval.run(in: agent.directory)
+      await PodRemoval.run(in: agent.directory, longestGrace: PodRemoval.graceOfChange)
     }
     guard let node = agent.componentNode, let folder = agent.settings.kubernetes else {
       return besideComponents.start(services.withoutComponents())

@@ -81,6 +81,7 @@ enum OwnRuntime {
       [\(cri).containerd.runtimes.runc]
       runtime_type = "io.containerd.runc.v2"
       runtime_path = \(quoted(programs + "/containerd-shim-runc-v2"))
+      container_annotations = ["\(ContainerShutdown.graceAnnotation)"]
       [\(cri).containerd.runtimes.runc.options]
       BinaryName = \(quoted(programs + "/runc"))
       Root = "\(runcRoot)"

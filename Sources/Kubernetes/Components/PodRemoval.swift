@@ -15,14 +15,20 @@ package enum PodRemoval {
   /// Exists once this node's kubelet has run. Otherwise mounts and rules are another kubelet's.
   static func mark(in directory: DataDirectory) -> String { directory.components + "/has-pods" }
 
+  /// The longest grace period in `muster stop`, which waits for ten minutes.
+  static let graceOfStop = Duration.seconds(300)
+  /// The same in a change of the node. Its command waits for a minute, as does systemd at a start.
+  package static let graceOfChange: Duration = .seconds(30)
+
   /// Call it once the components have stopped. It can be repeated.
-  package static func run(in directory: DataDirectory) async {
+  package static func run(in directory: DataDirectory, longestGrace: Duration) async {
     let hasRuntime = isComplete(in: directory)
     guard hasRuntime || NodeNetwork.exists(in: directory) else { return }
     // A task of its own, since a cancelled one runs no program.
     await Task {
       if hasRuntime, OwnRuntime.otherOwner(than: directory) == nil {
-        await endContainers(runc: directory.programFolder.map { $0 + "/runc" } ?? "runc")
+        let runc = directory.programFolder.map { $0 + "/runc" } ?? "runc"
+        await endContainers(runc: runc, longestGrace: longestGrace)
         NodeNetwork.releaseAddresses(directory)
       }
       await NodeNetwork.remove(from: directory)
@@ -41,8 +47,9 @@ package enum PodRemoval {
     }.value
   }
 
-  private static func endContainers(runc: String) async {
+  private static func endContainers(runc: String, longestGrace: Duration) async {
     let root = OwnRuntime.runcRoot + "/k8s.io"
+    await ContainerShutdown(runc: runc, root: root, limit: longestGrace).run()
     for id in FileSystem.names(in: root) {
       _ = try? await ChildProcess.tool([runc, "--root", root, "delete", "--force", id])
     }

@@ -27,7 +27,7 @@ extension Supervisor {
       records.hasNoPods = true
       try await nextRound()
       try saveRecords()
-      await PodRemoval.run(in: node.directory)
+      await PodRemoval.run(in: node.directory, longestGrace: PodRemoval.graceOfStop)
       result = Self.stoppedText(in: node.directory)
     case .start:
       records.isStopped = false

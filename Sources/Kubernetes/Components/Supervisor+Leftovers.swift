@@ -34,7 +34,7 @@ extension Supervisor {
     var records = ComponentRecords.load(directory)
     records.isStopped = true
     if withPods {
-      await PodRemoval.run(in: directory)
+      await PodRemoval.run(in: directory, longestGrace: PodRemoval.graceOfStop)
       records.hasNoPods = true
     }
     try records.save(directory)

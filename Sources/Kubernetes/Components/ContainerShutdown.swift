@@ -1,0 +1,61 @@
+import Platform
+
+/// Sends SIGTERM to the containers of muster's own runtime, and gives each its pod's grace period.
+/// It needs neither containerd nor a kubelet.
+struct ContainerShutdown {
+  /// The kubelet gives each container this annotation, and containerd passes it on to runc.
+  static let graceAnnotation = "io.kubernetes.pod.terminationGracePeriod"
+  /// Kubernetes's default, for a container that started without the annotation.
+  private static let usualGrace = Duration.seconds(30)
+  private static let pollInterval = Duration.milliseconds(100)
+
+  /// What `runc state` prints.
+  struct State: Decodable {
+    var pid: Int32
+    var status: String
+    var annotations: [String: String]?
+
+    /// How long it may take to end; nil if there is nothing to wait for. A pod's sandbox has to
+    /// outlast its containers.
+    var grace: Duration? {
+      let isSandbox = annotations?["io.kubernetes.cri.container-type"] == "sandbox"
+      guard status == "running", pid > 1, !isSandbox else { return nil }
+      let seconds = annotations?[graceAnnotation].flatMap { UInt32($0) }
+      return seconds.map { .seconds($0) } ?? usualGrace
+    }
+  }
+
+  let runc: String
+  /// The folder in which runc has the containers.
+  let root: String
+  /// No container gets more time than this.
+  let limit: Duration
+
+  /// Returns once every container has ended, or was killed at the end of its time.
+  func run() async {
+    var ending: [(id: String, pid: Int32, deadline: Deadline)] = []
+    for id in FileSystem.names(in: root) {
+      // A container about which runc says nothing has just ended, or is deleted by force next.
+      guard let text = try? await tool("state", id),
+        let state = try? JSON.decode(State.self, Array(text.utf8)), let grace = state.grace,
+        (try? await tool("kill", id, "TERM")) != nil
+      else { continue }
+      ending.append((id, state.pid, Deadline(after: min(grace, limit))))
+    }
+    while !ending.isEmpty {
+      guard (try? await Task.sleep(for: Self.pollInterval)) != nil else { return }
+      ending.removeAll { !Self.isRunning($0.pid) }
+      guard let late = ending.firstIndex(where: \.deadline.hasPassed) else { continue }
+      _ = try? await tool("kill", ending.remove(at: late).id, "KILL")
+    }
+  }
+
+  private func tool(_ arguments: String...) async throws -> String {
+    try await ChildProcess.tool([runc, "--root", root] + arguments)
+  }
+
+  /// A process that has ended has no namespaces, even before its parent has waited for it.
+  private static func isRunning(_ pid: Int32) -> Bool {
+    FileStatus("/proc/\(pid)/ns/mnt", followingLinks: true) != nil
+  }
+}
