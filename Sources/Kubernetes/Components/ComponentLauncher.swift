@@ -53,3 +53,10 @@ extension ComponentLauncher {
     }
   }
 }
+
+extension ComponentProcess {
+  /// Ends the inputs of a process that reaches no API server, so that the next agent knows it too.
+  static let detachedMark = ",detached"
+
+  var isDetached: Bool { inputs.hasSuffix(Self.detachedMark) }
+}

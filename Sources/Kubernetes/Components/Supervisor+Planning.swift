@@ -8,6 +8,8 @@ import Platform
 extension Supervisor {
   /// The time after which certificates and configuration are looked at again.
   private static let checkInterval = Duration.seconds(60)
+  /// An address at which no API server of the cluster can be.
+  private static let noServer = "127.0.0.1:1"
 
   func plan(of component: Component, with overrides: ComponentFlags) -> ComponentPlan {
     ComponentPlan(
@@ -26,11 +28,14 @@ extension Supervisor {
       state.overrides = try operatorFlags(of: state)
     }
     let plan = plan(of: component, with: state.overrides ?? [:])
+    let isDetached = rules[component].isDetached(on: self)
+    let server = isDetached ? Self.noServer : try await server(folder.release)
     let files = ComponentFiles(
-      plan: plan, server: try await server(folder.release), now: clock.wall,
+      plan: plan, server: server, now: clock.wall,
       fetch: { [host] in try await host.certificate($0, addresses: plan.nodeAddresses) })
     let digest = try await files.update()
-    let inputs = "\(folder.release),\(percentEncoded(folder.path)),\(digest)"
+    let mark = isDetached ? ComponentProcess.detachedMark : ""
+    let inputs = "\(folder.release),\(percentEncoded(folder.path)),\(digest)\(mark)"
     if inputs != state.inputs {
       rules[component].inputsWillChange(on: self)
       // The next process is judged afresh: the change may be the cure.

@@ -26,6 +26,27 @@ struct NodeRulesTests {
     }
   }
 
+  @Test("Static pods start without the cluster's word, from a kubelet that reaches no API server")
+  func staticPods() async throws {
+    try await SupervisorBench.run { bench in
+      var kubeconfig: String {
+        FileSystem.text(of: ComponentFile.kubeconfig(.kubelet).path(in: bench.node.directory))
+      }
+      try await bench.begin(["failover": "on", "kubelet.pod-manifest-path": "/pods"])
+      bench.conditions.noteComeback(.refused("no leader answers"))
+      try await bench.clock.pass { bench.machine.runs(.kubelet) }
+      try await bench.clock.pass(seconds: 120)
+      #expect(kubeconfig.contains("https://127.0.0.1:1\n") && !bench.machine.runs(.proxy))
+      #expect(await bench.supervisor.awaitsComeback)
+
+      _ = bench.machine.takeEvents()
+      bench.conditions.noteComeback(.allowed)
+      try await bench.clock.pass { bench.machine.runs(.proxy) }
+      #expect(bench.machine.takeEvents() == ["stop kubelet", "start kubelet", "start kube-proxy"])
+      #expect(!kubeconfig.contains("https://127.0.0.1:1\n"))
+    }
+  }
+
   @Test("A kubelet that has run restarts without asking the cluster")
   func noSecondComeback() async throws {
     try await SupervisorBench.run { bench in

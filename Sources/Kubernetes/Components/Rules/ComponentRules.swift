@@ -50,6 +50,9 @@ class ComponentRules {
   /// Returns false to leave the component and its files as they are in this round.
   func mayPlan(_ state: ComponentState, on supervisor: isolated Supervisor) -> Bool { true }
 
+  /// Returns whether the component has to be planned so that it reaches no API server.
+  func isDetached(on supervisor: isolated Supervisor) -> Bool { false }
+
   /// Adds to the facts about the machine, from which the plan is made.
   func willPlan(_ state: ComponentState, on supervisor: isolated Supervisor) async {}
 

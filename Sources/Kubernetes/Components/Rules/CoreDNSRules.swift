@@ -24,7 +24,7 @@ final class CoreDNSRules: ComponentRules {
   override func mayStart(_ state: ComponentState, on supervisor: isolated Supervisor) async -> Bool
   {
     if state.process == nil || state.mustRestart {
-      guard supervisor.states[.kubelet]?.process != nil else { return false }
+      guard supervisor.hasAttachedKubelet else { return false }
     } else {
       // The old process goes on, since a new one knows no name until it reaches an API server.
       guard await supervisor.host.reachesAPIServer() else { return false }

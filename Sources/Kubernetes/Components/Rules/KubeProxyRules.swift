@@ -35,7 +35,7 @@ final class KubeProxyRules: ComponentRules {
   override func mayStart(_ state: ComponentState, on supervisor: isolated Supervisor) async -> Bool
   {
     // It needs the Node that the kubelet registers.
-    if state.process == nil, supervisor.states[.kubelet]?.process == nil { return false }
+    if state.process == nil, !supervisor.hasAttachedKubelet { return false }
     return await super.mayStart(state, on: supervisor)
   }
 }

@@ -5,11 +5,17 @@ import Platform
 
 /// The kubelet waits for its runtime, and for the cluster's word that its machine is not fenced. It
 /// registers only once, so it restarts when its Node is deleted.
+///
+/// Static pods need not wait for that word, since no fence moves them. Until it comes, their
+/// kubelet is *detached*: it has a server at which nothing listens. A kubelet without any server
+/// would delete the volumes of all other pods.
 final class KubeletRules: ComponentRules {
   /// The Node of a node that leaves is deleted, too. Its components stop within this time.
   private static let deletionGrace = Duration.seconds(3)
   /// The time that the network has to follow new settings.
   private static let networkLimit = Duration.seconds(60)
+
+  private static let staticPodFlag = "pod-manifest-path"
 
   /// Whether the process may have registered its Node, and since when that is gone.
   private var mayBeRegistered = false
@@ -20,7 +26,7 @@ final class KubeletRules: ComponentRules {
   // MARK: Its Node and its pods
 
   override func roundsWillBegin(_ state: ComponentState, on supervisor: isolated Supervisor) {
-    mayBeRegistered = state.process != nil
+    mayBeRegistered = supervisor.hasAttachedKubelet
   }
 
   override func didStop() { mayBeRegistered = false }
@@ -39,7 +45,7 @@ final class KubeletRules: ComponentRules {
   /// trying by itself.
   private func checkRegistration(_ state: ComponentState, on supervisor: isolated Supervisor) {
     let exists = supervisor.conditions.hasNode
-    if exists == true, state.process != nil { mayBeRegistered = true }
+    if exists == true, supervisor.hasAttachedKubelet { mayBeRegistered = true }
     guard exists == false, mayBeRegistered else {
       unregisteredSince = nil
       return
@@ -68,15 +74,29 @@ final class KubeletRules: ComponentRules {
   // MARK: Its fence and its runtime
 
   override func mayPlan(_ state: ComponentState, on supervisor: isolated Supervisor) -> Bool {
-    guard state.process == nil else {
+    if supervisor.hasAttachedKubelet {
       // The cluster is asked only before the first start.
       supervisor.conditions.noteComeback(.allowed)
       return true
     }
-    if supervisor.awaitsComeback { return false }
+    if supervisor.awaitsComeback {
+      guard case .refused = supervisor.conditions.comeback, hasStaticPods(on: supervisor) else {
+        return false
+      }
+    } else if state.inputs?.hasSuffix(ComponentProcess.detachedMark) == true {
+      state.nextCheck = .zero
+    }
     // Before muster's containerd listens, the kubelet would end at once.
     return !supervisor.runs(.containerd) || supervisor.probe.hasRuntime(at: OwnRuntime.socket)
   }
+
+  private func hasStaticPods(on supervisor: isolated Supervisor) -> Bool {
+    let key = "\(Component.kubelet.rawValue).\(Self.staticPodFlag)"
+    return supervisor.records.settings(of: .kubelet)[key] != nil
+      || supervisor.records.provenFlags[.kubelet]?[Self.staticPodFlag] != nil
+  }
+
+  override func isDetached(on supervisor: isolated Supervisor) -> Bool { supervisor.awaitsComeback }
 
   /// The kubelet needs the same cgroup driver as the machine's containerd.
   override func willPlan(_ state: ComponentState, on supervisor: isolated Supervisor) async {
@@ -139,6 +159,9 @@ extension Supervisor {
   /// Whether the kubelet has to wait until the cluster allows its start.
   package var awaitsComeback: Bool {
     let hasFailover = records.settings(of: .kubelet)[SettingKey.failover] == "on"
-    return hasFailover && conditions.comeback != .allowed && states[.kubelet]?.process == nil
+    return hasFailover && conditions.comeback != .allowed && !hasAttachedKubelet
   }
+
+  /// Whether a kubelet runs that calls the cluster's API servers.
+  var hasAttachedKubelet: Bool { states[.kubelet]?.process.map { !$0.isDetached } ?? false }
 }
