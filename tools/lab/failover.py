@@ -16,6 +16,7 @@ from machines import ENVIRONMENT, LAB, TOOLS, LabError, Machine, wait_until, wri
 from truth import expect
 
 API = "10.0.0.100"
+CHAINS = ["INPUT", "OUTPUT"]
 # Each pod appends its id to one file that all machines share.
 LEDGER = """
 apiVersion: apps/v1
@@ -259,4 +260,52 @@ def balancer(cluster: Cluster) -> None:
     cluster.type(first, "muster unset load-balancer-pool")
 
 
-FAILOVER = {"fence": fence, "address": address, "balancer": balancer}
+def service_address(cluster: Cluster) -> None:
+    """A Service's address leaves a stopped node, gives way to a successor, and outlasts the control plane."""
+    first, desk, pool = cluster.machines[0], Machine("desk"), "10.0.0.200"
+    cluster.type(first, f"muster set load-balancer-pool={pool}")
+    first.shell("muster kubectl create --validate=false -f -", stdin=balanced("a", 80))
+
+    def is_served() -> bool:
+        return "web" in desk.shell(f"ip neighbour flush all; curl --silent --show-error --max-time 2 {pool}")
+
+    def wait_until_only(machine: Machine) -> None:
+        wait_until(f"only {machine.name} to hold it", lambda: holders(cluster, pool) == [machine], seconds=30)
+
+    old = holder(cluster, pool)
+    old.shell("muster stop")
+    wait_until_only(holder(cluster, pool, but=old))
+    wait_until("the page after the holder's stop", is_served, seconds=90)
+    old.shell("muster start")
+    cluster.wait_until_whole(first)
+
+    # Only the link can tell this holder of its successor.
+    old = holder(cluster, pool)
+    rules = [f"{chain} --protocol tcp --match multiport --ports 19001,25000 --jump DROP" for chain in CHAINS]
+    old.shell("\n".join(f"iptables --insert {rule}" for rule in rules))
+    new = holder(cluster, pool, but=old)
+    wait_until_only(new)
+    print(f"{old.name}, which reached no other agent, gave the address up to {new.name}")
+    old.shell("\n".join(f"iptables --delete {rule}" for rule in rules))
+    cluster.wait_until_whole(first)
+
+    kept = holder(cluster, pool)
+    others = [server for server in cluster.servers if server is not kept]
+    for server in others:
+        server.shell("systemctl stop muster")
+    kept.shell("systemctl restart --no-block muster")
+    # That is longer than the kernel keeps the address by itself.
+    end = time.monotonic() + 70
+    while time.monotonic() < end and holders(cluster, pool) == [kept]:
+        time.sleep(0.1)
+    require("the holder keeps it without a quorum, and through its own restart", time.monotonic() >= end)
+    wait_until("the page without a quorum", is_served, seconds=10)
+    for server in others:
+        server.shell("systemctl start --no-block muster")
+    cluster.wait_until_whole(first)
+    first.shell("muster kubectl delete service a")
+    wait_until("the end of the address", lambda: not holders(cluster, pool), seconds=20)
+    cluster.type(first, "muster unset load-balancer-pool")
+
+
+FAILOVER = {"fence": fence, "address": address, "balancer": balancer, "service-address": service_address}

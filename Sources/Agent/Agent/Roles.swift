@@ -114,7 +114,7 @@ final class Roles: RoleHost {
     case .worker(let worker): await worker.stop()
     case .starting, .departed: break
     }
-    await agent.failover.addresses.clear()
+    await agent.failover.addresses.clear(keepsServices: keepsKubernetes)
   }
 
   /// Stops all services of the role. Its log and its links stay open.
@@ -215,6 +215,7 @@ final class Roles: RoleHost {
   /// Stops the components, before this node changes its cluster or role.
   private func stopComponents() async {
     await releaseComponents()
+    await agent.failover.addresses.clear(keepsServices: false)
     await Supervisor.clear(agent.directory, keeping: nil, logger: agent.logger)
     agent.componentAlerts.replace(by: ComponentAlerts())
   }

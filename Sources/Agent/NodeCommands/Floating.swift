@@ -1,4 +1,5 @@
 package import AgentAPI
+import Components
 import Hooks
 import Logging
 package import Membership
@@ -11,6 +12,9 @@ import Replication
 
 /// What the leader asks of nodes about floating addresses, and their answers.
 package struct Floating: NodeOperation {
+  /// How long a holder waits for any control-plane node to confirm its grants.
+  private static let grantLimit = Duration.seconds(3)
+
   let agent: RunningNode
 
   package init(_ agent: RunningNode) { self.agent = agent }
@@ -33,7 +37,7 @@ package struct Floating: NodeOperation {
   }
 
   package func renew(_ request: RenewalRequest) async throws -> RenewalAnswer {
-    try await agent.failover.addresses.renew(ended: request.ended, agent.context) {
+    var answer = try await agent.failover.addresses.renew(ended: request.ended, agent.context) {
       guard case .worker(let worker) = mode else {
         let cluster = try await confirmed()
         let servers = try agent.controlPlane("grant addresses").memberDirectory.endpoints.candidates
@@ -41,7 +45,7 @@ package struct Floating: NodeOperation {
         let ordered = servers.filter { $0 == own } + servers.filter { $0 != own }
         return .init(
           file.nodeID.map(cluster.setup.failover.grants) ?? [],
-          api: cluster.sharedAPIAddress.map { ($0, ordered) })
+          api: cluster.sharedAPIAddress.map { ($0, ordered) }, apiHost: cluster.setup.apiAddress)
       }
       let leader = worker.endpoints.servers.first { $0.node == request.leader }
       guard let address = leader.flatMap(NodeAddress.init) else { throw APIError.forbidden }
@@ -54,13 +58,37 @@ package struct Floating: NodeOperation {
           }
         })
     }
+    if await isStopped { answer.isResigning = true }
+    return answer
+  }
+
+  /// Whether an operator has stopped Kubernetes here, so that this node serves no address.
+  private var isStopped: Bool {
+    get async { await agent.supervisor.value?.isStopped == true }
+  }
+
+  /// Has this node keep the addresses of Services for which no leader calls it.
+  package func keepServiceAddresses() async {
+    await agent.failover.addresses.keepServiceAddresses(agent.context) {
+      // That no majority answers is the usual reason to be here.
+      let list = await TimeLimit.run(Self.grantLimit) { try? await ownGrants() }
+      return (list ?? nil)?.grants.compactMap { AddressPool.host($0.address) }
+    }
+  }
+
+  private func ownGrants() async throws -> GrantList {
+    if case .worker(let worker) = mode {
+      return try await worker.ask(API.grants, timeout: .seconds(1))
+    }
+    guard let id = file.nodeID else { throw APIError.noLog }
+    return try await grants(of: id)
   }
 
   /// - Parameter probes: whether to ask the link if a machine has the address.
   package func fitness(for host: Host, probes: Bool) async throws -> AddressFitness {
     guard let link = ThisMachine.link(of: host) else { return .otherLink }
     if await agent.failover.addresses.isResigning { return .stopping }
-    guard probes else { return .fit }
+    guard probes else { return await isStopped ? .stopping : .fit }
     if ThisMachine.addresses().contains(where: { $0.host == host }) { return .taken }
     return try await FloatingAddress(host, on: link).isAnsweredByAnother() ? .taken : .fit
   }

@@ -2,6 +2,7 @@ package import AgentAPI
 import Components
 import Logging
 package import Membership
+import NodeFiles
 import NodeOptions
 import Platform
 import PodNetwork
@@ -16,10 +17,16 @@ package actor HeldAddresses {
     var address: FloatingAddress
     var since: Duration
     var proxy: TCPProxy?
+    /// Nil for the address of the API.
+    var service: ServiceAddressHold?
+    /// Listens while the hold of a Service's address has lapsed.
+    var claims: AddressClaims?
   }
   private var leases = AddressLeases()
   private var holdings: [Host: Holding] = [:]
   private var isBusy = false
+  /// The addresses of Services as the file has them; nil until it was read.
+  private var noted: [Host]?
   /// Whether the node is about to stop, and wants no address.
   package private(set) var isResigning = false
 
@@ -30,9 +37,13 @@ package actor HeldAddresses {
     var grants: [AddressGrant]
     /// The address of the API, and the servers behind it, this node's first; nil on a worker.
     var api: (address: Address, servers: [Address])?
+    /// The setting `api-address`. All other addresses are those of Services.
+    var apiHost: Host?
 
-    package init(_ grants: [AddressGrant], api: (Address, [Address])? = nil) {
-      (self.grants, self.api) = (grants, api)
+    package init(_ grants: [AddressGrant], api: (Address, [Address])? = nil, apiHost: Host? = nil) {
+      self.grants = grants
+      self.api = api
+      self.apiHost = apiHost
     }
   }
 
@@ -46,7 +57,11 @@ package actor HeldAddresses {
     defer { isBusy = false }
     let start = now
     let confirmed = try await confirm()
-    for host in leases.renew(confirmed.grants, ended: ended, at: now) { await drop(host, context) }
+    await adopt(context)
+    let lost = leases.renew(confirmed.grants, ended: ended, at: now)
+    let foreign = Set(holdings.keys).subtracting(confirmed.grants.map(\.address))
+    for host in foreign.union(lost) { await drop(host, context) }
+    defer { note(context) }
     var answer = RenewalAnswer()
     answer.released = leases.released
     answer.isResigning = isResigning
@@ -72,13 +87,20 @@ package actor HeldAddresses {
       holdings[host] = holding
       context.logger.info("this node takes the address \(host)")
     }
-    guard let holding = holdings[host] else { return }
+    guard var holding = holdings[host] else { return }
+    let isOfService = host != confirmed.apiHost && holding.proxy == nil
+    holding.service = isOfService ? ServiceAddressHold(at: now) : nil
+    holding.service?.confirm(at: now)
+    holding.claims = nil
+    holdings[host] = holding
     // A new proxy has checked no server yet, and that of the former holder may be unready.
     let servers = confirmed.api?.servers.prefix(isNew ? 1 : .max) ?? []
     holding.proxy?.setBackends(servers.map { HostPort($0) })
-    guard try holding.address.hold(for: { AddressLeases.lifetime(askedAt: start, now: now) }) else {
-      return
+    let isSet = try holding.address.hold {
+      let lease = AddressLeases.lifetime(askedAt: start, now: now)
+      return isOfService && lease != nil ? ServiceAddressHold.lifetime : lease
     }
+    guard isSet else { return }
     // Later announcements mend what a former holder may have said when its link came back.
     if case let age = (now - holding.since).components.seconds, age < 5 || age % 10 == 0 {
       holding.address.announce()
@@ -92,6 +114,77 @@ package actor HeldAddresses {
     await holding.proxy?.shutdown()
     context.logger.info("this node has given up the address \(host)")
   }
+
+  // MARK: Without the leader
+
+  /// Keeps the addresses of Services that the leader does not renew, unless they have a successor.
+  /// - Parameter granted: returns what a majority grants this node; nil if none answers.
+  package func keepServiceAddresses(_ context: NodeContext, granted: @Sendable () async -> [Host]?)
+    async
+  {
+    await adopt(context)
+    let lapsed = holdings.filter { $0.value.service?.hasLapsed(at: now) == true }
+    guard !lapsed.isEmpty else { return }
+    for (host, holding) in lapsed where holding.claims == nil {
+      do { holdings[host]?.claims = try AddressClaims(of: holding.address) } catch {
+        context.logger.debug("only the log can tell of a successor: \(error)")
+      }
+    }
+    let granted = await granted()
+    for (host, before) in lapsed {
+      // A renewal may have come meanwhile, with a later answer.
+      guard let holding = holdings[host], var hold = holding.service,
+        hold.confirmed == before.service?.confirmed
+      else { continue }
+      let isClaimed = holding.claims?.take() ?? false
+      guard hold.extend(isGranted: granted?.contains(host), isClaimed: isClaimed, at: now) else {
+        await drop(host, context)
+        continue
+      }
+      holdings[host]?.service = hold
+      do { _ = try holding.address.hold { ServiceAddressHold.lifetime } } catch {
+        context.logger.warning("\(error)")
+        await drop(host, context)
+      }
+    }
+    note(context)
+  }
+
+  private static func file(_ context: NodeContext) -> String {
+    context.directory.components + "/addresses"
+  }
+
+  /// Takes over the addresses of Services that the agent before this one has left in the kernel.
+  private func adopt(_ context: NodeContext) async {
+    guard noted == nil else { return }
+    let lines = FileSystem.text(of: Self.file(context)).split(whereSeparator: \.isNewline)
+    let hosts = lines.compactMap { AddressPool.host(String($0)) }
+    var found: [FloatingAddress] = []
+    for host in hosts {
+      guard let link = ThisMachine.link(of: host) else { continue }
+      let address = FloatingAddress(host, on: link)
+      // If that is not known, the kernel removes the address by itself.
+      if (try? await address.isSet()) == true { found.append(address) }
+    }
+    guard noted == nil else { return }
+    noted = hosts
+    for address in found where holdings[address.host] == nil {
+      holdings[address.host] = Holding(address: address, since: now, service: .init(at: now))
+    }
+  }
+
+  /// Writes the addresses of Services down for the next agent.
+  private func note(_ context: NodeContext) {
+    let hosts = holdings.filter { $0.value.service != nil }.keys.sorted()
+    guard let noted, hosts != noted else { return }
+    self.noted = hosts
+    let text = hosts.map { "\($0)\n" }.joined()
+    do { try context.directory.write(Array(text.utf8), to: Self.file(context)) } catch {
+      context.logger.warning("a restart may interrupt the addresses of Services: \(error)")
+    }
+  }
+
+  // MARK: The end
 
   /// Has the leader move the addresses, before this node stops.
   package func resign() async {
@@ -107,11 +200,13 @@ package actor HeldAddresses {
   }
 
   /// Forgets everything, when the node has stopped or changes its cluster.
-  package func clear() async {
+  /// - Parameter keepsServices: whether the kernel keeps their addresses for the next start.
+  package func clear(keepsServices: Bool) async {
     while isBusy, !Task.isCancelled { try? await Task.sleep(for: .milliseconds(20)) }
     let old = holdings.values
     (leases, holdings, isResigning) = (AddressLeases(), [:], false)
-    for holding in old {
+    noted = nil
+    for holding in old where !keepsServices || holding.service == nil {
       holding.address.remove()
       await holding.proxy?.shutdown()
     }

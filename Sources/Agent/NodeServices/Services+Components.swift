@@ -118,6 +118,7 @@ extension Services {
           targets: { otherControlPlaneNodes().map { $0.preferring(agent.settings.peers) } },
           clock: clock)
       },
+      ServiceAddressKeeper(look: Floating(agent).keepServiceAddresses, clock: clock),
       ComebackReporter(
         conditions: conditions, isAwaited: { await supervisor.awaitsComeback },
         changes: supervisor.changes, comeBack: { try await Fencing(agent).comeBack() }, clock: clock

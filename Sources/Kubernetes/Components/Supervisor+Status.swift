@@ -9,6 +9,9 @@ extension Supervisor {
   private static let reportedNameLimit = 100
   private static let reportedFlagLimit = 200
 
+  /// Whether an operator has stopped the components.
+  package var isStopped: Bool { records.isStopped }
+
   /// The state of all components.
   package var answer: ComponentsAnswer {
     var answer = ComponentsAnswer(folder: folder)

@@ -12,7 +12,7 @@ package struct FloatingAddress: Hashable, Sendable {
 
   package init(_ host: Host, on link: String) { (self.host, self.link) = (host, link) }
 
-  private var bytes: [UInt8] {
+  var bytes: [UInt8] {
     switch host {
     case .ipv4(let value): Self.bytes(value.bigEndian)
     case .ipv6(let high, let low): Self.bytes(high.bigEndian) + Self.bytes(low.bigEndian)
@@ -43,6 +43,11 @@ package struct FloatingAddress: Hashable, Sendable {
       return false
     }
     return isSet
+  }
+
+  /// Returns whether this machine has it.
+  package func isSet() async throws -> Bool {
+    try await !ChildProcess.tool(["ip", "address", "show", "dev", link, "to", "\(host)"]).isEmpty
   }
 
   package func remove() { _ = try? request(21, flags: 0) { [] } }

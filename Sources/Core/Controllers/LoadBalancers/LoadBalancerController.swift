@@ -87,7 +87,9 @@ package struct LoadBalancerController: Controller {
       let hosts = plan.addresses[service.fullName] ?? []
       guard unproven.isDisjoint(with: hosts) else { continue }
       let eligible = members.filter { homes[service.fullName]?.contains($0.name) ?? true }
-      for host in hosts { candidates?[host] = eligible.map(\.id) }
+      // A node in maintenance may go off at any time, but is better than none.
+      let staying = eligible.filter { $0.maintenance == nil }
+      for host in hosts { candidates?[host] = (staying.isEmpty ? eligible : staying).map(\.id) }
       publish(hosts, of: service, &pass)
     }
     report(plan, &pass)

@@ -2,6 +2,9 @@
 // whether this is still so, and each time gives the address a lifetime in the kernel that counts
 // from the question. A successor waits until such a lifetime must have ended, unless the previous
 // holder says that it has given the address up. So it is safe to move an address at any time.
+//
+// That is the whole rule for the API's address. The address of a Service outlasts the control
+// plane: see `ServiceAddressHold`.
 
 package import Membership
 
