@@ -144,12 +144,14 @@ extension Routes {
         }
       }
     }
-    let view = try await clusterView(node, consistent: query.flag("consistent"), query)
+    var view = try await clusterView(node, consistent: query.flag("consistent"), query)
+    async let remoteProblems = PendingIntents(agent).remoteIntentProblems
+    let condition = await DatastoreQueries(agent).datastoreCondition(node)
+    view.discountFaults(of: condition)
     var report = view.report(realAPIServers: agent.settings.apiserverEndpoint != nil)
-    async let condition = DatastoreQueries(agent).datastoreCondition(node)
     report.problems += ownProblems
-    report.problems += await PendingIntents(agent).remoteIntentProblems
-    report.add(agent.alerts, datastore: await condition)
+    report.problems += await remoteProblems
+    report.add(agent.alerts, datastore: condition)
     // On a terminal, the outage comes before the lines that programs read.
     let isVoter = report.nodes.rows.contains { $0.isHere && $0.datastoreRole == .voter }
     let linked = node.appliedState.links.peers(respondingOnly: isVoter)

@@ -34,6 +34,15 @@ package struct ClusterView: Sendable {
       roleChanges: cluster.runsKubernetes ? node.log.roleChanges(in: cluster) : [:])
   }
 
+  /// Stops counting the voters whose part of the datastore has a fault. The leader's report says so
+  /// only a moment later.
+  package mutating func discountFaults(of datastore: DatastoreCondition) {
+    let faulty = datastore.failures.compactMap(\.node).compactMap { state.node(named: $0)?.id }
+    for id in faulty where observedHealth.healthyVoters.remove(id) != nil {
+      observedHealth.unhealthyReasons[id] = .datastore
+    }
+  }
+
   package func report(realAPIServers: Bool) -> StatusReport {
     StatusReport(
       state, now: .now, observedHealth: observedHealth, basis: basis, suspicions: suspicions,
