@@ -1,7 +1,7 @@
 package import AgentAPI
 import Certificates
 import ControllerLoop
-import Controllers
+package import Controllers
 import KubernetesClient
 import KubernetesObjects
 import Logging
@@ -38,13 +38,13 @@ package struct Administering: NodeOperation {
 
   /// Cordons a Node for as long as the log has a reason for it, and evicts pods for some seconds.
   /// - Returns: what is left to do; nil if nothing is.
-  package func drain(_ name: String) async -> String? {
+  package func drain(_ name: String, for purpose: DrainController.Purpose) async -> String? {
     guard case .controlPlane(let node) = mode, let controllers = node.kubernetes.value?.controllers
     else { return "the agent is starting" }
-    var drain = DrainController(node: name, for: .pause)
+    var drain = DrainController(node: name, for: purpose)
     return switch await controllers.run(&drain, for: .seconds(5), mustStop: { isStopping }) {
-    case .podsLeft(0): nil
-    case .podsLeft(let count): "\(counted(count, "pod")) left, still ending or held by a budget"
+    case .podsLeft([]): nil
+    case .podsLeft(let pods): await DrainPreview(agent).obstacle(of: pods, on: name)
     case .failed(let failure): failure.description
     case .interrupted: "the drain was interrupted"
     }
@@ -54,10 +54,14 @@ package struct Administering: NodeOperation {
   package func drainForMaintenance(_ target: String, report: ProgressHandler) async throws {
     let deadline = Deadline(after: RolloutPlan.drainLimit)
     var said: String?
+    let first = try await Configuring(agent).confirmed(to: "drain").cluster.activeMember(target)
+    for warning in await DrainPreview(agent).warnings(about: [first], for: .pause) {
+      report(ProgressLine(progress: "note: \(warning)"))
+    }
     while true {
       let member = try await Configuring(agent).confirmed(to: "drain").cluster.activeMember(target)
       guard member.maintenance != nil else { throw Refusal.notInMaintenance(member.name) }
-      guard member.runs(.kubelet), let left = await drain(member.name) else {
+      guard member.runs(.kubelet), let left = await drain(member.name, for: .pause) else {
         let text = member.runs(.kubelet) ? "is drained until its maintenance ends" : "has no pods"
         return report(ProgressLine(output: "\(member.name) \(text)."))
       }

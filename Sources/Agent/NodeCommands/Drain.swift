@@ -130,9 +130,10 @@ package struct Drain: NodeOperation {
     var drain = DrainController(node: name, for: .departure)
     let summary =
       switch await controllers.run(&drain, for: limit, mustStop: { isStopping }) {
-      case .podsLeft(0): "\(name) was drained."
-      case .podsLeft(let count):
-        "\(name) was drained but for \(counted(count, "pod")), which did not end in time."
+      case .podsLeft([]): "\(name) was drained."
+      case .podsLeft(let pods):
+        "\(name) was drained but for \(counted(pods.count, "pod")), which did not end in time: "
+          + escapedForDisplay("\(shortList(pods)).")
       case .failed(let failure): "\(name) was not drained: \(failure)."
       case .interrupted: "The drain of \(name) was interrupted."
       }

@@ -1,5 +1,6 @@
 package import AgentAPI
 import Components
+import Controllers
 import History
 import Membership
 import NodeOptions
@@ -31,6 +32,9 @@ package struct Previewing: NodeOperation {
       preview.text += "  \(volumes.text)\n"
       if volumes.isCertain, verb != "fail" { preview.costsAvailability = true }
     }
+    if ["leave", "remove"].contains(verb) {
+      for warning in await drainWarnings(for: target) { preview.text += "  note: \(warning)\n" }
+    }
     guard ["leave", "fail", "demote", "remove"].contains(verb), case .controlPlane(let node) = mode,
       let member = await node.driver.withReplica({ replica in
         let cluster = replica.cluster
@@ -46,6 +50,16 @@ package struct Previewing: NodeOperation {
       preview.exitCode = .dangerous
     }
     return preview
+  }
+
+  /// A node that is down is not drained.
+  private func drainWarnings(for target: String) async -> [String] {
+    guard case .controlPlane(let node) = mode else { return [] }
+    let cluster = await node.cluster()
+    guard let member = cluster.node(matching: target), cluster.activeCount > 1,
+      cluster.setup.failover.outages[member.id] == nil
+    else { return [] }
+    return await DrainPreview(agent).warnings(about: [member], for: .departure)
   }
 
   /// Returns nil if a node is known to have no volumes.

@@ -1,5 +1,6 @@
 package import AgentAPI
 import Components
+import Controllers
 import Membership
 import NodeFiles
 package import NodeRuntime
@@ -145,6 +146,9 @@ package struct RollingOut: NodeOperation {
     if let refusal = await Submitting(agent).expectedRefusal(of: request, on: node) {
       throw refusal
     }
+    if let why = cluster.setup.conflict(after: plan.changes) {
+      throw Failure("nothing was changed: \(why)", .refused)
+    }
     try await Floating(agent).requireFree(plan.changes, in: cluster)
     let turns = Set(Rollout(plan, at: 0).steps(in: cluster).map(\.node))
     let members = cluster.nodes.filter { $0.isActive && $0.isControlPlane || turns.contains($0.id) }
@@ -165,6 +169,10 @@ package struct RollingOut: NodeOperation {
       }
     }
     if plan.task == .upgrade { try requireFitting(releases, in: cluster) }
+    let drained = members.filter {
+      turns.contains($0.id) && plan.drains($0, upgradingTo: releases.keys.first)
+    }
+    notes += await DrainPreview(agent).warnings(about: drained, for: .turn).map { "note: \($0)" }
     let foreign = cluster.nodes.filter { $0.isActive && $0.record.isKeyless }.map(\.name)
     return notes
       + (foreign.isEmpty ? [] : ["note: MicroK8s runs \(joinedList(foreign, "and")); left out"])
@@ -308,6 +316,12 @@ package struct RollingOut: NodeOperation {
 }
 
 extension RolloutPlan {
+  /// Returns whether a member's turn begins with a drain.
+  fileprivate func drains(_ member: Member, upgradingTo release: String?) -> Bool {
+    guard task == .upgrade else { return task == .reboot }
+    return release.flatMap { KubernetesRelease($0) }?.minor != member.record.kubernetes?.minor
+  }
+
   /// What a stage of a new key for Secrets is for; nil for other plans.
   fileprivate var purpose: String? {
     if rewritesSecrets { return "the previous key for Secrets is retired" }

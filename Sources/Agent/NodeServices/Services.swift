@@ -177,7 +177,7 @@ package struct Services: Sendable {
     return RolloutDriver(
       log: node,
       leading: { await node.driver.withReplica(\.isLeader) ? await node.observed() : nil },
-      ask: StepTaking(agent).ask, drain: Administering(agent).drain,
+      ask: StepTaking(agent).ask, drain: { await Administering(agent).drain($0, for: .turn) },
       rewriteSecrets: Administering(agent).rewriteSecrets,
       beginWithSecrets: { try await RollingOut(agent).beginWithSecrets(actor: name) { _ in } },
       append: { try await Configuring(agent).append(.rolloutAdvanced($0), actor: name) },

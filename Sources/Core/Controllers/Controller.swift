@@ -28,4 +28,5 @@ package let standingControllers: [any Controller] = [
   NetworkPolicyController(),
   FailoverController(),
   LoadBalancerController(),
+  EndedPodController(),
 ]

@@ -66,6 +66,7 @@ package struct ObjectMetadata: OmittedIfEmpty, Sendable {
   package var labels: [String: String] = [:]
   package var annotations: [String: String] = [:]
   package var ownerReferences: [Owner] = []
+  package var finalizers: [String] = []
 
   package init() {}
 

@@ -37,3 +37,6 @@ extension KeyedEncodingContainer {
     try encodeIfPresent(value ? true : nil, forKey: key)
   }
 }
+
+/// A field of which only its presence matters.
+package struct Unread: Codable, Equatable, Sendable {}

@@ -4,8 +4,8 @@ import Platform
 
 /// How far a drain came.
 package enum DrainOutcome: Equatable, Sendable {
-  /// The number of pods that are still there, without those of DaemonSets.
-  case podsLeft(Int)
+  /// The full names of the pods that have not gone yet, without those of DaemonSets.
+  case podsLeft([String])
   case failed(ChangeFailure)
   case interrupted
 }
@@ -42,18 +42,18 @@ extension ControllerGroup {
     -> DrainOutcome?
   {
     guard let drain = state.controller as? DrainController else { return nil }
-    if drain.isFinished { return .podsLeft(0) }
+    if drain.isFinished { return .podsLeft([]) }
     let watchFailure = cache.failure(of: state.queries).map { ChangeFailure($0) }
     if let watchFailure, !watchFailure.mayPass { return .failed(watchFailure) }
 
     // Without pods, the one thing to do is the cordon or the taint.
-    let thingsLeft = max(drain.podsLeft ?? 0, 1)
+    let thingsLeft = max(drain.podsLeft?.count ?? 0, 1)
     let refusals = state.lastingFailures.map(\.cause).filter { !$0.mayPass }
     if refusals.count >= thingsLeft { return .failed(refusals[0]) }
 
     guard time >= (drain.hasBegun ? limit : min(limit, Self.firstAnswerLimit)) else { return nil }
     if let failure = watchFailure ?? state.latestFailure { return .failed(failure) }
-    if let count = drain.podsLeft { return .podsLeft(count) }
+    if let pods = drain.podsLeft { return .podsLeft(pods) }
     return .failed(state.needsConfirmation ? .other("the cluster has no quorum") : .unanswered)
   }
 }

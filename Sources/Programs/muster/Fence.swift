@@ -5,9 +5,9 @@ struct Fence: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "fence", abstract: "Vouch that a machine is off, so that all its pods can move.",
     discussion: """
-      Pods of StatefulSets wait for this. If the machine still runs, two pods may write the same \
-      data: switch it off first. It may be switched on again afterwards. Exit code 3 if it is in \
-      contact.
+      Pods of StatefulSets, and those whose volume takes one writer, wait for this. If the machine \
+      still runs, two pods may write the same data: switch it off first. It may be switched on \
+      again afterwards. Exit code 3 if it is in contact.
 
       Examples:
 

@@ -64,7 +64,7 @@ extension ControllerCase {
     try await bench.settle()
     let before = node.spec
     let result = try await drain(for: .departure)
-    #expect(result.outcome == .podsLeft(0) && node.spec.unschedulable)
+    #expect(result.outcome == .podsLeft([]) && node.spec.unschedulable)
     #expect(try bench.api.objects(Pod.all) == [])
     var undone = node
     result.drain.undo(on: &undone)
@@ -74,11 +74,45 @@ extension ControllerCase {
   @Test("A pause keeps the pods of DaemonSets, and its cordon ends with the maintenance")
   func pause() async throws {
     bench.host.state.members[1].maintenance = .init(index: 1, since: .now, until: nil)
-    #expect(try await drain(for: .pause).outcome == .podsLeft(0))
+    #expect(try await drain(for: .pause).outcome == .podsLeft([]))
     #expect(try bench.api.objects(Pod.all).map(\.fullName) == ["shop/daemon"])
     #expect(node.spec.unschedulable)
     bench.host.state.members[1].maintenance = nil
     try await bench.wait(for: "the end of the cordon") { !node.spec.unschedulable }
+  }
+
+  @Test("A turn evicts only pods that another node can take, and cordons only for those")
+  func turn() async throws {
+    bench.host.state.members[1].maintenance = .init(index: 1, since: .now, until: nil)
+    func setOthers(cordoned: Bool) async throws {
+      for name in ["n1", "n3"] {
+        try bench.api.edit(Node.self, name) { $0.spec.unschedulable = cordoned }
+      }
+      try await bench.settle()
+    }
+    try await setOthers(cordoned: true)
+    #expect(try await drain(for: .turn).outcome == .podsLeft([]))
+    #expect(try bench.api.objects(Pod.all).count == 3 && !node.spec.unschedulable)
+
+    try await setOthers(cordoned: false)
+    try bench.addPod("db", of: "StatefulSet", claim: .local)
+    #expect(try await drain(for: .turn).outcome == .podsLeft([]))
+    #expect(try bench.api.objects(Pod.all).map(\.fullName) == ["shop/daemon", "shop/db"])
+    #expect(node.spec.unschedulable)
+  }
+
+  @Test("A turn waits for the node that had the last one, if that is the pods' only other place")
+  func turnAfterTurn() async throws {
+    bench.host.state.members[1].maintenance = .init(index: 1, since: .now, until: nil)
+    try bench.api.edit(Node.self, "n3") { $0.spec.unschedulable = true }
+    try bench.api.edit(Node.self, "n1") {
+      $0.status.conditions.setReady("False", reason: "KubeletNotReady", at: "")
+      $0.add(Taint(key: "node.kubernetes.io/not-ready", effect: "NoSchedule"))
+    }
+    try await bench.settle()
+    let result = try await drain(for: .turn) { node.spec.unschedulable }
+    #expect(result.outcome != .podsLeft([]) && result.drain.isFinished == false)
+    #expect(try bench.api.objects(Pod.all).count == 3 && node.spec.unschedulable)
   }
 
   @Test("A refusal ends a drain with its words, once the other pods have gone")
@@ -92,6 +126,6 @@ extension ControllerCase {
   func budget() async throws {
     bench.api.set(.refuse("the budget", status: 429), for: "evict")
     let result = try await drain(for: .departure) { bench.api.writes.count > 20 }
-    #expect(result.outcome == .podsLeft(2))
+    #expect(result.outcome == .podsLeft(["shop/a", "shop/b"]))
   }
 }

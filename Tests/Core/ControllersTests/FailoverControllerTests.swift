@@ -17,6 +17,21 @@ extension ControllerBench {
     try api.put(pod, with: toleration.map { #"{"spec": {"tolerations": [{\#($0)}]}}"# } ?? "{}")
   }
 
+  enum Claim { case local, oneWriter, manyWriters }
+
+  /// Adds such a pod with a claim of its name, and the volume.
+  func addPod(_ name: String, of owner: String, claim kind: Claim) throws {
+    var volume = PersistentVolume(named: name)
+    if kind == .local { volume.spec.place(at: "/volumes/" + name, on: "n2") }
+    var claim = PersistentVolumeClaim(named: name, in: "shop")
+    claim.spec.accessModes = [kind == .manyWriters ? "ReadWriteMany" : "ReadWriteOnce"]
+    claim.spec.volumeName = name
+    try api.put(volume)
+    try api.put(claim)
+    try addPod(name, of: owner)
+    try api.edit(Pod.self, "shop/" + name) { $0.spec.mount(claim: name) }
+  }
+
   func isEnding(_ pod: String) -> Bool { api[Pod.self, "shop/" + pod]?.metadata.isEnding == true }
 
   fileprivate var outage: Outage? { host.state.setup.failover.outages[NodeID(2)] }
@@ -81,6 +96,22 @@ extension ControllerCase {
     try await bench.wait(for: "the end of the advice") { bench.alerts.isEmpty }
   }
 
+  @Test("A pod's volumes decide: it stays, waits for a fence, or is replaced")
+  func volumes() async throws {
+    let bench = try ControllerBench(.failover)
+    try bench.addPod("local", of: "ReplicaSet", claim: .local)
+    try bench.addPod("local-db", of: "StatefulSet", claim: .local)
+    try bench.addPod("disk", of: "ReplicaSet", claim: .oneWriter)
+    try bench.addPod("of-operator", of: "Cluster", claim: .oneWriter)
+    try bench.addPod("nfs", of: "ReplicaSet", claim: .manyWriters)
+    bench.start()
+    try await bench.wait(for: "a deletion") { bench.isEnding("nfs") }
+    try await bench.settle()
+    #expect(["local", "local-db", "disk", "of-operator"].filter(bench.isEnding) == [])
+    let waiting = bench.alerts.map { $0.hasPrefix("shop/disk and shop/of-operator cannot run") }
+    #expect(waiting == [true] && bench.host.errands.value.contains(hook))
+  }
+
   @Test("Nothing is touched in maintenance, or without the setting", arguments: [true, false])
   func holdsBack(isInMaintenance: Bool) async throws {
     let bench = try ControllerBench(.failover)
@@ -96,6 +127,22 @@ extension ControllerCase {
     bench.host.state.alive = [NodeID(2)]
     try await bench.wait(for: "node.up") { bench.outage == nil }
     #expect(bench.api.writes == [])
+  }
+
+  @Test("A reboot holds failover back only while it moves")
+  func pausedReboot() async throws {
+    let bench = try ControllerBench(.failover)
+    var rollout = Rollout(RolloutPlan(.reboot), at: 5)
+    rollout.position.step = rollout.steps(in: bench.host.cluster()).first { $0.node == NodeID(2) }
+    bench.host.state.setup.rollout = rollout
+    bench.start()
+    try await bench.settle()
+    bench.clock.advance(by: .seconds(60))
+    try await bench.settle()
+    #expect(bench.api.writes == [])
+
+    bench.host.state.setup.rollout?.position = rollout.paused("a budget")
+    try await bench.wait(for: "a deletion") { bench.isEnding("a") }
   }
 
   @Test("A refused deletion holds up neither hook nor fence, and the node returns only after it")
@@ -118,7 +165,7 @@ extension ControllerCase {
   @Test("No machine is switched off while the volumes are unknown")
   func unknownVolumes() async throws {
     let bench = try ControllerBench(.failover)
-    try bench.addPod("db", of: "StatefulSet")
+    try bench.addPod("db", of: "StatefulSet", claim: .oneWriter)
     bench.api.set(.delay, for: "list persistentvolumes")
     bench.start()
     try await bench.wait(for: "a deletion") { bench.isEnding("a") }

@@ -63,6 +63,31 @@ extension ControllerCase {
     try await bench.wait(for: "the holders to be left alone") { count == nil }
   }
 
+  @Test("An address leaves a node in maintenance, unless all are")
+  func maintenance() async throws {
+    bench.host.state.settings[SettingKey.pool] = "10.0.0.200"
+    bench.start()
+    for (place, expected) in [(1, [1, 3]), (0, [3]), (2, [1, 2, 3])] as [(Int, [UInt64])] {
+      bench.host.state.members[place].maintenance = .init(index: 1, since: .now, until: nil)
+      try await bench.settle()
+      let candidates = bench.group.controller(LoadBalancerController.self)?.candidates
+      #expect(candidates?.values.first == expected.map { NodeID($0) })
+    }
+  }
+
+  @Test("IPVS is refused while Services get the nodes' addresses, whichever setting comes last")
+  func ipvs() {
+    let ipvs = Setting("kube-proxy.proxy-mode", "ipvs")
+    var setup: KubernetesSetup { bench.host.cluster().setup }
+    #expect(setup.conflict(after: [ipvs]) != nil)
+    #expect(setup.conflict(after: [ipvs, Setting(SettingKey.loadBalancer, "off")]) == nil)
+    #expect(setup.conflict(after: [ipvs, Setting(SettingKey.pool, "10.0.0.200")]) == nil)
+    bench.host.state.settings[ipvs.key] = ipvs.value
+    #expect(setup.conflict(after: [Setting("kubelet.max-pods", "200")]) == nil)
+    bench.host.state.settings[SettingKey.pool] = "10.0.0.200"
+    #expect(setup.conflict(after: [Setting(SettingKey.pool, nil)]) != nil)
+  }
+
   @Test("Without a pool, no Service gets a port that a program, a pod or an older Service uses")
   func ports() async throws {
     bench.host.state.results[.listPorts(of: NodeID(1))] = .success(.ports(["TCP/80"]))

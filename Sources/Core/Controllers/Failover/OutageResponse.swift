@@ -40,7 +40,8 @@ struct OutageResponse: Sendable {
     }
     let diverts = !isAlive && !OutageWatch.mayBeAway(member.id, in: pass.cluster)
     let replaces = diverts && pass.hasPassed(graceEnd)
-    askForFence(outage, pods, runsHook: replaces, &pass)
+    let byRule = Self.byRule(pods, &pass)
+    askForFence(outage, byRule[.waitsForFence] ?? [], runsHook: replaces, &pass)
     guard diverts, let nodes = pass.list(Node.all) else { return }
     // The taint comes first if it can, or the new pods might be given the same node.
     var awaitsTaint = false
@@ -50,9 +51,19 @@ struct OutageResponse: Sendable {
     }
     divertTraffic(from: pods, &pass)
     guard replaces, !awaitsTaint else { return }
-    for pod in paced(pods.filter(\.isReplaceable), by: Self.replacementInterval, &pass) {
+    for pod in paced(byRule[.isReplaced] ?? [], by: Self.replacementInterval, &pass) {
       pass.change("delete the pod \(pod.fullName) on \(member.name)", .write(.delete, pod))
     }
+  }
+
+  /// Leaves out the pods with claims while the volumes are not known.
+  private static func byRule(_ pods: ObjectList<Pod>, _ pass: inout ControllerPass)
+    -> [PodFailoverRule: [Pod]]
+  {
+    var known = Array(pods)
+    if pass.placement(for: known) == nil { known.removeAll { !$0.claims.isEmpty } }
+    guard let placement = pass.placement(for: known) else { return [:] }
+    return Dictionary(grouping: known, by: placement.failover)
   }
 
   /// A machine that is known to be off.
@@ -148,13 +159,8 @@ struct OutageResponse: Sendable {
 
   /// Names the pods that wait for a fence, and has the hook switch their machine off.
   private func askForFence(
-    _ outage: Outage, _ pods: ObjectList<Pod>, runsHook: Bool, _ pass: inout ControllerPass
+    _ outage: Outage, _ waiting: [Pod], runsHook: Bool, _ pass: inout ControllerPass
   ) {
-    // A fence does not help a pod whose data is only on that machine.
-    guard let local = pass.list(PersistentVolume.allManaged)?.claims(on: member.name) else {
-      return
-    }
-    let waiting = pods.filter { $0.waitsForFence && !$0.claims.contains(where: local.contains) }
     guard !waiting.isEmpty else { return }
 
     var text = shortList(waiting.map(\.fullName))

@@ -6,13 +6,11 @@ extension Pod {
   /// The toleration that Kubernetes gives every pod. Any other is the pod's own.
   private static let usualTolerationSeconds = 300
 
-  /// Whether it may run elsewhere while the machine may still run it, too.
-  var isReplaceable: Bool {
-    let isReplica = ["ReplicaSet", "ReplicationController"].contains(where: metadata.isOwned)
-    let hasUsualTolerations = tolerations(of: .unreachable).allSatisfy {
+  /// Whether it has no toleration of its own for a machine that is down.
+  fileprivate var hasUsualTolerations: Bool {
+    tolerations(of: .unreachable).allSatisfy {
       $0.key == Taint.unreachable.key && $0.tolerationSeconds == Self.usualTolerationSeconds
     }
-    return isReplica && hasUsualTolerations && !metadata.isEnding
   }
 
   /// Whether it is deleted by force once the machine is known to be off.
@@ -20,8 +18,31 @@ extension Pod {
 
   /// A finalizer may keep a pod after its deletion by force, but no kubelet starts it.
   var awaitsDeletion: Bool { endsWithFence && metadata.deletionGracePeriodSeconds != 0 }
+}
 
-  var waitsForFence: Bool { metadata.isOwned(by: "StatefulSet") && endsWithFence && !hasFinished }
+/// How a pod gets off a machine that is down, but may still run it.
+enum PodFailoverRule {
+  /// muster leaves it to Kubernetes.
+  case stays
+  /// A second copy does no harm, so muster deletes it.
+  case isReplaced
+  /// It may run elsewhere only once the machine is known to be off.
+  case waitsForFence
+}
+
+extension PodPlacement {
+  func failover(of pod: Pod) -> PodFailoverRule {
+    guard pod.hasController, !pod.isOfNode, !pod.hasFinished, hasOtherPlace(for: pod) else {
+      return .stays
+    }
+    // Kubernetes replaces a StatefulSet's pod only once it is gone, whatever its volumes are.
+    if needsOneWriter(pod) || pod.metadata.isOwned(by: "StatefulSet") {
+      return pod.endsWithFence ? .waitsForFence : .stays
+    }
+    // Its successor might come to the same folder, while the old pod still writes there.
+    guard !pod.writesToMachine else { return .stays }
+    return pod.isReplica && pod.hasUsualTolerations && !pod.metadata.isEnding ? .isReplaced : .stays
+  }
 }
 
 extension Taint {

@@ -6,9 +6,11 @@ import Membership
 package struct DrainController: Controller {
   /// Why a node is drained.
   package enum Purpose: Sendable {
-    /// A maintenance or a turn in a rollout. `NodeController` uncordons the Node afterwards, unless
-    /// the operator had cordoned it.
+    /// A maintenance. `NodeController` uncordons the Node afterwards, unless the operator had
+    /// cordoned it.
     case pause
+    /// A turn in a rollout, which is a short pause. Pods that could not run elsewhere stay.
+    case turn
     /// The pods of DaemonSets end, too: a Service must not lead to a machine that has left.
     case departure
   }
@@ -23,8 +25,8 @@ package struct DrainController: Controller {
   private var hasCordoned = false
   /// Whether the Node was ever read.
   package private(set) var hasBegun: Bool = false
-  /// The pods that still have to move; nil until the Node is cordoned.
-  package private(set) var podsLeft: Int?
+  /// The full names of the pods that still have to move; nil until the Node is cordoned.
+  package private(set) var podsLeft: [String]?
   package private(set) var isFinished: Bool = false
 
   package init(node: String, for purpose: Purpose) {
@@ -36,12 +38,15 @@ package struct DrainController: Controller {
     guard isWanted(in: pass.cluster), let nodes = pass.list(Node.all) else { return }
     hasBegun = true
     let node = nodes[nodeName]
-    if let node, !node.spec.unschedulable { return cordon(node, &pass) }
-    guard let pods = pass.list(Pod.on(node: nodeName)) else { return }
+    let open = node.flatMap { $0.spec.unschedulable ? nil : $0 }
+    if let open, purpose != .turn { return cordon(open, &pass) }
+    guard let pods = pass.list(Pod.on(node: nodeName)), let evictions = evictions(of: pods, &pass)
+    else { return }
+    // A turn that moves nothing leaves the node open, so that its pods come back at once.
+    let moving = evictions.now + evictions.later
+    if let open, !moving.isEmpty { return cordon(open, &pass) }
 
-    // A mirror pod would come back at once.
-    let moving = pods.filter { !$0.metadata.isOwned(by: "DaemonSet") && !$0.isMirror }
-    for pod in moving where !pod.metadata.isEnding {
+    for pod in evictions.now where !pod.metadata.isEnding {
       pass.change("evict the pod \(pod.fullName)", .write(.evict, pod))
     }
     // Network plugins and storage drivers tolerate every taint, and so stay to the end.
@@ -52,8 +57,24 @@ package struct DrainController: Controller {
     if moving.isEmpty, waitsForDaemons, let node {
       pass.update(node, to: "taint the Node \(nodeName)") { $0.add(.leaving) }
     }
-    podsLeft = moving.count
+    podsLeft = moving.map(\.fullName)
     isFinished = moving.isEmpty && !waitsForDaemons
+  }
+
+  /// Returns the pods to evict, and those whose place is not back yet; nil while that is not known.
+  private func evictions(of pods: ObjectList<Pod>, _ pass: inout ControllerPass)
+    -> (now: [Pod], later: [Pod])?
+  {
+    guard purpose == .turn else { return (pods.filter { !$0.isOfNode }, []) }
+    guard let placement = pass.placement(for: pods) else { return nil }
+    // The node that had the last turn is still cordoned, or not Ready yet.
+    let cluster = pass.cluster
+    let expected = placement.expecting { node in
+      guard let member = cluster.node(named: node.fullName), member.isActive else { return false }
+      return member.maintenance == nil && cluster.setup.failover.outages[member.id] == nil
+    }
+    let all = DrainPlan(of: nodeName, for: purpose, pods: pods, expected).evicted
+    return (all.filter(placement.hasOtherPlace), all.filter { !placement.hasOtherPlace(for: $0) })
   }
 
   /// Lets pods come to a Node again whose departure has failed.
@@ -63,7 +84,7 @@ package struct DrainController: Controller {
   }
 
   private func isWanted(in cluster: Cluster) -> Bool {
-    guard purpose == .pause else { return true }
+    guard purpose != .departure else { return true }
     guard let member = cluster.node(named: nodeName) else { return false }
     return Self.isPaused(member, in: cluster)
   }
@@ -79,7 +100,7 @@ package struct DrainController: Controller {
     hasCordoned = true
     pass.update(node, to: "cordon the Node \(nodeName)") {
       $0.spec.unschedulable = true
-      if purpose == .pause { $0.metadata.annotations[Self.cordonAnnotation] = "true" }
+      if purpose != .departure { $0.metadata.annotations[Self.cordonAnnotation] = "true" }
     }
   }
 }

@@ -2,15 +2,24 @@
 package struct Pod: APIObject {
   package struct Spec: OmittedIfEmpty, Sendable {
     package var nodeName: String = ""
+    var nodeSelector: [String: String] = [:]
+    var affinity: Affinity?
     var tolerations: [Toleration] = []
     var volumes: [Volume] = []
     var containers: [Container] = []
 
     package init() {}
+
+    /// Adds a volume that stands for a claim.
+    package mutating func mount(claim: String) {
+      volumes.append(Volume(name: claim, persistentVolumeClaim: .init(claimName: claim)))
+    }
   }
 
   package struct Status: OmittedIfEmpty, Sendable {
     package var phase: String = ""
+    /// Why it has failed, like `Evicted`; empty if its containers have ended by themselves.
+    package var reason: String = ""
     package var conditions: [ObjectCondition] = []
 
     package init() {}
@@ -20,6 +29,22 @@ package struct Pod: APIObject {
     package var key: String
     package var effect: String
     package var tolerationSeconds: Int?
+    var `operator`: String
+    var value: String
+
+    func covers(_ taint: Taint) -> Bool {
+      let coversKey = key.isEmpty || key == taint.key
+      let coversValue = `operator` == "Exists" || value == taint.value
+      return coversKey && coversValue && (effect.isEmpty || effect == taint.effect)
+    }
+  }
+
+  struct Affinity: Codable, Equatable, Sendable {
+    struct ToNodes: Codable, Equatable, Sendable {
+      var requiredDuringSchedulingIgnoredDuringExecution: NodeSelector?
+    }
+
+    var nodeAffinity: ToNodes?
   }
 
   struct Volume: Codable, Equatable, Sendable {
@@ -27,7 +52,16 @@ package struct Pod: APIObject {
       var claimName: String
     }
 
+    struct EmptyDir: Codable, Equatable, Sendable {
+      var medium: String
+    }
+
+    var name: String
     var persistentVolumeClaim: Claim?
+    var emptyDir: EmptyDir?
+    var hostPath: Unread?
+    var iscsi: Unread?
+    var fc: Unread?
   }
 
   struct Container: Codable, Equatable, Sendable {
@@ -36,7 +70,13 @@ package struct Pod: APIObject {
       var `protocol`: String?
     }
 
+    struct Mount: Codable, Equatable, Sendable {
+      var name: String
+      var readOnly: Bool
+    }
+
     var ports: [Port]
+    var volumeMounts: [Mount]
   }
 
   package static let kind: ObjectKind = .init("Pod", resource: "pods")
@@ -63,6 +103,30 @@ package struct Pod: APIObject {
   /// The full names of the claims that it mounts.
   package var claims: [String] {
     spec.volumes.compactMap(\.persistentVolumeClaim).map { "\(metadata.namespace)/\($0.claimName)" }
+  }
+
+  /// Whether a container may write to a folder of the machine, by `hostPath`.
+  package var writesToMachine: Bool {
+    let folders = spec.volumes.filter { $0.hostPath != nil }.map(\.name)
+    return spec.containers.flatMap(\.volumeMounts).contains {
+      !$0.readOnly && folders.contains($0.name)
+    }
+  }
+
+  /// Whether it names a block device of the network itself, without a claim.
+  package var hasNetworkDisk: Bool { spec.volumes.contains { $0.iscsi != nil || $0.fc != nil } }
+
+  /// Whether it has an `emptyDir` on disk, whose files end with it.
+  package var hasEmptyDir: Bool { spec.volumes.contains { $0.emptyDir?.medium.isEmpty == true } }
+
+  /// Returns whether its selector, its affinity and its tolerations allow it on a node.
+  package func accepts(_ node: Node) -> Bool {
+    let labels = node.metadata.labels
+    let required = spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution
+    let barriers = node.spec.taints.filter { $0.effect != "PreferNoSchedule" }
+    return spec.nodeSelector.allSatisfy { labels[$0.key] == $0.value }
+      && required?.matches(node) ?? true
+      && barriers.allSatisfy { taint in spec.tolerations.contains { $0.covers(taint) } }
   }
 
   /// The ports that it has on its machine, like `TCP/80`.

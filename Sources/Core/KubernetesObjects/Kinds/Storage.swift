@@ -18,9 +18,6 @@ package struct PersistentVolumeClaim: APIObject {
     package init() {}
   }
 
-  /// A field of which only its presence matters.
-  package struct Unread: Codable, Equatable, Sendable {}
-
   package static let kind: ObjectKind = .init(
     "PersistentVolumeClaim", resource: "persistentvolumeclaims")
 
@@ -28,6 +25,11 @@ package struct PersistentVolumeClaim: APIObject {
   package var spec: Spec = .init()
 
   package init() {}
+
+  /// Whether pods on two machines must not use it at the same time.
+  package var takesOneWriter: Bool {
+    !spec.accessModes.contains("ReadWriteMany") && spec.accessModes != ["ReadOnlyMany"]
+  }
 }
 
 /// Storage that outlasts pods.
@@ -45,8 +47,8 @@ package struct PersistentVolume: APIObject {
 
     /// Makes the volume a folder on one node.
     package mutating func place(at path: String, on node: String) {
-      let hostname = Requirement(key: "kubernetes.io/hostname", operator: "In", values: [node])
-      let selector = NodeSelector(nodeSelectorTerms: [Term(matchExpressions: [hostname])])
+      let hostname = LabelCondition(key: "kubernetes.io/hostname", operator: "In", values: [node])
+      let selector = NodeSelector(nodeSelectorTerms: [.init(matchExpressions: [hostname])])
       local = Folder(path: path)
       nodeAffinity = Affinity(required: selector)
     }
@@ -66,20 +68,6 @@ package struct PersistentVolume: APIObject {
     var required: NodeSelector?
   }
 
-  struct NodeSelector: Codable, Equatable, Sendable {
-    var nodeSelectorTerms: [Term]
-  }
-
-  struct Term: Codable, Equatable, Sendable {
-    var matchExpressions: [Requirement]
-  }
-
-  struct Requirement: Codable, Equatable, Sendable {
-    var key: String
-    var `operator`: String
-    var values: [String]
-  }
-
   package static let kind: ObjectKind = .init("PersistentVolume", resource: "persistentvolumes")
 
   package var metadata: ObjectMetadata = .init()
@@ -87,6 +75,11 @@ package struct PersistentVolume: APIObject {
   package var status: Status = .init()
 
   package init() {}
+
+  /// Returns whether a pod on that node can mount it.
+  package func isAvailable(on node: Node) -> Bool {
+    spec.nodeAffinity?.required?.matches(node) ?? true
+  }
 }
 
 /// Says who makes the volumes for a claim.

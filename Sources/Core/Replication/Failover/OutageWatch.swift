@@ -168,8 +168,9 @@ package struct OutageWatch: Sendable {
 
   /// Returns whether an operator has announced that a node is away.
   package static func mayBeAway(_ id: NodeID, in cluster: Cluster) -> Bool {
-    let rollout = cluster.setup.openRollout
-    return cluster.node(id)?.maintenance != nil
-      || rollout?.plan.task == .reboot && rollout?.position.step?.node == id
+    if cluster.node(id)?.maintenance != nil { return true }
+    // A reboot that is paused may stay so for good.
+    guard let rollout = cluster.setup.rollout, rollout.isMoving else { return false }
+    return rollout.plan.task == .reboot && rollout.position.step?.node == id
   }
 }

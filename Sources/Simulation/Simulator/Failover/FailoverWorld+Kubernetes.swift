@@ -1,4 +1,5 @@
-// The agent's `FailoverController`, against a model of Kubernetes with one StatefulSet.
+// The agent's `FailoverController`, against a model of Kubernetes with a StatefulSet, and a
+// Deployment whose volume takes one writer.
 
 import Controllers
 import KubernetesObjects
@@ -7,7 +8,11 @@ import Raft
 import Replication
 
 extension FailoverWorld {
-  private static let statefulPods = ["db-0", "db-1", "db-2"]
+  /// The pods that must never run twice, with their owners.
+  private static let singlePods = [
+    (name: "db-0", owner: "StatefulSet"), (name: "db-1", owner: "StatefulSet"),
+    (name: "files", owner: "ReplicaSet"),
+  ]
 
   // MARK: The controller
 
@@ -79,7 +84,7 @@ extension FailoverWorld {
       let wasFenced = kubernetes.nodes[name]?.has(.outOfService) == true
       kubernetes.store(write.object)
       if !wasFenced, kubernetes.nodes[name]?.has(.outOfService) == true { requireFence(of: name) }
-    case .deleteByForce: kubernetes.deletePod(named: name)
+    case .delete, .deleteByForce: kubernetes.deletePod(named: name)
     default: fail("\(name) got the request \(write.verb)")
     }
     return .done
@@ -107,17 +112,19 @@ extension FailoverWorld {
         kubernetes.store(node)
       }
     }
-    for name in Self.statefulPods {
-      if machines.count(where: { $0.pods.contains(name) }) > 1 { fail("\(name) runs twice") }
-      if kubernetes.pods[name] == nil { schedule(name) }
+    for (name, owner) in Self.singlePods {
+      let fullName = "default/" + name
+      if machines.count(where: { $0.pods.contains(fullName) }) > 1 { fail("\(name) runs twice") }
+      if kubernetes.pods[fullName] == nil { schedule(name, of: owner) }
     }
   }
 
-  private func schedule(_ name: String) {
+  private func schedule(_ name: String, of owner: String) {
     let fit = kubernetes.nodes.filter { $0.isReady && $0.spec.taints.isEmpty }
     guard let node = dice.pick(fit) else { return }
-    var pod = Pod(named: name)
-    pod.metadata.ownerReferences = [.init(kind: "StatefulSet")]
+    var pod = Pod(named: name, in: "default")
+    pod.metadata.ownerReferences = [.init(kind: owner)]
+    if owner == "ReplicaSet" { pod.spec.mount(claim: SimulatedKubernetes.claim) }
     pod.spec.nodeName = node.fullName
     kubernetes.store(pod)
   }

@@ -4,6 +4,8 @@ import KubernetesObjects
 struct SimulatedKubernetes {
   /// After this time without a word from its kubelet, Kubernetes takes a Node for not Ready.
   static let nodeGrace = 50 * second
+  /// The name of a claim whose volume any node can mount, but only one at a time.
+  static let claim = "files"
 
   /// What a cache that is up to date has.
   private(set) var objects = CachedObjects()
@@ -13,6 +15,10 @@ struct SimulatedKubernetes {
   init() {
     objects[Node.all] = ObjectList()
     objects[PersistentVolume.allManaged] = ObjectList()
+    objects[PersistentVolume.all] = ObjectList()
+    var claim = PersistentVolumeClaim(named: Self.claim, in: "default")
+    claim.spec.accessModes = ["ReadWriteOnce"]
+    objects[PersistentVolumeClaim.all] = ObjectList([claim])
     objects[EndpointSlice.allOfPods] = ObjectList()
   }
 

@@ -1,0 +1,68 @@
+import Controllers
+import KubernetesClient
+import KubernetesObjects
+import Logging
+import Membership
+import NodeRuntime
+import Platform
+
+/// Reads from Kubernetes what drains would do.
+struct DrainPreview: NodeOperation {
+  private static let limit = Duration.seconds(3)
+
+  let agent: RunningNode
+
+  init(_ agent: RunningNode) { self.agent = agent }
+
+  /// Returns the warnings of the members' `DrainPlan`s, or says that they are not known.
+  func warnings(about members: [Member], for purpose: DrainController.Purpose) async -> [String] {
+    let names = members.filter { $0.runs(.kubelet) }.map(\.name)
+    guard !names.isEmpty else { return [] }
+    return await read { client in
+      let placement = PodPlacement(
+        nodes: ObjectList(try await client.list(Node.all)),
+        claims: ObjectList(try await client.list(PersistentVolumeClaim.all)),
+        volumes: ObjectList(try await client.list(PersistentVolume.all)))
+      let budgets = try await client.list(PodDisruptionBudget.all)
+      let pods = try await client.list(names.count == 1 ? Pod.on(node: names[0]) : Pod.all)
+      let byNode = Dictionary(grouping: pods, by: \.spec.nodeName)
+      return names.flatMap { name in
+        DrainPlan(of: name, for: purpose, pods: byNode[name] ?? [], placement)
+          .warnings(under: budgets)
+      }
+    } ?? ["no API server says what becomes of the pods on \(shortList(names))"]
+  }
+
+  /// Says why pods have not left a node yet.
+  func obstacle(of pods: [String], on node: String) async -> String {
+    let holding = await read { client in
+      let left = try await client.list(Pod.on(node: node)).filter {
+        pods.contains($0.fullName) && !$0.metadata.isEnding
+      }
+      let budgets = try await client.list(PodDisruptionBudget.all)
+      return budgets.filter { left.contains(where: $0.holds) }.map(\.fullName)
+    }
+    let reason =
+      switch holding {
+      case nil: "still ending or held by a budget"
+      case []?: "still ending, or waiting for a Node that is not Ready"
+      case let budgets?: "held by the disruption budget \(shortList(budgets))"
+      }
+    return escapedForDisplay("\(counted(pods.count, "pod")) left (\(shortList(pods))), \(reason)")
+  }
+
+  /// Returns nil if Kubernetes does not answer soon.
+  private func read(_ lists: @escaping @Sendable (KubernetesClient) async throws -> [String]) async
+    -> [String]?
+  {
+    let answer = await TimeLimit.run(Self.limit) { () -> [String]? in
+      do {
+        return try await lists(agent.kubernetes)
+      } catch {
+        logger.debug("the plan of a drain is not known: \(error)")
+        return nil
+      }
+    }
+    return answer ?? nil
+  }
+}

@@ -1,0 +1,108 @@
+import KubernetesObjects
+import Platform
+import Testing
+
+@testable import Controllers
+
+@Suite struct PodPlacementTests {
+  private static func object<Object: APIObject>(_ json: String) throws -> Object {
+    try JSON.decode(Object.self, Array(json.utf8))
+  }
+
+  /// Returns a ready pod of a Deployment on n1.
+  private func pod(_ name: String = "web", _ spec: String = "") throws -> Pod {
+    var pod: Pod = try Self.object(#"{"spec": {\#(spec)}}"#)
+    pod.metadata = Pod(named: name, in: "shop").metadata
+    pod.metadata.ownerReferences = [.init(kind: "ReplicaSet")]
+    pod.metadata.labels = ["app": name]
+    pod.spec.nodeName = "n1"
+    pod.status.conditions.setReady("True", reason: "", at: "")
+    return pod
+  }
+
+  /// Has the ready Nodes n1 and n2. The latter has the label `disks=2`.
+  private func placement(_ editOther: (inout Node) -> Void = { _ in }) -> PodPlacement {
+    var nodes = ["n1", "n2"].map { Node(named: $0) }
+    for place in nodes.indices {
+      nodes[place].status.conditions.setReady("True", reason: "", at: "")
+    }
+    nodes[1].metadata.labels["disks"] = "2"
+    editOther(&nodes[1])
+    return PodPlacement(nodes: ObjectList(nodes), claims: ObjectList(), volumes: ObjectList())
+  }
+
+  private static func affinity(_ term: String) -> String {
+    #""affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": "#
+      + #"{"nodeSelectorTerms": [{\#(term)}]}}}"#
+  }
+
+  private static func disks(_ comparison: String, _ value: String) -> String {
+    affinity(
+      #""matchExpressions": [{"key": "disks", "operator": "\#(comparison)", "#
+        + #""values": ["\#(value)"]}]"#)
+  }
+
+  private static func hostPath(isReadOnly: Bool) -> String {
+    #""volumes": [{"name": "v", "hostPath": {"path": "/v"}}], "#
+      + #""containers": [{"volumeMounts": [{"name": "v", "readOnly": \#(isReadOnly)}]}]"#
+  }
+
+  private static let rules: [(String, PodFailoverRule)] = [
+    ("", .isReplaced),
+    (#""nodeSelector": {"disks": "2"}"#, .isReplaced),
+    (#""nodeSelector": {"disks": "3"}"#, .stays),
+    (disks("In", "2"), .isReplaced), (disks("NotIn", "2"), .stays),
+    (disks("Gt", "1"), .isReplaced), (disks("Lt", "2"), .stays),
+    (affinity(""), .stays),
+    (
+      affinity(#""matchFields": [{"key": "metadata.name", "operator": "In", "values": ["n1"]}]"#),
+      .stays
+    ),
+    (hostPath(isReadOnly: true), .isReplaced), (hostPath(isReadOnly: false), .stays),
+    (#""volumes": [{"name": "v", "iscsi": {"lun": 0}}]"#, .waitsForFence),
+    (#""volumes": [{"persistentVolumeClaim": {"claimName": "unknown"}}]"#, .waitsForFence),
+  ]
+
+  @Test("A pod moves only where it may run, and only if a second copy does no harm")
+  func failover() throws {
+    for (spec, rule) in Self.rules {
+      #expect(try placement().failover(of: pod("web", spec)) == rule, "\(spec)")
+    }
+  }
+
+  @Test("A node that is cordoned, not Ready or tainted is no place")
+  func closedNodes() throws {
+    let web = try pod()
+    #expect(!placement { $0.spec.unschedulable = true }.hasOtherPlace(for: web))
+    #expect(!placement { $0.status.conditions = [] }.hasOtherPlace(for: web))
+    let tainted = placement { $0.add(Taint(key: "gpu", value: "big", effect: "NoSchedule")) }
+    #expect(!tainted.hasOtherPlace(for: web))
+    for (value, fits) in [("big", true), ("small", false)] {
+      let tolerant = try pod("web", #""tolerations": [{"key": "gpu", "value": "\#(value)"}]"#)
+      #expect(tainted.hasOtherPlace(for: tolerant) == fits)
+    }
+  }
+
+  @Test("The plan of a drain names what stops, what is lost, and the budget that forbids it")
+  func plan() throws {
+    var bare = try pod("bare")
+    bare.metadata.ownerReferences = []
+    let pods = [
+      bare, try pod("web"), try pod("pinned", #""nodeSelector": {"disks": "3"}"#),
+      try pod("cache", #""volumes": [{"name": "v", "emptyDir": {}}]"#),
+    ]
+    let budget: PodDisruptionBudget = try Self.object(
+      #"{"metadata": {"name": "keep", "namespace": "shop"}, "status": {"disruptionsAllowed": 0}, "#
+        + #""spec": {"selector": {"matchLabels": {"app": "web"}}}}"#)
+    let departure = DrainPlan(of: "n1", for: .departure, pods: pods, placement())
+    #expect(
+      departure.warnings(under: [budget]) == [
+        "no other node can take shop/pinned, which stops with the drain of n1",
+        "the drain of n1 deletes shop/bare for good: no controller starts that again",
+        "the drain of n1 deletes the files in the emptyDir of shop/cache",
+        "the disruption budget shop/keep forbids the eviction of shop/web from n1",
+      ])
+    let turn = DrainPlan(of: "n1", for: .turn, pods: pods, placement())
+    #expect(turn.evicted.map(\.fullName) == ["shop/web", "shop/cache"])
+  }
+}
