@@ -415,9 +415,10 @@ let laws: [Target] = [
   tests(
     "Tests/Agent/AgentTests",
     [
-      "AgentAPI", "AgentServer", "Certificates", "EventLog", "History", "Hooks", "Membership",
-      "NodeChanges", "NodeFiles", "NodeOptions", "NodeRuntime", "NodeServices", "Platform",
-      "Projections", "Raft", "Replication", "Reports", "Schema", "WorkerProxy", "Logging",
+      "AgentAPI", "AgentServer", "Certificates", "Components", "EventLog", "History", "Hooks",
+      "Membership", "NodeChanges", "NodeFiles", "NodeOptions", "NodeRuntime", "NodeServices",
+      "Platform", "Projections", "Raft", "Replication", "Reports", "Schema", "WorkerProxy",
+      "Logging",
     ]),
   tests(
     "Tests/Operations/BackupTests",

@@ -10,7 +10,7 @@ package final class ChangeLock: Sendable {
     case join(digest: String?)
     case move(toCluster: String)
     case start, leave, departure, promotion, demotion, arbiter, recovery, following, rejoin,
-      authority
+      authority, programs
 
     var noun: String {
       switch self {
@@ -18,6 +18,7 @@ package final class ChangeLock: Sendable {
       case .move(let cluster): "the way to cluster \(cluster)"
       case .start: "the start"
       case .arbiter: "a change of role"
+      case .programs: "the start of Kubernetes"
       case .following: "the change to a recovered cluster"
       case .authority: "a change of the Kubernetes CA"
       case .leave, .departure, .promotion, .demotion, .recovery, .rejoin: "a \(self)"

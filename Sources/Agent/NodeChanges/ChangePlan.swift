@@ -75,6 +75,10 @@ extension NodeChange {
       return ChangePlan(
         purpose: "go on in the new role", preparation: [.commit],
         steps: serves ? [.role(.restartKubernetes), .role(.announce)] : [])
+    case .programs(let folder):
+      return ChangePlan(
+        purpose: "start Kubernetes", preparation: [.usePrograms(folder)],
+        steps: [.role(.restartKubernetes), .role(.announce)])
     case .promise: return ChangePlan(purpose: "agree to a recovery", preparation: [.commit])
     case .address: return ChangePlan(purpose: "save the address", preparation: [.optional(.commit)])
     case .recovery(let log): return Self.recovery(log, file, directory)

@@ -29,6 +29,8 @@ package enum NodeChange {
   case demotion(EndpointsAnswer, since: UInt64)
   /// On a worker, this takes effect with its promotion.
   case arbiter(Bool)
+  /// A control-plane node has fetched the cluster's programs into that folder.
+  case programs(String)
   /// This node agrees to a recovery into that incarnation, and to no other one up to it.
   case promise(UInt64, current: UInt64)
   /// This node recovers the cluster.
@@ -110,7 +112,7 @@ package enum NodeChange {
       file.ownRecovery = nil
       // The event that gave it its role may be lost, and its index used again.
       file.roleIndex = answer.index
-    case .newAuthority: break
+    case .newAuthority, .programs: break
     case .address: file.takeAddress(of: settings)
     }
     return file

@@ -2,6 +2,7 @@ package import AgentAPI
 import Components
 import Distribution
 import Hooks
+import Logging
 package import Membership
 import NodeChanges
 import NodeFiles
@@ -95,6 +96,37 @@ package struct Provisioning: NodeOperation {
       }
     let servers = (list?.servers ?? []).filter { $0.node != file.node }.compactMap(NodeAddress.init)
     return try await fetch(set, from: Random.shuffled(servers), token: nil) { _ in }
+  }
+
+  /// Does the same, but turns to the source in the log if no other node has the programs.
+  package func obtain(_ set: ProgramSet) async throws -> String {
+    do {
+      return try await folder(of: set)
+    } catch  where set.architecture == ProgramStore.architecture && !Task.isCancelled {
+      logger.info("the programs come from their source, since no node gives them: \(error)")
+    }
+    let source = try ProgramSource(set.source, into: store)
+    let fetched = try await source.fetch("\(set.release)", after: set) { _ in }
+    let changed = set.digests.filter { fetched.digests[$0.key] != $0.value }.keys.sorted()
+    guard changed.isEmpty else {
+      throw Failure("the source has another \(joinedList(changed, "and")) than the log", .damaged)
+    }
+    return store.folder(of: fetched)
+  }
+
+  /// Has this control-plane node run Kubernetes from a folder. The change ends the services beside
+  /// the components, so none of them can wait for it.
+  package func beginKubernetes(from folder: String) {
+    agent.tasks.start {
+      do {
+        try changes.begin(.programs)
+        defer { changes.end() }
+        guard case .controlPlane = mode, settings.kubernetes == nil, !isStopping else { return }
+        try await agent.apply(.programs(folder))
+      } catch {
+        logger.warning("Kubernetes is not started yet: \(error)")
+      }
+    }
   }
 
   private func fetch(

@@ -18,8 +18,9 @@ extension Services {
   package func beside(_ supervisor: Supervisor, _ conditions: LocalConditions) -> [(
     any NodeService
   )?] {
-    [
-      problemReporter(),
+    let trashAlert = Shared<Alert?>(nil)
+    return [
+      problemReporter(with: trashAlert),
       settingsFollower(),
       agent.file.nodeID.map { id in
         OwnFlagsReporter(
@@ -37,7 +38,9 @@ extension Services {
       ImageKeeper(
         importer: { await supervisor.imageImporter }, conditions: conditions, clock: clock,
         logger: logger),
-      TrashKeeper(folders: VolumeFolders(agent.directory), clock: clock, logger: logger),
+      TrashKeeper(
+        folders: VolumeFolders(agent.directory), node: agent.settings.name, space: DiskSpace.init,
+        alert: trashAlert, clock: clock, logger: logger),
       agent.localProxy.map {
         PodFailover(
           supervisor: supervisor, proxy: $0, kubernetes: agent.kubernetes, context: agent.context,
@@ -49,13 +52,28 @@ extension Services {
   /// For as long as muster runs no Kubernetes on this node. An arbiter may lead all the same.
   package func withoutComponents() -> [(any NodeService)?] {
     guard case .controlPlane = agent.mode else { return [settingsFollower()] }
-    return [problemReporter(), settingsFollower()]
+    let programAlert = Shared<Alert?>(nil)
+    return [problemReporter(with: programAlert), settingsFollower(), programFetcher(programAlert)]
   }
 
-  private func problemReporter() -> (any NodeService)? {
+  private func programFetcher(_ alert: Shared<Alert?>) -> (any NodeService)? {
+    let settings = agent.settings
+    guard case .controlPlane(let node) = agent.mode, settings.takesPrograms, !settings.isArbiter,
+      settings.kubernetes == nil
+    else { return nil }
+    let provisioning = Provisioning(agent)
+    return ProgramFetcher(
+      log: node, node: settings.name, directoryOption: agent.directory.option,
+      fetch: provisioning.obtain, begin: provisioning.beginKubernetes, alert: alert, clock: clock,
+      logger: logger)
+  }
+
+  /// - Parameter alert: a problem that another service of the list has found.
+  private func problemReporter(with alert: Shared<Alert?>) -> (any NodeService)? {
     guard let id = agent.file.nodeID else { return nil }
     return ComponentReporter(
-      ownID: id, problems: localProblems, known: agent.componentAlerts,
+      ownID: id, problems: { await localProblems() + [alert.value].compactMap(\.self) },
+      known: agent.componentAlerts,
       servers: otherControlPlaneNodes, client: agent.client, clock: clock, logger: logger)
   }
 

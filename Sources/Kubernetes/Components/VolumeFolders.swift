@@ -9,10 +9,15 @@ package struct VolumeFolders: Sendable {
   private let directory: DataDirectory
   /// How long a deleted volume stays in the trash.
   private static let keptSeconds: Int64 = 7 * 86_400
+  /// The name of a folder while it is being deleted.
+  private static let doomedName = "expired"
+  /// How long a program may take to go through the trash.
+  private static let limit = Duration.seconds(3600)
 
   package init(_ directory: DataDirectory) { self.directory = directory.canonical }
 
-  private var trash: String { directory.volumes + "/trash" }
+  /// Has the folders of deleted volumes, each with the time of its deletion in its name.
+  package var trash: String { directory.volumes + "/trash" }
 
   /// Returns the path of the folder afterwards; an empty one if there is none.
   package func perform(_ request: VolumeRequest, at now: Timestamp) throws -> String {
@@ -23,6 +28,7 @@ package struct VolumeFolders: Sendable {
     switch request.action {
     case .make:
       try directory.makeFolder(path)
+      try closeToUsers()
       // Any user of the pod may write. Only root passes the folder above.
       guard chmod(path, 0o777) == 0 else { throw Failure.system("open up", path) }
     case .trash where directory.exists(path):
@@ -30,19 +36,65 @@ package struct VolumeFolders: Sendable {
       guard rename(path, "\(trash)/\(request.name).\(now.milliseconds / 1000)") == 0 else {
         throw Failure.system("move to the trash", path)
       }
+    case .find where !directory.exists(path):
+      // Kubernetes knows the volume again, as after a restore.
+      let copies = entries.filter { $0.volume == request.name }
+      guard let newest = copies.max(by: { $0.deleted < $1.deleted }) else { break }
+      guard rename(newest.path, path) == 0 else {
+        throw Failure.system("take out of the trash", newest.path)
+      }
     case .trash, .find: break
     }
     return directory.exists(path) ? path : ""
   }
 
+  /// Keeps other users of the machine out. A disk that is mounted there may come with any mode.
+  package func closeToUsers() throws {
+    guard let mode = FileStatus(directory.volumes, followingLinks: true)?.mode, mode & 0o077 != 0
+    else { return }
+    guard chmod(directory.volumes, 0o700) == 0 else {
+      throw Failure.system("close to other users", directory.volumes)
+    }
+  }
+
+  // MARK: The trash
+
+  /// What muster has put there. The time is in seconds since 1970.
+  private var entries: [(path: String, volume: String, deleted: Int64)] {
+    FileSystem.names(in: trash).compactMap { name in
+      let parts = name.split(separator: ".")
+      guard parts.count == 2, let deleted = Int64(parts[1]) else { return nil }
+      return ("\(trash)/\(name)", String(parts[0]), deleted)
+    }
+  }
+
   /// Deletes what has been in the trash for a week.
   package func emptyTrash(at now: Timestamp) async throws {
-    for name in FileSystem.names(in: trash) {
-      guard let since = name.split(separator: ".").dropFirst().last.flatMap({ Int64($0) }),
-        since < now.milliseconds / 1000 - Self.keptSeconds
-      else { continue }
-      try await ChildProcess.tool(
-        ["rm", "-rf", "--one-file-system", "\(trash)/\(name)"], .init(limit: .seconds(3600)))
+    for entry in entries where entry.deleted < now.milliseconds / 1000 - Self.keptSeconds {
+      // Under another name, a half deleted folder is never taken for a volume again.
+      let doomed = "\(trash)/\(Self.doomedName).0"
+      if entry.path != doomed {
+        try await remove(doomed)
+        guard rename(entry.path, doomed) == 0 else { throw Failure.system("delete", entry.path) }
+      }
+      try await remove(doomed)
     }
+  }
+
+  private func remove(_ path: String) async throws {
+    try await ChildProcess.tool(["rm", "-rf", "--one-file-system", path], .init(limit: Self.limit))
+  }
+
+  /// The folders in the trash, sorted.
+  package var trashContent: [String] { entries.map(\.path).sorted() }
+
+  /// Returns the bytes that the trash takes on its disk.
+  package func trashSize() async throws -> Int {
+    let command = ["du", "--summarize", "--one-file-system", "--block-size=1", trash]
+    let line = try await ChildProcess.tool(command, .init(limit: Self.limit))
+    guard let size = Int(line.prefix(while: \.isNumber)) else {
+      throw Failure("du gives no size for \(trash)")
+    }
+    return size
   }
 }

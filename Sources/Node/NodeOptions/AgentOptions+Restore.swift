@@ -24,8 +24,9 @@ extension AgentOptions {
   /// name, address and ports of the old node.
   /// - Parameter unpacked: has the backup's `agent.yaml`. It counts unless this machine has one,
   ///   and gets the values that were given instead of its own.
+  /// - Parameter ranKubernetes: whether muster ran the API servers, which have their own port.
   package func restoring(
-    _ old: NodeFile, unpacked: DataDirectory, report: (String) -> Void
+    _ old: NodeFile, unpacked: DataDirectory, ranKubernetes: Bool, report: (String) -> Void
   ) throws -> Settings {
     var (options, text) = (try merged(), "")
     if !unpacked.exists(file), let bytes = try unpacked.read(unpacked.configFile) {
@@ -53,9 +54,12 @@ extension AgentOptions {
       throw Failure("\(missing)", .usage)
     }
     guard settings.address.description != old.address else { return settings }
+    var running = settings
+    if ranKubernetes { running.use(programs: unpacked.programs) }
     report(
-      "note: \(old.name) had the address \(old.address). In old kubeconfigs, change the server to "
-        + "https://\(settings.apiserverAddress)")
+      "note: \(old.name) had the address \(old.address). In old kubeconfigs"
+        + (ranKubernetes ? " that name it" : "")
+        + ", change the server to https://\(running.apiserverAddress)")
     if text.names(address: old.address) {
       report("warning: \(file) still names \(old.address). Correct it before the agent starts")
     }

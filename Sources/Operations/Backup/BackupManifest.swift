@@ -45,7 +45,7 @@ struct SavedFile: Codable {
   /// The files and folders that are backed up. The node's key lets workers trust a restored node.
   private static let roots = [
     "kubernetes", "identity/node.key", "identity/node.crt", "kubeconfig", options, "args",
-    "hooks.d", "bundle", "metrics-token", "backup.key", "components/state.json",
+    "hooks.d", "fence", "bundle", "metrics-token", "backup.key", "components/state.json",
   ]
 
   /// Whether a restore may write this name.
@@ -73,6 +73,9 @@ struct SavedFile: Codable {
       } else {
         report("warning: \(path) is left out: it is no file, folder or link to a file")
       }
+    }
+    if !FileSystem.names(in: directory.images).isEmpty {
+      report("note: the archives in \(directory.images) are left out; keep your own copy of them")
     }
     return found
   }

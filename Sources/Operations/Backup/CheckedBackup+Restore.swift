@@ -36,7 +36,8 @@ extension CheckedBackup {
     defer { try? directory.removeTree(isUnfinished ? unpacked.path : directory.unfinishedRestore) }
     let history = SavedFile(name: BackupPart.history, isExecutable: false)
     try unpack(files + (hasHistory ? [history] : []), into: unpacked)
-    let settings = try given.restoring(manifest.node, unpacked: unpacked, report: report)
+    let settings = try given.restoring(
+      manifest.node, unpacked: unpacked, ranKubernetes: manifest.kubernetes != nil, report: report)
     let moves = try places(from: unpacked, in: directory, report: report)
     reportSize(report)
     // Nothing refuses the restore from here on. If it fails, the operator has to repeat it.

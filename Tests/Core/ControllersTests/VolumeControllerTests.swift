@@ -4,6 +4,7 @@ import KubernetesClient
 import KubernetesObjects
 import Membership
 import Platform
+import Projections
 import Testing
 
 @testable import Controllers
@@ -64,6 +65,22 @@ extension ControllerCase {
     #expect(bench.trashed == ["pvc-a"])
   }
 
+  @Test(
+    "A volume that is deleted before its claim stays until its folder is in the trash",
+    arguments: ["Delete", "Retain"])
+  func deletedFirst(policy: String) async throws {
+    var finalizers: [String]? { bench.api[PersistentVolume.self, "pvc-a"]?.metadata.finalizers }
+    try bench.api.edit(PersistentVolume.self, "pvc-a") {
+      $0.status.phase = "Bound"
+      $0.metadata.deletionTimestamp = "2027-01-15T08:00:30Z"
+    }
+    try await bench.settle()
+    #expect(finalizers == ["muster/folder"] && bench.trashed == [])
+    try await bench.release("a", policy: policy)
+    try await bench.settle()
+    #expect(finalizers == [] && bench.trashed == (policy == "Delete" ? ["pvc-a"] : []))
+  }
+
   @Test("A volume that the operator has rescued keeps its folder, although the cache is behind")
   func rescue() async throws {
     bench.host.state.hasMajority = false
@@ -91,6 +108,11 @@ extension ControllerCase {
     bench.host.state.members.append(FakeHost.member(12))
     try await bench.settle()
     #expect(bench.alerts == ["the data of shop/a was on n2, which has lost it"] && claims == [])
+    try bench.addPod("db", of: "StatefulSet")
+    try bench.api.edit(Pod.self, "shop/db") { $0.spec.mount(claim: "a") }
+    try await bench.settle()
+    let command = "muster kubectl delete --namespace shop pvc/a pod/db"
+    #expect(bench.group.alerts.map { $0.fix.hasSuffix(command) } == [true])
     bench.host.state.results = [:]
     try await bench.wait(for: "the folder to be found") { bench.alerts.isEmpty }
   }

@@ -25,6 +25,45 @@ import Testing
     }
   }
 
+  @Test("A volume that is looked for comes back from the trash, as it was last deleted")
+  func backFromTrash() throws {
+    let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
+    defer { try? FileManager.default.removeItem(atPath: base) }
+    let folders = VolumeFolders(DataDirectory(base + "/data"))
+    for (seconds, file) in [(999, "older"), (1000, "newer")] as [(Int64, String)] {
+      let time = Timestamp(milliseconds: seconds * 1000)
+      let path = try folders.perform(.init(.make, "pvc-1"), at: time)
+      try Data().write(to: URL(fileURLWithPath: "\(path)/\(file)"))
+      _ = try folders.perform(.init(.trash, "pvc-1"), at: time)
+    }
+    #expect(try folders.perform(.init(.find, "pvc-11"), at: .now) == "")
+    #expect(FileSystem.names(in: try folders.perform(.init(.find, "pvc-1"), at: .now)) == ["newer"])
+    #expect(folders.trashContent.count == 1)
+  }
+
+  @Test("Other users cannot enter the volumes, whatever mode their disk came with")
+  func closed() throws {
+    let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
+    defer { try? FileManager.default.removeItem(atPath: base) }
+    try FileManager.default.createDirectory(
+      atPath: base + "/data-volumes", withIntermediateDirectories: true,
+      attributes: [.posixPermissions: 0o755])
+    _ = try VolumeFolders(DataDirectory(base + "/data")).perform(.init(.make, "pvc-1"), at: .now)
+    #expect(FileStatus(base + "/data-volumes").map { $0.mode & 0o777 } == 0o700)
+  }
+
+  @Test("A container has its pod's grace period, and a sandbox has none")
+  func grace() {
+    func grace(_ annotations: [String: String], _ status: String = "running") -> Duration? {
+      ContainerShutdown.State(pid: 70, status: status, annotations: annotations).grace
+    }
+    let key = ContainerShutdown.graceAnnotation
+    let periods = [[key: "7"], [key: "-1"], [:]].map { grace($0) }
+    #expect(periods == [.seconds(7), .seconds(30), .seconds(30)])
+    #expect(grace(["io.kubernetes.cri.container-type": "sandbox"]) == nil)
+    #expect(grace([:], "stopped") == nil)
+  }
+
   @Test("Only the rules and mounts of pods are removed")
   func removal() {
     let saved = """

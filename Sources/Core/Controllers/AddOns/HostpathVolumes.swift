@@ -31,11 +31,21 @@ extension PersistentVolume {
   /// Has the id of the member on which muster last looked for the folder.
   static let memberAnnotation = "muster/member"
   static let lostAnnotation = "muster/lost"
+  /// Keeps the object until its folder is in the trash.
+  static let finalizer = "muster/folder"
 
   var node: String { metadata.annotations[Self.nodeAnnotation] ?? "" }
   var isLost: Bool { metadata.annotations[Self.lostAnnotation] != nil }
   var isReleased: Bool { status.phase == "Released" }
   var isToBeDeleted: Bool { isReleased && spec.persistentVolumeReclaimPolicy == "Delete" }
+
+  var hasFinalizer: Bool {
+    get { metadata.finalizers.contains(Self.finalizer) }
+    set {
+      metadata.finalizers.removeAll { $0 == Self.finalizer }
+      if newValue { metadata.finalizers.append(Self.finalizer) }
+    }
+  }
 
   /// The full name of its claim.
   var claim: String {

@@ -29,15 +29,25 @@ struct VolumeController: Controller {
     }
 
     guard let volumes = pass.list(PersistentVolume.allManaged) else { return }
+    // An earlier release would never remove the finalizer.
+    let usesFinalizers = !pass.cluster.controlPlane.contains {
+      $0.record.reported.precedes("0.4.0")
+    }
     for volume in volumes {
       let member = member(named: volume.node, in: pass.cluster)
-      if volume.isToBeDeleted {
+      if volume.metadata.isEnding {
+        finalize(volume, on: member, &pass)
+      } else if volume.isToBeDeleted {
         delete(volume, on: member, &pass)
+      } else if volume.hasFinalizer != usesFinalizers {
+        pass.update(volume, to: "set the finalizers of the volume \(volume.fullName)") {
+          $0.hasFinalizer = usesFinalizers
+        }
       } else if let member {
         verify(volume, on: member, &pass)
       }
     }
-    pass.alerts = alerts(about: volumes, in: pass.cluster)
+    warnOfLost(volumes, &pass)
 
     guard isOn, let claims = pass.list(PersistentVolumeClaim.all) else { return }
     for claim in claims where claim.waitsForMuster && volumes[claim.plannedVolume] == nil {
@@ -122,15 +132,31 @@ struct VolumeController: Controller {
     pass.change("delete the volume of \(volume.claim) on \(volume.node)", steps: steps)
   }
 
-  /// Asks a new member of the same name whether it has the folder.
-  private func verify(_ volume: PersistentVolume, on member: Member, _ pass: inout ControllerPass) {
-    let lastMember = volume.metadata.annotations[PersistentVolume.memberAnnotation]
-    guard volume.isLost || lastMember != member.id.description, pass.situation.isLeading else {
-      return
+  /// Lets a volume go that was deleted, perhaps before its claim.
+  private func finalize(
+    _ volume: PersistentVolume, on member: Member?, _ pass: inout ControllerPass
+  ) {
+    guard volume.hasFinalizer, volume.status.phase != "Bound" else { return }
+    var steps: [PlannedChange.Step] = []
+    if volume.isToBeDeleted, let member {
+      steps.append(.write(.requireUnchanged, volume))
+      steps.append(.errand(.trashFolder(volume: volume.fullName, on: member.id)))
     }
+    var free = volume
+    free.hasFinalizer = false
+    steps.append(.write(.update(from: volume), free))
+    pass.change("finish the deletion of the volume of \(volume.claim)", steps: steps)
+  }
+
+  /// Has a member look for the folder, also in its trash: once for each leader, and again and again
+  /// while the folder is lost.
+  private func verify(_ volume: PersistentVolume, on member: Member, _ pass: inout ControllerPass) {
+    let isDown = pass.cluster.setup.failover.outages[member.id] != nil
+    guard pass.situation.isLeading, !isDown else { return }
     let reply = pass.ask(
       "look for the volume \(volume.fullName) on \(member.name)",
-      .findFolder(volume: volume.fullName, on: member.id), every: Self.searchInterval)
+      .findFolder(volume: volume.fullName, on: member.id),
+      every: volume.isLost ? Self.searchInterval : nil)
     guard let result = reply?.result else { return }
     pass.update(volume, to: "note whether \(member.name) has the volume \(volume.fullName)") {
       $0.metadata.annotations[PersistentVolume.memberAnnotation] = member.id.description
@@ -138,20 +164,30 @@ struct VolumeController: Controller {
     }
   }
 
-  /// Returns an alert for each node whose volumes no pod can use.
-  private func alerts(about volumes: ObjectList<PersistentVolume>, in cluster: Cluster) -> [Alert] {
+  /// Adds an alert for each node whose volumes no pod can use.
+  private func warnOfLost(_ volumes: ObjectList<PersistentVolume>, _ pass: inout ControllerPass) {
+    let cluster = pass.cluster
     let lost = volumes.filter {
       !$0.isReleased && ($0.isLost || member(named: $0.node, in: cluster) == nil)
     }
-    return Dictionary(grouping: lost, by: \.node).sorted { $0.key < $1.key }.map { node, volumes in
+    for (node, volumes) in Dictionary(grouping: lost, by: \.node).sorted(by: { $0.key < $1.key }) {
       let state = member(named: node, in: cluster) == nil ? "is no member" : "has lost it"
       let claims = volumes.map(\.claim).sorted()
-      let first = claims[0].replacing("/", with: " ")
-      return Alert(
-        kind: Alert.kubernetes,
-        text: escapedForDisplay("the data of \(shortList(claims)) was on \(node), which \(state)"),
-        fix: "bring the machine or the folders back; or give the data up: "
-          + escapedForDisplay("muster kubectl delete pvc --namespace \(first)"))
+      guard let first = volumes.min(by: { $0.claim < $1.claim }) else { continue }
+      let text = "the data of \(shortList(claims)) was on \(node), which \(state)"
+      let fix =
+        "bring the machine or the folders back; or give the data up: "
+        + commandToGiveUp(first, &pass)
+      pass.alerts.append(
+        Alert(kind: Alert.kubernetes, text: escapedForDisplay(text), fix: escapedForDisplay(fix)))
     }
+  }
+
+  /// The pods go too. Otherwise they would keep the claim, and it would vanish with them later.
+  private func commandToGiveUp(_ volume: PersistentVolume, _ pass: inout ControllerPass) -> String {
+    let claim = volume.spec.claimRef
+    let pods = pass.listIfKnown(ObjectQuery<Pod>(namespace: claim.namespace)) ?? ObjectList()
+    let users = pods.filter { $0.claims.contains(volume.claim) }.map { " pod/\($0.metadata.name)" }
+    return "muster kubectl delete --namespace \(claim.namespace) pvc/\(claim.name)\(users.joined())"
   }
 }
