@@ -84,7 +84,7 @@ extension FailoverWorld {
       let wasFenced = kubernetes.nodes[name]?.has(.outOfService) == true
       kubernetes.store(write.object)
       if !wasFenced, kubernetes.nodes[name]?.has(.outOfService) == true { requireFence(of: name) }
-    case .delete, .deleteByForce: kubernetes.deletePod(named: name)
+    case .deleteByForce: kubernetes.deletePod(named: name)
     default: fail("\(name) got the request \(write.verb)")
     }
     return .done
