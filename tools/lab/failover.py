@@ -272,12 +272,15 @@ def service_address(cluster: Cluster) -> None:
     def wait_until_only(machine: Machine) -> None:
         wait_until(f"only {machine.name} to hold it", lambda: holders(cluster, pool) == [machine], seconds=30)
 
+    def wait_until_healthy() -> None:
+        wait_until("health", lambda: "healthy" in first.shell("muster health"), seconds=240, pause=2)
+
     old = holder(cluster, pool)
     old.shell("muster stop")
     wait_until_only(holder(cluster, pool, but=old))
     wait_until("the page after the holder's stop", is_served, seconds=90)
     old.shell("muster start")
-    cluster.wait_until_whole(first)
+    wait_until_healthy()
 
     # Only the link can tell this holder of its successor.
     old = holder(cluster, pool)
@@ -287,7 +290,7 @@ def service_address(cluster: Cluster) -> None:
     wait_until_only(new)
     print(f"{old.name}, which reached no other agent, gave the address up to {new.name}")
     old.shell("\n".join(f"iptables --delete {rule}" for rule in rules))
-    cluster.wait_until_whole(first)
+    wait_until_healthy()
 
     kept = holder(cluster, pool)
     others = [server for server in cluster.servers if server is not kept]
@@ -302,10 +305,11 @@ def service_address(cluster: Cluster) -> None:
     wait_until("the page without a quorum", is_served, seconds=10)
     for server in others:
         server.shell("systemctl start --no-block muster")
-    cluster.wait_until_whole(first)
+    wait_until_healthy()
     first.shell("muster kubectl delete service a")
     wait_until("the end of the address", lambda: not holders(cluster, pool), seconds=20)
     cluster.type(first, "muster unset load-balancer-pool")
+    cluster.wait_until_whole(first)
 
 
 FAILOVER = {"fence": fence, "address": address, "balancer": balancer, "service-address": service_address}
