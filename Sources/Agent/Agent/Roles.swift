@@ -48,7 +48,7 @@ final class Roles: RoleHost {
     case .stopNode(let keepsKubernetes): await stopNode(keepsKubernetes: keepsKubernetes)
     case .startNode: try await startNode()
     case .removePods:
-      await PodRemoval.run(in: agent.directory, longestGrace: PodRemoval.graceOfChange)
+      await removePods()
     case .closeClusterPort: await listeners.closeClusterPort()
     case .openClusterPort: try await listeners.openClusterPort()
     case .restartKubernetes:
@@ -182,7 +182,7 @@ final class Roles: RoleHost {
   private func startComponents() async {
     await agent.failover.addresses.clear(keepsServices: true)
     if agent.file.departed != nil || agent.settings.isArbiter {
-      await PodRemoval.run(in: agent.directory, longestGrace: PodRemoval.graceOfChange)
+      await removePods()
     }
     guard let node = agent.componentNode, let folder = agent.settings.kubernetes else {
       return besideComponents.start(services.withoutComponents())
@@ -195,6 +195,13 @@ final class Roles: RoleHost {
     await supervisor.begin()
     agent.supervisor.replace(by: supervisor)
     besideComponents.start(services.beside(supervisor, conditions))
+  }
+
+  private func removePods() async {
+    let logger = agent.logger
+    await PodRemoval.run(in: agent.directory, longestGrace: PodRemoval.graceOfChange) {
+      logger.warning("\($0)")
+    }
   }
 
   /// Stops supervising the components, which go on.

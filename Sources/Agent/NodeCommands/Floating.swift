@@ -70,8 +70,12 @@ package struct Floating: NodeOperation {
   /// Has this node keep the addresses of Services for which no leader calls it.
   package func keepServiceAddresses() async {
     await agent.failover.addresses.keepServiceAddresses(agent.context) {
-      // That no majority answers is the usual reason to be here.
-      let list = await TimeLimit.run(Self.grantLimit) { try? await ownGrants() }
+      let list = await TimeLimit.run(Self.grantLimit) { () -> GrantList? in
+        do { return try await ownGrants() } catch {
+          logger.debug("no majority confirms the addresses of this node's Services: \(error)")
+          return nil
+        }
+      }
       return (list ?? nil)?.grants.compactMap { AddressPool.host($0.address) }
     }
   }

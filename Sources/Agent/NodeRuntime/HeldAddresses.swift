@@ -163,8 +163,11 @@ package actor HeldAddresses {
     for host in hosts {
       guard let link = ThisMachine.link(of: host) else { continue }
       let address = FloatingAddress(host, on: link)
-      // If that is not known, the kernel removes the address by itself.
-      if (try? await address.isSet()) == true { found.append(address) }
+      do {
+        if try await address.isSet() { found.append(address) }
+      } catch {
+        context.logger.warning("the address \(host) is kept only if a majority grants it: \(error)")
+      }
     }
     guard noted == nil else { return }
     noted = hosts

@@ -30,23 +30,29 @@ struct ContainerShutdown {
   let root: String
   /// No container gets more time than this.
   let limit: Duration
+  let warn: @Sendable (String) -> Void
 
   /// Returns once every container has ended, or was killed at the end of its time.
   func run() async {
     var ending: [(id: String, pid: Int32, deadline: Deadline)] = []
     for id in FileSystem.names(in: root) {
-      // A container about which runc says nothing has just ended, or is deleted by force next.
-      guard let text = try? await tool("state", id),
-        let state = try? JSON.decode(State.self, Array(text.utf8)), let grace = state.grace,
-        (try? await tool("kill", id, "TERM")) != nil
-      else { continue }
-      ending.append((id, state.pid, Deadline(after: min(grace, limit))))
+      do {
+        let state = try JSON.decode(State.self, Array(try await tool("state", id).utf8))
+        guard let grace = state.grace else { continue }
+        _ = try await tool("kill", id, "TERM")
+        ending.append((id, state.pid, Deadline(after: min(grace, limit))))
+      } catch {
+        warn("the container \(id) got no SIGTERM, and is killed if it still runs: \(error)")
+      }
     }
     while !ending.isEmpty {
       guard (try? await Task.sleep(for: Self.pollInterval)) != nil else { return }
       ending.removeAll { !Self.isRunning($0.pid) }
       guard let late = ending.firstIndex(where: \.deadline.hasPassed) else { continue }
-      _ = try? await tool("kill", ending.remove(at: late).id, "KILL")
+      let id = ending.remove(at: late).id
+      do { _ = try await tool("kill", id, "KILL") } catch {
+        warn("the container \(id) was not killed at the end of its grace period: \(error)")
+      }
     }
   }
 

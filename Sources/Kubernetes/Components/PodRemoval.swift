@@ -21,14 +21,16 @@ package enum PodRemoval {
   package static let graceOfChange: Duration = .seconds(30)
 
   /// Call it once the components have stopped. It can be repeated.
-  package static func run(in directory: DataDirectory, longestGrace: Duration) async {
+  package static func run(
+    in directory: DataDirectory, longestGrace: Duration, warn: @escaping @Sendable (String) -> Void
+  ) async {
     let hasRuntime = isComplete(in: directory)
     guard hasRuntime || NodeNetwork.exists(in: directory) else { return }
     // A task of its own, since a cancelled one runs no program.
     await Task {
       if hasRuntime, OwnRuntime.otherOwner(than: directory) == nil {
         let runc = directory.programFolder.map { $0 + "/runc" } ?? "runc"
-        await endContainers(runc: runc, longestGrace: longestGrace)
+        await endContainers(runc: runc, longestGrace: longestGrace, warn: warn)
         NodeNetwork.releaseAddresses(directory)
       }
       await NodeNetwork.remove(from: directory)
@@ -47,9 +49,11 @@ package enum PodRemoval {
     }.value
   }
 
-  private static func endContainers(runc: String, longestGrace: Duration) async {
+  private static func endContainers(
+    runc: String, longestGrace: Duration, warn: @escaping @Sendable (String) -> Void
+  ) async {
     let root = OwnRuntime.runcRoot + "/k8s.io"
-    await ContainerShutdown(runc: runc, root: root, limit: longestGrace).run()
+    await ContainerShutdown(runc: runc, root: root, limit: longestGrace, warn: warn).run()
     for id in FileSystem.names(in: root) {
       _ = try? await ChildProcess.tool([runc, "--root", root, "delete", "--force", id])
     }

@@ -1,6 +1,7 @@
 // Carries out `muster kubernetes start`, `stop`, `restart` and `upgrade`.
 
 package import AgentAPI
+import Logging
 import Membership
 package import NodeFiles
 import Platform
@@ -27,7 +28,9 @@ extension Supervisor {
       records.hasNoPods = true
       try await nextRound()
       try saveRecords()
-      await PodRemoval.run(in: node.directory, longestGrace: PodRemoval.graceOfStop)
+      await PodRemoval.run(in: node.directory, longestGrace: PodRemoval.graceOfStop) {
+        [logger] in logger.warning("\($0)")
+      }
       result = Self.stoppedText(in: node.directory)
     case .start:
       records.isStopped = false

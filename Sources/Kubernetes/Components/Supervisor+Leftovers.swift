@@ -28,13 +28,15 @@ extension Supervisor {
   }
 
   /// Stops the components of a node whose agent does not run, until `muster kubernetes start`.
-  package static func stop(_ directory: DataDirectory, withPods: Bool = false) async throws {
+  package static func stop(
+    _ directory: DataDirectory, withPods: Bool, warn: @escaping @Sendable (String) -> Void
+  ) async throws {
     let launcher = SystemLauncher(directory)
     await launcher.stopAll(launcher.running(), hasDatastore: false)
     var records = ComponentRecords.load(directory)
     records.isStopped = true
     if withPods {
-      await PodRemoval.run(in: directory, longestGrace: PodRemoval.graceOfStop)
+      await PodRemoval.run(in: directory, longestGrace: PodRemoval.graceOfStop, warn: warn)
       records.hasNoPods = true
     }
     try records.save(directory)

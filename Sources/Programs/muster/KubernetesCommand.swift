@@ -40,7 +40,9 @@ struct KubernetesCommand: AsyncParsableCommand {
       guard agent.directory.exists(agent.directory.components) else { throw error }
       let lock = try AgentLock(agent.directory, to: "stop Kubernetes in", orElse: "try again")
       defer { lock.release() }
-      try await Supervisor.stop(agent.directory, withPods: withPods)
+      try await Supervisor.stop(agent.directory, withPods: withPods) {
+        Terminal.note("warning: \($0)")
+      }
       Terminal.out(
         withPods
           ? Supervisor.stoppedText(in: agent.directory) + "\n"
