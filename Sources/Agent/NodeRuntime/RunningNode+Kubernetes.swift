@@ -13,6 +13,12 @@ extension RunningNode {
     KubernetesClient(HTTPTransport(administratorConnection, servers: apiServers))
   }
 
+  /// Returns such a client with a connection of its own. The proxy leads a new connection past a
+  /// server that has just failed, where the lasting one may still hang.
+  package func kubernetesOnNewConnection() -> KubernetesClient {
+    KubernetesClient(HTTPTransport(administratorConnection.another(), servers: apiServers))
+  }
+
   /// Calls Kubernetes as this node, which may read Nodes.
   package var kubernetesAsNode: KubernetesClient {
     KubernetesClient(HTTPTransport(nodeConnection, servers: apiServers))

@@ -20,7 +20,8 @@ import Transport
 struct PodFailover: NodeService {
   let supervisor: Supervisor
   let proxy: TCPProxy
-  let kubernetes: KubernetesClient
+  /// Returns a client that is not connected to the failed server.
+  let connect: @Sendable () -> KubernetesClient
   let context: NodeContext
   let clock: any ServiceClock
 
@@ -68,6 +69,7 @@ struct PodFailover: NodeService {
 
   /// Takes an API server out of the Service `kubernetes`, unless it is the last one there.
   private func removeEndpoint(_ host: String) async throws {
+    let kubernetes = connect()
     let found = try await kubernetes.get(EndpointSlice.self, named: "kubernetes", in: "default")
     guard let slice = found else { return }
     var rest = slice

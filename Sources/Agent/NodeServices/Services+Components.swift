@@ -43,8 +43,8 @@ extension Services {
         alert: trashAlert, clock: clock, logger: logger),
       agent.localProxy.map {
         PodFailover(
-          supervisor: supervisor, proxy: $0, kubernetes: agent.kubernetes, context: agent.context,
-          clock: clock)
+          supervisor: supervisor, proxy: $0, connect: agent.kubernetesOnNewConnection,
+          context: agent.context, clock: clock)
       },
     ] + failover(beside: supervisor, conditions)
   }

@@ -65,6 +65,9 @@ package final class APIConnection: Sendable {
     self.group = group
   }
 
+  /// Returns a further connection with the same credentials. It is closed with its last use.
+  package func another() -> APIConnection { APIConnection(credentials, group: group) }
+
   /// Returns whether a particular server says that it is ready. That takes a connection of its own.
   package func isReady(_ server: Address) async throws -> Bool {
     try await Session(to: server, credentials.current(), group: group).readiness() == .ok
