@@ -15,6 +15,10 @@ package struct DataDirectory: Sendable {
 
   /// The option that selects this node, preceded by a space; empty for the default directory.
   package var option: String { path == Self.defaultPath ? "" : " --data-dir \(shellQuoted(path))" }
+  /// The command that starts this node's agent for the first time.
+  package var startCommand: String {
+    option.isEmpty ? "systemctl enable --now muster" : "muster agent\(option)"
+  }
 
   package var log: String { path + "/log" }
   /// The datastore's files. They lie beside the log, so that both are archived together.

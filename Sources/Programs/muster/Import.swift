@@ -1,6 +1,7 @@
 import ArgumentParser
 import Membership
 import NodeChanges
+import NodeFiles
 import NodeOptions
 import Reports
 
@@ -79,7 +80,7 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
       """
       Cluster \(result.cluster) begins with \(result.node), and with the history of cluster \
       \(result.source) up to index \(result.index) (\(result.time)).
-      Start it: muster agent --data-dir \(agent.path)
+      Start it: \(agent.directory.startCommand)
 
       """)
   }

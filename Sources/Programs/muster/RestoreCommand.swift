@@ -51,12 +51,11 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
     }
     if dryRun { return }
     let first = try await backup.restore(options, force: force, report: report)
-    let option = agent.directory.option
     Terminal.out(
       """
       It is restored as cluster \(first.cluster), with \(first.name) (\(first.address)) as its \
       only member.
-      Start it: \(option.isEmpty ? "systemctl enable --now muster" : "muster agent\(option)")
+      Start it: \(agent.directory.startCommand)
 
       """)
   }
