@@ -15,10 +15,12 @@ package struct DatastoreMigration: Sendable {
   /// - Parameters:
   ///   - folder: Where to keep the copy until it is loaded.
   ///   - limit: The bytes that `target` takes.
+  ///   - inspect: Called with the copy, before anything is loaded.
   ///   - progress: Called with the number of records that were loaded, and of all.
   package static func run(
     from source: RemoteDatastore, to target: RemoteDatastore, keepingIn folder: DataDirectory,
-    limit: Int, replacesKeys: Bool, progress: @escaping (Int, Int) -> Void
+    limit: Int, replacesKeys: Bool, inspect: (ExportedFile) async throws -> Void = { _ in },
+    progress: @escaping (Int, Int) -> Void
   ) async throws -> DatastoreMigration {
     let file = try ReadableFile(unnamedIn: folder)
     let export = try await DatastoreExport.write(source) { try file.append($0) }
@@ -31,6 +33,7 @@ package struct DatastoreMigration: Sendable {
     }
     try file.rewind()
     let exported = try ExportedFile(checking: file)
+    try await inspect(exported)
     var check = SourceCheck(source: source, export: export, checked: export.revision)
     try await check.requireNoChange("Nothing was changed here.")
     let loading = DatastoreImport(exported, into: target, replacesKeys: replacesKeys) {

@@ -5,10 +5,12 @@ import ArgumentParser
 import Components
 import DatastoreCopy
 import Glibc
+import History
 import Membership
 import NodeChanges
 import NodeFiles
 import Platform
+import Reports
 
 struct ExportDatastore: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -101,6 +103,7 @@ struct ImportDatastore: AsyncParsableCommand {
     let exported =
       try file.map { try ExportedFile($0, keepingIn: agent.directory) }
       ?? ExportedFile(emptyIn: agent.directory)
+    try await agent.warnOfCollisions(with: exported)
     let datastore = try await agent.datastore(taking: exported.index.countedSize, replacing: force)
     let count = exported.index.content.records
     let revision = try await DatastoreImport(exported, into: datastore, replacesKeys: force) {
@@ -179,7 +182,7 @@ struct CopyDatastore: AsyncParsableCommand {
     Terminal.note("reading \(from)")
     let copied = try await DatastoreMigration.run(
       from: source, to: target, keepingIn: agent.directory, limit: own.limitBytes ?? .max,
-      replacesKeys: force, progress: LoadProgress.show)
+      replacesKeys: force, inspect: agent.warnOfCollisions, progress: LoadProgress.show)
     LoadProgress.end()
     let digest = hex(copied.export.content.digest.prefix(8))
     Terminal.out(
@@ -292,6 +295,15 @@ extension LocalAgent {
       to: ServerAddress("unix://\(answer.socket)"), named: "this node's datastore")
     if replacesKeys, answer.state == .running, answer.keys ?? 0 > 0 { try await archive(datastore) }
     return datastore
+  }
+
+  /// Names what in a copy does not fit the Kubernetes that muster runs here.
+  fileprivate func warnOfCollisions(with copy: ExportedFile) async throws {
+    guard directory.programFolder != nil else { return }
+    let history = try await HistoryReader.open(directory).history
+    for warning in try copy.collisions(with: try history.state(at: history.head)) {
+      Terminal.note("warning: \(warning)")
+    }
   }
 
   /// Exports the objects that are about to be replaced on all nodes.
