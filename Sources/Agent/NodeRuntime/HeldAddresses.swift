@@ -100,11 +100,7 @@ package actor HeldAddresses {
       let lease = AddressLeases.lifetime(askedAt: start, now: now)
       return isOfService && lease != nil ? ServiceAddressHold.lifetime : lease
     }
-    guard isSet else { return }
-    // Later announcements mend what a former holder may have said when its link came back.
-    if case let age = (now - holding.since).components.seconds, age < 5 || age % 10 == 0 {
-      holding.address.announce()
-    }
+    if isSet, AddressLeases.announces(atAge: now - holding.since) { holding.address.announce() }
   }
 
   private func drop(_ host: Host, _ context: NodeContext) async {

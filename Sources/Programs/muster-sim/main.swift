@@ -49,10 +49,12 @@ var seed = arguments.first
 while arguments.end.map({ seed < $0 }) ?? (seed < .max) {
   if let budget = arguments.budget, seconds(since: start) > budget { break }
   if arguments.playsFailover {
-    if let violation = FailoverWorld(seed: seed, duration: arguments.duration).violation {
-      failures += 1
-      print("seed \(seed): \(violation)")
+    let violations = FailoverWorld.AddressKind.allCases.compactMap { kind in
+      let world = FailoverWorld(seed: seed, duration: arguments.duration, addressKind: kind)
+      return world.violation.map { "seed \(seed), with the address of the kind \(kind): \($0)" }
     }
+    if !violations.isEmpty { failures += 1 }
+    for violation in violations { print(violation) }
     seed += 1
     continue
   }

@@ -2,11 +2,13 @@ import Simulator
 import Testing
 
 @Suite struct FailoverTests {
-  @Test("One holder at most, no taint without a fence, and no healthy machine is marked")
-  func invariants() {
+  @Test(
+    "Addresses keep their rules, no taint comes without a fence, and no healthy machine is marked",
+    arguments: FailoverWorld.AddressKind.allCases)
+  func invariants(_ kind: FailoverWorld.AddressKind) {
     var counts: [String: Int] = [:]
     for seed in 1...60 as ClosedRange<UInt64> {
-      let world = FailoverWorld(seed: seed, duration: 300 * second)
+      let world = FailoverWorld(seed: seed, duration: 300 * second, addressKind: kind)
       #expect(world.violation == nil, "muster-sim --failover --seed \(seed) --seconds 300")
       counts.merge(world.counts, uniquingKeysWith: +)
     }
@@ -18,7 +20,11 @@ import Testing
   @Test("Each planted bug is found", arguments: FailoverWorld.Bug.allCases)
   func plantedBug(_ bug: FailoverWorld.Bug) {
     let seeds = 1...150 as ClosedRange<UInt64>
-    #expect(
-      seeds.contains { FailoverWorld(seed: $0, duration: 300 * second, bug: bug).violation != nil })
+    let isFound = seeds.contains { seed in
+      let kind = bug.addressKind
+      return FailoverWorld(seed: seed, duration: 300 * second, addressKind: kind, bug: bug)
+        .violation != nil
+    }
+    #expect(isFound)
   }
 }

@@ -50,6 +50,13 @@ package struct AddressLeases: Sendable {
     return seconds > 0 ? seconds : nil
   }
 
+  /// Returns whether a renewal announces an address that the node has had for that long. Later
+  /// announcements mend what a former holder may have said when its link came back.
+  package static func announces(atAge age: Duration) -> Bool {
+    let seconds = age.components.seconds
+    return seconds < 5 || seconds % 10 == 0
+  }
+
   /// Takes the grants that a majority has just confirmed.
   /// - Parameter ended: the indexes of grants that their holders have given up.
   /// - Returns: the addresses to remove before `released` is told to anyone.

@@ -21,6 +21,7 @@ extension FailoverWorld {
     machine.isRenewing = false
     beat(machine)
     comeBack(machine)
+    if addressKind == .service { adoptServiceAddress(machine) }
     guard machine.isControlPlane else { return }
     detect(machine)
     findKubelets(machine)
@@ -47,7 +48,7 @@ extension FailoverWorld {
   }
 
   /// Reads the state as a majority confirms it. The machine goes on with it a step later.
-  private func confirm(_ machine: Machine, then: @escaping (FailoverState?) -> Void) {
+  func confirm(_ machine: Machine, then: @escaping (FailoverState?) -> Void) {
     let answer = reachesLeader(machine) ? state : nil
     on(machine, after: answer == nil ? .seconds(1) : .zero) { then(answer) }
   }
@@ -157,7 +158,7 @@ extension FailoverWorld {
     on(machine, after: AddressPlacement.answerLimit) { note(hasRenewed: false) }
   }
 
-  private var recordedHolder: Machine? {
+  var recordedHolder: Machine? {
     let id = state.holders[Self.address]?.value.node
     return machines.first { $0.id == id }
   }
@@ -165,9 +166,10 @@ extension FailoverWorld {
   private func placeAddress(_ machine: Machine) {
     on(machine, after: AddressPlacement.lookInterval) { self.placeAddress(machine) }
     guard machine.leadsUntil > now else { return }
+    let eligible = machines.filter { $0.isControlPlane || addressKind == .service }
     // Now and then, a holder's agent is about to stop.
     let successors = machine.placement.successors(
-      for: Self.address, among: machines.filter(\.isControlPlane).map(\.id),
+      for: Self.address, among: eligible.map(\.id),
       isDeclined: hasFaults && dice.chance(percent: 2), state, machine.signs,
       at: time(of: machine))
     let fit = successors.compactMap { id in machines.first { $0.id == id } }
@@ -179,6 +181,13 @@ extension FailoverWorld {
     if let former = recordedHolder {
       on(machine, after: .milliseconds(20)) { self.renew(former, for: machine) {} }
     }
+  }
+
+  /// The kernel removes the address up to a second late.
+  func setAddress(on machine: Machine, for seconds: Int) {
+    let lifetime = UInt64(seconds) * second + dice.below(second)
+    machine.addressEnd = now + lifetime * 1000 / machine.clock.rate
+    check()
   }
 
   private func renew(_ holder: Machine, for caller: Machine, then: @escaping () -> Void) {
@@ -193,13 +202,14 @@ extension FailoverWorld {
         guard let state = self.bug == .holderDoesNotConfirm ? stale : confirmed else { return }
         let now = self.time(of: holder)
         let lost = holder.leases.renew(state.grants(of: holder.id), ended: ended, at: now)
-        if !lost.isEmpty { holder.addressEnd = 0 }
-        if !holder.leases.held.isEmpty,
-          let seconds = AddressLeases.lifetime(askedAt: start, now: now)
-        {
-          let lifetime = UInt64(seconds) * second + self.dice.below(second)
-          holder.addressEnd = self.now + lifetime * 1000 / holder.clock.rate
-          self.check()
+        if !lost.isEmpty || state.grants(of: holder.id).isEmpty { self.dropAddress(holder) }
+        if let grant = holder.leases.held[Self.address] {
+          let lease = AddressLeases.lifetime(askedAt: start, now: now)
+          if self.addressKind == .service {
+            self.confirmServiceAddress(holder, under: grant, isInTime: lease != nil)
+          } else if let lease {
+            self.setAddress(on: holder, for: lease)
+          }
         }
         let released = holder.leases.released
         guard self.connects(caller, holder) else { return }

@@ -40,7 +40,7 @@ extension FailoverWorld {
     }
   }
 
-  private func endAgent(_ machine: Machine) {
+  func endAgent(_ machine: Machine) {
     (machine.hasAgent, machine.run, machine.pausedUntil) = (false, machine.run + 1, 0)
   }
 
@@ -51,6 +51,7 @@ extension FailoverWorld {
     machine.hasKubelet = false
     machine.pods = []
     machine.addressEnd = 0
+    machine.service = ServiceHolding()
     after(length) {
       machine.isOn = true
       self.startAgent(machine)
@@ -80,7 +81,11 @@ extension FailoverWorld {
 
   func check() {
     let holders = machines.filter { $0.addressEnd > now }
-    if holders.count > 1 { fail("\(holders.map { cluster.name(of: $0.id) }) have the address") }
+    if addressKind == .service {
+      machines.forEach(checkServiceAddress)
+    } else if holders.count > 1 {
+      fail("\(holders.map { cluster.name(of: $0.id) }) have the address")
+    }
     let outages = state.outages
     for machine in machines {
       if machine.hasKubelet, outages[machine.id]?.fence != nil {

@@ -16,6 +16,18 @@ package final class FailoverWorld {
   package enum Bug: CaseIterable, Sendable {
     case successorDoesNotWait, holderDoesNotConfirm, kubeletIsIgnored, witnessesAreIgnored
     case fenceOutlastsOutage, kubeletDoesNotAsk, writesHaveNoPrecondition, nodesAreIgnored
+    case serviceAddressHasLease, holderDoesNotAsk, holderDoesNotListen
+
+    /// The kind of address with which it shows.
+    package var addressKind: AddressKind {
+      [.serviceAddressHasLease, .holderDoesNotAsk, .holderDoesNotListen].contains(self)
+        ? .service : .api
+    }
+  }
+
+  /// What the floating address is for.
+  package enum AddressKind: CaseIterable, Sendable {
+    case api, service
   }
 
   final class Machine {
@@ -35,6 +47,7 @@ package final class FailoverWorld {
     var leadsUntil: UInt64 = 0
     /// Until when the kernel keeps the floating address.
     var addressEnd: UInt64 = 0
+    var service = ServiceHolding()
     /// When it was last beyond the reach of the majority.
     var lastLost: UInt64?
     var signs = SignsOfLife(at: .zero)
@@ -56,6 +69,7 @@ package final class FailoverWorld {
 
   static let address = Host.ipv4(0x0a00_0064)
 
+  let addressKind: AddressKind
   let bug: Bug?
   var dice: SplitMix64
   var now: UInt64 = 0
@@ -75,8 +89,10 @@ package final class FailoverWorld {
   package private(set) var counts: [String: Int] = [:]
 
   /// Plays faults for a time in nanoseconds. Then one machine dies, and the cluster has to notice.
-  package init(seed: UInt64, duration: UInt64, bug: Bug? = nil) {
-    (self.bug, dice) = (bug, SplitMix64(seed: seed, stream: 1))
+  package init(seed: UInt64, duration: UInt64, addressKind: AddressKind, bug: Bug? = nil) {
+    self.addressKind = addressKind
+    self.bug = bug
+    dice = SplitMix64(seed: seed, stream: 1)
     form(servers: dice.chance(percent: 70) ? 3 : 5, workers: Int(dice.between(1, 3)))
     for member in cluster.nodes { kubernetes.store(Node(named: member.name)) }
     for machine in machines { startAgent(machine) }
@@ -92,6 +108,7 @@ package final class FailoverWorld {
     run(until: now + 90 * second)
     requireFailover()
     requireVerdictOfLateLeader()
+    if addressKind == .service { requireAddressWithoutQuorum() }
     steps = EventQueue()
   }
 
