@@ -18,7 +18,20 @@ struct DrainPreview: NodeOperation {
   func warnings(about members: [Member], for purpose: DrainController.Purpose) async -> [String] {
     let names = members.filter { $0.runs(.kubelet) }.map(\.name)
     guard !names.isEmpty else { return [] }
-    return await read { client in
+    return await describePlans(of: names, for: purpose) { $0.warnings(under: $1) }
+      ?? ["no API server says what becomes of the pods on \(shortList(names))"]
+  }
+
+  /// Returns the budgets that hold up a node's turn in a rollout; none if that is not known.
+  func obstacles(toTurnOf member: Member) async -> [String] {
+    await describePlans(of: [member.name], for: .turn) { $0.obstacles(among: $1) } ?? []
+  }
+
+  private func describePlans(
+    of names: [String], for purpose: DrainController.Purpose,
+    by describe: @escaping @Sendable (DrainPlan, [PodDisruptionBudget]) -> [String]
+  ) async -> [String]? {
+    await read { client in
       let placement = PodPlacement(
         nodes: ObjectList(try await client.list(Node.all)),
         claims: ObjectList(try await client.list(PersistentVolumeClaim.all)),
@@ -27,10 +40,9 @@ struct DrainPreview: NodeOperation {
       let pods = try await client.list(names.count == 1 ? Pod.on(node: names[0]) : Pod.all)
       let byNode = Dictionary(grouping: pods, by: \.spec.nodeName)
       return names.flatMap { name in
-        DrainPlan(of: name, for: purpose, pods: byNode[name] ?? [], placement)
-          .warnings(under: budgets)
+        describe(DrainPlan(of: name, for: purpose, pods: byNode[name] ?? [], placement), budgets)
       }
-    } ?? ["no API server says what becomes of the pods on \(shortList(names))"]
+    }
   }
 
   /// Says why pods have not left a node yet.

@@ -32,9 +32,7 @@ package struct Previewing: NodeOperation {
       preview.text += "  \(volumes.text)\n"
       if volumes.isCertain, verb != "fail" { preview.costsAvailability = true }
     }
-    if ["leave", "remove"].contains(verb) {
-      for warning in await drainWarnings(for: target) { preview.text += "  note: \(warning)\n" }
-    }
+    for warning in await drainWarnings(verb, of: target) { preview.text += "  note: \(warning)\n" }
     guard ["leave", "fail", "demote", "remove"].contains(verb), case .controlPlane(let node) = mode,
       let member = await node.driver.withReplica({ replica in
         let cluster = replica.cluster
@@ -52,13 +50,16 @@ package struct Previewing: NodeOperation {
     return preview
   }
 
-  /// A node that is down is not drained.
-  private func drainWarnings(for target: String) async -> [String] {
+  /// Returns the warnings of the drain that `leave`, `remove` or `reboot` brings; none for other
+  /// verbs. A node that is down is not drained.
+  package func drainWarnings(_ verb: String, of target: String) async -> [String] {
     guard case .controlPlane(let node) = mode else { return [] }
     let cluster = await node.cluster()
-    guard let member = cluster.node(matching: target), cluster.activeCount > 1,
+    guard let member = cluster.node(matching: target),
       cluster.setup.failover.outages[member.id] == nil
     else { return [] }
+    if verb == "reboot" { return await DrainPreview(agent).warnings(about: [member], for: .turn) }
+    guard ["leave", "remove"].contains(verb), cluster.activeCount > 1 else { return [] }
     return await DrainPreview(agent).warnings(about: [member], for: .departure)
   }
 

@@ -271,6 +271,17 @@ package struct RollingOut: NodeOperation {
     }
   }
 
+  /// Returns what a rollout waits for: another node, or the budgets that hold up a drain.
+  private func waits(
+    of rollout: Rollout, _ view: RolloutView, in cluster: Cluster, _ node: ControlPlane
+  ) async -> [String] {
+    if let wait = view.wait { return [wait] }
+    guard let member = rollout.position.step.flatMap({ cluster.node($0.node) }),
+      node.kubernetes.value?.isCordoned(member.name) == true
+    else { return [] }
+    return await DrainPreview(agent).obstacles(toTurnOf: member)
+  }
+
   /// Reports each step until the rollout, and those that the leader adds to it, stand still.
   private func follow(_ node: ControlPlane, isStopWanted: Bool, _ report: ProgressHandler)
     async throws
@@ -291,7 +302,11 @@ package struct RollingOut: NodeOperation {
       if rollout.isMoving {
         if said.insert("\(rollout.index)").inserted { say(rollout.plan.purpose, in: rollout) }
         say(view.progress, in: rollout)
-        if waited > Self.silentWait { say(view.wait.map { "waiting: \($0)" }, in: rollout) }
+        if waited > Self.silentWait {
+          for wait in await waits(of: rollout, view, in: cluster, node) {
+            say("waiting: \(wait)", in: rollout)
+          }
+        }
       } else if !cluster.setup.continuesWithSecrets {
         return try conclude(rollout, view.sentence, isWanted: isStopWanted, report)
       } else if waited > Self.nextStageTimeout {

@@ -137,6 +137,8 @@ package enum API {
   package static let ranges = Get<RangeTable?>(.GET, "/v1/ranges", .member, on: .cluster)
   /// The claims whose data is on the node of the parameter `node`.
   package static let claims = Get<[String]>(.GET, "/v1/claims", .local)
+  /// The warnings of the drain that the change `suppose` brings to the node `node`.
+  package static let drainPlan = Get<[String]>(.GET, "/v1/drain-plan", .local)
   package static let volume = Route<VolumeRequest, String>(
     .POST, "/v1/volumes", .peer, on: .cluster)
 

@@ -236,6 +236,16 @@ package struct HistoryReader: Sendable {
     return (try? await LocalClient(directory).call(route, timeout: .seconds(3))) ?? []
   }
 
+  /// Returns what the drain of a node would do to its pods; nothing if no agent runs.
+  /// - Parameter verb: `leave`, `remove` or `reboot`.
+  package func drainWarnings(_ verb: String, of node: String) async -> [String] {
+    guard let directory, position != nil else { return [] }
+    let route = API.drainPlan.query("suppose=\(verb)&node=\(percentEncoded(node))")
+    do { return try await LocalClient(directory).call(route, timeout: .seconds(5)) } catch {
+      return ["the agent does not say what becomes of the pods on \(node): \(error)"]
+    }
+  }
+
   /// Returns the availability according to the running agent, and its name; nil if no agent runs.
   package func availability() async -> (isHigh: Bool, isQuorumHeld: Bool, by: String)? {
     await status().map { ($0.highAvailability, $0.quorumHeld, $0.agentName) }

@@ -46,7 +46,24 @@ struct WhatIfCommand: AsyncParsableCommand {
       let claims = await reader.claims(on: node)
       if !claims.isEmpty { finding.steps.append(WhatIf.warning(of: shortList(claims), on: node)) }
     }
+    if moment.at == nil, let (verb, nodes) = change.drains {
+      for node in nodes {
+        finding.steps += await reader.drainWarnings(verb, of: node).map { "note: \($0)" }
+      }
+    }
     output.print(finding.text, finding.document)
     if finding.exitCode != .success { throw ExitCode(finding.exitCode) }
+  }
+}
+
+extension WhatIfChange {
+  /// The verb of a change that drains nodes, and their names.
+  fileprivate var drains: (verb: String, nodes: [String])? {
+    switch self {
+    case .leave(let node): ("leave", [node])
+    case .remove(let node), .removeNode(let node, _, _): ("remove", [node])
+    case .reboot(let nodes): ("reboot", nodes)
+    default: nil
+    }
   }
 }

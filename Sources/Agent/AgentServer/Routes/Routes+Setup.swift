@@ -52,6 +52,10 @@ extension Routes {
         let name = call.query.text("node") ?? ""
         return node.kubernetes.value?.claims(on: name, in: await node.cluster()) ?? []
       },
+      answer(API.drainPlan) { call in
+        let verb = call.query.text("suppose") ?? ""
+        return await Previewing(agent).drainWarnings(verb, of: call.query.text("node") ?? "")
+      },
       answer(API.volume) { try await VolumeFolders(agent.directory).perform($0.body, at: .now) },
       answer(API.flags) { call in
         guard let component = call.query.text("component").flatMap(Component.init) else {

@@ -24,6 +24,9 @@ package struct NodeObservation: Sendable {
   /// Returns whether Kubernetes is known to have a Node as not Ready.
   package func isUnready(_ name: String) -> Bool { controllers.cache.current.isUnready(name) }
 
+  /// Returns whether that Node is known to take no new pods.
+  package func isCordoned(_ name: String) -> Bool { controllers.cache.current.isCordoned(name) }
+
   /// Returns the claims whose data was last known to be on a node; nil if none were ever read.
   package func claims(on name: String, in cluster: Cluster) -> [String]? {
     controllers.cache.lastKnown.claims(on: name, in: cluster)

@@ -31,6 +31,11 @@ extension CachedObjects {
 
   /// Returns whether Kubernetes is known to have a Node as not Ready.
   package func isUnready(_ name: String) -> Bool { self[Node.all]?[name]?.isReady == false }
+
+  /// Returns whether Kubernetes is known to give a Node no new pods.
+  package func isCordoned(_ name: String) -> Bool {
+    self[Node.all]?[name]?.spec.unschedulable == true
+  }
 }
 
 extension Node {
