@@ -69,6 +69,28 @@ extension ProgramInTrouble {
       }
     }
 
+    @Test("While a voter fetches its lost objects, the cluster is not called highly available")
+    func withoutObjects() async throws {
+      try await withSandbox { sandbox in
+        let first = try await sandbox.startNode("n1")
+        let second = try await sandbox.startNode("n2")
+        let third = try await sandbox.startNode("n3")
+        for node in [second, third] { try await first.admit(node) }
+        let value = String(repeating: "v", count: 1 << 20)
+        for number in 0..<40 { try await first.putObject("/large/\(number)", value) }
+        #expect(try await third.stop() == 0)
+        try FileManager.default.removeItem(atPath: third.data + "/log/datastore")
+        try await third.start()
+
+        let waited = try await third.run("status", "--wait-available", "--timeout", "2m")
+        #expect(waited.out.contains("high-availability: yes") && !waited.out.contains("no vote"))
+        second.kill()
+        try await eventually("a write without the second node") {
+          (try? await first.putObject("/last", "1")) != nil
+        }
+      }
+    }
+
     @Test("A datastore that refuses clients is healthy in no report")
     func refusing() async throws {
       try await withSandbox { sandbox in
