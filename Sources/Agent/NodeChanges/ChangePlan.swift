@@ -78,7 +78,7 @@ extension NodeChange {
     case .programs(let folder):
       return ChangePlan(
         purpose: "start Kubernetes", preparation: [.usePrograms(folder)],
-        steps: [.role(.restartKubernetes), .role(.announce)])
+        steps: file.role == .worker ? stop + start : [.role(.restartKubernetes), .role(.announce)])
     case .promise: return ChangePlan(purpose: "agree to a recovery", preparation: [.commit])
     case .address: return ChangePlan(purpose: "save the address", preparation: [.optional(.commit)])
     case .recovery(let log): return Self.recovery(log, file, directory)

@@ -29,7 +29,7 @@ package enum NodeChange {
   case demotion(EndpointsAnswer, since: UInt64)
   /// On a worker, this takes effect with its promotion.
   case arbiter(Bool)
-  /// A control-plane node has fetched the cluster's programs into that folder.
+  /// The node has fetched the cluster's programs into that folder.
   case programs(String)
   /// This node agrees to a recovery into that incarnation, and to no other one up to it.
   case promise(UInt64, current: UInt64)

@@ -114,14 +114,14 @@ package struct Provisioning: NodeOperation {
     return store.folder(of: fetched)
   }
 
-  /// Has this control-plane node run Kubernetes from a folder. The change ends the services beside
-  /// the components, so none of them can wait for it.
+  /// Has this node run Kubernetes from a folder. The change ends the services beside the
+  /// components, so none of them can wait for it.
   package func beginKubernetes(from folder: String) {
     agent.tasks.start {
       do {
         try changes.begin(.programs)
         defer { changes.end() }
-        guard case .controlPlane = mode, settings.kubernetes == nil, !isStopping else { return }
+        guard file.departed == nil, settings.kubernetes == nil, !isStopping else { return }
         try await agent.apply(.programs(folder))
       } catch {
         logger.warning("Kubernetes is not started yet: \(error)")

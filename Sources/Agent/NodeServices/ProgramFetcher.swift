@@ -1,13 +1,14 @@
 import Logging
 import Membership
-import NodeRuntime
 import Platform
 import Projections
 
-/// Gets the programs that the log names for a control-plane node that has none, as after a restore
-/// or for a former arbiter. The node is unhealthy until it has them.
+/// Gets the programs that the log names for a node that has none, as after a restore or for a
+/// former arbiter. The node is unhealthy until it has them.
 struct ProgramFetcher: NodeService {
-  let log: any ClusterLog
+  /// Rises when the log may name other programs.
+  let changes: VersionSignal
+  let wanted: @Sendable () async throws -> ProgramSet?
   let node: String
   /// What commands on this node need to find its data directory.
   let directoryOption: String
@@ -21,15 +22,12 @@ struct ProgramFetcher: NodeService {
 
   /// Between two attempts, `muster init` can fetch the programs from another source.
   private static let retryInterval = Duration.seconds(30)
+  private static let askingInterval = Duration.seconds(5)
 
   func run() async {
     var lastError = ""
     while !Task.isCancelled {
-      let version = log.applied.version
-      guard let set = await log.cluster().setup.programs else {
-        await log.applied.wait(above: version)
-        continue
-      }
+      guard let set = await awaitPrograms() else { continue }
       if lastError.isEmpty {
         logger.info("fetching the programs of Kubernetes \(set.release)")
         report("it is fetching the programs", fix: "wait until \(node) has them: muster status")
@@ -46,6 +44,19 @@ struct ProgramFetcher: NodeService {
       }
       await clock.sleep(Self.retryInterval)
     }
+  }
+
+  /// Returns the programs that the log names. If there are none, returns nil after a wait.
+  private func awaitPrograms() async -> ProgramSet? {
+    let version = changes.version
+    do {
+      if let set = try await wanted() { return set }
+      await changes.wait(above: version)
+    } catch {
+      logger.debug("the cluster's programs are not known: \(error)")
+      await clock.sleep(Self.askingInterval)
+    }
+    return nil
   }
 
   private func report(_ reason: String, fix: String) {

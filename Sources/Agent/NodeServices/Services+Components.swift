@@ -40,7 +40,8 @@ extension Services {
         logger: logger),
       TrashKeeper(
         folders: VolumeFolders(agent.directory), node: agent.settings.name, space: DiskSpace.init,
-        alert: trashAlert, clock: clock, logger: logger),
+        givesWay: { await supervisor.trashGivesWay }, alert: trashAlert, clock: clock,
+        logger: logger),
       agent.localProxy.map {
         PodFailover(
           supervisor: supervisor, proxy: $0, connect: agent.kubernetesOnNewConnection,
@@ -51,21 +52,38 @@ extension Services {
 
   /// For as long as muster runs no Kubernetes on this node. An arbiter may lead all the same.
   package func withoutComponents() -> [(any NodeService)?] {
-    guard case .controlPlane = agent.mode else { return [settingsFollower()] }
     let programAlert = Shared<Alert?>(nil)
-    return [problemReporter(with: programAlert), settingsFollower(), programFetcher(programAlert)]
+    let fetcher = programFetcher(programAlert)
+    if case .controlPlane = agent.mode {
+      return [problemReporter(with: programAlert), settingsFollower(), fetcher]
+    }
+    return [
+      fetcher == nil ? nil : problemReporter(with: programAlert), settingsFollower(), fetcher,
+    ]
   }
 
   private func programFetcher(_ alert: Shared<Alert?>) -> (any NodeService)? {
     let settings = agent.settings
-    guard case .controlPlane(let node) = agent.mode, settings.takesPrograms, !settings.isArbiter,
-      settings.kubernetes == nil
-    else { return nil }
+    guard settings.takesPrograms, !settings.isArbiter, settings.kubernetes == nil else {
+      return nil
+    }
+    let changes: VersionSignal
+    let wanted: @Sendable () async throws -> ProgramSet?
+    switch agent.mode {
+    case .controlPlane(let node):
+      changes = node.applied
+      wanted = { await node.cluster().setup.programs }
+    // A machine that joined as a worker and took no programs may have a kubelet of its own.
+    case .worker(let worker) where agent.file.roleIndex != nil:
+      changes = worker.listChanges
+      wanted = { try await Configuring(agent).refresh().programs.flatMap(ProgramSet.init) }
+    default: return nil
+    }
     let provisioning = Provisioning(agent)
     return ProgramFetcher(
-      log: node, node: settings.name, directoryOption: agent.directory.option,
-      fetch: provisioning.obtain, begin: provisioning.beginKubernetes, alert: alert, clock: clock,
-      logger: logger)
+      changes: changes, wanted: wanted, node: settings.name,
+      directoryOption: agent.directory.option, fetch: provisioning.obtain,
+      begin: provisioning.beginKubernetes, alert: alert, clock: clock, logger: logger)
   }
 
   /// - Parameter alert: a problem that another service of the list has found.

@@ -4,52 +4,79 @@ import Membership
 import Platform
 import Projections
 
-/// Deletes the volumes that have been in the trash for long enough, and names the trash while it
-/// takes room that the disk lacks.
+/// Deletes the volumes that have been in the trash for long enough. If the trash takes room that
+/// the disk lacks, its oldest volumes give way, or else an alert names it.
 struct TrashKeeper: NodeService {
   let folders: VolumeFolders
   let node: String
   /// Returns the space of the disk with that path.
   let space: @Sendable (String) -> DiskSpace?
+  /// Returns the setting `trash-gives-way`.
+  let givesWay: @Sendable () async -> Bool
   let alert: Shared<Alert?>
   let clock: any ServiceClock
   let logger: Logger
 
   private static let lookInterval = Duration.seconds(10)
   private static let sweepInterval = Duration.seconds(3600)
+  /// After a restore, the leader needs this long to take volumes back out of the trash.
+  private static let startDelay = Duration.seconds(600)
   /// The kubelet begins to evict pods when this percentage of its disk is free.
   private static let evictionPercent = 15
-  /// A trash below this percentage of the disk is not worth a word.
+  private static let givingWayPercent = evictionPercent + 2
+  /// A trash below this percentage of the disk is not worth a word, nor the loss of its volumes.
   private static let notablePercent = 1
 
+  /// The size of the trash, for as long as it has this content.
+  private struct Measurement {
+    var content: [String] = []
+    var size = 0
+  }
+
   func run() async {
-    // Not at once: after a restore, the leader first takes volumes back out of the trash.
-    var nextSweep = clock.time + Self.sweepInterval
-    var measured: (content: [String], size: Int) = ([], 0)
+    let start = clock.time
+    var nextSweep = start + Self.sweepInterval
+    var measured = Measurement()
     do { try folders.closeToUsers() } catch { logger.warning("\(error)") }
+    // What was deleted since this start belongs to no restored cluster.
+    let hasOldTrash = !folders.trashContent.isEmpty
     repeat {
       do {
         if clock.time >= nextSweep {
           nextSweep = clock.time + Self.sweepInterval
           try await folders.emptyTrash(at: clock.wall)
         }
-        guard let disk = space(folders.trash), disk.free < disk.size / 100 * Self.evictionPercent
-        else {
-          alert.replace(by: nil)
-          continue
+        if !hasOldTrash || clock.time >= start + Self.startDelay, await givesWay() {
+          try await giveWay(&measured)
         }
-        let content = folders.trashContent
-        if content != measured.content {
-          // A failure is logged once, and not at every look.
-          measured = (content, 0)
-          measured.size = try await folders.trashSize()
-        }
-        let isNotable = measured.size > disk.size / 100 * Self.notablePercent
-        alert.replace(by: isNotable ? warning(ofSize: measured.size, on: disk) : nil)
+        let disk = try await crowdedDisk(below: Self.evictionPercent, &measured)
+        alert.replace(by: disk.map { warning(ofSize: measured.size, on: $0) })
       } catch {
         if !Task.isCancelled { logger.warning("the folders of the volumes: \(error)") }
       }
     } while await clock.sleep(Self.lookInterval)
+  }
+
+  private func giveWay(_ measured: inout Measurement) async throws {
+    while try await crowdedDisk(below: Self.givingWayPercent, &measured) != nil,
+      let volume = try await folders.deleteOldest(at: clock.wall)
+    {
+      logger.notice("the disk is nearly full, so the deleted volume \(volume) left the trash early")
+    }
+  }
+
+  /// Returns the disk if less than that percentage is free, and the trash takes a notable part.
+  private func crowdedDisk(below percent: Int, _ measured: inout Measurement) async throws
+    -> DiskSpace?
+  {
+    guard let disk = space(folders.trash), disk.free < disk.size / 100 * percent else { return nil }
+    let content = folders.trashContent
+    if content != measured.content {
+      // A failure is logged once, and not at every look.
+      measured = Measurement(content: content)
+      measured.size = try await folders.trashSize()
+    }
+    return measured.size > disk.size / 100 * Self.notablePercent ? disk : nil
   }
 
   private func warning(ofSize size: Int, on disk: DiskSpace) -> Alert {

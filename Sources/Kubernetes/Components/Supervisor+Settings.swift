@@ -29,6 +29,7 @@ extension Supervisor {
     records.awaitsSettings = nil
     settingsProblem = nil
     settingsVersion = settings.version
+    trashGivesWay = settings.trashGivesWay ?? false
     wake()
     try saveRecords()
   }

@@ -68,17 +68,35 @@ package struct VolumeFolders: Sendable {
     }
   }
 
+  /// Lists the volumes that left the trash early.
+  package var record: String { directory.volumes + "/deleted-early.log" }
+
   /// Deletes what has been in the trash for a week.
   package func emptyTrash(at now: Timestamp) async throws {
     for entry in entries where entry.deleted < now.milliseconds / 1000 - Self.keptSeconds {
-      // Under another name, a half deleted folder is never taken for a volume again.
-      let doomed = "\(trash)/\(Self.doomedName).0"
-      if entry.path != doomed {
-        try await remove(doomed)
-        guard rename(entry.path, doomed) == 0 else { throw Failure.system("delete", entry.path) }
-      }
-      try await remove(doomed)
+      try await delete(entry.path)
     }
+  }
+
+  /// Deletes the oldest volume in the trash, and adds it to the `record`.
+  /// - Returns: its name; nil if the trash is empty.
+  package func deleteOldest(at now: Timestamp) async throws -> String? {
+    guard let oldest = entries.min(by: { $0.deleted < $1.deleted }) else { return nil }
+    // In this order, since a full disk may have no room for the record before.
+    try await delete(oldest.path)
+    let line = "\(now.rfc3339) \(escapedForDisplay(oldest.volume))\n"
+    try directory.write((try directory.read(record) ?? []) + line.utf8, to: record)
+    return oldest.volume
+  }
+
+  private func delete(_ path: String) async throws {
+    // Under another name, a half deleted folder is never taken for a volume again.
+    let doomed = "\(trash)/\(Self.doomedName).0"
+    if path != doomed {
+      try await remove(doomed)
+      guard rename(path, doomed) == 0 else { throw Failure.system("delete", path) }
+    }
+    try await remove(doomed)
   }
 
   private func remove(_ path: String) async throws {

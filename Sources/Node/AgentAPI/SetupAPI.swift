@@ -22,6 +22,9 @@ package struct NodeSettings: Codable, Equatable, Sendable {
   package var isRecorded: Bool = false
   package var components: [Component: [String: String]] = [:]
   package var turn: Turn?
+  /// The cluster's `ProgramSet`. Release 0.3.0 sends neither this nor what follows.
+  package var programs: String?
+  package var trashGivesWay: Bool?
 
   /// Creates those of a cluster that has none.
   package init() {}
@@ -29,6 +32,8 @@ package struct NodeSettings: Codable, Equatable, Sendable {
   package init(of member: Member, in cluster: Cluster) {
     let setup = cluster.setup
     (version, isRecorded) = ([cluster.incarnation, setup.index], setup.since != nil)
+    programs = setup.programs?.description
+    trashGivesWay = setup[\.trashGivesWay]
     for component in Component.all(for: member.record.role) + Component.companions {
       components[component] = setup.settings(of: component, on: member)
     }

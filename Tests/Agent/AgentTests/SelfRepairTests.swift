@@ -20,7 +20,8 @@ struct SelfRepairTests {
     let isSourceUp = Shared(false)
     let begun = Shared<[String]>([])
     let fetcher = ProgramFetcher(
-      log: log, node: "n1", directoryOption: "",
+      changes: log.applied, wanted: { await log.cluster().setup.programs }, node: "n1",
+      directoryOption: "",
       fetch: { set in
         guard isSourceUp.value else { throw Failure("the mirror is gone") }
         return "/programs/\(set.release)"
@@ -60,8 +61,8 @@ struct SelfRepairTests {
     let space = Shared(disk)
     let clock = TestClock()
     let keeper = TrashKeeper(
-      folders: folders, node: "n1", space: { _ in space.value }, alert: alert, clock: clock,
-      logger: quietLogger)
+      folders: folders, node: "n1", space: { _ in space.value }, givesWay: { false }, alert: alert,
+      clock: clock, logger: quietLogger)
     await running(keeper, on: clock) {
       await clock.pass(seconds: 20)
       #expect(alert.value == nil && folders.trashContent.count == 1)
@@ -72,5 +73,36 @@ struct SelfRepairTests {
       await clock.pass(seconds: 3600)
       #expect(alert.value == nil && folders.trashContent == [])
     }
+  }
+
+  @Test("The oldest volumes leave the trash, on record, until the disk has room; not at the start")
+  func trashGivesWay() async throws {
+    let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
+    defer { try? FileManager.default.removeItem(atPath: base) }
+    let folders = VolumeFolders(DataDirectory(base + "/data"))
+    let clock = TestClock()
+    for (age, name) in ["pvc-1", "pvc-2", "pvc-3"].enumerated() {
+      let time = Timestamp(milliseconds: clock.wall.milliseconds - 1000 * Int64(age))
+      let volume = try folders.perform(.init(.make, name), at: time)
+      try Data(repeating: 1, count: 3 << 20).write(to: URL(fileURLWithPath: volume + "/file"))
+      _ = try folders.perform(.init(.trash, name), at: time)
+    }
+    let measured = try #require(DiskSpace(at: base))
+    let keeper = TrashKeeper(
+      folders: folders, node: "n1",
+      space: { _ in
+        var disk = measured
+        disk.size = 100 << 20
+        disk.free = (21 - 3 * folders.trashContent.count) << 20
+        return disk
+      }, givesWay: { true }, alert: alert, clock: clock, logger: quietLogger)
+    await running(keeper, on: clock) {
+      await clock.pass(seconds: 500)
+      #expect(folders.trashContent.count == 3 && alert.value != nil)
+      await clock.pass(seconds: 200)
+      #expect(folders.trashContent.map { $0.contains("/pvc-1.") } == [true] && alert.value == nil)
+    }
+    let record = try String(contentsOfFile: folders.record, encoding: .utf8)
+    #expect(record.split(separator: "\n").map { $0.suffix(5) } == ["pvc-3", "pvc-2"])
   }
 }

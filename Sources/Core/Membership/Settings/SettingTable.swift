@@ -18,6 +18,10 @@ package struct SettingTable: Sendable {
   package let storage = SettingRow(
     "hostpath-storage", .onOff, new: "on", older: "off", needsPrograms: true, since: "0.3.0",
     help: "whether claims get folders on the nodes as volumes", page: "AddOns.md")
+  package let trashGivesWay = SettingRow(
+    "trash-gives-way", .onOff, new: "on", older: "off", needsPrograms: true, since: "0.4.0",
+    help: "whether deleted volumes leave the trash early when their disk is nearly full",
+    page: "AddOns.md")
 
   // MARK: Names and addresses
 
