@@ -20,6 +20,7 @@ RULES = [
     (r"tools/test-files/(times|unlinted|allowed-skips|tidy|\w+\.py)", NO_PART),
     (r"tools/lab/(first-application|bare\.py|page\.py)", r"lab/first-application"),
     (r"tools/lab/package-upgrade", r"lab/package-upgrade"),
+    (r"tools/lab/walk", r"lab/walk"),
     (r"tools/lab/procedures\.py", r"lab/recoveries"),
     (r"tools/lab/rollouts\.py", r"lab/(rollouts|upgrade)"),
     (r"tools/lab/faults\.py", r"lab/(faults|orderly)"),

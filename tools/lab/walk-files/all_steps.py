@@ -1,0 +1,9 @@
+"""All steps of the walk. Importing a module registers its steps."""
+
+import change_steps
+import fault_steps
+import membership_steps
+import recovery_steps
+from deck import STEPS
+
+__all__ = ["STEPS", "change_steps", "fault_steps", "membership_steps", "recovery_steps"]

@@ -1,0 +1,89 @@
+"""What must hold after each step. Each law returns a sentence if it is broken. Times are monotonic seconds."""
+
+import itertools
+import re
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+# The seconds in which `health` must notice that the application does not work.
+NOTICE_LIMIT = 30
+# The requests that may fail in an orderly step, as when an address moves.
+TOLERATED_FAILURES = 3
+# A part works once this many requests in a row have succeeded.
+GOOD_RUN = 10
+
+
+@dataclass(frozen=True)
+class Answer:
+    """The outcome of a customer's request."""
+
+    time: float
+    # Empty if it succeeded.
+    error: str = ""
+
+
+@dataclass(frozen=True)
+class Line:
+    """A line that a command printed."""
+
+    time: float
+    text: str
+
+
+@dataclass(frozen=True)
+class Report:
+    """What `muster health` said."""
+
+    time: float
+    # The conditions that fail; empty if it passed.
+    failures: str
+
+
+def broken_since(answers: Sequence[Answer]) -> float | None:
+    """Returns the first failure after the last run of good answers; None if there is none."""
+    since, run = None, 0
+    for answer in reversed(answers):
+        if answer.error:
+            since, run = answer.time, 0
+        elif (run := run + 1) == GOOD_RUN:
+            break
+    return since
+
+
+def lost_lines(acknowledged: Iterable[str], stored: Iterable[str]) -> str | None:
+    lost = sorted(set(acknowledged) - set(stored))
+    return f"{len(lost)} acknowledged lines are lost, among them {lost[0]}" if lost else None
+
+
+def two_writers(signatures: Iterable[str]) -> str | None:
+    """Writers that take turns leave one run of signatures each."""
+    runs = Counter(writer for writer, _ in itertools.groupby(signatures))
+    return "the volume had two writers at once" if any(count > 1 for count in runs.values()) else None
+
+
+def silent_interruption(part: str, answers: Sequence[Answer], said: Sequence[Line], warning: str) -> str | None:
+    """`warning` is the pattern of a line that announces an interruption of the part."""
+    failed = [answer for answer in answers if answer.error]
+    if len(failed) <= TOLERATED_FAILURES:
+        return None
+    began = failed[TOLERATED_FAILURES].time
+    if any(line.time <= began and re.search(warning, line.text) for line in said):
+        return None
+    seconds = failed[-1].time - failed[0].time
+    what = f"{len(failed)} requests to {part} failed in {seconds:.0f} s ({failed[-1].error})"
+    return f"{what}, and no command said so first"
+
+
+def unnoticed_outage(since: float | None, reports: Sequence[Report], cause: str) -> str | None:
+    """`since` is when the application stopped working, and `cause` a pattern that `health` must print."""
+    if since is None:
+        return None
+    during = [report for report in reports if report.time >= since]
+    if not during or during[-1].time - during[0].time < NOTICE_LIMIT:
+        return None
+    if not any(report.failures for report in during if report.time >= during[-1].time - NOTICE_LIMIT):
+        return f"health passed for {NOTICE_LIMIT} s in which the application did not work"
+    if not any(re.search(cause, report.failures) for report in during):
+        return f"the application did not work for {NOTICE_LIMIT} s, and health did not name {cause}"
+    return None
