@@ -19,7 +19,7 @@ import Testing
 
   @Test("Each planted bug is found", arguments: FailoverWorld.Bug.allCases)
   func plantedBug(_ bug: FailoverWorld.Bug) {
-    let seeds = 1...3000 as ClosedRange<UInt64>
+    let seeds = 1...150 as ClosedRange<UInt64>
     let isFound = seeds.contains { seed in
       let kind = bug.addressKind
       return FailoverWorld(seed: seed, duration: 300 * second, addressKind: kind, bug: bug)

@@ -34,7 +34,7 @@ extension FailoverWorld {
   }
 
   /// Loses all packets that a machine sends.
-  private func isolate(_ victim: Machine, for length: UInt64) {
+  func isolate(_ victim: Machine, for length: UInt64) {
     for other in machines where other !== victim {
       victim.cuts[Int(other.id.rawValue)] = now + length
     }

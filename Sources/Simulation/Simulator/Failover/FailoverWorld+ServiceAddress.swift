@@ -117,10 +117,18 @@ extension FailoverWorld {
     }
   }
 
-  /// All voters but the holder stop for longer than the kernel keeps an address, and the holder's
-  /// agent restarts meanwhile.
-  func requireAddressWithoutQuorum() {
+  /// The holder's packets are lost, so that only the link tells it of its successor. Random faults
+  /// hardly ever leave a successor in place for that long.
+  func requireHolderToListen() {
     run(until: now + 60 * second)
+    guard let holder = recordedHolder else { return }
+    isolate(holder, for: 50 * second)
+    run(until: now + 80 * second)
+  }
+
+  /// All voters' agents stop for longer than the kernel keeps an address, and only the holder's
+  /// agent starts again.
+  func requireAddressWithoutQuorum() {
     guard violation == nil else { return }
     guard let holder = recordedHolder, holder.addressEnd > now else {
       return fail("no machine has the address")

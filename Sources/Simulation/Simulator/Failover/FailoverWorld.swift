@@ -108,7 +108,10 @@ package final class FailoverWorld {
     run(until: now + 90 * second)
     requireFailover()
     requireVerdictOfLateLeader()
-    if addressKind == .service { requireAddressWithoutQuorum() }
+    if addressKind == .service {
+      requireHolderToListen()
+      requireAddressWithoutQuorum()
+    }
     steps = EventQueue()
   }
 
