@@ -14,6 +14,10 @@ TOLERATED_FAILURES = 3
 GOOD_RUN = 10
 
 
+class Violation(Exception):
+    """A law is broken. It is no LabError, so no wait takes it for a failed attempt."""
+
+
 @dataclass(frozen=True)
 class Answer:
     """The outcome of a customer's request."""

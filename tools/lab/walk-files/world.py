@@ -13,7 +13,7 @@ from advice import Advice, advice_in
 from cluster import Object, ready_condition
 from console import Console, Result, ask
 from customer import ADDRESS, Customer, signatures
-from laws import Report
+from laws import Report, Violation
 from machines import DESK, INSTALL, LabError, Machine
 
 APPLICATION = Path(__file__).with_name("shop.yaml").read_text()
@@ -146,7 +146,7 @@ class World:
         failures = "\n".join(line for line in health.text.splitlines() if not line.endswith(": OK"))
         self.reports.append(Report(now, failures if health.code else ""))
         if violation := laws.unnoticed_outage(since, self.reports, self.cause):
-            raise LabError(f"{violation}; {self.customer.complaint(since)}\n{health.text}")
+            raise Violation(f"{violation}; {self.customer.complaint(since)}\n{health.text}")
         return health
 
     def endure(self, seconds: float) -> None:
@@ -162,7 +162,7 @@ class World:
         typed: dict[Advice, float] = {}
         while complaint := self._complaint(start):
             if time.monotonic() > start + SETTLE_LIMIT:
-                raise LabError(f"the advice led to no healthy cluster in {SETTLE_LIMIT} s: {complaint}")
+                raise Violation(f"the advice led to no healthy cluster in {SETTLE_LIMIT} s: {complaint}")
             due = [each for each in self._advice(complaint) if time.monotonic() > typed.get(each, 0) + ADVICE_PAUSE]
             if due:
                 self._take(due[0])
@@ -200,7 +200,7 @@ class World:
         gives_data_up = "pvc/data" in advice.command
         if gives_data_up and not self.may_lose_data:
             if not any(re.search(LOSS_WARNING, line.text) for line in self.console.said):
-                raise LabError(f"no command said that data would be lost, but the advice is: {advice.command}")
+                raise Violation(f"no command said that data would be lost, but the advice is: {advice.command}")
         self.type(Machine(advice.machine), advice.command)
         if gives_data_up:
             self.deploy()
@@ -215,4 +215,4 @@ class World:
                 warning = f"default/{part}" + (f"|{LOSS_WARNING}" if part == "writer" else "")
                 violations.append(laws.silent_interruption(part, recent, self.console.said, warning))
         if any(violations):
-            raise LabError("; ".join(filter(None, violations)))
+            raise Violation("; ".join(filter(None, violations)))
