@@ -18,7 +18,7 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
       give (as for muster agent). The old cluster's nodes and invitations become invalid. A \
       control-plane node of it that still runs somewhere cannot mix with the new cluster; it is \
       told, and joins like any other after muster leave --local. FILE may also be a dead node's \
-      data directory: then the new node takes over its name and its Kubernetes CA, and the old \
+      data directory: then the new node takes over its name, its objects and its keys, and the old \
       cluster's workers move to the new cluster by themselves (so rehearse this where they cannot \
       be reached). The data directory must be new, or belong to a node that was always alone in \
       its cluster. Then start the agent.

@@ -19,6 +19,29 @@ extension Node {
 extension Program {
   @Suite("Settings and rollouts")
   struct SettingTests {
+    @Test("A cluster that is imported from an old disk has its keys for Secrets")
+    func imported() async throws {
+      try await withSandbox { sandbox in
+        let node = try await sandbox.startNode("n1", running: "1.34.0")
+        let keys = try await node.file("encryption-provider-config", of: "kube-apiserver")
+        try #require(keys.contains("secretbox"))
+        let (old, history) = (node.data + ".old", sandbox.folder.path + "/history")
+        try await node.succeed("export", history)
+        try await node.succeed("stop")
+        node.kill()
+        try FileManager.default.moveItem(atPath: node.data, toPath: old)
+
+        let other = sandbox.addNode("m1")
+        let bare = try await other.run("import", history, "--seed", "--address", other.address)
+        #expect(bare.err.contains("Copy the folder kubernetes/files"), "\(bare)")
+        let whole = try await node.run("import", old, "--seed", "--address", node.address)
+        #expect(whole.code == 0 && !whole.err.contains("warning"), "\(whole)")
+        try FileManager.default.copyItem(atPath: old + "/args", toPath: node.data + "/args")
+        try await node.start()
+        #expect(try await node.file("encryption-provider-config", of: "kube-apiserver") == keys)
+      }
+    }
+
     @Test("Settings and their files reach all nodes, also later ones, or are taken back")
     func settings() async throws {
       try await withSandbox { sandbox in

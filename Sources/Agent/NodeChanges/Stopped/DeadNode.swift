@@ -1,5 +1,5 @@
 // What a new cluster takes from the disk of a dead node besides the history: the node's name, the
-// Kubernetes CA and a signature. The signature proves the succession to workers.
+// Kubernetes CA, the files of settings and a signature, which proves the succession to workers.
 
 package import AgentAPI
 import Certificates
@@ -38,9 +38,10 @@ struct DeadNode {
 
   /// The operator's files that a new node does not have, by name.
   var operatorFiles: [String] {
-    ["agent.yaml", "hooks.d", "bundle", "args"].filter {
-      directory.exists("\(directory.path)/\($0)")
-    }
+    let names = [
+      "agent.yaml", "hooks.d", "bundle", "args", "fence", "images", "metrics-token", "backup.key",
+    ]
+    return names.filter { directory.hasContent("\(directory.path)/\($0)") }
   }
 }
 
@@ -100,6 +101,28 @@ extension Seeding {
           + "starts: cp -a \(paths.joined(separator: " ")) \(shellQuoted(directory.path))/")
     }
     return authority
+  }
+
+  /// Copies the files of the old cluster's settings, without which its Secrets cannot be read.
+  /// Each is named after its content, so none replaces another.
+  /// - Parameter needed: those that the settings name now. Earlier keys are copied too.
+  func takeOverSettingFiles(
+    from folder: String?, needed: Set<Membership.Digest>, _ report: (String) -> Void
+  ) throws(Failure) {
+    if let folder {
+      let names = FileSystem.names(in: folder).filter { Membership.Digest($0) != nil }
+      for name in names where !directory.exists("\(directory.settingFiles)/\(name)") {
+        guard let bytes = try directory.read("\(folder)/\(name)") else { continue }
+        try directory.write(bytes, to: "\(directory.settingFiles)/\(name)")
+      }
+      if !names.isEmpty { report("take over the files of its settings, and its keys for Secrets") }
+    }
+    let missing = needed.filter { !directory.exists("\(directory.settingFiles)/\($0)") }
+    guard !missing.isEmpty else { return }
+    report(
+      "warning: the settings name files that were not found, and Kubernetes does not start "
+        + "without them. Copy the folder kubernetes/files of an old control-plane node to "
+        + "\(directory.kubernetes)")
   }
 
   /// Returns the old cluster's control-plane nodes that still answer.

@@ -191,6 +191,7 @@ package struct Seeding {
       uncommitted: reader.log.map { $0.tip.lastIndex - min(history.head, $0.tip.lastIndex) } ?? 0)
     var members: [Member] = []
     var hadDatastore = false
+    var settingFiles: Set<Membership.Digest> = []
     report("write the log of cluster \(cluster)")
     try history.restore(
       to: directory.newLog,
@@ -204,6 +205,7 @@ package struct Seeding {
         (beginning.source, beginning.time) = (state.id.description, state.lastTime.rfc3339)
         members = state.nodes.filter { $0.isActive && !$0.record.isKeyless }
         hadDatastore = state.datastore != nil
+        settingFiles = state.setup.files
         try inherit(state.oldestAPIServerRelease)
         let event = Event.clusterImported(
           ClusterImported(
@@ -231,6 +233,11 @@ package struct Seeding {
       signedBy: restored?.signer ?? deadNode?.identity)
     try directory.write(try JSON.encode(succession), to: Succession.path(in: directory.newIdentity))
     if let authority { try KubernetesFiles(directory).storeInNewIdentity(authority) }
+    if restored == nil {
+      // An archived log has the files beside it.
+      let folder = deadNode?.directory.settingFiles ?? reader.log.map { $0.directory + "/files" }
+      try takeOverSettingFiles(from: folder, needed: settingFiles, report)
+    }
     report("switch to it")
     try HookLedger.startCluster(cluster.description, after: history.head, directory)
     try restored?.install(in: directory)
