@@ -46,6 +46,7 @@ class AdviceTests(unittest.TestCase):
     def test_some_advice_is_not_typed(self):
         for text in [
             "next: muster doctor on n2 says what its Kubernetes lacks",
+            "n1 is not Ready: muster found the machine down",
             "fix: muster set load-balancer-pool=FIRST-LAST",
             "next: muster role n2 control-plane: three control-plane nodes make it highly available",
         ]:

@@ -23,6 +23,8 @@ PLACE = re.compile(r"\b(?:on|if) (n\d+)(?::|,| comes back)")
 GONE = re.compile(r"\bif (n\d+|it) is gone for good")
 # Such advice has a placeholder, or is a suggestion for a cluster that is well.
 NOT_TO_TYPE = re.compile(r"\b[A-Z]{3,}\b|muster (join|add-node)\b")
+# A sentence about muster. Anything else is typed, so that advice with a command that does not exist fails.
+PROSE = re.compile(r"muster (cannot|does|found|has|is|keeps|runs)\b")
 
 
 @dataclass(frozen=True)
@@ -50,7 +52,7 @@ def advice_in(text: str, machine: str, gone: Collection[str] = ()) -> list[Advic
                 continue
             for match in COMMAND.finditer(clause):
                 command = match["command"].strip()
-                if command_name(command) not in READING and not NOT_TO_TYPE.search(command):
+                if not (command_name(command) in READING or NOT_TO_TYPE.search(command) or PROSE.match(command)):
                     place = PLACE.search(clause[: match.start("command")])
                     found.append(Advice(place[1] if place else machine, command))
     return found

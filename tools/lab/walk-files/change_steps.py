@@ -7,7 +7,7 @@ import mirror
 from console import KILLED, ask
 from deck import step
 from machines import binaries, wait_until
-from world import REFUSED, World
+from world import REFUSED, TIMED_OUT, World
 
 FLAGS = ["kubelet.max-pods", "kube-apiserver.max-requests-inflight", "kube-scheduler.kube-api-burst"]
 COMPONENTS = ["containerd", "kubelet", "kube-proxy", "coredns", "kube-apiserver", "kube-controller-manager"]
@@ -91,7 +91,7 @@ def stop_components(world: World) -> None:
 def reboot(world: World) -> None:
     """All machines reboot."""
     # The command ends with its own machine.
-    world.type(world.server(), "muster reboot --all", allow=[1, KILLED, 128 + 15])
+    world.type(world.server(), "muster reboot --all", allow=[1, TIMED_OUT, KILLED, 128 + 15])
     wait_until("the end of the reboots", lambda: has_rollout_ended(world), seconds=900, pause=2)
 
 

@@ -1,5 +1,6 @@
 """The operator's terminal: it runs commands, and keeps what they print."""
 
+import signal
 import subprocess
 import threading
 import time
@@ -21,14 +22,29 @@ class Result:
     text: str
 
 
+def start(words: list[str]) -> subprocess.Popen[str]:
+    pipe = subprocess.PIPE
+    return subprocess.Popen(words, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, text=True, env=ENVIRONMENT)
+
+
+def wake(process: subprocess.Popen[str]) -> None:
+    """A shutdown stops all processes for a moment. nsenter stops with its child, and then holds the machine up."""
+    process.send_signal(signal.SIGCONT)
+
+
 def ask(machine: Machine, command: str) -> Result:
     """Runs a command that changes nothing, and keeps no record of it."""
     try:
         words = [*machine.enter(), "timeout", "--signal=KILL", "20", "sh", "-c", command]
     except LabError as error:
         return Result(KILLED, str(error))
-    done = subprocess.run(words, input="", stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=ENVIRONMENT)
-    return Result(done.returncode, done.stdout)
+    process = start(words)
+    while True:
+        try:
+            text, _ = process.communicate(timeout=2)
+            return Result(process.returncode, text)
+        except subprocess.TimeoutExpired:
+            wake(process)
 
 
 class Console:
@@ -44,8 +60,8 @@ class Console:
         self.show(f"{machine.name}$ {command}")
         self.typed[command_name(command)] += 1
         words = [*machine.enter(), "timeout", "--signal=KILL", str(limit), "sh", "-c", command]
-        pipe, first = subprocess.PIPE, len(self.said)
-        process = subprocess.Popen(words, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, text=True, env=ENVIRONMENT)
+        first = len(self.said)
+        process = start(words)
 
         def read() -> None:
             assert process.stdin and process.stdout
@@ -60,6 +76,7 @@ class Console:
         while reader.is_alive():
             reader.join(2)
             if reader.is_alive():
+                wake(process)
                 meanwhile()
         code = process.wait()
         return Result(code if code >= 0 else KILLED, "\n".join(line.text for line in self.said[first:]))
