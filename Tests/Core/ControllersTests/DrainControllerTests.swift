@@ -66,9 +66,9 @@ extension ControllerCase {
     let result = try await drain(for: .departure)
     #expect(result.outcome == .podsLeft([]) && node.spec.unschedulable)
     #expect(try bench.api.objects(Pod.all) == [])
-    var undone = node
-    result.drain.undo(on: &undone)
-    #expect(undone.spec == before)
+    try bench.api.edit(Node.self, "n2") { result.drain.undo(on: &$0) }
+    try await bench.settle()
+    #expect(node.spec == before)
   }
 
   @Test("A pause keeps the pods of DaemonSets, and its cordon ends with the maintenance")

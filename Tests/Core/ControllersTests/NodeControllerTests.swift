@@ -52,6 +52,41 @@ extension ControllerCase {
     #expect(nodes.map { $0.has(.leaving) } == [true, true, false])
   }
 
+  @Test("A cordon outlasts an evicted pod that may still write to a volume")
+  func endingWriter() async throws {
+    let bench = try ControllerBench(.nodes)
+    var isCordoned: Bool { bench.api[Node.self, "n2"]?.spec.unschedulable == true }
+    try bench.api.edit(Node.self, "n2") {
+      $0.spec.unschedulable = true
+      $0.metadata.annotations["muster/cordoned"] = "true"
+    }
+    try bench.addPod("web", of: "ReplicaSet")
+    try bench.addPod("db", of: "ReplicaSet", claim: .local)
+    for name in ["shop/web", "shop/db"] {
+      try bench.api.edit(Pod.self, name) { $0.metadata.deletionTimestamp = "2027-01-01T00:00:00Z" }
+    }
+    bench.start()
+    try await bench.settle()
+    #expect(isCordoned)
+    try bench.api.edit(Pod.self, "shop/db") { $0.status.phase = "Failed" }
+    try await bench.wait(for: "the end of the cordon") { !isCordoned }
+  }
+
+  @Test("A Node that a restore left without its machine is named while pods wait there")
+  func leftBehind() async throws {
+    let bench = try ControllerBench(.nodes)
+    bench.host.state.members.remove(at: 1)
+    try bench.depart(12, .clusterSuperseded)
+    try bench.addPod("daemon", of: "DaemonSet")
+    bench.start()
+    try await bench.settle()
+    #expect(bench.alerts == [])
+    try bench.addPod("db", of: "StatefulSet")
+    try await bench.wait(for: "the alert") { bench.alerts.contains { $0.hasSuffix(": shop/db") } }
+    bench.host.state.members.append(FakeHost.member(2))
+    try await bench.wait(for: "the end of the alert") { bench.alerts.isEmpty }
+  }
+
   @Test("A write that loses against another writer is made again from the new object")
   func conflict() async throws {
     let bench = try ControllerBench(.nodes)

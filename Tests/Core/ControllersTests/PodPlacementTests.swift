@@ -97,7 +97,7 @@ import Testing
     let departure = DrainPlan(of: "n1", for: .departure, pods: pods, placement())
     #expect(
       departure.warnings(under: [budget]) == [
-        "no other node can take shop/pinned, which stops with the drain of n1",
+        "no other node can take shop/pinned. Such pods stop with the drain of n1",
         "the drain of n1 deletes shop/bare for good: no controller starts that again",
         "the drain of n1 deletes the files in the emptyDir of shop/cache",
         "the disruption budget shop/keep forbids the eviction of shop/web from n1",

@@ -103,6 +103,7 @@ extension ControllerCase {
     bench.host.state.members.remove(at: 1)
     try await bench.settle()
     #expect(bench.alerts == ["the data of shop/a was on n2, which is no member"])
+    #expect(bench.group.alerts.map { $0.fix.hasSuffix("pvc/a node/n2") } == [true])
 
     bench.host.state.results[.findFolder(volume: "pvc-a", on: NodeID(12))] = .success(.noFolder)
     bench.host.state.members.append(FakeHost.member(12))

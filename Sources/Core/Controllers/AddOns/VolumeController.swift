@@ -183,11 +183,15 @@ struct VolumeController: Controller {
     }
   }
 
-  /// The pods go too. Otherwise they would keep the claim, and it would vanish with them later.
+  /// The pods go too. Otherwise they would keep the claim, and it would vanish with them later. They
+  /// end only with their Node, if a restore has left that behind.
   private func commandToGiveUp(_ volume: PersistentVolume, _ pass: inout ControllerPass) -> String {
     let claim = volume.spec.claimRef
     let pods = pass.listIfKnown(ObjectQuery<Pod>(namespace: claim.namespace)) ?? ObjectList()
     let users = pods.filter { $0.claims.contains(volume.claim) }.map { " pod/\($0.metadata.name)" }
+    let hasNode = pass.listIfKnown(Node.all)?[volume.node] != nil
+    let isLeftBehind = hasNode && member(named: volume.node, in: pass.cluster) == nil
     return "muster kubectl delete --namespace \(claim.namespace) pvc/\(claim.name)\(users.joined())"
+      + (isLeftBehind ? " node/\(volume.node)" : "")
   }
 }

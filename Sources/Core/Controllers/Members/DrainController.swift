@@ -77,9 +77,9 @@ package struct DrainController: Controller {
     return (all.filter(placement.hasOtherPlace), all.filter { !placement.hasOtherPlace(for: $0) })
   }
 
-  /// Lets pods come to a Node again whose departure has failed.
+  /// Lets pods come to a Node again whose departure has failed. `NodeController` ends the cordon.
   package func undo(on node: inout Node) {
-    if hasCordoned { node.spec.unschedulable = false }
+    if hasCordoned { node.metadata.annotations[Self.cordonAnnotation] = "true" }
     node.remove(.leaving)
   }
 

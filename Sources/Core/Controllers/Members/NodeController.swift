@@ -1,7 +1,9 @@
 import KubernetesObjects
 import Membership
+import Projections
 
 /// Gives each member's Node its label, address and range, and ends what a drain has left there.
+/// It also names the Nodes that a restore has left without a machine.
 struct NodeController: Controller {
   static let controlPlaneLabel = "node-role.kubernetes.io/control-plane"
   /// Has the last address that muster gave a Node.
@@ -32,6 +34,25 @@ struct NodeController: Controller {
       endDrain(of: node, member, &pass)
       giveAddress(to: node, member, &pass)
     }
+    for node in nodes { warnIfLeftBehind(node, &pass) }
+  }
+
+  /// Its machine may come back, so only the operator can give its pods up. Kubernetes takes it for
+  /// Ready at first, and sends requests there.
+  private func warnIfLeftBehind(_ node: Node, _ pass: inout ControllerPass) {
+    let name = node.fullName
+    guard pass.cluster.node(named: name)?.isActive != true,
+      pass.cluster.departed.last(where: { $0.name == name })?.how == .clusterSuperseded,
+      let pods = pass.listIfKnown(Pod.on(node: name))
+    else { return }
+    let waiting = pods.filter { !$0.isOfNode && !$0.hasFinished }.map(\.fullName)
+    guard !waiting.isEmpty else { return }
+    pass.alerts.append(
+      Alert(
+        kind: Alert.kubernetes,
+        text: "\(name) has not joined the restored cluster, and Kubernetes keeps pods there: "
+          + escapedForDisplay(shortList(waiting)),
+        fix: "join \(name) again; if it is gone for good: muster kubectl delete node \(name)"))
   }
 
   private func endDrain(of node: Node, _ member: Member, _ pass: inout ControllerPass) {
@@ -40,11 +61,17 @@ struct NodeController: Controller {
       pass.update(node, to: "remove a taint from the Node \(member.name)") { $0.remove(.leaving) }
     }
     let isOwnCordon = node.metadata.annotations[DrainController.cordonAnnotation] != nil
-    if isOwnCordon, !DrainController.isPaused(member, in: pass.cluster) {
-      pass.update(node, to: "uncordon the Node \(member.name)") {
-        $0.spec.unschedulable = false
-        $0.metadata.annotations[DrainController.cordonAnnotation] = nil
-      }
+    guard isOwnCordon, !DrainController.isPaused(member, in: pass.cluster),
+      let pods = pass.list(Pod.on(node: member.name))
+    else { return }
+    // The successor of an evicted pod would start beside it, and write to the same volume.
+    let isWriterEnding = pods.contains { pod in
+      pod.metadata.isEnding && !pod.hasFinished && (!pod.claims.isEmpty || pod.writesToMachine)
+    }
+    if isWriterEnding, node.spec.unschedulable { return }
+    pass.update(node, to: "uncordon the Node \(member.name)") {
+      $0.spec.unschedulable = false
+      $0.metadata.annotations[DrainController.cordonAnnotation] = nil
     }
   }
 
