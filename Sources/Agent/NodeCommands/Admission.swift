@@ -174,13 +174,7 @@ package struct Admission: NodeOperation {
     var answer = JoinAnswer(
       cluster: directory.cluster.description, incarnation: directory.incarnation, index: index,
       name: settings.name, endpoints: directory.endpoints,
-      members: known.sorted { $0.id < $1.id }.compactMap { member in
-        member.datastore.map {
-          MemberAddress(
-            node: member.id.description, name: member.name, datastore: $0.description,
-            cluster: member.cluster.description, key: member.key.description, since: member.since)
-        }
-      },
+      members: known.sorted { $0.id < $1.id }.compactMap(MemberAddress.init),
       introductions: introductions.map { hex($0.encoded()) },
       kubernetesCA: authority?.certificate,
       kubernetesKey: isControlPlane && index > 0 ? authority?.key : nil,

@@ -98,6 +98,9 @@ package struct Services: Sendable {
       AuthorityFollower(
         ownID: file.nodeID, log: node, resume: { try await Rotating(agent).resumeRotation(node) },
         adopt: { try await Rotating(agent).adoptRotation() }, clock: clock, logger: logger),
+      file.nodeID.map {
+        PeerRecorder(ownID: $0, log: node, directory: agent.directory, clock: clock, logger: logger)
+      },
       rolloutDriver(node),
       EndpointReporter(
         announcements: agent.announcements, after: agent.announcements.version,

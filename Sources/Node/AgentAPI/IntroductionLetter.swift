@@ -1,13 +1,13 @@
 // What a new control-plane node needs before it has the log: the members to connect to, and signed
 // proof that it is a member itself.
 
-import Membership
+package import Membership
 package import NodeFiles
 package import Platform
 package import Schema
 
 /// `identity/introductions.json`: a part of the join's answer, kept for as long as the node is a
-/// member.
+/// member. A control-plane node keeps `members` current, to find the others if it loses its log.
 package struct IntroductionLetter: Codable, Sendable {
   package var members: [MemberAddress] = []
   /// Hex-encoded introductions, the oldest first. Each is signed by a member or by the node
@@ -25,6 +25,15 @@ package struct IntroductionLetter: Codable, Sendable {
     }
   }
 
+  /// Returns a directory without a log, which knows the other members from this letter.
+  package func directory(of cluster: ClusterID, for ownID: NodeID) -> MemberDirectory {
+    var directory = MemberDirectory(cluster: cluster)
+    for entry in members.compactMap(MemberDirectory.Entry.init) where entry.id != ownID {
+      directory.introduced[entry.key] = entry
+    }
+    return directory
+  }
+
   package func save(_ directory: DataDirectory) throws(Failure) {
     try directory.write(try JSON.encode(self), to: directory.introductions)
   }
@@ -33,6 +42,16 @@ package struct IntroductionLetter: Codable, Sendable {
   package static func load(_ directory: DataDirectory) throws -> IntroductionLetter {
     guard let bytes = try directory.read(directory.introductions) else { return .init() }
     return try JSON.decode(IntroductionLetter.self, bytes)
+  }
+}
+
+extension MemberAddress {
+  /// Returns nil for a worker.
+  package init?(_ member: MemberDirectory.Entry) {
+    guard let datastore = member.datastore else { return nil }
+    self.init(
+      node: member.id.description, name: member.name, datastore: datastore.description,
+      cluster: member.cluster.description, key: member.key.description, since: member.since)
   }
 }
 

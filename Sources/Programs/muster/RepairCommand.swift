@@ -2,6 +2,7 @@ import AgentAPI
 import ArgumentParser
 import Membership
 import NodeChanges
+import NodeFiles
 import Platform
 
 struct RepairCommand: AsyncParsableCommand {
@@ -63,6 +64,6 @@ struct RepairCommand: AsyncParsableCommand {
     }
     if repair.isSound { return Terminal.note(repair.advice) }
     let aside = try repair.perform(keepsPrefix: keepPrefix)
-    Terminal.note("the old log is in \(aside); start the agent")
+    Terminal.note("the old log is in \(aside); start the agent: \(agent.directory.startCommand)")
   }
 }

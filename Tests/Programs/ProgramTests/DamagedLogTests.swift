@@ -32,6 +32,32 @@ extension Program {
       return outcome
     }
 
+    @Test(
+      "A log that is damaged before the others joined is fetched from them",
+      arguments: [(place: 0, index: 1), (place: 0, index: 2), (place: 1, index: 2)])
+    func early(place: Int, index: Int) async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(3)
+        let node = nodes[place]
+        let events = try await node.events()
+        try await eventually("it has noted the others") {
+          let letter = try? String(
+            contentsOfFile: node.data + "/identity/introductions.json", encoding: .utf8)
+          return letter?.contains("n3") == true
+        }
+        #expect(try await node.stop() == 0)
+        let data = try LogBytes(node)
+        for offset in data.offsets(ofEntry: UInt64(index), hash: events[index - 1].hash) {
+          try data.flip(offset + 20, 0x40)
+        }
+        #expect(try await node.run("repair", "--yes", "--keep-prefix").code != 0)
+        try await node.succeed("repair", "--yes")
+        try await node.start()
+        try await node.waitUntil("verify", "--cluster", says: "3 of 3 replicas have one history")
+        #expect(try await node.events().prefix(events.count).map(\.hash) == events.map(\.hash))
+      }
+    }
+
     @Test("Every command reports damage that would otherwise end it by a signal")
     func signalled() async throws {
       try await withSandbox { sandbox in

@@ -25,8 +25,11 @@ package struct Repair: Sendable {
   private let committed: UInt64
   /// The last index that this node is known to have had.
   private let lastKnownIndex: UInt64
-  /// The other control-plane nodes, according to the intact events.
+  /// The other control-plane nodes, according to the intact events and the node's letter.
   let peerNames: [String]
+  /// Whether the intact events end while the cluster had one control-plane node, although it has
+  /// more now. None is kept then: no agent starts with a log that lacks events and has no peer.
+  private let endsBeforePeers: Bool
 
   /// Examines the whole log of a stopped node without changing it.
   /// - Parameter locks: false for a diagnosis, which must not keep an agent from starting.
@@ -71,10 +74,13 @@ package struct Repair: Sendable {
     self.voteFile = promised
     committed = try examination.metadata?.commit ?? Self.readVoteFile(directory.log)?.commit ?? 0
     lastKnownIndex = promised.commit
+    let state = try Self.state(in: directory, through: examination.intactThrough)
+    let members = try IntroductionLetter.load(directory).directory(of: cluster, for: node)
     // An earlier node may have had this node's name.
-    peerNames = try Self.loadPeerNames(directory, through: examination.intactThrough, node).filter {
+    peerNames = members.updated(with: state).peers(without: node).map(\.name).filter {
       $0 != file.name
     }
+    endsBeforePeers = !peerNames.isEmpty && state.controlPlane.count == 1
   }
 
   private static func rejoinAdvice(_ file: NodeFile, _ directory: DataDirectory) -> String {
@@ -111,26 +117,27 @@ package struct Repair: Sendable {
     }
   }
 
-  private static func loadPeerNames(
-    _ directory: DataDirectory, through last: UInt64, _ own: NodeID
-  ) throws -> [String] {
-    guard last > 0 else {
-      return try IntroductionLetter.load(directory).members.map(\.name)
-    }
+  private static func state(in directory: DataDirectory, through last: UInt64) throws -> Cluster {
     var cluster = Cluster()
+    guard last > 0 else { return cluster }
     try DamagedLog(directory: directory.log).forEach(from: 1, through: last) { entry, _ in
       if let problem = cluster.evolve(try RecordedEvent(decoding: entry)) {
         throw Failure("cannot repair: event \(entry.index) has no effect: \(problem)", .damaged)
       }
       return true
     }
-    return cluster.controlPlane.filter { $0.id != own }.map(\.name)
+    return cluster
   }
 
   // MARK: Diagnosis
 
   /// Whether nothing is damaged or missing.
   package var isSound: Bool { examination.damage == nil && missingCount == 0 }
+
+  /// Whether an agent can start with this log, and fetch what it lacks.
+  private var isUsable: Bool {
+    examination.damage == nil && (isSound || !peerNames.isEmpty && !endsBeforePeers)
+  }
 
   /// The number of events that this node had and that its log lacks.
   private var missingCount: UInt64 {
@@ -170,10 +177,11 @@ package struct Repair: Sendable {
   package var advice: String {
     if isSound { return "The log is sound: there is nothing to repair." }
     if !peerNames.isEmpty {
-      return examination.damage == nil
+      let kept = endsBeforePeers ? "no event" : keptEvents
+      return isUsable
         ? "There is nothing to repair: start the agent. It has no vote until it has fetched what "
           + "is missing from \(peerNames.joined(separator: ", "))."
-        : "With --yes the log is set aside and a new one begins with \(keptEvents). The agent "
+        : "With --yes the log is set aside and a new one begins with \(kept). The agent "
           + "then has no vote until it has fetched what is missing from "
           + "\(peerNames.joined(separator: ", "))."
     }
@@ -191,9 +199,7 @@ package struct Repair: Sendable {
   }
 
   /// The exit code of the diagnosis.
-  package var exitCode: ExitStatus {
-    examination.damage == nil && (isSound || !peerNames.isEmpty) ? .success : .damaged
-  }
+  package var exitCode: ExitStatus { isUsable ? .success : .damaged }
 
   // MARK: Repair
 
@@ -203,9 +209,7 @@ package struct Repair: Sendable {
   /// - Returns: the new path of the old log.
   /// - Throws: `Failure` if the repair is not possible.
   package func perform(keepsPrefix: Bool) throws -> String {
-    guard examination.damage != nil || (!isSound && peerNames.isEmpty) else {
-      throw Failure(advice)
-    }
+    guard !isUsable else { throw Failure(advice) }
     guard peerNames.isEmpty || !keepsPrefix else {
       throw Failure(
         "--keep-prefix gives up the missing events, but \(peerNames.joined(separator: ", ")) "
@@ -217,8 +221,9 @@ package struct Repair: Sendable {
     try directory.removeNewLog()
     do {
       try EventLog.rebuild(
-        directory.log, as: directory.newLog, of: identity, through: examination.intactThrough,
-        committed: committed, voteFile: voteFile, canVote: keepsPrefix)
+        directory.log, as: directory.newLog, of: identity,
+        through: endsBeforePeers ? 0 : examination.intactThrough, committed: committed,
+        voteFile: voteFile, canVote: keepsPrefix)
     } catch let fault as LogError {
       throw Failure(fault)
     }

@@ -75,12 +75,8 @@ package final class AppliedState: Sendable {
     contactChanges = VersionSignal(loop: loop)
     (addressChanges, addressChangesContinuation) = AsyncStream.makeStream(
       bufferingPolicy: .bufferingNewest(256))
-    var directory = MemberDirectory(cluster: cluster)
     let letter = try IntroductionLetter.load(context.directory)
-    for member in letter.members {
-      guard let entry = MemberDirectory.Entry(member), entry.id != ownID else { continue }
-      directory.introduced[entry.key] = entry
-    }
+    let directory = letter.directory(of: cluster, for: ownID)
     state = Mutex(State(directory: directory, leaderLost: MonotonicClock.now()))
     hello = Hello(
       protocolVersion: Version.protocolNumber, cluster: cluster, incarnation: 1, node: ownID,
