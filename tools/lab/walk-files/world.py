@@ -205,6 +205,16 @@ class World:
         if gives_data_up:
             self.deploy()
 
+    def describe(self) -> None:
+        """Adds to the transcript what each member says, and which of the step's requests failed."""
+        for machine in self.members():
+            command = "muster status; muster kubectl get pods,nodes,endpointslices --output wide --request-timeout 5s"
+            self.console.show(f"{machine.name}$ {command}\n{ask(machine, command).text}")
+        for part, answers in self.customer.answers.items():
+            for answer in answers:
+                if answer.error and answer.time >= self.start:
+                    self.console.show(f"{answer.time - self.start:.1f} s into the step, {part}: {answer.error}")
+
     def judge(self) -> None:
         """Checks the laws that concern a whole step."""
         acknowledged = list(self.customer.acknowledged)
