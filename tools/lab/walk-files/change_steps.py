@@ -145,3 +145,10 @@ def restart_agent(world: World) -> None:
     machine = world.random.choice(world.members())
     world.type(machine, "systemctl restart muster")
     world.type(machine, "muster status --wait-available")
+
+
+@step(copies=2)
+def stop_agent(world: World) -> None:
+    """An agent is stopped for a while. No pod may notice."""
+    world.type(world.random.choice(world.members()), "systemctl stop muster")
+    world.endure(20)

@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from world import World
 
 Play = Callable[[World], None]
+# The share of steps in which a machine joins, while there is room. Many steps need three voters, and some destroy them.
+GROWTH = 0.5
 
 
 @dataclass(frozen=True)
@@ -43,6 +45,8 @@ class Deck:
 
     def draw(self, world: World) -> Step:
         """Returns the first step that is possible. The others wait, also when the deck is refilled."""
+        if world.outsiders and self.random.random() < GROWTH:
+            return STEPS["join"]
         while not (possible := [card for card in self.cards if card.is_possible(world)]):
             fresh = [card for card in STEPS.values() if card not in self.cards for _ in range(card.copies)]
             self.random.shuffle(fresh)

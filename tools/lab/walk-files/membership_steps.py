@@ -29,7 +29,7 @@ def dispensable(world: World) -> list[Machine]:
     return [each for each in world.members() if world.servers != [each]]
 
 
-@step("add-node", "join", copies=7, needs=lambda world: world.outsiders)
+@step("add-node", "join", needs=lambda world: world.outsiders)
 def join(world: World) -> None:
     """A new machine joins."""
     machine = world.outsiders[0]
@@ -85,9 +85,12 @@ def maintenance(world: World) -> None:
 
 @step("stop", "start", copies=2)
 def stop(world: World) -> None:
-    """Kubernetes and the pods are stopped on a node."""
+    """Kubernetes and the pods are stopped on a node. A part without a pod there goes on."""
     machine = world.random.choice(world.nodes)
-    world.expect_outage(machine.name)
+    world.cause = machine.name
+    world.interrupted = {
+        pod["metadata"]["labels"]["app"] for pod in world.pods() if pod["spec"]["nodeName"] == machine.name
+    }
     stopped = world.type(machine, "muster stop")
     world.endure(world.random.choice([2, 40]))
     world.follow(machine, stopped)

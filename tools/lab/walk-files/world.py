@@ -97,7 +97,7 @@ class World:
         if not steps:
             raise LabError(f"this names no next step: {printed.text}")
         for advice in steps:
-            self.type(Machine(advice.machine), advice.command)
+            self.type(Machine(advice.machine), advice.command, limit=SETTLE_LIMIT)
 
     def unpack(self, machine: Machine) -> None:
         """Puts a new machine with muster's package in this one's place."""
@@ -201,7 +201,7 @@ class World:
         if gives_data_up and not self.may_lose_data:
             if not any(re.search(LOSS_WARNING, line.text) for line in self.console.said):
                 raise Violation(f"no command said that data would be lost, but the advice is: {advice.command}")
-        self.type(Machine(advice.machine), advice.command)
+        self.type(Machine(advice.machine), advice.command, limit=SETTLE_LIMIT)
         if gives_data_up:
             self.deploy()
 
