@@ -53,6 +53,22 @@ extension ControllerCase {
 @Suite struct FailoverControllerTests {
   private let hook = Errand.switchOff(NodeID(2), outage: 7)
 
+  @Test("The replicas of a former member are replaced as soon as its Node is deleted")
+  func deletedNode() async throws {
+    let bench = try ControllerBench(.failover)
+    bench.host.state.setup = KubernetesSetup()
+    bench.host.state.members.remove(at: 1)
+    try bench.depart(2, .clusterSuperseded)
+    try bench.addPod("db", of: "ReplicaSet", claim: .oneWriter)
+    bench.start()
+    try await bench.settle()
+    #expect(!bench.isEnding("a"))
+    bench.api.remove(Node.self, "n2")
+    try await bench.wait(for: "the deletions") { bench.isEnding("a") && bench.isEnding("b") }
+    try await bench.settle()
+    #expect(!bench.isEnding("db"))
+  }
+
   @Test("Traffic leaves a machine that is down, and its pods are replaced only after 20 s")
   func diverting() async throws {
     let bench = try ControllerBench(.failover)

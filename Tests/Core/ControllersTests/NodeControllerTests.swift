@@ -72,7 +72,7 @@ extension ControllerCase {
     try await bench.wait(for: "the end of the cordon") { !isCordoned }
   }
 
-  @Test("A Node that a restore left without its machine is named while pods wait there")
+  @Test("A Node that a restore left without its machine is named while it has or gets pods")
   func leftBehind() async throws {
     let bench = try ControllerBench(.nodes)
     bench.host.state.members.remove(at: 1)
@@ -81,6 +81,12 @@ extension ControllerCase {
     bench.start()
     try await bench.settle()
     #expect(bench.alerts == [])
+    try bench.api.edit(Node.self, "n2") {
+      $0.status.conditions.setReady("True", reason: "", at: "")
+    }
+    try await bench.wait(for: "the warning") {
+      bench.alerts.contains { $0.hasSuffix("pods there") }
+    }
     try bench.addPod("db", of: "StatefulSet")
     try await bench.wait(for: "the alert") { bench.alerts.contains { $0.hasSuffix(": shop/db") } }
     bench.host.state.members.append(FakeHost.member(2))

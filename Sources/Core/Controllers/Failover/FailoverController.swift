@@ -10,6 +10,7 @@ package struct FailoverController: Controller {
   package let name: String = "failover"
   /// By the index of the outage.
   private var responses: [UInt64: OutageResponse] = [:]
+  private var deletedNodes = DeletedNodes()
 
   package init() {}
 
@@ -23,12 +24,13 @@ package struct FailoverController: Controller {
       responses[outage.index] = response
       if pass.situation.isLeading { pass.wake(at: pass.now + Self.lookInterval) }
     }
-    liftFences(&pass)
-  }
-
-  private func liftFences(_ pass: inout ControllerPass) {
     // The advice to fence a node must end with its outage, even if no API server answers.
     guard let nodes = pass.listIfKnown(Node.all) else { return }
+    liftFences(of: nodes, &pass)
+    deletedNodes.plan(nodes, &pass)
+  }
+
+  private func liftFences(of nodes: ObjectList<Node>, _ pass: inout ControllerPass) {
     let outages = pass.cluster.setup.failover.outages
     for node in nodes where node.has(.outOfService) {
       let outage = pass.cluster.node(named: node.fullName).flatMap { outages[$0.id] }

@@ -46,12 +46,13 @@ struct NodeController: Controller {
       let pods = pass.listIfKnown(Pod.on(node: name))
     else { return }
     let waiting = pods.filter { !$0.isOfNode && !$0.hasFinished }.map(\.fullName)
-    guard !waiting.isEmpty else { return }
+    guard node.isReady || !waiting.isEmpty else { return }
+    let harm = waiting.isEmpty ? "may put pods there" : "keeps pods there: \(shortList(waiting))"
     pass.alerts.append(
       Alert(
         kind: Alert.kubernetes,
-        text: "\(name) has not joined the restored cluster, and Kubernetes keeps pods there: "
-          + escapedForDisplay(shortList(waiting)),
+        text: escapedForDisplay(
+          "\(name) has not joined the restored cluster, but Kubernetes \(harm)"),
         fix: "join \(name) again; if it is gone for good: muster kubectl delete node \(name)"))
   }
 
