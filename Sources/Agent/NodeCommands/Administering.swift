@@ -55,12 +55,17 @@ package struct Administering: NodeOperation {
     let deadline = Deadline(after: RolloutPlan.drainLimit)
     var said: String?
     let first = try await Configuring(agent).confirmed(to: "drain").cluster.activeMember(target)
+    guard first.maintenance != nil else { throw Refusal.notInMaintenance(first.name) }
     for warning in await DrainPreview(agent).warnings(about: [first], for: .pause) {
       report(ProgressLine(progress: "note: \(warning)"))
     }
     while true {
       let member = try await Configuring(agent).confirmed(to: "drain").cluster.activeMember(target)
-      guard member.maintenance != nil else { throw Refusal.notInMaintenance(member.name) }
+      guard member.maintenance != nil else {
+        throw Failure(
+          "the maintenance of \(member.name) ended before its drain, which may have evicted some "
+            + "pods. See: muster kubectl get pods --all-namespaces --output wide")
+      }
       guard member.runs(.kubelet), let left = await drain(member.name, for: .pause) else {
         let text = member.runs(.kubelet) ? "is drained until its maintenance ends" : "has no pods"
         return report(ProgressLine(output: "\(member.name) \(text)."))

@@ -19,6 +19,7 @@ package struct Previewing: NodeOperation {
   /// control-plane node.
   /// - Parameters:
   ///   - verb: a verb of `muster what-if`: `leave`, `remove`, `promote`, `demote` or `fail`.
+  ///     Or `drain`, for a maintenance with a drain.
   ///   - target: a name, an id or an address; nil for this node.
   ///   - force: for `leave` and `remove-node`: 1 with `--force`, 0 without.
   package func preview(_ verb: String, of target: String?, force: String? = nil) async throws
@@ -27,7 +28,7 @@ package struct Previewing: NodeOperation {
     let target = target ?? settings.name
     if let preview = await RoleChanging(agent).arbiterPreview(verb, of: target) { return preview }
     let verb = verb == RoleChanging.arbiterRole ? "promote" : verb
-    var preview = try await simulate(verb, of: target, force: force)
+    var preview = try await simulate(verb == "drain" ? "reboot" : verb, of: target, force: force)
     if ["leave", "fail", "remove"].contains(verb), let volumes = await volumeWarning(for: target) {
       preview.text += "  \(volumes.text)\n"
       if volumes.isCertain, verb != "fail" { preview.costsAvailability = true }
@@ -50,8 +51,8 @@ package struct Previewing: NodeOperation {
     return preview
   }
 
-  /// Returns the warnings of the drain that `leave`, `remove` or `reboot` brings; none for other
-  /// verbs. A node that is down is not drained.
+  /// Returns the warnings of the drain that `leave`, `remove`, `reboot` or `drain` brings; none for
+  /// other verbs. A node that is down is not drained.
   package func drainWarnings(_ verb: String, of target: String) async -> [String] {
     guard case .controlPlane(let node) = mode else { return [] }
     let cluster = await node.cluster()
@@ -59,6 +60,7 @@ package struct Previewing: NodeOperation {
       cluster.setup.failover.outages[member.id] == nil
     else { return [] }
     if verb == "reboot" { return await DrainPreview(agent).warnings(about: [member], for: .turn) }
+    if verb == "drain" { return await DrainPreview(agent).warnings(about: [member], for: .pause) }
     guard ["leave", "remove"].contains(verb), cluster.activeCount > 1 else { return [] }
     return await DrainPreview(agent).warnings(about: [member], for: .departure)
   }

@@ -129,7 +129,8 @@ package struct RollingOut: NodeOperation {
       "  \($0 + 1). \($1.title(in: cluster))"
     }
     let first = plan.rewritesSecrets ? ["  0. write every Secret again"] : []
-    let head = "Nothing is changed. All nodes can take \(plan.title), in these steps:"
+    let ending = (first + steps).isEmpty ? "without a restart." : "in these steps:"
+    let head = "Nothing is changed. All nodes can take \(plan.title), \(ending)"
     report(ProgressLine(output: (changes + notes + [head] + first + steps).joined(separator: "\n")))
   }
 

@@ -40,7 +40,7 @@ extension Services {
         logger: logger),
       TrashKeeper(
         folders: VolumeFolders(agent.directory), node: agent.settings.name, space: DiskSpace.init,
-        givesWay: { await supervisor.trashGivesWay }, alert: trashAlert, clock: clock,
+        givesWay: { await trashGivesWay(supervisor) }, alert: trashAlert, clock: clock,
         logger: logger),
       agent.localProxy.map {
         PodFailover(
@@ -60,6 +60,16 @@ extension Services {
     return [
       fetcher == nil ? nil : problemReporter(with: programAlert), settingsFollower(), fetcher,
     ]
+  }
+
+  /// Asks the cluster, since a worker follows a setting that restarts nothing a minute late.
+  private func trashGivesWay(_ supervisor: Supervisor) async -> Bool {
+    do {
+      try await Configuring(agent).refresh()
+    } catch {
+      logger.debug("the last known value of trash-gives-way counts: \(error)")
+    }
+    return await supervisor.trashGivesWay
   }
 
   private func programFetcher(_ alert: Shared<Alert?>) -> (any NodeService)? {

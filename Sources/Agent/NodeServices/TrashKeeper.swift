@@ -11,7 +11,7 @@ struct TrashKeeper: NodeService {
   let node: String
   /// Returns the space of the disk with that path.
   let space: @Sendable (String) -> DiskSpace?
-  /// Returns the setting `trash-gives-way`.
+  /// Returns the setting `trash-gives-way`. It is asked before each deletion.
   let givesWay: @Sendable () async -> Bool
   let alert: Shared<Alert?>
   let clock: any ServiceClock
@@ -46,7 +46,7 @@ struct TrashKeeper: NodeService {
           nextSweep = clock.time + Self.sweepInterval
           try await folders.emptyTrash(at: clock.wall)
         }
-        if !hasOldTrash || clock.time >= start + Self.startDelay, await givesWay() {
+        if !hasOldTrash || clock.time >= start + Self.startDelay {
           try await giveWay(&measured)
         }
         let disk = try await crowdedDisk(below: Self.evictionPercent, &measured)
@@ -58,7 +58,7 @@ struct TrashKeeper: NodeService {
   }
 
   private func giveWay(_ measured: inout Measurement) async throws {
-    while try await crowdedDisk(below: Self.givingWayPercent, &measured) != nil,
+    while try await crowdedDisk(below: Self.givingWayPercent, &measured) != nil, await givesWay(),
       let volume = try await folders.deleteOldest(at: clock.wall)
     {
       logger.notice("the disk is nearly full, so the deleted volume \(volume) left the trash early")

@@ -104,6 +104,9 @@ struct ImportDatastore: AsyncParsableCommand {
       try file.map { try ExportedFile($0, keepingIn: agent.directory) }
       ?? ExportedFile(emptyIn: agent.directory)
     try await agent.warnOfCollisions(with: exported)
+    if let file, file != "-", agent.directory.programFolder != nil {
+      try warnOfMissingKeys(in: file)
+    }
     let datastore = try await agent.datastore(taking: exported.index.countedSize, replacing: force)
     let count = exported.index.content.records
     let revision = try await DatastoreImport(exported, into: datastore, replacesKeys: force) {
@@ -112,9 +115,6 @@ struct ImportDatastore: AsyncParsableCommand {
     LoadProgress.end()
     Terminal.out(
       "imported \(counted(count, "key")); the datastore goes on at revision \(revision).\n")
-    if let file, file != "-", agent.directory.programFolder != nil {
-      try warnOfMissingKeys(in: file)
-    }
   }
 
   private func warnOfMissingKeys(in path: String) throws {
@@ -133,7 +133,8 @@ struct ImportDatastore: AsyncParsableCommand {
     Terminal.note(
       "warning: no API server gets ready without the keys of these Secrets. In the data directory "
         + "that the export came from, they are \(joinedList(files, "and")). Put them into one "
-        + "file, start Kubernetes, and run: muster set secrets.previous-key=FILE")
+        + "file. After the import, start Kubernetes. While it waits for its API server, or once it "
+        + "has given up, run: muster set secrets.previous-key=FILE")
   }
 }
 

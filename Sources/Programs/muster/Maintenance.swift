@@ -37,11 +37,17 @@ struct Maintenance: AsyncParsableCommand {
     var reason = ""
     @Flag(help: "Only show the effects of its absence.")
     var dryRun = false
-    @Flag(help: "Also move its pods away. It takes new ones again when the maintenance ends.")
+    @Flag(
+      help: """
+        Also move its pods away, which may take five minutes beyond --timeout. It takes new ones \
+        again when the maintenance ends.
+        """)
     var drain = false
 
     func run() async throws {
-      if dryRun { return try await ConfirmationOptions.printPreview("reboot", node, agent) }
+      if dryRun {
+        return try await ConfirmationOptions.printPreview(drain ? "drain" : "reboot", node, agent)
+      }
       try await submit(node, enter: true, seconds: seconds, reason: reason, agent, patience)
       guard drain else { return }
       let request = MaintenanceRequest(
@@ -49,7 +55,8 @@ struct Maintenance: AsyncParsableCommand {
       try await ProgressStream.follow(
         API.drain(request), of: agent.client, timeout: 330,
         lost: "the agent ended meanwhile. When it runs again, repeat the command",
-        interrupted: "the drain goes on until the maintenance ends: muster maintenance exit")
+        interrupted: "the drain goes on until the maintenance ends: muster maintenance exit \(node)"
+      )
     }
   }
 

@@ -88,6 +88,7 @@ struct SelfRepairTests {
       _ = try folders.perform(.init(.trash, name), at: time)
     }
     let measured = try #require(DiskSpace(at: base))
+    let questions = Shared(0)
     let keeper = TrashKeeper(
       folders: folders, node: "n1",
       space: { _ in
@@ -95,13 +96,18 @@ struct SelfRepairTests {
         disk.size = 100 << 20
         disk.free = (21 - 3 * folders.trashContent.count) << 20
         return disk
-      }, givesWay: { true }, alert: alert, clock: clock, logger: quietLogger)
+      },
+      givesWay: {
+        questions.withLock { $0 += 1 }
+        return true
+      }, alert: alert, clock: clock, logger: quietLogger)
     await running(keeper, on: clock) {
       await clock.pass(seconds: 500)
       #expect(folders.trashContent.count == 3 && alert.value != nil)
       await clock.pass(seconds: 200)
       #expect(folders.trashContent.map { $0.contains("/pvc-1.") } == [true] && alert.value == nil)
     }
+    #expect(questions.value == 2, "the setting is read before each deletion, and only then")
     let record = try String(contentsOfFile: folders.record, encoding: .utf8)
     #expect(record.split(separator: "\n").map { $0.suffix(5) } == ["pvc-3", "pvc-2"])
   }

@@ -1,6 +1,7 @@
 """Steps that add nodes, take them out, or change what they do."""
 
 import json
+import re
 
 from console import KILLED, ask
 from deck import step
@@ -79,7 +80,11 @@ def maintenance(world: World) -> None:
     """A node is drained. The operator gives a drain that is held up a while, and then ends the maintenance."""
     machine = world.random.choice(world.nodes)
     command = f"muster maintenance enter {machine.name} --drain"
-    world.type(world.server(), command, allow=[*REFUSED, TIMED_OUT, KILLED], limit=25)
+    planned = world.type(world.server(), f"{command} --dry-run", allow=[1, *REFUSED])
+    drained = world.type(world.server(), command, allow=[*REFUSED, TIMED_OUT, KILLED], limit=25)
+    for note in re.findall(r"note: (no other node .*)", drained.text):
+        if note not in planned.text:
+            raise LabError(f"the dry run did not say: {note}")
     world.endure(5)
 
 

@@ -114,6 +114,8 @@ final class KubeletRules: ComponentRules {
     guard let socket = state.plan?.runtime, state.isOutdated,
       !supervisor.probe.hasRuntime(at: socket)
     else { return }
+    // muster's containerd has just restarted, and replaces the socket that `mayPlan` saw.
+    if supervisor.runs(.containerd), socket == OwnRuntime.socket { return }
     state.inputs = nil
     state.nextCheck = .zero
     throw ComponentProblem(
