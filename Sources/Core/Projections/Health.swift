@@ -212,6 +212,11 @@ extension HealthFacts {
   /// Nil if muster runs no Kubernetes.
   fileprivate var kubernetes: (Bool, String)? {
     var problems = alerts.filter { $0.kind == Alert.kubernetes }.map(\.text)
+    // After a restore, the node takes a moment to report that it lacks the programs.
+    let hasAPIServer = cluster.controlPlane.contains { $0.record.reported.duty == .apiServer }
+    if problems.isEmpty, cluster.setup.programs != nil, !hasAPIServer {
+      problems.append("no control-plane node runs Kubernetes yet")
+    }
     guard cluster.runsKubernetes || !problems.isEmpty else { return nil }
     let table = NodeTable(cluster, now: cluster.lastTime, observedHealth: observedHealth)
     let servers = cluster.runsKubernetes ? cluster.apiServers : []

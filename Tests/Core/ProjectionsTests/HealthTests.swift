@@ -28,6 +28,19 @@ import Testing
     Health(facts).assertions.filter { !$0.holds }.map(\.id)
   }
 
+  @Test("A cluster whose log names programs is not healthy until a node runs them")
+  func withoutPrograms() {
+    var facts = healthyFacts()
+    #expect(!failing(facts).contains("kubernetes"))
+    var setup = KubernetesSetup()
+    let digest = Digest(words: [1, 0, 0, 0])
+    setup.settings[SettingKey.programs] = .init("1.34.3 amd64 kubelet=\(digest) from /x", at: 1)
+    facts.cluster = Cluster(
+      id: facts.cluster.id, incarnation: 1, formed: facts.cluster.lastTime,
+      nodes: Array(facts.cluster.nodes), departed: [], setup: setup)
+    #expect(failing(facts).contains("kubernetes"))
+  }
+
   @Test("In a healthy cluster every assertion holds, in the order of the catalogue")
   func allHold() {
     let health = Health(healthyFacts())
