@@ -21,8 +21,8 @@ COMMAND = re.compile(
 )
 PLACE = re.compile(r"\b(?:on|if) (n\d+)(?::|,| comes back)")
 GONE = re.compile(r"\bif (n\d+|it) is gone for good")
-# Such advice has a placeholder, or is a suggestion for a cluster that is well.
-NOT_TO_TYPE = re.compile(r"\b[A-Z]{3,}\b|muster (join|add-node)\b")
+# Such advice has a placeholder, only looks, or is a suggestion for a cluster that is well.
+NOT_TO_TYPE = re.compile(r"\b[A-Z]{3,}\b|muster (join|add-node|kubectl get)\b")
 # A sentence about muster. Anything else is typed, so that advice with a command that does not exist fails.
 PROSE = re.compile(r"muster (cannot|does|found|has|is|keeps|runs)\b")
 
