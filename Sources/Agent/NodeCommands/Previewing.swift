@@ -11,6 +11,9 @@ import Replication
 
 /// Previews the effect of a command, on workers too.
 package struct Previewing: NodeOperation {
+  /// The changes after which a node runs no pods.
+  private static let endingVerbs = ["leave", "remove", RoleChanging.arbiterRole]
+
   let agent: RunningNode
 
   package init(_ agent: RunningNode) { self.agent = agent }
@@ -26,14 +29,13 @@ package struct Previewing: NodeOperation {
     -> Preview
   {
     let target = target ?? settings.name
-    if let preview = await RoleChanging(agent).arbiterPreview(verb, of: target) { return preview }
-    let verb = verb == RoleChanging.arbiterRole ? "promote" : verb
-    var preview = try await simulate(verb == "drain" ? "reboot" : verb, of: target, force: force)
-    if ["leave", "fail", "remove"].contains(verb), let volumes = await volumeWarning(for: target) {
-      preview.text += "  \(volumes.text)\n"
-      if volumes.isCertain, verb != "fail" { preview.costsAvailability = true }
+    if var preview = await RoleChanging(agent).arbiterPreview(verb, of: target) {
+      await warnOfPods(verb, of: target, in: &preview)
+      return preview
     }
-    for warning in await drainWarnings(verb, of: target) { preview.text += "  note: \(warning)\n" }
+    let simulated = [RoleChanging.arbiterRole: "promote", "drain": "reboot"][verb] ?? verb
+    var preview = try await simulate(simulated, of: target, force: force)
+    await warnOfPods(verb, of: target, in: &preview)
     guard ["leave", "fail", "demote", "remove"].contains(verb), case .controlPlane(let node) = mode,
       let member = await node.driver.withReplica({ replica in
         let cluster = replica.cluster
@@ -51,8 +53,18 @@ package struct Previewing: NodeOperation {
     return preview
   }
 
-  /// Returns the warnings of the drain that `leave`, `remove`, `reboot` or `drain` brings; none for
-  /// other verbs. A node that is down is not drained.
+  /// Adds what becomes of the node's volumes and pods.
+  private func warnOfPods(_ verb: String, of target: String, in preview: inout Preview) async {
+    if (Self.endingVerbs + ["fail"]).contains(verb), let volumes = await volumeWarning(for: target)
+    {
+      preview.text += "  \(volumes.text)\n"
+      if volumes.isCertain, verb != "fail" { preview.costsAvailability = true }
+    }
+    for warning in await drainWarnings(verb, of: target) { preview.text += "  note: \(warning)\n" }
+  }
+
+  /// Returns the warnings of the drain that a verb brings, if any. A node that is down is not
+  /// drained.
   package func drainWarnings(_ verb: String, of target: String) async -> [String] {
     guard case .controlPlane(let node) = mode else { return [] }
     let cluster = await node.cluster()
@@ -61,7 +73,7 @@ package struct Previewing: NodeOperation {
     else { return [] }
     if verb == "reboot" { return await DrainPreview(agent).warnings(about: [member], for: .turn) }
     if verb == "drain" { return await DrainPreview(agent).warnings(about: [member], for: .pause) }
-    guard ["leave", "remove"].contains(verb), cluster.activeCount > 1 else { return [] }
+    guard Self.endingVerbs.contains(verb), cluster.activeCount > 1 else { return [] }
     return await DrainPreview(agent).warnings(about: [member], for: .departure)
   }
 

@@ -95,6 +95,14 @@ extension ControllerCase {
     #expect(bench.trashed == [] && bench.api[PersistentVolume.self, "pvc-a"] != nil)
   }
 
+  @Test("A volume on an arbiter is named, with the role that brings its pods back")
+  func onArbiter() async throws {
+    bench.host.state.members[1] = FakeHost.member(2, isArbiter: true)
+    try await bench.settle()
+    #expect(bench.alerts == ["the data of shop/a is on the arbiter n2, which runs no pods"])
+    #expect(bench.group.alerts.map(\.fix) == ["muster role n2 control-plane"])
+  }
+
   @Test("A volume is lost while its node is no member, or a new one of that name lacks the folder")
   func lost() async throws {
     var claims: [String]? { bench.group.cache.current.claims(on: "n2", in: bench.host.cluster()) }

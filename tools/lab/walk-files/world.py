@@ -204,6 +204,9 @@ class World:
         self.type(Machine(advice.machine), advice.command, limit=SETTLE_LIMIT)
         if gives_data_up:
             self.deploy()
+        for machine in self.members():
+            if advice.command.startswith(f"muster role {machine.name} "):
+                self.roles[machine] = advice.command.split()[3]
 
     def describe(self) -> None:
         """Adds to the transcript what each member says, and which of the step's requests failed."""

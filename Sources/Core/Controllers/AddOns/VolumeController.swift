@@ -48,6 +48,7 @@ struct VolumeController: Controller {
       }
     }
     warnOfLost(volumes, &pass)
+    warnOfArbiters(with: volumes, &pass)
 
     guard isOn, let claims = pass.list(PersistentVolumeClaim.all) else { return }
     for claim in claims where claim.waitsForMuster && volumes[claim.plannedVolume] == nil {
@@ -183,8 +184,23 @@ struct VolumeController: Controller {
     }
   }
 
-  /// The pods go too. Otherwise they would keep the claim, and it would vanish with them later. They
-  /// end only with their Node, if a restore has left that behind.
+  private func warnOfArbiters(
+    with volumes: ObjectList<PersistentVolume>, _ pass: inout ControllerPass
+  ) {
+    for member in pass.cluster.controlPlane where member.record.isArbiter {
+      let claims = volumes.claims(on: member.name)
+      guard !claims.isEmpty else { continue }
+      let text =
+        "the data of \(shortList(claims)) is on the arbiter \(member.name), which runs no pods"
+      pass.alerts.append(
+        Alert(
+          kind: Alert.kubernetes, text: escapedForDisplay(text),
+          fix: "muster role \(member.name) control-plane"))
+    }
+  }
+
+  /// The pods go too. Otherwise they would keep the claim, and it would vanish with them later.
+  /// They end only with their Node, if a restore has left that behind.
   private func commandToGiveUp(_ volume: PersistentVolume, _ pass: inout ControllerPass) -> String {
     let claim = volume.spec.claimRef
     let pods = pass.listIfKnown(ObjectQuery<Pod>(namespace: claim.namespace)) ?? ObjectList()

@@ -2,7 +2,7 @@ import KubernetesObjects
 import Membership
 
 /// Replaces the pods of former members whose Nodes were just deleted. Kubernetes takes a minute to
-/// notice such pods, and a restore, a recovery or a forced removal leaves no outage that covers them.
+/// notice such pods, and a restore, a recovery or a forced removal leaves no outage for them.
 struct DeletedNodes: Sendable {
   /// After this time, Kubernetes has deleted the pods itself.
   private static let attention = Duration.seconds(90)
