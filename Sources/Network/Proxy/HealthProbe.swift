@@ -161,11 +161,14 @@ final class HealthProbe: Sendable {
   private static func result(of promise: EventLoopPromise<HealthCheckResponse>) async throws
     -> HealthCheckResponse
   {
-    try await withTaskCancellationHandler {
+    let response = try await withTaskCancellationHandler {
       try await promise.futureResult.get()
     } onCancel: {
       promise.fail(CancellationError())
     }
+    // The loop may wake this task before it keeps the connection, which the next check needs.
+    try await promise.futureResult.eventLoop.submit {}.get()
+    return response
   }
 
   private func askOnNewConnection(_ backend: BackendTable.Backend) async throws
