@@ -11,7 +11,7 @@ package struct ForeignObjects {
 
   private let cluster: Cluster
   private var serviceAddress: Host?
-  private var serviceRange: String?
+  private var serviceRanges: [AddressRange] = []
   private var podRanges: [AddressRange] = []
   private var strangers: [String] = []
   private var dnsDeployments: [String] = []
@@ -28,15 +28,13 @@ package struct ForeignObjects {
       return key.hasPrefix(prefix) ? String(key.dropFirst(prefix.count)) : nil
     }
     if name(after: "services/specs") == "default/kubernetes" {
-      serviceAddress = Self.text(at: [2, 3], in: value).flatMap(AddressRange.host)
+      serviceAddress = Self.texts(at: [2, 3], in: value).first.flatMap(AddressRange.host)
     } else if name(after: "servicecidrs") == "kubernetes" {
-      serviceRange = Self.text(at: [2, 1], in: value)
-    } else if name(after: "ranges") == "serviceips" {
-      serviceRange = serviceRange ?? Self.text(at: [2], in: value)
+      serviceRanges += Self.ranges(at: [2, 1], in: value)
+    } else if ["serviceips", "secondaryserviceips"].contains(name(after: "ranges")) {
+      serviceRanges += Self.ranges(at: [2], in: value)
     } else if let node = name(after: "minions") {
-      if let range = Self.text(at: [2, 1], in: value).flatMap({ AddressRange($0) }) {
-        podRanges.append(range)
-      }
+      podRanges += Self.ranges(at: [2, 1], in: value) + Self.ranges(at: [2, 7], in: value)
       if cluster.node(named: node)?.isActive != true { strangers.append(node) }
     } else if let name = name(after: "deployments/kube-system"), name.hasSuffix("dns") {
       dnsDeployments.append(name)
@@ -58,20 +56,13 @@ package struct ForeignObjects {
   }
 
   private func warnings(about ranges: ClusterRanges) -> [String] {
-    var sentences: [String] = []
-    let services = AddressRange.list(ranges.services) ?? []
-    if let address = serviceAddress, !services.contains(where: { $0[1] == address }) {
-      let range = serviceRange.flatMap { AddressRange($0)?.description } ?? "RANGE"
-      sentences.append(
-        "the Service kubernetes in it has \(address), but this cluster's range is "
-          + "\(ranges.services). Pods will reach neither the API nor DNS. Load it into a cluster "
-          + "that began with: muster init --service-range \(range)")
-    }
+    var sentences = [warning(aboutServices: ranges.services)].compactMap(\.self)
     let pods = AddressRange.list(ranges.pods) ?? []
     if let foreign = podRanges.first(where: { !pods.contains(where: $0.overlaps) }) {
       sentences.append(
         "a Node in it has pods in \(foreign), but this cluster's range is \(ranges.pods). Load it "
-          + "into a cluster that began with: muster init --pod-range RANGE")
+          + "into a cluster that began with the old one's --cluster-cidr as its RANGE: "
+          + "muster init --pod-range RANGE")
     }
     if let first = strangers.first {
       sentences.append(
@@ -79,6 +70,24 @@ package struct ForeignObjects {
           + "Join these machines, or afterwards delete each: muster kubectl delete node \(first)")
     }
     return sentences
+  }
+
+  private func warning(aboutServices own: String) -> String? {
+    let ranges = AddressRange.list(own) ?? []
+    // The family of the Service kubernetes comes first.
+    let isIPv6 = serviceAddress?.isIPv6 == true
+    let theirs = [isIPv6, !isIPv6].compactMap { family in
+      serviceRanges.first { $0.isIPv6 == family }
+    }
+    let list = theirs.isEmpty ? "RANGE" : theirs.map(\.description).joined(separator: ",")
+    let cure = "Load it into a cluster that began with: muster init --service-range \(list)"
+    if let address = serviceAddress, !ranges.contains(where: { $0[1] == address }) {
+      return "the Service kubernetes in it has \(address), but this cluster's range is \(own). "
+        + "Pods will reach neither the API nor DNS. \(cure)"
+    }
+    return theirs.first { !ranges.contains(where: $0.overlaps) }.map {
+      "it has Services in \($0), but this cluster's range is \(own). \(cure)"
+    }
   }
 
   private var warningsAboutAddOns: [String] {
@@ -104,25 +113,29 @@ package struct ForeignObjects {
     return sentences
   }
 
-  /// Returns the text in an object's nested field; nil if there is none, as in an object that is
-  /// stored as JSON or encrypted.
-  private static func text(at path: [UInt64], in value: ArraySlice<UInt8>) -> String? {
-    guard value.starts(with: magic) else { return nil }
-    var message = value.dropFirst(magic.count)
-    for number in [2] + path {
-      guard let inner = field(number, of: message) else { return nil }
-      message = inner
-    }
-    return message.isEmpty ? nil : String(decoding: message, as: UTF8.self)
+  private static func ranges(at path: [UInt64], in value: ArraySlice<UInt8>) -> [AddressRange] {
+    texts(at: path, in: value).compactMap { AddressRange($0) }
   }
 
-  private static func field(_ number: UInt64, of message: ArraySlice<UInt8>) -> ArraySlice<UInt8>? {
+  /// Returns the texts in an object's nested field; none for an object that is stored as JSON or
+  /// encrypted.
+  private static func texts(at path: [UInt64], in value: ArraySlice<UInt8>) -> [String] {
+    guard value.starts(with: magic) else { return [] }
+    var messages = [value.dropFirst(magic.count)]
+    for number in [2] + path { messages = messages.flatMap { fields(number, of: $0) } }
+    return messages.map { String(decoding: $0, as: UTF8.self) }
+  }
+
+  private static func fields(_ number: UInt64, of message: ArraySlice<UInt8>)
+    -> [ArraySlice<UInt8>]
+  {
     var reader = ProtobufReader(message)
+    var found: [ArraySlice<UInt8>] = []
     // Any bytes may be loaded. What is no message has no field.
     while let field = try? reader.next() {
-      if field.number == number, case .bytes(let bytes) = field.value { return bytes }
+      if field.number == number, case .bytes(let bytes) = field.value { found.append(bytes) }
     }
-    return nil
+    return found
   }
 }
 

@@ -66,6 +66,18 @@ struct ForeignObjectsTests {
     #expect(found.count == cures.count && zip(found, cures).allSatisfy { $0.hasSuffix($1) })
   }
 
+  @Test("The second family of a dual-stack cluster is named, too")
+  func dualStack() {
+    let found = warnings(about: [
+      "services/specs/default/kubernetes": Self.object("10.96.0.1", at: 2, 3),
+      "ranges/serviceips": Self.object("10.96.0.0/16", at: 2),
+      "ranges/secondaryserviceips": Self.object("fd43::/112", at: 2),
+      "minions/n1": Self.object("fd42::/64", at: 2, 7),
+    ])
+    #expect(found.contains { $0.hasSuffix("--service-range 10.96.0.0/16,fd43::/112") })
+    #expect(found.contains { $0.contains("has pods in fd42::/64") })
+  }
+
   @Test("Nothing collides with the cluster's own objects, or where muster runs no Kubernetes")
   func noCollision() {
     let own = [
