@@ -87,6 +87,8 @@ package enum ChangeFailure: Equatable, Sendable, CustomStringConvertible {
       }
     let fix =
       switch self {
+      case .refused(let words, _) where !words.contains("denied") && !words.contains("webhook"):
+        "remove that cause"
       case .refused, .unanswered: "mend the policy or webhook that is in the way"
       case .other: "remove that cause"
       }
