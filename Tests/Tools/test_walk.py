@@ -38,6 +38,11 @@ class AdviceTests(unittest.TestCase):
     def test_a_command_is_typed_where_the_text_says(self):
         self.assertEqual(advice_in("fix: on n3: muster start", "n1"), [Advice("n3", "muster start")])
 
+    def test_a_worker_names_the_node_for_all_that_names_none(self):
+        text = "next: on n3: if n2 comes back: muster rejoin there; if it is gone for good: muster remove-node n2"
+        self.assertEqual(advice_in(text, "n1"), [Advice("n2", "muster rejoin")])
+        self.assertEqual(advice_in(text, "n1", gone=["n2"]), [Advice("n3", "muster remove-node n2")])
+
     def test_a_condition_decides(self):
         text = "next: if n2 comes back: muster rejoin there; if it is gone for good: muster remove-node n2"
         self.assertEqual(advice_in(text, "n1"), [Advice("n2", "muster rejoin")])

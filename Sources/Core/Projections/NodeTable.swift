@@ -127,7 +127,7 @@ package struct NodeTable: Hashable, Sendable {
   }
 
   /// Marks the worker that asked: it has no log, so another node answers.
-  package mutating func markCaller(_ caller: NodeID) {
+  mutating func markCaller(_ caller: NodeID) {
     for i in rows.indices { rows[i].isHere = rows[i].id == caller }
   }
 

@@ -78,6 +78,16 @@ package struct StatusReport: Hashable, Sendable {
     next = fixes.first ?? next
   }
 
+  /// Marks the worker that asked. It refuses commands that change the cluster, so the next step
+  /// names the node that answers. `muster doctor` runs anywhere, and its advice names a node.
+  package mutating func address(toWorker worker: NodeID) {
+    nodes.markCaller(worker)
+    guard let advice = next, let answeredBy, !advice.hasPrefix("on "),
+      advice.replacing("muster doctor", with: "").contains("muster ")
+    else { return }
+    next = "on \(answeredBy): \(advice)"
+  }
+
   /// - Parameters:
   ///   - now: the reference time for ages.
   ///   - health: nil for a replayed state.

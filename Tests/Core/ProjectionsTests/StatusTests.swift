@@ -169,6 +169,21 @@ import Testing
         == "muster maintenance exit n2 and muster maintenance exit n3, once their work is done")
   }
 
+  @Test("A worker is told on which node to type the next step")
+  func adviceOnWorker() {
+    let builder = ClusterBuilder(controlPlane: 3)
+    func onWorker(_ advice: String) -> String? {
+      var report = report(builder, observedHealth(builder, healthy: nodes(1, 2, 3)))
+      report.next = advice
+      report.address(toWorker: NodeID(4))
+      return report.next
+    }
+    #expect(onWorker("muster maintenance exit n3") == "on n1: muster maintenance exit n3")
+    for placed in ["on n2: muster start", "bring n3 back (muster doctor there says why)"] {
+      #expect(onWorker(placed) == placed)
+    }
+  }
+
   @Test("Status says when recorded time is ahead of the clock")
   func timeAhead() {
     let builder = ClusterBuilder(controlPlane: 1)

@@ -20,6 +20,8 @@ COMMAND = re.compile(
     r"(?=$|[,(]|\.(?: |$)| (?:and|closes|goes|here|on|says|shows|there|with)\b)"
 )
 PLACE = re.compile(r"\b(?:on|if) (n\d+)(?::|,| comes back)")
+# A worker's advice begins with the node on which to type it.
+FIRST_PLACE = re.compile(r"next: on (n\d+): ")
 GONE = re.compile(r"\bif (n\d+|it) is gone for good")
 # Such advice has a placeholder, only looks, or is a suggestion for a cluster that is well.
 NOT_TO_TYPE = re.compile(r"\b[A-Z]{3,}\b|muster (join|add-node|kubectl get)\b")
@@ -47,12 +49,13 @@ def advice_in(text: str, machine: str, gone: Collection[str] = ()) -> list[Advic
         if "make it highly available" in line:
             continue
         is_about_the_gone = any(name in gone for name in re.findall(r"\bn\d+\b", line))
+        here = first[1] if (first := FIRST_PLACE.match(line)) else machine
         for clause in line.split(";"):
             if GONE.search(clause) and not is_about_the_gone or "comes back" in clause and is_about_the_gone:
                 continue
             for match in COMMAND.finditer(clause):
                 command = match["command"].strip()
                 if not (command_name(command) in READING or NOT_TO_TYPE.search(command) or PROSE.match(command)):
-                    place = PLACE.search(clause[: match.start("command")])
-                    found.append(Advice(place[1] if place else machine, command))
+                    places = PLACE.findall(clause[: match.start("command")])
+                    found.append(Advice(places[-1] if places else here, command))
     return found

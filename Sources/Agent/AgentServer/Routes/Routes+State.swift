@@ -157,7 +157,7 @@ extension Routes {
     let linked = node.appliedState.links.peers(respondingOnly: isVoter)
     let outage = query.flag("outage") ? report.outage(linked: linked, now: .now) : nil
     if let callerID = query.text("here").flatMap({ NodeID($0) }) {
-      report.nodes.markCaller(callerID)
+      report.address(toWorker: callerID)
     }
     report.backup = await agent.backupStatus(node)?.report
     let text = try Rendering.status(report, format: format, on: query.screen)
