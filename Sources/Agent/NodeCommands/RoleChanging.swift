@@ -64,6 +64,9 @@ package struct RoleChanging: NodeOperation {
         .digest
       if !member.isControlPlane { try await setArbiter(isArbiter, on: member) }
     }
+    if !isArbiter, let note = KubeletRestart.note(for: [member.record.kubernetes]) {
+      report(ProgressLine(progress: note))
+    }
     report(ProgressLine(progress: "ask the cluster: \(member.name) \(role.name)"))
     let request = Membership.Request(
       id: id, command: .changeRole(change), actor: actor, reason: roleChange.reason,

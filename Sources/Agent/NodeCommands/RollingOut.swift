@@ -151,7 +151,8 @@ package struct RollingOut: NodeOperation {
       throw Failure("nothing was changed: \(why)", .refused)
     }
     try await Floating(agent).requireFree(plan.changes, in: cluster)
-    let turns = Set(Rollout(plan, at: 0).steps(in: cluster).map(\.node))
+    let steps = Rollout(plan, at: 0).steps(in: cluster)
+    let turns = Set(steps.map(\.node))
     let members = cluster.nodes.filter { $0.isActive && $0.isControlPlane || turns.contains($0.id) }
     var notes: [String] = []
     var releases: [String: String] = [:]
@@ -174,6 +175,8 @@ package struct RollingOut: NodeOperation {
       turns.contains($0.id) && plan.drains($0, upgradingTo: releases.keys.first)
     }
     notes += await DrainPreview(agent).warnings(about: drained, for: .turn).map { "note: \($0)" }
+    let kubelets = steps.filter { $0.component == .kubelet }.compactMap { cluster.node($0.node) }
+    if let note = KubeletRestart.note(for: kubelets.map(\.record.kubernetes)) { notes.append(note) }
     let foreign = cluster.nodes.filter { $0.isActive && $0.record.isKeyless }.map(\.name)
     return notes
       + (foreign.isEmpty ? [] : ["note: MicroK8s runs \(joinedList(foreign, "and")); left out"])

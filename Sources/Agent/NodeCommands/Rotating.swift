@@ -24,6 +24,9 @@ package struct Rotating: NodeOperation {
     try await resumeRotation(node)
     let cluster = await node.cluster()
     try await requireRotatable(cluster, request)
+    if let note = KubeletRestart.note(for: cluster.nodes.map(\.record.kubernetes)) {
+      report(ProgressLine(progress: note))
+    }
     func record(_ step: AuthorityRotation) async throws {
       // The leader may change, or be busy with the roles.
       let (id, deadline) = (CommandID.generate(), Deadline(after: .seconds(10)))

@@ -90,7 +90,11 @@ extension Routes {
       progress(
         API.changeComponents, requiring: { _ = try cluster.requireSupervisor() },
         { change, _, report in
-          try await cluster.requireSupervisor().change(change, report: report)
+          let supervisor = try cluster.requireSupervisor()
+          if let note = KubeletRestart.note(before: change, of: await supervisor.answer) {
+            report(ProgressLine(progress: note))
+          }
+          try await supervisor.change(change, report: report)
         }),
       progress(API.rotateAuthority) {
         try await Rotating(agent).rotateAuthority($0, actor: $1, report: $2)
