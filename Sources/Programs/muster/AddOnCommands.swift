@@ -93,6 +93,7 @@ struct StartCommand: AsyncParsableCommand {
     if directory.exists(directory.nodeFile), ProcFiles.process(holding: directory.lock) == nil {
       _ = try await AgentUnit(directory).start(anew: false)
     }
+    try await agent.awaitStart()
     try await KubernetesCommand.request(.start, of: agent)
   }
 }

@@ -77,6 +77,7 @@ struct Join: AsyncParsableCommand {
       body.arbiter = true
     }
     if !cancel { try await prepareNode() }
+    try await agent.awaitStart()
     try await ProgressStream.follow(
       API.join(body), of: agent.client, timeout: timeout,
       lost: "the agent ended while the node was joining. It goes on by itself when it runs again "

@@ -4,6 +4,7 @@ import AgentAPI
 import ArgumentParser
 import NodeFiles
 import NodeOptions
+import Platform
 
 /// Selects one of this machine's agents.
 struct LocalAgent: ParsableArguments {
@@ -21,6 +22,20 @@ struct LocalAgent: ParsableArguments {
 
   /// Returns whether anything exists at `path`.
   static func exists(_ path: String) -> Bool { DataDirectory(path).exists(path) }
+
+  /// Gives an agent that is starting some seconds to listen. An interrupted command may have
+  /// started it a moment ago.
+  func awaitStart() async throws {
+    let deadline = Deadline(after: .seconds(10))
+    while ProcFiles.process(holding: directory.lock) != nil, !deadline.hasPassed {
+      do {
+        _ = try await client.call(API.version)
+        return
+      } catch is NotRunning {
+        try await Task.sleep(for: .milliseconds(100))
+      }
+    }
+  }
 }
 
 /// How long a command that changes the cluster waits for a leader and for the commit.
