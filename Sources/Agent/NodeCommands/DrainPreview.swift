@@ -57,7 +57,7 @@ struct DrainPreview: NodeOperation {
     let reason =
       switch holding {
       case nil: "still ending or held by a budget"
-      case []?: "still ending, or waiting for a Node that is not Ready"
+      case []?: "still ending, or waiting for a Node or for kube-controller-manager"
       case let budgets?: "held by the disruption budget \(shortList(budgets))"
       }
     return escapedForDisplay("\(counted(pods.count, "pod")) left (\(shortList(pods))), \(reason)")

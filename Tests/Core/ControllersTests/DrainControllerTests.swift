@@ -115,6 +115,49 @@ extension ControllerCase {
     #expect(try bench.api.objects(Pod.all).count == 3 && node.spec.unschedulable)
   }
 
+  private func startDrain() -> Task<DrainOutcome, Never> {
+    Task { [group = bench.group] in
+      var drain = DrainController(node: "n2", for: .departure)
+      return await group.run(&drain, for: .seconds(3600)) { false }
+    }
+  }
+
+  private func renewLease(secondsAgo: Int64) throws {
+    var lease = Lease()
+    lease.metadata.name = "kube-controller-manager"
+    lease.metadata.namespace = "kube-system"
+    lease.spec.renewTime = bench.clock.wall.adding(seconds: -secondsAgo).rfc3339
+    try bench.api.put(lease)
+  }
+
+  @Test("No pod is evicted while the lease of the controller manager waits for its next holder")
+  func leaseBetweenHolders() async throws {
+    try renewLease(secondsAgo: 1)
+    let task = startDrain()
+    defer { task.cancel() }
+    try await bench.wait(for: "the watch of the lease") {
+      bench.api.requests.contains { $0.hasPrefix("watch leases") } && node.spec.unschedulable
+    }
+    let later = bench.clock.time + .seconds(10)
+    try await bench.wait(for: "ten seconds") { bench.clock.time >= later }
+    #expect(!bench.isEnding("a"))
+    try renewLease(secondsAgo: 31)
+    try await bench.wait(for: "an eviction, as no holder is expected") { bench.isEnding("a") }
+  }
+
+  @Test("Evictions begin once that lease is renewed")
+  func leaseRenewed() async throws {
+    try renewLease(secondsAgo: 2)
+    let task = startDrain()
+    defer { task.cancel() }
+    var renewals: Int64 = 0
+    try await bench.wait(for: "an eviction") {
+      renewals += 1
+      try renewLease(secondsAgo: -renewals)
+      return bench.isEnding("a")
+    }
+  }
+
   @Test("A refusal ends a drain with its words, once the other pods have gone")
   func refused() async throws {
     bench.api.set(.refuse("no"), for: "evict pods a")

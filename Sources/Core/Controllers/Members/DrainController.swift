@@ -23,6 +23,7 @@ package struct DrainController: Controller {
   private let nodeName: String
   private let purpose: Purpose
   private var hasCordoned = false
+  private var controllerManager = LeaseRenewal()
   /// Whether the Node was ever read.
   package private(set) var hasBegun: Bool = false
   /// The full names of the pods that still have to move; nil until the Node is cordoned.
@@ -46,8 +47,9 @@ package struct DrainController: Controller {
     let moving = evictions.now + evictions.later
     if let open, !moving.isEmpty { return cordon(open, &pass) }
 
-    for pod in evictions.now where !pod.metadata.isEnding {
-      pass.change("evict the pod \(pod.fullName)", .write(.evict, pod))
+    let due = evictions.now.filter { !$0.metadata.isEnding }
+    if !due.isEmpty, !controllerManager.mustWait(&pass) {
+      for pod in due { pass.change("evict the pod \(pod.fullName)", .write(.evict, pod)) }
     }
     // Network plugins and storage drivers tolerate every taint, and so stay to the end.
     let hasDaemons = pods.contains {
