@@ -239,6 +239,10 @@ extension Routes {
     if let address = view.state.sharedAPIAddress {
       facts.reachesAPIAddress = await Floating(agent).reachesAPI(at: address)
     }
+    // Another failure would be the cause of this one.
+    if Health(facts).isGood, let alert = await LeaseCheck(agent).alert(in: view.state) {
+      facts.alerts.append(alert)
+    }
     return try AgentResponse.json(HealthAnswer(Health(facts)))
   }
 }
