@@ -103,6 +103,15 @@ extension ControllerCase {
     #expect(bench.group.alerts.map(\.fix) == ["muster role n2 control-plane"])
   }
 
+  @Test("After a restore, data is to be given up only if its machine is gone for good")
+  func afterRestore() async throws {
+    bench.host.state.members.remove(at: 1)
+    try bench.depart(12, .clusterSuperseded)
+    try await bench.settle()
+    let advice = "join n2 again; if it is gone for good, give the data up: muster kubectl delete"
+    #expect(bench.group.alerts.map { $0.fix.hasPrefix(advice) } == [true])
+  }
+
   @Test("A volume is lost while its node is no member, or a new one of that name lacks the folder")
   func lost() async throws {
     var claims: [String]? { bench.group.cache.current.claims(on: "n2", in: bench.host.cluster()) }

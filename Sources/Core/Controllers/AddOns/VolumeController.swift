@@ -177,11 +177,19 @@ struct VolumeController: Controller {
       guard let first = volumes.min(by: { $0.claim < $1.claim }) else { continue }
       let text = "the data of \(shortList(claims)) was on \(node), which \(state)"
       let fix =
-        "bring the machine or the folders back; or give the data up: "
-        + commandToGiveUp(first, &pass)
+        "\(wayBack(of: node, pass)) give the data up: \(commandToGiveUp(first, &pass))"
       pass.alerts.append(
         Alert(kind: Alert.kubernetes, text: escapedForDisplay(text), fix: escapedForDisplay(fix)))
     }
+  }
+
+  /// Returns the first half of the advice. After a recovery or a restore, the machine is expected.
+  private func wayBack(of node: String, _ pass: ControllerPass) -> String {
+    if pass.cluster.lostNodes.contains(where: { $0.name == node }) {
+      return "if \(node) comes back: muster rejoin there; if it is gone for good,"
+    }
+    return pass.isLeftBehind(node)
+      ? "join \(node) again; if it is gone for good," : "bring the machine or the folders back; or"
   }
 
   private func warnOfArbiters(

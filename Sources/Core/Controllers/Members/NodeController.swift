@@ -41,9 +41,7 @@ struct NodeController: Controller {
   /// Ready at first, and sends requests there.
   private func warnIfLeftBehind(_ node: Node, _ pass: inout ControllerPass) {
     let name = node.fullName
-    guard pass.cluster.node(named: name)?.isActive != true,
-      pass.cluster.departed.last(where: { $0.name == name })?.how == .clusterSuperseded,
-      let pods = pass.listIfKnown(Pod.on(node: name))
+    guard pass.isLeftBehind(name), let pods = pass.listIfKnown(Pod.on(node: name))
     else { return }
     let waiting = pods.filter { !$0.isOfNode && !$0.hasFinished }.map(\.fullName)
     guard node.isReady || !waiting.isEmpty else { return }
@@ -94,5 +92,13 @@ struct NodeController: Controller {
         .init(type: "Hostname", address: member.name),
       ]
     }
+  }
+}
+
+extension ControllerPass {
+  /// Returns whether the node was a member before a restore or an import, and has not joined since.
+  func isLeftBehind(_ name: String) -> Bool {
+    cluster.node(named: name)?.isActive != true
+      && cluster.departed.last(where: { $0.name == name })?.how == .clusterSuperseded
   }
 }
