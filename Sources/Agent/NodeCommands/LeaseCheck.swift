@@ -1,3 +1,4 @@
+import Components
 import KubernetesClient
 import KubernetesObjects
 import Logging
@@ -11,7 +12,6 @@ package import Projections
 package struct LeaseCheck: NodeOperation {
   /// A holder that could not renew its lease for so many seconds has ended.
   private static let renewalLimit: Int64 = 10
-  private static let name = Component.controllers.rawValue
 
   let agent: RunningNode
 
@@ -19,26 +19,31 @@ package struct LeaseCheck: NodeOperation {
 
   /// Returns nil if one is at work, or if that is not known.
   package func alert(in cluster: Cluster) async -> Alert? {
-    guard cluster.runsKubernetes, cluster.setup["\(Self.name).leader-elect"] != "false" else {
-      return nil
-    }
+    guard cluster.runsKubernetes, electsLeader(in: cluster) else { return nil }
+    let (name, namespace) = Lease.ofControllers
     let lease = await TimeLimit.run(.seconds(2)) { () -> Lease? in
       do {
-        return try await agent.kubernetes.get(Lease.self, named: Self.name, in: "kube-system")
+        return try await agent.kubernetes.get(Lease.self, named: name, in: namespace)
       } catch {
-        logger.debug("the lease of \(Self.name) is not known: \(error)")
+        logger.debug("the lease of \(name) is not known: \(error)")
         return nil
       }
     }
     return Self.alert(about: lease ?? nil, at: .now)
   }
 
+  /// Returns false if a setting or this node's `args/` tell the component to do without a lease.
+  private func electsLeader(in cluster: Cluster) -> Bool {
+    let own = agent.directory.ownFlag("leader-elect", of: .controllers)
+    return (own ?? cluster.setup["\(Component.controllers.rawValue).leader-elect"]) != "false"
+  }
+
   static func alert(about lease: Lease?, at now: Timestamp) -> Alert? {
     let oldest = now.adding(seconds: -renewalLimit).rfc3339
-    guard let renewal = lease?.spec.renewTime, renewal < oldest else { return nil }
+    guard let lease, lease.hasLapsed(since: oldest) else { return nil }
     return Alert(
       kind: Alert.kubernetes,
-      text: "no \(name) holds its lease, so Services do not follow their pods",
+      text: "no \(Lease.ofControllers.name) holds its lease, so Services do not follow their pods",
       fix: "muster kubernetes status")
   }
 }

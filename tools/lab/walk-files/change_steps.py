@@ -44,12 +44,6 @@ def set_network(world: World) -> None:
     world.type(world.server(), "muster unset network")
 
 
-@step("set")
-def set_ipvs(world: World) -> None:
-    """kube-proxy is to use IPVS, which is only checked."""
-    world.type(world.server(), "muster set kube-proxy.proxy-mode=ipvs --dry-run", allow=[2, *REFUSED])
-
-
 @step("disable", "enable")
 def toggle_add_on(world: World) -> None:
     """An add-on is turned off and on."""

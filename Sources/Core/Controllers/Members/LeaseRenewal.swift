@@ -11,13 +11,11 @@ struct LeaseRenewal {
 
   /// Returns whether the lease has a holder that was not yet seen to renew it.
   mutating func mustWait(_ pass: inout ControllerPass) -> Bool {
-    guard let leases = pass.list(Lease.named("kube-controller-manager", in: "kube-system")) else {
-      return true
-    }
+    let (name, namespace) = Lease.ofControllers
+    guard let leases = pass.list(Lease.named(name, in: namespace)) else { return true }
     let oldest = pass.situation.wallTime.adding(seconds: -Self.successionLimit).rfc3339
-    guard let renewal = leases.compactMap(\.spec.renewTime).first, renewal > oldest else {
-      return false
-    }
+    let held = leases.first { !$0.hasLapsed(since: oldest) }
+    guard let renewal = held?.spec.renewTime else { return false }
     firstRenewal = firstRenewal ?? renewal
     guard renewal == firstRenewal else { return false }
     pass.wake(at: pass.now + .seconds(1))
