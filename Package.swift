@@ -331,9 +331,10 @@ let layers: [Target] = [
   program(
     "Sources/Programs/muster",
     [
-      "Agent", "AgentAPI", "Backup", "Components", "DatastoreCopy", "Distribution", "Doctor",
-      "History", "Membership", "NodeChanges", "NodeFiles", "NodeOptions", "Platform", "PodNetwork",
-      "Projections", "Reports", "WorkerProxy", "YAML", "ArgumentParser",
+      "Agent", "AgentAPI", "Backup", "CLinux", "Components", "DatastoreCopy", "Distribution",
+      "Doctor", "History", "Membership", "NodeChanges", "NodeFiles", "NodeOptions", "Platform",
+      "PodNetwork", "Projections", "Reports", "WorkerProxy", "YAML", "ArgumentParser", "NIOCore",
+      "NIOPosix",
     ]),
   program("Sources/Programs/muster-sim", ["Raft", "Scenarios", "Simulator"]),
   // Without package access, it sees Raft as other packages do.
@@ -393,8 +394,8 @@ let laws: [Target] = [
   tests(
     "Tests/Kubernetes/ComponentsTests",
     [
-      "AgentAPI", "Certificates", "Components", "Membership", "NodeFiles", "NodeServices",
-      "Platform", "PodNetwork", "Transport", "Logging",
+      "AgentAPI", "Certificates", "Components", "Distribution", "KubernetesObjects", "Membership",
+      "NodeFiles", "NodeServices", "Platform", "PodNetwork", "Projections", "Transport", "Logging",
     ]),
   tests(
     "Tests/Kubernetes/KubernetesTests",

@@ -27,7 +27,7 @@ struct Kubectl: AsyncParsableCommand {
     let directory = DataDirectory(folder ?? LocalAgent.defaultPath)
     try directory.requireReadable()
     if let path = Self.find(for: directory) {
-      try Self.replaceProcess(path, words, directory)
+      try await Self.replaceProcess(path, words, directory)
     }
     guard let format = Self.format(words) else {
       try directory.requireNode()
@@ -41,12 +41,20 @@ struct Kubectl: AsyncParsableCommand {
   /// Replaces this process with kubectl; returns only by throwing.
   private static func replaceProcess(
     _ path: String, _ words: [String], _ directory: DataDirectory
-  ) throws -> Never {
+  ) async throws -> Never {
     guard let kubeconfig = try directory.read(directory.kubeconfig) else {
       throw try Config.missing(directory)
     }
-    setenv("KUBECONFIG", directory.kubeconfig, 1)
-    bypassProxies(to: String(decoding: kubeconfig, as: UTF8.self))
+    let text = String(decoding: kubeconfig, as: UTF8.self)
+    var file = directory.kubeconfig
+    // `kubectl config` shows and edits the file itself.
+    if !words.contains("config"), let node = try NodeFile.load(directory),
+      let byProxy = await KubeconfigByProxy(insteadOf: text, of: node)
+    {
+      file = try byProxy.publish()
+    }
+    setenv("KUBECONFIG", file, 1)
+    bypassProxies(to: text)
     signal(SIGPIPE, SIG_DFL)
     execv(path, (["kubectl"] + words).map { strdup($0) } + [nil])
     throw Failure("cannot run \(path): \(String(cString: strerror(errno)))")
@@ -54,11 +62,7 @@ struct Kubectl: AsyncParsableCommand {
 
   /// Exempts the cluster's own API server from the HTTP proxy in the environment.
   private static func bypassProxies(to kubeconfig: String) {
-    let start = "server: https://"
-    let lines = kubeconfig.split(whereSeparator: \.isNewline).map { $0.drop { $0 == " " } }
-    guard let server = lines.first(where: { $0.hasPrefix(start) })?.dropFirst(start.count) else {
-      return
-    }
+    guard let server = KubeconfigByProxy.server(in: kubeconfig) else { return }
     // kubectl reads no_proxy if NO_PROXY is empty.
     let name = ["NO_PROXY", "no_proxy"].first { environment($0) != nil } ?? "NO_PROXY"
     setenv(name, (environment(name).map { $0 + "," } ?? "") + server, 1)

@@ -97,6 +97,8 @@ def stop(world: World) -> None:
         pod["metadata"]["labels"]["app"] for pod in world.pods() if pod["spec"]["nodeName"] == machine.name
     }
     stopped = world.type(machine, "muster stop")
+    if machine in world.servers and len(world.servers) > 1:
+        world.type(machine, "muster kubectl get nodes")
     world.endure(world.random.choice([2, 40]))
     world.follow(machine, stopped)
 
