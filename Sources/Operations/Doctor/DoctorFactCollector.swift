@@ -195,7 +195,8 @@ struct DoctorFactCollector: Sendable {
     } catch is APIError {
       return (nil, true)
     } catch {
-      return (nil, false)
+      // A worker's status waits for the control plane, and its options do not.
+      return (nil, await askAgent(API.options) != nil)
     }
   }
 
