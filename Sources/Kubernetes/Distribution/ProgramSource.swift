@@ -113,7 +113,7 @@ package struct ProgramSource: Sendable {
   }
 
   private static func release(in folder: String) async throws -> KubernetesRelease {
-    let words = try await ChildProcess.tool([folder + "/kubelet", "--version"])
+    let words = try await ChildProcess.tool([folder + "/kubelet", "--version"], .patient)
     guard let release = KubernetesRelease(words.trimmingPrefix("Kubernetes v")) else {
       throw Failure("that kubelet names no release of Kubernetes; take the official one")
     }
@@ -156,8 +156,17 @@ package struct ProgramSource: Sendable {
     return (isFolder ? "file://\(folder)/" : text.isEmpty ? "https://" : text + "/") + address
   }
 
-  /// Returns curl's exit code and message.
-  private func curl(_ address: String, _ words: [String]) async throws -> (Int32, String) {
+  /// Runs curl, and again after each of the `pauses` while the server is busy.
+  private func curl(_ address: String, _ words: [String]) async throws -> Transfer {
+    for pause in Transfer.pauses {
+      let transfer = try await curlOnce(address, words)
+      guard transfer.metBusyServer else { return transfer }
+      try await Task.sleep(for: pause)
+    }
+    return try await curlOnce(address, words)
+  }
+
+  private func curlOnce(_ address: String, _ words: [String]) async throws -> Transfer {
     guard let program = ChildProcess.find("curl") else {
       throw Failure("curl is not installed; run: apt-get install curl ca-certificates")
     }
@@ -168,28 +177,13 @@ package struct ProgramSource: Sendable {
         "--connect-timeout", "15", "--speed-limit", "100", "--speed-time", "30",
       ] + words + ["--url", url(address)], .init(limit: .seconds(86_400), inheritsEnvironment: true)
     )
-    return (ChildProcess.exitCode(of: status), output)
-  }
-
-  private func failure(_ address: String, _ code: Int32, _ message: String) -> Failure {
-    let reason = message.split(separator: "\n").last?.trimmingPrefix("curl: ").prefix(300) ?? ""
-    let advice =
-      switch code {
-      case 22, 37: "See whether that release exists, and whether a mirror has the file"
-      case 23: "Make room on the disk, and repeat the command"
-      default:
-        "Repeat the command to go on. Behind a proxy, set https_proxy; without internet, give a "
-          + "mirror or a folder with --from"
-      }
-    return Failure(
-      "cannot get \(url(address)): \(escapedForDisplay(String(reason))). \(advice)",
-      [22, 23, 37].contains(code) ? .failed : .unreachable)
+    return Transfer(code: ChildProcess.exitCode(of: status), output: output)
   }
 
   private func content(of address: String) async throws -> String {
-    let (code, text) = try await curl(address, ["--max-filesize", "65536", "--max-time", "60"])
-    guard code == 0 else { throw failure(address, code, text) }
-    return text
+    let transfer = try await curl(address, ["--max-filesize", "65536", "--max-time", "60"])
+    guard transfer.code == 0 else { throw transfer.failure(at: url(address)) }
+    return transfer.output
   }
 
   /// Returns the path of a file that has its published digest.
@@ -204,7 +198,8 @@ package struct ProgramSource: Sendable {
     for attempt in 1... {
       try store.requireRoom()
       let before = FileStatus(path)?.size ?? 0
-      let (code, message) = try await download(file.address, to: path, progress)
+      let transfer = try await download(file.address, to: path, progress)
+      let code = transfer.code
       if code == 0, try ProgramStore.digest(of: path) == digest { break }
       // 33 and 36: the server cannot resume.
       if [0, 23, 33, 36].contains(code) { unlink(path) }
@@ -214,17 +209,17 @@ package struct ProgramSource: Sendable {
             + "deleted. Repeat the command; if that stays, mend the mirror", .damaged)
       }
       let goesOn = [0, 33, 36].contains(code) || FileStatus(path)?.size ?? 0 > before
-      guard goesOn, attempt < 10 else { throw failure(file.address, code, message) }
+      guard goesOn, attempt < 10 else { throw transfer.failure(at: url(file.address)) }
       mayBeStale = store.directory.exists(path)
     }
     return path
   }
 
   private func download(_ address: String, to path: String, _ progress: (Int64) -> Void)
-    async throws -> (Int32, String)
+    async throws -> Transfer
   {
     let words = ["--continue-at", "-", "--max-filesize", "\(ProgramStore.fileLimit)", "-o", path]
-    return try await withThrowingTaskGroup(of: (Int32, String)?.self) { tasks in
+    return try await withThrowingTaskGroup(of: Transfer?.self) { tasks in
       defer { tasks.cancelAll() }
       tasks.addTask { try await curl(address, words) }
       while true {

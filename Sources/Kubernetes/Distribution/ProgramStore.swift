@@ -136,6 +136,7 @@ package struct ProgramStore: Sendable {
   /// Returns a descriptor that keeps other fetches out until it is closed.
   func lock() throws -> Int32 {
     try directory.makeFolder(directory.programs)
+    try requireExecutableDisk()
     let descriptor = open(directory.programs, O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else { throw Failure.system("open", directory.programs) }
     guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
@@ -143,6 +144,17 @@ package struct ProgramStore: Sendable {
       throw Failure("another command fetches programs on this machine; wait for it", .timedOut)
     }
     return descriptor
+  }
+
+  private func requireExecutableDisk() throws {
+    // ST_NOEXEC of statvfs(3).
+    let noExec: UInt = 8
+    var status = statvfs()
+    guard statvfs(directory.programs, &status) == 0, status.f_flag & noExec != 0 else { return }
+    throw Failure(
+      "Kubernetes cannot run from \(directory.programs), since its disk is mounted with noexec. "
+        + "Take that option out of /etc/fstab, and run: mount -o remount,exec "
+        + "\"$(findmnt -no TARGET -T \(shellQuoted(directory.programs)))\"", .refused)
   }
 
   /// The datastore may be on the same disk, and must not be the one to fill it.

@@ -71,6 +71,9 @@ package enum ChildProcess {
     ) {
       (self.input, self.limit, self.inheritsEnvironment) = (input, limit, inheritsEnvironment)
     }
+
+    /// For what takes a moment on a server, and minutes on a small board with a slow card.
+    package static let patient: Options = .init(limit: .seconds(300))
   }
 
   /// Returns the path of a standard program; nil if it is not installed.
@@ -118,10 +121,12 @@ package enum ChildProcess {
   }
 
   /// Runs a program to its end, and returns the last lines of its output.
-  /// - Throws: `Failure` if it fails, or has not ended after half a minute.
+  /// - Throws: `Failure` if it fails, or has not ended in time.
   @discardableResult
-  package static func run(_ words: [String]) async throws -> [String] {
-    let (status, lines) = try await run(words, Options(), reading: lastLines)
+  package static func run(_ words: [String], _ options: Options = Options()) async throws
+    -> [String]
+  {
+    let (status, lines) = try await run(words, options, reading: lastLines)
     guard status == 0 else {
       throw Failure("\(words[0]) \(ending(status))" + (lines.last.map { ": \($0)" } ?? ""))
     }

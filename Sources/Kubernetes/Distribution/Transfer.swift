@@ -1,0 +1,39 @@
+import Membership
+import Platform
+
+/// How one run of curl has ended.
+struct Transfer: Sendable {
+  /// The pauses before a busy server is asked again.
+  static let pauses: [Duration] = [1, 2, 4, 8].map { .seconds($0) }
+
+  /// curl's exit code.
+  var code: Int32
+  /// What was fetched, or curl's message.
+  var output: String
+
+  /// Whether the server has put the request off, or has closed the connection without an answer.
+  var metBusyServer: Bool {
+    if code == 52 { return true }
+    let status = output.firstRange(of: "returned error: ").map {
+      output[$0.upperBound...].prefix(3)
+    }
+    return code == 22 && ["408", "429", "500", "502", "503", "504"].contains(status)
+  }
+
+  /// Returns what went wrong, and what to do about it.
+  func failure(at url: String) -> Failure {
+    let reason = output.split(separator: "\n").last?.trimmingPrefix("curl: ").prefix(300) ?? ""
+    let advice =
+      switch code {
+      case 22 where metBusyServer: "The server stays busy; repeat the command later"
+      case 22, 37: "See whether that release exists, and whether a mirror has the file"
+      case 23: "Make room on the disk, and repeat the command"
+      default:
+        "Repeat the command to go on. Behind a proxy, set https_proxy; without internet, give a "
+          + "mirror or a folder with --from"
+      }
+    return Failure(
+      "cannot get \(url): \(escapedForDisplay(String(reason))). \(advice)",
+      [22, 23, 37].contains(code) ? .failed : .unreachable)
+  }
+}
