@@ -23,9 +23,11 @@ package struct NetworkDemand: Sendable {
     guard isWanted == true, let ranges = PodRanges(settings[SettingKey.podRange]) else {
       return nil
     }
-    return NetworkWish(
+    var wish = NetworkWish(
       ranges, alwaysTunnels: settings[AddOn.network.rawValue] == AddOn.alwaysTunnel,
       plugins: await NetworkPlugins.of(folder, isManaged: isManaged))
+    wish.services = settings[SettingKey.serviceRange].flatMap(AddressRange.list) ?? []
+    return wish
   }
 
   /// Throws why this machine cannot have muster's network.

@@ -101,6 +101,18 @@ enum KernelNetwork {
     }
   }
 
+  /// Gives a machine without a default route one to the Services. Without any, the kernel refuses a
+  /// program's packets before kube-proxy's rules see them.
+  static func routeServices(_ range: AddressRange) async throws {
+    let show = "ip -json -\(range.isIPv6 ? 6 : 4) route show"
+    let defaults: [Line] = try await read("\(show) default")
+    guard defaults.isEmpty else { return }
+    let existing: [Line] = try await read("\(show) \(range)")
+    guard existing.isEmpty else { return }
+    // It goes with the device. With muster's own `proto`, it would be taken for a peer's.
+    try await run("ip", ["route add \(range) dev \(NetworkLayout.device) proto static"])
+  }
+
   static func tunnelEntries() async throws -> [NetworkEntry] {
     let device = NetworkLayout.device
     let neighbours: [Line] = try await read("ip -json neighbour show dev \(device) nud permanent")
@@ -126,16 +138,8 @@ enum KernelNetwork {
   /// Makes these the only rules of muster in the filter table.
   static func setExceptions(_ wanted: [String: String], isIPv6: Bool) async throws {
     let tool = isIPv6 ? "ip6tables" : "iptables"
-    var (missing, lines) = (wanted, [String]())
-    for line in try await ChildProcess.tool([tool, "--wait", "-S"]).split(separator: "\n") {
-      let comment = line.split { $0 == " " || $0 == "\"" }.drop { $0 != "--comment" }.dropFirst()
-        .first
-      guard let comment, NetworkLayout.isOwn(comment: comment) else { continue }
-      if missing.removeValue(forKey: String(comment)) == nil {
-        lines.append("-D" + line.dropFirst(2))
-      }
-    }
-    lines += missing.sorted { $0.key < $1.key }.map { "-A \($1)" }
+    let listing = try await ChildProcess.tool([tool, "--wait", "-S"])
+    let lines = FirewallExceptions.changes(toHave: wanted, in: listing)
     guard !lines.isEmpty else { return }
     try await ChildProcess.tool(
       [tool + "-restore", "--wait", "--noflush"],

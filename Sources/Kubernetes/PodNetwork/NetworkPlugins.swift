@@ -37,13 +37,16 @@ package struct NetworkPlugins: Codable, Equatable, Sendable {
       }
       // The runtime itself asks for `loopback`.
       let path = "\(programs)/\(name == "loopback" ? "" : prefix)\(name)"
-      if let copy = FileStatus(path),
+      if let copy = FileStatus(path), copy.size > 0,
         name == "loopback" || (copy.size, copy.seconds) == (original.size, original.seconds)
       {
         continue
       }
       try await ChildProcess.tool(["install", "-Dp", "--", "\(source)/\(name)", path + ".new"])
-      guard rename(path + ".new", path) == 0 else { throw Failure.system("make", path) }
+      try await ChildProcess.tool(["sync", "--", path + ".new"], .patient)
+      guard rename(path + ".new", path) == 0, FileSystem.syncFolder(programs) == nil else {
+        throw Failure.system("make", path)
+      }
     }
     guard FileSystem.text(of: file) != configuration else { return }
     try directory.write(Array(configuration.utf8), to: file)

@@ -9,6 +9,7 @@ import Platform
 /// What the settings and the machine say about a node's network.
 package struct NetworkWish: Equatable, Sendable {
   package var ranges: PodRanges
+  package var services: [AddressRange] = []
   package var alwaysTunnels: Bool
   package var plugins: NetworkPlugins
 
@@ -102,6 +103,7 @@ package struct NodeNetwork: Sendable {
       try KernelNetwork.forward(isIPv6: range.isIPv6)
       found += try await KernelNetwork.routes(isIPv6: range.isIPv6)
     }
+    for range in wish.services { try await KernelNetwork.routeServices(range) }
     try await wish.plugins.install(
       new.pluginConfiguration(mtu: mtu, prefix: wish.plugins.prefix), with: directory)
     let wanted = Set(entries.keys)

@@ -16,6 +16,8 @@ package struct MachineAddress: Hashable, Sendable {
   var isTemporary = false
   /// The addresses that are on its link.
   var network: AddressRange?
+  /// Whether its interface has no link with neighbours, like that of a VPN under any name.
+  var isPointToPoint = false
 
   /// Whether the interface belongs to containers, virtual machines or a VPN. Other nodes reach such
   /// an address only through that network, if at all.
@@ -30,6 +32,9 @@ package struct MachineAddress: Hashable, Sendable {
       && interface.dropFirst(3).allSatisfy(\.isHexDigit)
     return isDockerBridge || prefixes.contains { interface.hasPrefix($0) }
   }
+
+  /// Whether its link carries packets for other addresses than those of the machines on it.
+  var carriesOthers: Bool { !isVirtual && !isPointToPoint }
 
   /// Returns the address by which other nodes most likely reach this machine; nil if all are
   /// loopback. It prefers real interfaces, then the one with the default route, then IPv4.
@@ -75,6 +80,7 @@ package enum ThisMachine {
   package static func addresses() -> [MachineAddress] {
     let flags = flagsOfIPv6()
     let defaults = [defaultAddress(AF_INET), defaultAddress(AF_INET6)].compactMap { $0 }
+    let pointToPoint = pointToPointInterfaces()
     var out: [MachineAddress] = []
     for device in (try? System.enumerateDevices()) ?? [] {
       guard let text = device.address?.ipAddress, let host = try? Host(parsing: text),
@@ -97,7 +103,7 @@ package enum ThisMachine {
           host: host, interface: device.name, isDefault: defaults.contains(host),
           // IFA_F_TEMPORARY and IFA_F_DEPRECATED.
           isTemporary: flags & (0x01 | 0x20) != 0,
-          network: network))
+          network: network, isPointToPoint: pointToPoint.contains(device.name)))
     }
     return out
   }
@@ -112,7 +118,7 @@ package enum ThisMachine {
   /// Returns the interface on whose link another address is; nil if there is none.
   package static func link(of host: Host) -> String? {
     addresses().first { own in
-      guard !own.isVirtual, own.host != host, let network = own.network, network.contains(host)
+      guard own.carriesOthers, own.host != host, let network = own.network, network.contains(host)
       else { return false }
       // The first and the last address stand for the whole network.
       guard case .ipv4(let number) = host else { return true }
@@ -123,8 +129,18 @@ package enum ThisMachine {
   /// Returns an address with the prefix of its link. It is alone on that behind NAT, and in a VPN,
   /// which carries no other addresses than its own.
   package static func withPrefix(_ host: Host) -> String {
-    let own = addresses().first { $0.host == host && !$0.isVirtual }
+    let own = addresses().first { $0.host == host && $0.carriesOthers }
     return "\(host)/\(own?.network?.bits ?? (host.isIPv6 ? 128 : 32))"
+  }
+
+  private static func pointToPointInterfaces() -> Set<String> {
+    var list: UnsafeMutablePointer<ifaddrs>?
+    guard getifaddrs(&list) == 0, let first = list else { return [] }
+    defer { freeifaddrs(first) }
+    let entries = sequence(first: first) { $0.pointee.ifa_next }.map(\.pointee)
+    return Set(
+      entries.filter { $0.ifa_flags & UInt32(IFF_POINTOPOINT) != 0 }
+        .map { String(cString: $0.ifa_name) })
   }
 
   private static func bits(of mask: SocketAddress) -> Int {
