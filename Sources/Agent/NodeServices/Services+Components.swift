@@ -19,8 +19,9 @@ extension Services {
     any NodeService
   )?] {
     let trashAlert = Shared<Alert?>(nil)
+    let pressureAlert = Shared<Alert?>(nil)
     return [
-      problemReporter(with: trashAlert),
+      problemReporter(with: trashAlert, pressureAlert),
       settingsFollower(),
       agent.file.nodeID.map { id in
         OwnFlagsReporter(
@@ -30,7 +31,8 @@ extension Services {
           }, clock: clock)
       },
       OwnNodeWatch(
-        name: supervisor.node.name, kubernetes: agent.kubernetesAsNode, clock: clock, logger: logger
+        name: supervisor.node.name, kubernetes: agent.kubernetesAsNode, alert: pressureAlert,
+        clock: clock, logger: logger
       ) {
         conditions.noteNode(exists: $0)
       },
@@ -96,11 +98,11 @@ extension Services {
       begin: provisioning.beginKubernetes, alert: alert, clock: clock, logger: logger)
   }
 
-  /// - Parameter alert: a problem that another service of the list has found.
-  private func problemReporter(with alert: Shared<Alert?>) -> (any NodeService)? {
+  /// - Parameter alerts: the problems that other services of the list have found.
+  private func problemReporter(with alerts: Shared<Alert?>...) -> (any NodeService)? {
     guard let id = agent.file.nodeID else { return nil }
     return ComponentReporter(
-      ownID: id, problems: { await localProblems() + [alert.value].compactMap(\.self) },
+      ownID: id, problems: { await localProblems() + alerts.compactMap(\.value) },
       known: agent.componentAlerts,
       servers: otherControlPlaneNodes, client: agent.client, clock: clock, logger: logger)
   }
