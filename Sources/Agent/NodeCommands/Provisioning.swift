@@ -54,6 +54,9 @@ package struct Provisioning: NodeOperation {
     report: @escaping ProgressHandler
   ) async throws -> String? {
     let set = answer.programs.flatMap(ProgramSet.init)
+    if set != nil, !settings.address.isLoopback, let why = MemoryCgroup.obstacle {
+      throw Failure("cannot join, and nothing was changed: \(why)", .refused)
+    }
     if answer.hasNetwork == true, set != nil || settings.kubernetes != nil {
       var plugins = await NetworkPlugins.of(
         settings.kubernetes ?? "", isManaged: settings.takesPrograms)

@@ -24,11 +24,11 @@ struct ImageKeeper: NodeService {
   /// The time after which the pause image is checked again, and failed archives are retried.
   private static let checkInterval = Duration.seconds(60)
   /// A containerd that has just started does not answer yet.
-  private static let toleratedFailures = 5
+  private static let toleratedSilence = Duration.seconds(20)
 
   func run() async {
     var nextCheck: UInt64 = 0
-    var failures = 0
+    var failingSince: Duration?
     var archives: [String: Archive] = [:]
     let startEnd = clock.now + Self.startPeriod.nanoseconds
     while true {
@@ -36,15 +36,19 @@ struct ImageKeeper: NodeService {
       guard await clock.sleep(isStarting ? Self.startInterval : Self.interval) else { return }
       guard let importer = await importer() else { continue }
       if clock.now >= nextCheck {
-        do { try await importer.ensurePauseImage() } catch {
+        do {
+          if nextCheck == 0 { try await importer.mendPauseImage() }
+          try await importer.ensurePauseImage()
+        } catch {
           let problem = "the pause image cannot be imported: \(error)"
           logger.debug("\(problem)")
-          failures += 1
-          if failures > Self.toleratedFailures { conditions.noteImageProblem(problem) }
+          let since = failingSince ?? clock.time
+          failingSince = since
+          if clock.time - since > Self.toleratedSilence { conditions.noteImageProblem(problem) }
           continue
         }
         nextCheck = clock.now + Self.checkInterval.nanoseconds
-        failures = 0
+        failingSince = nil
         archives = archives.filter { $0.value.problem == nil }
       }
       archives = await importArchives(with: importer, seenBefore: archives)

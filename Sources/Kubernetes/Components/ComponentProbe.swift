@@ -19,6 +19,8 @@ protocol ComponentProbe: Sendable {
   func hasRuntime(at socket: String) -> Bool
   /// Asks the machine's containerd for its configuration and version.
   func askRuntime() async -> RuntimeFacts
+  /// Why the kernel can run no container; nil if nothing is known to be missing.
+  var kernelObstacle: String? { get }
   /// Closes the probe's connections.
   func close() async throws
 }
@@ -61,6 +63,8 @@ struct SystemProbe: ComponentProbe {
   func hasRuntime(at socket: String) -> Bool { directory.exists(socket) }
 
   func askRuntime() async -> RuntimeFacts { await RuntimeFacts.ofMachine() }
+
+  var kernelObstacle: String? { MemoryCgroup.obstacle }
 
   func close() async throws { try await http.shutdown() }
 }

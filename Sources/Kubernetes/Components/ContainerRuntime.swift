@@ -72,6 +72,7 @@ enum OwnRuntime {
       path = \(quoted(directory.containers + "/opt"))
       [\(cri)]
       \(pauseArchive == nil ? "" : "sandbox_image = \"\(pauseImage)\"")
+      image_pull_with_sync_fs = true
       restrict_oom_score_adj = \(!mayProtectFromOOM)
       [\(cri).cni]
       bin_dir = "\(plugins.programs)"
@@ -121,15 +122,24 @@ struct RuntimeFacts: Equatable, Sendable {
 
   /// Reads containerd's configuration, and what `containerd --version` prints.
   init(configuration: String, version words: String) {
+    var defaultRuntime = "runc"
+    var section = ""
+    var sectionsWithSystemd: [String] = []
     for line in configuration.split(separator: "\n").map({ $0.filter { !$0.isWhitespace } }) {
       let parts = line.split { "=[],\"'".contains($0) }.map(String.init)
+      if line.hasPrefix("[") { section = parts.joined() }
       guard parts.count > 1 else { continue }
       switch parts[0] {
-      case "SystemdCgroup": usesSystemd = usesSystemd || parts[1].hasPrefix("true")
+      case "default_runtime_name": defaultRuntime = parts[1]
+      case "SystemdCgroup" where parts[1].hasPrefix("true"): sectionsWithSystemd.append(section)
       case "bin_dir", "bin_dirs": plugins.programs = parts[1]
       case "conf_dir": plugins.configurations = parts[1]
       default: break
       }
+    }
+    // Other runtimes, as for a GPU, may have another driver.
+    usesSystemd = sectionsWithSystemd.contains {
+      $0.firstRange(of: ".runtimes.\(defaultRuntime).options") != nil
     }
     let number = words.split(separator: " ").dropFirst(2).first?.trimmingPrefix("v") ?? ""
     version = number.split(separator: ".").prefix(3).compactMap {

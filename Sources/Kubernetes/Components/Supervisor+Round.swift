@@ -99,7 +99,9 @@ extension Supervisor {
   }
 
   private func readiness(of plan: ComponentPlan) async -> RestartPolicy.Answer {
-    guard let url = plan.readinessURL else { return .ready }
+    guard let url = plan.readinessURL else {
+      return rules[plan.component].isReadyWithoutPage(on: self) ? .ready : .unready
+    }
     return await probe.ask(url, with: rules[plan.component].readinessCredentials)
   }
 

@@ -26,7 +26,10 @@ extension Supervisor {
     answer.components = Component.allCases.filter(runs).compactMap {
       states[$0]?.row(isStopped: records.isStopped)
     }
-    let troubles = [rules.coreDNS.trouble(on: self), rules.kubelet.trouble(on: self)]
+    let troubles = [
+      rules.containerd.trouble(on: self), rules.coreDNS.trouble(on: self),
+      rules.kubelet.trouble(on: self), rules.kubeProxy.trouble(on: self),
+    ]
     answer.troubles = conditions.troubles + troubles.compactMap(\.self)
     answer.notes = [rules.kubelet.note(on: self), rules.coreDNS.note(on: self)].compactMap(\.self)
     return answer

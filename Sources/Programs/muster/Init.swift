@@ -31,6 +31,8 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       """)
 
   static let definitions = FirstOptions.definitions
+  /// How long it waits after the last component that got ready.
+  private static let stepLimit = Duration.seconds(300)
 
   @OptionGroup var agent: LocalAgent
   @OptionGroup var node: AgentFlags<Self>
@@ -109,6 +111,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
   }
 
   private func requireFittingMachine() async throws {
+    if let why = MemoryCgroup.obstacle { throw Failure("nothing was changed: \(why)", .refused) }
     var plugins = NetworkPlugins()
     plugins.source = ""
     if let rival = plugins.rival {
@@ -128,10 +131,11 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
   }
 
   private func waitUntilReady() async throws {
-    let (deadline, name) = (
-      Deadline(after: .seconds(300)), try NodeFile.load(agent.directory)?.name
-    )
-    var (said, patience, state): (Set<String>, Deadline?, String) = ([], nil, "")
+    let name = try NodeFile.load(agent.directory)?.name
+    var deadline = Deadline(after: Self.stepLimit)
+    var said: Set<String> = []
+    var patience: Deadline?
+    var state = ""
     while !deadline.hasPassed {
       let answer = try await agent.client.call(API.components.query("brief=1"))
       if answer.components.contains(where: { $0.state == .stopped }) {
@@ -140,9 +144,11 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       }
       for row in answer.components where row.state == .ready && said.insert(row.name).inserted {
         Terminal.note("\(row.name) is ready")
+        deadline = Deadline(after: Self.stepLimit)
       }
       let alert = answer.alerts(on: name ?? "this node").first
-      patience = alert == nil ? nil : patience ?? Deadline(after: .seconds(10))
+      let isStarting = answer.components.contains { $0.state == .starting }
+      patience = alert == nil || isStarting ? nil : patience ?? Deadline(after: .seconds(10))
       if let alert, patience?.hasPassed == true {
         throw Failure("\(alert.text)\nnext: \(alert.fix)")
       }
@@ -230,14 +236,11 @@ struct AgentUnit {
   /// Enables and starts it.
   /// - Returns: false if systemd does not run this node's agent.
   func start(anew: Bool) async throws -> Bool {
-    guard directory.path == DataDirectory.defaultPath, geteuid() == 0,
-      directory.exists("/run/systemd/system"),
-      (try? await ChildProcess.tool(["systemctl", "enable", "muster"])) != nil
-    else { return false }
+    guard directory.hasService, geteuid() == 0 else { return false }
     Terminal.note("start the agent")
     do {
-      try await ChildProcess.tool(
-        ["systemctl", anew ? "restart" : "start", "muster"], .init(limit: .seconds(120)))
+      try await ChildProcess.tool(["systemctl", "enable", "muster"], .patient)
+      try await ChildProcess.tool(["systemctl", anew ? "restart" : "start", "muster"], .patient)
     } catch {
       throw Failure("the agent does not start: \(error). See: journalctl -eu muster")
     }

@@ -88,6 +88,8 @@ final class FakeMachine: ComponentLauncher, ComponentProbe {
   }
   func hasRuntime(at socket: String) -> Bool { sockets.value.contains(socket) }
   func askRuntime() -> RuntimeFacts { RuntimeFacts() }
+  var kernelObstacle: String? { nil }
+
   func close() {}
 }
 

@@ -16,6 +16,8 @@ private final class FakeImporter: ImageImporter {
 
   var waiting: [(name: String, mark: String)] { archives.value.map { ($0.key, $0.value) } }
 
+  func mendPauseImage() {}
+
   func ensurePauseImage() throws {
     if isBroken.value { throw Failure("no answer") }
   }
@@ -43,9 +45,9 @@ struct KeeperTests {
     importer.isBroken.replace(by: true)
     let task = clock.start { await imageKeeper.run() }
     defer { task.cancel() }
-    try await clock.pass(seconds: 1)
+    try await clock.pass(seconds: 19)
     #expect(conditions.troubles.isEmpty)
-    try await clock.pass(seconds: 1)
+    try await clock.pass(seconds: 2)
     #expect(conditions.troubles == ["the pause image cannot be imported: no answer"])
     importer.isBroken.replace(by: false)
     try await clock.pass { conditions.troubles.isEmpty }

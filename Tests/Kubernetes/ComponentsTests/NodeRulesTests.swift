@@ -96,9 +96,11 @@ struct NodeRulesTests {
         ])
       try await bench.clock.pass(seconds: 5)
       #expect(await bench.row(.kubelet)?.state == .waiting)
-      #expect(await bench.supervisor.imageImporter != nil)
+      #expect(await bench.supervisor.imageImporter == nil)
+      #expect(await bench.row(.containerd)?.state == .starting)
       bench.machine.sockets.replace(by: [OwnRuntime.socket])
       try await bench.clock.pass { await bench.row(.kubelet)?.state == .ready }
+      #expect(await bench.supervisor.imageImporter != nil)
       #expect(bench.node.directory.exists(PodRemoval.mark(in: bench.node.directory)))
     }
   }
@@ -110,9 +112,14 @@ struct NodeRulesTests {
       bench.cluster.reachesServer.replace(by: false)
       try await bench.clock.pass(seconds: 15)
       #expect(bench.machine.takeEvents().isEmpty)
+      #expect(await bench.supervisor.answer.troubles == [])
+      bench.machine.answers.replace(by: [.proxy: .unready])
       bench.cluster.reachesServer.replace(by: true)
       try await bench.clock.pass(seconds: 5)
       #expect(bench.machine.takeEvents() == ["stop kube-proxy", "start kube-proxy"])
+      #expect(await bench.supervisor.answer.troubles?.first?.contains("catching up") == true)
+      bench.machine.answers.replace(by: [:])
+      try await bench.clock.pass { await bench.supervisor.answer.troubles == [] }
     }
   }
 

@@ -34,6 +34,9 @@ class ComponentRules {
   /// The credentials with which the component is asked whether it is ready.
   var readinessCredentials: ClientCredentials? { nil }
 
+  /// Returns whether a running process is ready, if it has no page that says so.
+  func isReadyWithoutPage(on supervisor: isolated Supervisor) -> Bool { true }
+
   // MARK: The steps of a round, in their order
 
   /// Stops the component if it has to stay away, and returns whether it has to.

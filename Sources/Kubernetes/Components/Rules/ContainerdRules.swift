@@ -16,6 +16,14 @@ final class ContainerdRules: ComponentRules {
     try supervisor.launcher.claimRuntime()
   }
 
+  override func isReadyWithoutPage(on supervisor: isolated Supervisor) -> Bool {
+    supervisor.probe.hasRuntime(at: OwnRuntime.socket)
+  }
+
+  func trouble(on supervisor: isolated Supervisor) -> String? {
+    supervisor.runs(.containerd) ? supervisor.probe.kernelObstacle : nil
+  }
+
   /// Returns the folder of its program; nil if the node uses the machine's runtime.
   func folder(on supervisor: isolated Supervisor) -> String? {
     supervisor.runs(.containerd) ? supervisor.programs[.containerd]?.path : nil
@@ -31,9 +39,11 @@ final class ContainerdRules: ComponentRules {
 }
 
 extension Supervisor {
-  /// Imports images into muster's own containerd; nil unless that runs.
+  /// Imports images into muster's own containerd; nil unless that listens.
   package var imageImporter: (any ImageImporter)? {
-    guard states[.containerd]?.process != nil, let folder = machine.ownRuntime else { return nil }
+    guard states[.containerd]?.process != nil, let folder = machine.ownRuntime,
+      probe.hasRuntime(at: OwnRuntime.socket)
+    else { return nil }
     return ImageImport(node.directory, programs: folder)
   }
 }

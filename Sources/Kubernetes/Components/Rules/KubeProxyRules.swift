@@ -7,11 +7,14 @@ import Platform
 /// that it has made stay.
 final class KubeProxyRules: ComponentRules {
   private var contact = APIContact()
+  /// Whether such a restart is due, or has not yet given a ready kube-proxy.
+  private var isCatchingUp = false
 
   override var prerequisites: [Component] { [.kubelet] }
 
   override func roundsWillBegin(_ state: ComponentState, on supervisor: isolated Supervisor) {
     contact = APIContact(after: supervisor.records, at: supervisor.now)
+    isCatchingUp = state.process != nil && contact.isLongLost(at: supervisor.now)
     supervisor.records.endedAt = nil
   }
 
@@ -23,10 +26,16 @@ final class KubeProxyRules: ComponentRules {
   override func didObserve(_ state: ComponentState, on supervisor: isolated Supervisor) async {
     guard state.process != nil else {
       contact = APIContact()
+      isCatchingUp = false
       return
     }
     let isInContact = await supervisor.host.reachesAPIServer()
-    guard contact.observe(isInContact: isInContact, at: supervisor.now) else { return }
+    guard contact.observe(isInContact: isInContact, at: supervisor.now) else {
+      // Without an API server, other reports name the cause.
+      if !isInContact || state.isReady && !state.mustRestart { isCatchingUp = false }
+      return
+    }
+    isCatchingUp = true
     supervisor.logger.info(
       "kube-proxy had no API server for a while, and restarts to catch up at once")
     state.mustRestart = true
@@ -38,6 +47,11 @@ final class KubeProxyRules: ComponentRules {
     if state.process == nil, !supervisor.hasAttachedKubelet { return false }
     return await super.mayStart(state, on: supervisor)
   }
+
+  func trouble(on supervisor: isolated Supervisor) -> String? {
+    guard isCatchingUp, supervisor.runsKubeProxy else { return nil }
+    return "kube-proxy is still catching up, so Services do not follow their pods yet"
+  }
 }
 
 /// Notices when a node reaches an API server again after a long time.
@@ -48,11 +62,13 @@ struct APIContact {
   /// Since when the node has reached none; nil while it does.
   var lostAt: Duration?
 
+  func isLongLost(at now: Duration) -> Bool { lostAt.map { now - $0 >= Self.longGap } ?? false }
+
   /// Returns whether this observation ends a long gap.
   mutating func observe(isInContact: Bool, at now: Duration) -> Bool {
-    let since = lostAt ?? now
-    lostAt = isInContact ? nil : since
-    return isInContact && now - since >= Self.longGap
+    let endsLongGap = isInContact && isLongLost(at: now)
+    lostAt = isInContact ? nil : lostAt ?? now
+    return endsLongGap
   }
 }
 
