@@ -126,7 +126,8 @@ class World:
         listed = ask(self.server(), "muster kubectl get pods --output json --request-timeout 5s")
         if listed.code:
             raise LabError(f"the pods cannot be listed: {listed.text}")
-        items: list[Object] = json.loads(listed.text)["items"]
+        # While an API server starts, kubectl prints warnings first.
+        items: list[Object] = json.loads(listed.text[listed.text.index("{\n") :])["items"]
         return items
 
     def host_of_writer(self) -> Machine:
