@@ -129,7 +129,7 @@ extension ControllerCase {
     try bench.addPod("db", of: "StatefulSet")
     try bench.api.edit(Pod.self, "shop/db") { $0.spec.mount(claim: "a") }
     try await bench.settle()
-    let command = "muster kubectl delete --namespace shop pvc/a pod/db"
+    let command = "muster kubectl delete --ignore-not-found --namespace shop pvc/a pod/db"
     #expect(bench.group.alerts.map { $0.fix.hasSuffix(command) } == [true])
     bench.host.state.results = [:]
     try await bench.wait(for: "the folder to be found") { bench.alerts.isEmpty }

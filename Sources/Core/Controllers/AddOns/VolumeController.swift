@@ -215,7 +215,8 @@ struct VolumeController: Controller {
     let users = pods.filter { $0.claims.contains(volume.claim) }.map { " pod/\($0.metadata.name)" }
     let hasNode = pass.listIfKnown(Node.all)?[volume.node] != nil
     let isLeftBehind = hasNode && member(named: volume.node, in: pass.cluster) == nil
-    return "muster kubectl delete --namespace \(claim.namespace) pvc/\(claim.name)\(users.joined())"
-      + (isLeftBehind ? " node/\(volume.node)" : "")
+    // Kubernetes or muster may delete some of them before the operator does.
+    return "muster kubectl delete --ignore-not-found --namespace \(claim.namespace)"
+      + " pvc/\(claim.name)\(users.joined())" + (isLeftBehind ? " node/\(volume.node)" : "")
   }
 }
