@@ -1,8 +1,10 @@
+import AgentAPI
 import Components
 import KubernetesClient
 import KubernetesObjects
 import Logging
 package import Membership
+import NodeOptions
 package import NodeRuntime
 import Platform
 package import Projections
@@ -29,7 +31,18 @@ package struct LeaseCheck: NodeOperation {
         return nil
       }
     }
-    return Self.alert(about: lease ?? nil, at: .now)
+    if let lease = lease ?? nil { return Self.alert(about: lease, at: .now) }
+    return await alertOfOwnServer()
+  }
+
+  /// After a restore or a boot, the log calls an API server ready that is only starting.
+  private func alertOfOwnServer() async -> Alert? {
+    let rows = await agent.supervisor.value?.answer.components ?? []
+    guard rows.contains(where: { $0.name == Component.apiserver.rawValue && $0.state != .ready })
+    else { return nil }
+    return Alert(
+      kind: Alert.kubernetes, text: "no API server answers on \(agent.settings.name) yet",
+      fix: "muster kubernetes status")
   }
 
   /// Returns false if a setting or this node's `args/` tell the component to do without a lease.
@@ -38,9 +51,9 @@ package struct LeaseCheck: NodeOperation {
     return (own ?? cluster.setup["\(Component.controllers.rawValue).leader-elect"]) != "false"
   }
 
-  static func alert(about lease: Lease?, at now: Timestamp) -> Alert? {
+  static func alert(about lease: Lease, at now: Timestamp) -> Alert? {
     let oldest = now.adding(seconds: -renewalLimit).rfc3339
-    guard let lease, lease.hasLapsed(since: oldest) else { return nil }
+    guard lease.hasLapsed(since: oldest) else { return nil }
     return Alert(
       kind: Alert.kubernetes,
       text: "no \(Lease.ofControllers.name) holds its lease, so Services do not follow their pods",
