@@ -103,12 +103,12 @@ package struct NodeNetwork: Sendable {
       try KernelNetwork.forward(isIPv6: range.isIPv6)
       found += try await KernelNetwork.routes(isIPv6: range.isIPv6)
     }
-    for range in wish.services { try await KernelNetwork.routeServices(range) }
     try await wish.plugins.install(
       new.pluginConfiguration(mtu: mtu, prefix: wish.plugins.prefix), with: directory)
     let wanted = Set(entries.keys)
     try await KernelNetwork.run(
       NetworkCommands(adding: wanted.subtracting(found), removing: Set(found).subtracting(wanted)))
+    for range in wish.services { try await KernelNetwork.routeServices(range) }
   }
 
   /// Returns the members that it has.

@@ -12,10 +12,10 @@ struct KubeconfigByProxy {
   private let text: String
 
   /// Returns nil unless the kubeconfig's server is down and the proxy is up.
-  init?(insteadOf kubeconfig: String, of node: NodeFile) async {
+  init?(insteadOf kubeconfig: String, in directory: DataDirectory) async throws {
     guard let server = Self.server(in: kubeconfig), let own = Address(server),
-      Int(own.port) != node.apiserverPort, let proxy = Address("127.0.0.1:\(node.apiserverPort)"),
-      await !Self.listens(own), await Self.listens(proxy)
+      await !Self.listens(own), let port = try NodeFile.load(directory)?.apiserverPort,
+      port != Int(own.port), let proxy = Address("127.0.0.1:\(port)"), await Self.listens(proxy)
     else { return nil }
     // The servers' certificates do not contain every address of a proxy.
     text = kubeconfig.replacing(

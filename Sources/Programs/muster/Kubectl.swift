@@ -48,8 +48,8 @@ struct Kubectl: AsyncParsableCommand {
     let text = String(decoding: kubeconfig, as: UTF8.self)
     var file = directory.kubeconfig
     // `kubectl config` shows and edits the file itself.
-    if !words.contains("config"), let node = try NodeFile.load(directory),
-      let byProxy = await KubeconfigByProxy(insteadOf: text, of: node)
+    if !words.contains("config"),
+      let byProxy = try await KubeconfigByProxy(insteadOf: text, in: directory)
     {
       file = try byProxy.publish()
     }
