@@ -67,6 +67,16 @@ package struct Floating: NodeOperation {
     get async { await agent.supervisor.value?.isStopped == true }
   }
 
+  /// Returns whether this node could answer at an address now. That of the API needs no kube-proxy.
+  private func serves(_ host: Host) async -> Bool {
+    if await isStopped { return false }
+    if case .controlPlane(let node) = mode, await node.cluster().setup.apiAddress == host {
+      return true
+    }
+    guard let supervisor = agent.supervisor.value else { return agent.componentNode == nil }
+    return await supervisor.forwardsServices
+  }
+
   /// Has this node keep the addresses of Services for which no leader calls it.
   package func keepServiceAddresses() async {
     await agent.failover.addresses.keepServiceAddresses(agent.context) {
@@ -92,7 +102,7 @@ package struct Floating: NodeOperation {
   package func fitness(for host: Host, probes: Bool) async throws -> AddressFitness {
     guard let link = ThisMachine.link(of: host) else { return .otherLink }
     if await agent.failover.addresses.isResigning { return .stopping }
-    guard probes else { return await isStopped ? .stopping : .fit }
+    guard probes else { return await serves(host) ? .fit : .stopping }
     if ThisMachine.addresses().contains(where: { $0.host == host }) { return .taken }
     return try await FloatingAddress(host, on: link).isAnsweredByAnother() ? .taken : .fit
   }

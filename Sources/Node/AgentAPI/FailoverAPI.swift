@@ -50,7 +50,9 @@ package struct GrantList: Codable, Sendable {
 
 /// Whether a node could take a floating address.
 package enum AddressFitness: String, Codable, Sendable {
-  case fit, otherLink, stopping
+  case fit, otherLink
+  /// It would not serve the address: it stops, or has not quite started.
+  case stopping
   /// A machine answers for it already.
   case taken
 }

@@ -105,6 +105,19 @@ struct NodeRulesTests {
     }
   }
 
+  @Test("A node forwards Services once its kube-proxy has settled, and not before")
+  func firstRules() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.begin()
+      try await bench.clock.pass { bench.machine.runs(.proxy) }
+      #expect(await !bench.supervisor.forwardsServices)
+      #expect(await bench.supervisor.answer.troubles?.first?.contains("still starting") == true)
+      try await bench.clock.pass(seconds: 10)
+      #expect(await bench.supervisor.forwardsServices)
+      #expect(await bench.supervisor.answer.troubles == [])
+    }
+  }
+
   @Test("kube-proxy restarts when it reaches an API server again after a long time")
   func reconnection() async throws {
     try await SupervisorBench.run { bench in

@@ -9,13 +9,21 @@ final class KubeProxyRules: ComponentRules {
   private var contact = APIContact()
   /// Whether such a restart is due, or has not yet given a ready kube-proxy.
   private var isCatchingUp = false
+  /// Whether the kernel has its rules. They come some time after its first answer, and outlast it.
+  private(set) var hasWrittenRules = false
 
   override var prerequisites: [Component] { [.kubelet] }
 
   override func roundsWillBegin(_ state: ComponentState, on supervisor: isolated Supervisor) {
     contact = APIContact(after: supervisor.records, at: supervisor.now)
     isCatchingUp = state.process != nil && contact.isLongLost(at: supervisor.now)
+    hasWrittenRules = state.process != nil
     supervisor.records.endedAt = nil
+  }
+
+  override func reset() {
+    super.reset()
+    hasWrittenRules = false
   }
 
   override func roundsDidEnd(on supervisor: isolated Supervisor) {
@@ -29,6 +37,7 @@ final class KubeProxyRules: ComponentRules {
       isCatchingUp = false
       return
     }
+    if state.verdict == .stable { hasWrittenRules = true }
     let isInContact = await supervisor.host.reachesAPIServer()
     guard contact.observe(isInContact: isInContact, at: supervisor.now) else {
       // Without an API server, other reports name the cause.
@@ -49,8 +58,13 @@ final class KubeProxyRules: ComponentRules {
   }
 
   func trouble(on supervisor: isolated Supervisor) -> String? {
-    guard isCatchingUp, supervisor.runsKubeProxy else { return nil }
-    return "kube-proxy is still catching up, so Services do not follow their pods yet"
+    guard supervisor.runsKubeProxy else { return nil }
+    if isCatchingUp {
+      return "kube-proxy is still catching up, so Services do not follow their pods yet"
+    }
+    // One that fails is reported as such.
+    let isStarting = supervisor.states[.proxy]?.failure == nil && !supervisor.forwardsServices
+    return isStarting ? "kube-proxy is still starting, so no Service is forwarded yet" : nil
   }
 }
 
@@ -86,4 +100,9 @@ extension APIContact {
 extension Supervisor {
   /// Whether kube-proxy has a process here. Some network plugins replace it.
   package var runsKubeProxy: Bool { states[.proxy]?.process != nil }
+
+  /// Whether what comes to the address of a Service reaches its pods, as far as muster sees to that.
+  package var forwardsServices: Bool {
+    !runs(.proxy) || rules.kubeProxy.hasWrittenRules || states[.proxy]?.verdict == .stable
+  }
 }
