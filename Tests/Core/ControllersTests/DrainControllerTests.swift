@@ -130,9 +130,11 @@ extension ControllerCase {
     try bench.api.put(lease)
   }
 
-  @Test("No pod is evicted while the lease of the controller manager waits for its next holder")
-  func leaseBetweenHolders() async throws {
-    try renewLease(secondsAgo: 1)
+  @Test(
+    "No pod is evicted while the lease of the controller manager waits for its next holder",
+    arguments: [1, 600])
+  func leaseBetweenHolders(secondsAgo: Int64) async throws {
+    try renewLease(secondsAgo: secondsAgo)
     let task = startDrain()
     defer { task.cancel() }
     try await bench.wait(for: "the watch of the lease") {
@@ -141,7 +143,6 @@ extension ControllerCase {
     let later = bench.clock.time + .seconds(10)
     try await bench.wait(for: "ten seconds") { bench.clock.time >= later }
     #expect(!bench.isEnding("a"))
-    try renewLease(secondsAgo: 31)
     try await bench.wait(for: "an eviction, as no holder is expected") { bench.isEnding("a") }
   }
 
