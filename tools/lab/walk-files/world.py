@@ -121,6 +121,7 @@ class World:
         self.type(self.server(), "muster kubectl apply --validate=false -f -", stdin=APPLICATION)
         # Nobody expects `health` to know of an application that is still to start.
         self.reports.clear()
+        self.cause = ""
 
     def pods(self) -> list[Object]:
         listed = ask(self.server(), "muster kubectl get pods --output json --request-timeout 5s")
@@ -213,6 +214,7 @@ class World:
         """Adds to the transcript what each member says, and which of the step's requests failed."""
         for machine in self.members():
             command = "muster status; muster kubectl get pods,nodes,endpointslices --output wide --request-timeout 5s"
+            command += "; muster kubectl get events --request-timeout 5s | tail -n 20"
             self.console.show(f"{machine.name}$ {command}\n{ask(machine, command).text}")
         for part, answers in self.customer.answers.items():
             for answer in answers:

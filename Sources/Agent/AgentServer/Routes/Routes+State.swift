@@ -239,9 +239,13 @@ extension Routes {
     if let address = view.state.sharedAPIAddress {
       facts.reachesAPIAddress = await Floating(agent).reachesAPI(at: address)
     }
-    // Another failure would be the cause of this one.
-    if Health(facts).isGood, let alert = await LeaseCheck(agent).alert(in: view.state) {
-      facts.alerts.append(alert)
+    // Another failure would be the cause of these.
+    if Health(facts).isGood {
+      async let ofLease = LeaseCheck(agent).alert(in: view.state)
+      async let ofPods = PendingPodCheck(agent).alert(in: view.state)
+      if let alert = await [ofLease, ofPods].compactMap(\.self).first {
+        facts.alerts.append(alert)
+      }
     }
     return try AgentResponse.json(HealthAnswer(Health(facts)))
   }

@@ -5,7 +5,7 @@ package struct ObjectCondition: Codable, Equatable, Sendable {
   package var status: String = ""
   package var reason: String?
   package var message: String?
-  var lastTransitionTime: String?
+  package var lastTransitionTime: String?
   var lastHeartbeatTime: String?
   var lastProbeTime: String?
   var observedGeneration: Int?

@@ -2,6 +2,7 @@
 package struct Pod: APIObject {
   package struct Spec: OmittedIfEmpty, Sendable {
     package var nodeName: String = ""
+    package var schedulerName: String?
     var nodeSelector: [String: String] = [:]
     var affinity: Affinity?
     var tolerations: [Toleration] = []

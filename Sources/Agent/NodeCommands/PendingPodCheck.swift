@@ -1,0 +1,44 @@
+import Controllers
+import KubernetesClient
+import KubernetesObjects
+import Logging
+package import Membership
+package import NodeRuntime
+import Platform
+package import Projections
+
+/// Asks whether a pod waits for a component that has not noticed it.
+package struct PendingPodCheck: NodeOperation {
+  private static let claimLimit = 10
+
+  let agent: RunningNode
+
+  package init(_ agent: RunningNode) { self.agent = agent }
+
+  /// Returns nil if none does, or if that is not known.
+  package func alert(in cluster: Cluster) async -> Alert? {
+    guard cluster.runsKubernetes else { return nil }
+    let alert = await TimeLimit.run(.seconds(2)) { () -> Alert? in
+      do {
+        return try await find(in: cluster)
+      } catch {
+        logger.debug("the pods that wait are not known: \(error)")
+        return nil
+      }
+    }
+    return alert ?? nil
+  }
+
+  private func find(in cluster: Cluster) async throws -> Alert? {
+    let pending = try await agent.kubernetes.page(of: OverlookedPods.query, from: nil).objects
+    let pods = OverlookedPods(among: pending, at: .now)
+    var claims: [String: PersistentVolumeClaim] = [:]
+    for name in pods.claims.prefix(Self.claimLimit) {
+      let parts = name.split(separator: "/", maxSplits: 1).map(String.init)
+      guard parts.count == 2 else { continue }
+      claims[name] = try await agent.kubernetes.get(
+        PersistentVolumeClaim.self, named: parts[1], in: parts[0])
+    }
+    return pods.alert(in: cluster, claims: claims)
+  }
+}
