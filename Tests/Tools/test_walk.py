@@ -75,9 +75,9 @@ class LawTests(unittest.TestCase):
         self.assertTrue(laws.silent_interruption("web", answers, [Line(9, "done")], "web"))
 
     def test_the_note_about_probes_excuses_only_a_short_gap(self):
-        answers = [Answer(time, "refused") for time in range(10, 40)]
+        answers = [Answer(time, "refused") for time in range(10, 80)]
         note = [Line(9, f"note: its pods may be {laws.GAP_WARNING}")]
-        self.assertIsNone(laws.silent_interruption("web", answers[: laws.FAILURES_IN_GAP], note, "web"))
+        self.assertIsNone(laws.silent_interruption("web", answers[: laws.GAP_LIMIT], note, "web"))
         self.assertTrue(laws.silent_interruption("web", answers, note, "web"))
 
     def test_single_good_answers_end_no_outage(self):

@@ -10,7 +10,8 @@ package enum KubeletRestart {
   static func note(for releases: [KubernetesRelease?]) -> String? {
     guard releases.contains(where: { $0?.minor ?? mendedMinor < mendedMinor }) else { return nil }
     return "note: when a kubelet before 1.\(mendedMinor) starts again, its pods may be unready "
-      + "until their next probe, and get no requests"
+      + "until their next probe, and get no requests. Soon after a restart of an API server or an "
+      + "agent, that can last a minute"
   }
 
   /// Returns a note for a change of one node's components; nil if it harms nothing.

@@ -12,9 +12,9 @@ NOTICE_LIMIT = 30
 TOLERATED_FAILURES = 3
 # A part works once this many requests in a row have succeeded.
 GOOD_RUN = 10
-# A line that announces a gap while pods wait for their next probe, and the requests that may fail in it.
+# A line that announces a gap while pods wait for their next probe, and the seconds that it allows.
 GAP_WARNING = "unready until their next probe"
-FAILURES_IN_GAP = 15
+GAP_LIMIT = 60
 
 
 class Violation(Exception):
@@ -75,11 +75,11 @@ def silent_interruption(part: str, answers: Sequence[Answer], said: Sequence[Lin
     if len(failed) <= TOLERATED_FAILURES:
         return None
     began = failed[TOLERATED_FAILURES].time
-    if len(failed) <= FAILURES_IN_GAP:
+    seconds = failed[-1].time - failed[0].time
+    if seconds <= GAP_LIMIT:
         warning += f"|{GAP_WARNING}"
     if any(line.time <= began and re.search(warning, line.text) for line in said):
         return None
-    seconds = failed[-1].time - failed[0].time
     what = f"{len(failed)} requests to {part} failed in {seconds:.0f} s ({failed[-1].error})"
     return f"{what}, and no command said so first"
 
