@@ -7,7 +7,7 @@ package import NodeRuntime
 import Platform
 package import Projections
 
-/// Asks whether a pod waits for a component that has not noticed it.
+/// Asks whether a pod waits for the cluster, rather than for a reason of its own.
 package struct PendingPodCheck: NodeOperation {
   private static let claimLimit = 10
 
@@ -30,8 +30,8 @@ package struct PendingPodCheck: NodeOperation {
   }
 
   private func find(in cluster: Cluster) async throws -> Alert? {
-    let pending = try await agent.kubernetes.page(of: OverlookedPods.query, from: nil).objects
-    let pods = OverlookedPods(among: pending, at: .now)
+    let pending = try await agent.kubernetes.page(of: PendingPods.query, from: nil).objects
+    let pods = PendingPods(among: pending, at: .now)
     var claims: [String: PersistentVolumeClaim] = [:]
     for name in pods.claims.prefix(Self.claimLimit) {
       let parts = name.split(separator: "/", maxSplits: 1).map(String.init)

@@ -6,10 +6,10 @@ import Testing
 @testable import Controllers
 @testable import KubernetesObjects
 
-@Suite("Pods that a component has overlooked")
-struct OverlookedPodsTests {
+@Suite("Pods that wait for the cluster")
+struct PendingPodsTests {
   private let now = Timestamp(milliseconds: 1_800_000_000_000)
-  private let cluster = FakeHost(clock: ManualClock()).cluster()
+  private let host = FakeHost(clock: ManualClock())
 
   private func text(
     claim: PersistentVolumeClaim? = nil, age: Int64 = 20, _ change: (inout Pod) -> Void
@@ -21,7 +21,7 @@ struct OverlookedPodsTests {
     pod.spec.schedulerName = "default-scheduler"
     change(&pod)
     let claims = claim.map { ["shop/data": $0] } ?? [:]
-    return OverlookedPods(among: [pod], at: now).alert(in: cluster, claims: claims)?.text
+    return PendingPods(among: [pod], at: now).alert(in: host.cluster(), claims: claims)?.text
   }
 
   private func condition(_ type: String, _ message: String? = nil) -> [ObjectCondition] {
@@ -37,6 +37,17 @@ struct OverlookedPodsTests {
       $0.status.conditions = condition("Ready")
     }
     #expect(pulling == nil)
+  }
+
+  @Test("A maintenance is named if a pod that came after its beginning finds no place")
+  func maintenance() {
+    func displace(_ pod: inout Pod) {
+      pod.status.conditions = condition("PodScheduled", "1 node(s) were unschedulable")
+    }
+    #expect(text(displace) == nil)
+    host.state.members[1].maintenance = .init(index: 9, since: now.adding(seconds: -30), until: nil)
+    #expect(text(displace) == "the pod shop/a has no place while n2 is in maintenance")
+    #expect(text(age: 60, displace) == nil)
   }
 
   @Test("The scheduler is named unless it has a true reason, or the pod is another one's")
