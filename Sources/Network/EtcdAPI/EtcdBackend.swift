@@ -13,6 +13,8 @@ package protocol EtcdBackend: AnyObject {
   var secondsWithoutLeader: Double { get }
   /// Whether the store has reached its limit. It then only takes requests that free space.
   var isFull: Bool { get }
+  /// Whether the disk has no space, so that this node may fall behind the others.
+  var isDiskFull: Bool { get }
 
   /// Lends the state that is applied here.
   func withStore<Result>(_ body: (borrowing Store) throws -> Result) throws -> Result

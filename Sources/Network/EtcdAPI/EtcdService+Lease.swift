@@ -21,12 +21,12 @@ extension EtcdService {
     case "LeaseTimeToLive":
       let (id, wantsKeys) = try StoreRequest.numbers(message)
       backend.confirm { [self] isCurrent in
-        guard isCurrent else { return call.finish(.timedOut) }
+        guard isCurrent else { return call.finish(unconfirmed) }
         answerTimeToLive(call, id, wantsKeys: wantsKeys != 0)
       }
     case "LeaseLeases":
       backend.confirm { [self] isCurrent in
-        guard isCurrent else { return call.finish(.timedOut) }
+        guard isCurrent else { return call.finish(unconfirmed) }
         var writer = ProtobufWriter()
         writer.add(backend.header)
         let ids = (try? backend.withStore { $0.leases.keys.sorted() }) ?? []

@@ -110,7 +110,7 @@ package final class EtcdService {
       if request.keys.start.isEmpty { throw GRPCStatus.emptyKey }
       if request.isLocal { return reads.answer(call, request) }
       backend.confirm { [self] isCurrent in
-        if isCurrent { reads.answer(call, request) } else { call.finish(.timedOut) }
+        if isCurrent { reads.answer(call, request) } else { call.finish(unconfirmed) }
       }
     case "Put":
       try RequestCheck.check(try PutRequest(message: message))
@@ -124,13 +124,16 @@ package final class EtcdService {
       if backend.isFull, transaction.needsSpace { throw GRPCStatus.noSpace }
       guard transaction.isReadOnly else { return try submit(call, .transaction, message) }
       backend.confirm { [self] isCurrent in
-        guard isCurrent else { return call.finish(.timedOut) }
+        guard isCurrent else { return call.finish(unconfirmed) }
         reads.answer(call, transaction)
       }
     case "Compact": try submit(call, .compact, message)
     default: throw Self.unimplemented(call.method)
     }
   }
+
+  /// The end of a read for which this node's state was not found to be current.
+  var unconfirmed: GRPCStatus { backend.isDiskFull ? .behindOnFullDisk : .timedOut }
 
   func submit(_ call: GRPCCall, _ kind: RequestKind, _ message: ArraySlice<UInt8>) throws {
     // A part of a copy has all records of a revision, with more about each than their requests had.

@@ -24,6 +24,9 @@ package struct GRPCStatus: Error, Hashable, Sendable {
   static let leaseNotFound = GRPCStatus(5, "etcdserver: requested lease not found")
   static let tooManyRequests = GRPCStatus(8, "etcdserver: too many requests")
   static let noSpace = GRPCStatus(8, "etcdserver: mvcc: database space exceeded")
+  /// Not "unavailable", which clients repeat on this node until their own time is up.
+  static let behindOnFullDisk = GRPCStatus(
+    8, "muster: the disk of this node is full, and it is behind the others. Make room there")
   static let leaseExists = GRPCStatus(9, "etcdserver: lease already exists")
   package static let compacted = GRPCStatus(
     11, "etcdserver: mvcc: required revision has been compacted")

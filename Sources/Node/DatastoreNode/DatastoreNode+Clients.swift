@@ -4,6 +4,7 @@ package import Datastore
 import DatastoreStorage
 package import EtcdAPI
 import Monitoring
+import NIOCore
 import Raft
 import Replication
 
@@ -55,6 +56,12 @@ extension DatastoreNode: EtcdBackend {
     reads[lastCaller] = { [self] in
       latency.reads.record(from: start, to: host.clock())
       answer($0)
+    }
+    // A node that is behind cannot catch up then.
+    if isDiskFull {
+      loop.assumeIsolated().scheduleTask(in: .seconds(1)) { [self, caller = lastCaller] in
+        reads.removeValue(forKey: caller)?(false)
+      }
     }
     step(.read(lastCaller))
   }
