@@ -14,9 +14,10 @@ KUBERNETES = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "ku
 
 
 def publish(name: str, members: dict[str, Path]) -> None:
-    """Stores a program or an archive with its SHA-256, unless it is there."""
+    """Stores a program or an archive with its SHA-256, unless it is there and its members are older."""
     file = FOLDER / name
-    if (checksum := file.with_name(file.name + ".sha256")).exists():
+    checksum = file.with_name(file.name + ".sha256")
+    if checksum.exists() and all(path.stat().st_ctime < checksum.stat().st_mtime for path in members.values()):
         return
     file.parent.mkdir(parents=True, exist_ok=True)
     if "" in members:
@@ -37,7 +38,9 @@ def add_release(programs: Path) -> str:
     (FOLDER / f"stable-{release.rpartition('.')[0]}.txt").write_text(f"v{release}")
     usr = LAB / "debian/usr"
     runtime = ["containerd", "containerd-shim-runc-v2", "ctr"]
-    publish("containerd", {f"bin/{name}": usr / "bin" / name for name in runtime})
+    newer = LAB / "containerd"
+    folder = newer if newer.exists() else usr / "bin"
+    publish("containerd", {f"bin/{name}": folder / name for name in runtime})
     publish("runc", {"": usr / "sbin/runc"})
     publish("plugins", {f"./{path.name}": path for path in (usr / "lib/cni").iterdir()})
     publish("coredns", {"coredns": programs / "coredns"})
