@@ -196,6 +196,10 @@ let layers: [Target] = [
   library("Sources/Kubernetes/Distribution", ["Membership", "NodeFiles", "Platform", "Crypto"]),
   // Routes, tunnel and firewall for the pods of one node. Never knows the log, only a `RangeTable`.
   library("Sources/Kubernetes/PodNetwork", ["AgentAPI", "Membership", "NodeFiles", "Platform"]),
+  // Tries what a pod does, and judges the outcomes. Never knows the log, or what else runs.
+  library(
+    "Sources/Kubernetes/Probes",
+    ["Datastore", "EtcdAPI", "Membership", "Platform", "Projections", "NIOCore"]),
   // Calls API servers, and caches what it watches. Never knows what an object should be.
   library(
     "Sources/Kubernetes/KubernetesClient",
@@ -216,8 +220,8 @@ let layers: [Target] = [
     "Sources/Kubernetes/Components",
     [
       "AgentAPI", "Certificates", "Membership", "NodeFiles", "NodeOptions", "Platform",
-      "PodNetwork", "Projections", "Proxy", "Transport", "YAML", "AsyncHTTPClient", "Crypto",
-      "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
+      "PodNetwork", "Probes", "Projections", "Proxy", "Transport", "YAML", "AsyncHTTPClient",
+      "Crypto", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
     ]),
   // Shows a state as objects of Kubernetes. Never knows a connection.
   library("Sources/Kubernetes/KubernetesAPI", ["History", "Membership", "Projections"]),
@@ -271,10 +275,11 @@ let layers: [Target] = [
     "Sources/Agent/NodeServices",
     [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "Datastore",
-      "EtcdAPI", "Hooks", "KubernetesClient", "KubernetesObjects", "Membership", "NodeCommands",
-      "NodeFiles", "NodeOptions", "NodeRuntime", "Platform", "PodNetwork", "Projections", "Proxy",
-      "Replication", "Schema", "Transport", "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore",
-      "NIOHTTP1", "NIOPosix", "NIOSSL",
+      "Distribution", "EtcdAPI", "Hooks", "KubernetesClient", "KubernetesObjects", "Membership",
+      "NodeCommands",
+      "NodeFiles", "NodeOptions", "NodeRuntime", "Platform", "PodNetwork", "Probes", "Projections",
+      "Proxy", "Replication", "Schema", "Transport", "WorkerProxy", "AsyncHTTPClient", "Logging",
+      "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
     ]),
   // Options, signals and wiring. Only `muster agent` imports it.
   library(
@@ -395,7 +400,8 @@ let laws: [Target] = [
     "Tests/Kubernetes/ComponentsTests",
     [
       "AgentAPI", "Certificates", "Components", "Distribution", "KubernetesObjects", "Membership",
-      "NodeFiles", "NodeServices", "Platform", "PodNetwork", "Projections", "Transport", "Logging",
+      "NodeFiles", "NodeRuntime", "NodeServices", "Platform", "PodNetwork", "Probes", "Projections",
+      "Transport", "Logging",
     ]),
   tests(
     "Tests/Kubernetes/KubernetesTests",

@@ -100,12 +100,16 @@ def network(cluster: Cluster) -> None:
     }.items():
         worker.shell(damage)
         require_contact(cluster, f"the network is back after {what}")
-    counter = "cat /sys/class/net/muster0/statistics/rx_packets"
+    # Members send no ARP through the tunnel.
+    chain = "add chain arp lab input { type filter hook input priority 0; }"
+    worker.shell(f"nft 'add table arp lab; {chain}; add rule arp lab input iifname muster0 counter'")
+    counter = "nft list table arp lab"
     stranger = "ip link add x up type vxlan id 1 remote 10.0.0.4 dstport 8473; ip address add 192.0.2.1/24 dev x"
     before = worker.shell(counter)
     Machine("desk").shell(f"{stranger}; curl --silent --max-time 2 192.0.2.2 || true; ip link delete x")
     if worker.shell(counter) != before:
         raise LabError("the tunnel takes packets from a machine that is no member")
+    worker.shell("nft delete table arp lab")
     print("holds: the tunnel takes packets from members only")
     cluster.type(server, "muster set network=on")
     worker.shell("ip link set eth0 down; ip link set eth0 up; ip route add default via 10.0.0.254")
@@ -154,6 +158,8 @@ def replace(cluster: Cluster) -> None:
     pods = server.shell("muster kubectl get node n4 --output jsonpath={.spec.podCIDR}")
     worker.shell("dpkg --purge muster")
     require_clean(worker, "purging the package")
+    if worker.path("/var/lib/kubelet").exists() or worker.path("/var/log/pods").exists():
+        raise LabError("a purge leaves the files of pods")
     worker.shell(f"mv {VOLUMES} /root/volumes; dpkg --install --force-unsafe-io /shared/muster.deb")
     wait_until("the replacement", lambda: cluster.join(worker, "--replace n4"), pause=5)
     expect("the volume is reported as lost", server, "muster health", "data of default/data was on n4")

@@ -144,6 +144,14 @@ groups:
           summary: "The controller {{ $labels.controller }} on {{ $labels.instance }} cannot change Kubernetes"
           description: "For the API server's answer: muster status"
 
+      - alert: MusterProbeFails
+        expr: max by (step, from, to) (muster_probe_failing) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The probe {{ $labels.step }} fails from {{ $labels.from }} to {{ $labels.to }}"
+          description: "For the cause, on both nodes: muster doctor"
+
       - alert: MusterHookFails
         expr: muster_hooks_failing > 0
         for: 10m

@@ -43,6 +43,7 @@ struct AgentMetrics: Sendable {
       await addFiles(to: &page)
       addHooks(to: &page)
       await addComponents(to: &page)
+      addProbes(to: &page)
       switch agent.mode {
       case .controlPlane(let node):
         await addCluster(of: node, to: &page)
@@ -107,6 +108,16 @@ struct AgentMetrics: Sendable {
     page.add(
       "muster_component_restarts_total", .counter, "How often such a component ended or hung.",
       rows.map { (["component": $0.name], $0.restarts) })
+  }
+
+  private func addProbes(to page: inout MetricsPage) {
+    let failures = (agent.alerts + agent.probes.summary.failures).compactMap(\.probe)
+    let series = Set(failures.map { [$0.step, $0.from, $0.to] })
+    page.add(
+      "muster_probe_failing", .gauge, "1 for each step of a probe that keeps failing.",
+      series.sorted { $0.lexicographicallyPrecedes($1) }.map { names -> (MetricsPage.Labels, Int) in
+        (["step": names[0], "from": names[1], "to": names[2]], 1)
+      })
   }
 
   private func add(_ proxy: TCPProxy, to page: inout MetricsPage) {

@@ -109,7 +109,7 @@ package struct Provisioning: NodeOperation {
       logger.info("the programs come from their source, since no node gives them: \(error)")
     }
     let source = try ProgramSource(set.source, into: store)
-    let fetched = try await source.fetch("\(set.release)", after: set) { _ in }
+    let fetched = try await source.fetch("\(set.release)", after: set, isCopy: true) { _ in }
     let changed = set.digests.filter { fetched.digests[$0.key] != $0.value }.keys.sorted()
     guard changed.isEmpty else {
       throw Failure("the source has another \(joinedList(changed, "and")) than the log", .damaged)
@@ -142,7 +142,8 @@ package struct Provisioning: NodeOperation {
       do {
         let source = try ProgramSource(set.source, into: store)
         return store.folder(
-          of: try await source.fetch("\(set.release)", after: set, progress: progress))
+          of: try await source.fetch("\(set.release)", after: set, isCopy: true, progress: progress)
+        )
       } catch {
         throw Failure(
           "this machine needs programs for \(ProgramStore.architecture): \(error). To give it "

@@ -89,7 +89,8 @@ package struct Reachability: NodeOperation {
     guard let problem = problems.first else { return nil }
     guard isControlPlane else {
       logger.warning("a joining node is unreachable: \(problem)")
-      return "\(problem). It works as a worker; to be promoted it must be reachable (--address)"
+      return "\(problem). It works as a worker, but kubectl logs, its volumes, rollouts and a "
+        + "promotion need that way in. Open its firewall, or give it another --address"
     }
     throw Self.unreachable(problems, isWorker: false)
   }

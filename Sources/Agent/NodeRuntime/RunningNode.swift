@@ -66,6 +66,7 @@ package final class RunningNode: Sendable {
   package let reportedDeparture = Shared<NodeFile.DepartureRecord?>(nil)
   package let invitations = Shared(InvitationDrafts())
   package let componentAlerts = Shared(ComponentAlerts())
+  package let probes = ProbeBoard()
   package let failover = FailoverMemory()
   /// This node's last turn in a rollout; it has no outcome while it is being taken.
   package let step = Shared<(request: StepRequest, outcome: StepOutcome?)?>(nil)

@@ -49,6 +49,7 @@ struct ImageKeeper: NodeService {
         }
         nextCheck = clock.now + Self.checkInterval.nanoseconds
         failingSince = nil
+        conditions.notePauseImage()
         archives = archives.filter { $0.value.problem == nil }
       }
       archives = await importArchives(with: importer, seenBefore: archives)

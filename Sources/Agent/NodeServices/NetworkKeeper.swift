@@ -16,6 +16,7 @@ struct NetworkKeeper: NodeService {
   let changes: VersionSignal
   let ranges: RangeFollower
   let conditions: LocalConditions
+  var desk = NetworkDesk()
   let clock: any ServiceClock
   let logger: Logger
 
@@ -31,7 +32,7 @@ struct NetworkKeeper: NodeService {
       let version = changes.version
       guard let current = await wish() else {
         if await isWanted() == false {
-          await NodeNetwork.remove(from: node.directory)
+          await NodeNetwork.remove(from: node.directory) { logger.warning("\($0)") }
           conditions.noteNetwork(NetworkCondition())
         }
         await changes.wait(above: version)
@@ -68,14 +69,18 @@ struct NetworkKeeper: NodeService {
       let version = arrivals.version
       do {
         let isDisturbed = notices.take(of: NetworkLayout.routeProtocol, link: NetworkLayout.device)
-        if isDisturbed { nextRepair = 0 }
+        let orders = desk.orders.replace(by: NetworkDesk.Orders())
+        if let mtu = orders.mtu { network.limitPackets(to: mtu) }
+        if isDisturbed || orders.repair { nextRepair = 0 }
         while let change = pending.withLock({ $0.isEmpty ? nil : $0.removeFirst() }) {
           try await network.apply(change)
+          desk.network.replace(by: network.probed)
           // The routes that this change has deleted need no repair.
           _ = notices.take(of: NetworkLayout.routeProtocol, link: NetworkLayout.device)
         }
         if clock.now >= nextRepair {
           try await network.repair()
+          desk.network.replace(by: network.probed)
           nextRepair = clock.now + Self.repairInterval.nanoseconds
           failures = 0
         }
@@ -91,6 +96,7 @@ struct NetworkKeeper: NodeService {
       }
       await clock.wait(for: arrivals, above: version, atMost: Self.noticeInterval)
     }
+    desk.network.replace(by: nil)
     await follower
   }
 

@@ -1,6 +1,7 @@
 import AgentAPI
 package import Components
 import ControllerLoop
+import Distribution
 import Hooks
 import Logging
 import Membership
@@ -20,6 +21,7 @@ extension Services {
   )?] {
     let trashAlert = Shared<Alert?>(nil)
     let pressureAlert = Shared<Alert?>(nil)
+    let desk = NetworkDesk()
     return [
       problemReporter(with: trashAlert, pressureAlert),
       settingsFollower(),
@@ -36,10 +38,13 @@ extension Services {
       ) {
         conditions.noteNode(exists: $0)
       },
-      networkKeeper(supervisor, conditions),
+      networkKeeper(supervisor, conditions, desk),
       ImageKeeper(
         importer: { await supervisor.imageImporter }, conditions: conditions, clock: clock,
         logger: logger),
+      ProgramSweeper(
+        store: ProgramStore(agent.directory), settings: { try await Configuring(agent).refresh() },
+        clock: clock, logger: logger),
       TrashKeeper(
         folders: VolumeFolders(agent.directory), node: agent.settings.name, space: DiskSpace.init,
         givesWay: { await trashGivesWay(supervisor) }, alert: trashAlert, clock: clock,
@@ -49,7 +54,7 @@ extension Services {
           supervisor: supervisor, proxy: $0, connect: agent.kubernetesOnNewConnection,
           context: agent.context, clock: clock)
       },
-    ] + failover(beside: supervisor, conditions)
+    ] + failover(beside: supervisor, conditions) + probes(beside: supervisor, desk)
   }
 
   /// For as long as muster runs no Kubernetes on this node. An arbiter may lead all the same.
@@ -110,8 +115,9 @@ extension Services {
   /// Returns the problems with Kubernetes that no other node can see.
   private func localProblems() async -> [Alert] {
     let ofComponents = await agent.supervisor.value?.answer.alerts(on: agent.settings.name) ?? []
-    guard case .controlPlane(let node) = agent.mode else { return ofComponents }
-    return ofComponents + (node.kubernetes.value?.controllers.leaderAlerts ?? [])
+    let own = ofComponents + agent.probes.summary.failures
+    guard case .controlPlane(let node) = agent.mode else { return own }
+    return own + (node.kubernetes.value?.controllers.leaderAlerts ?? [])
   }
 
   /// Follows the settings of Kubernetes. A control-plane node without components keeps their files,
@@ -140,7 +146,9 @@ extension Services {
     }
   }
 
-  private func networkKeeper(_ supervisor: Supervisor, _ conditions: LocalConditions) -> (
+  private func networkKeeper(
+    _ supervisor: Supervisor, _ conditions: LocalConditions, _ desk: NetworkDesk
+  ) -> (
     any NodeService
   )? {
     guard let id = agent.file.nodeID else { return nil }
@@ -152,7 +160,7 @@ extension Services {
       node: supervisor.node, cluster: agent.file.cluster,
       isWanted: { await supervisor.networkDemand.isWanted },
       wish: { await supervisor.networkDemand.wish() }, changes: supervisor.changes, ranges: ranges,
-      conditions: conditions, clock: clock, logger: logger)
+      conditions: conditions, desk: desk, clock: clock, logger: logger)
   }
 
   /// Those of a node that runs components.

@@ -28,6 +28,8 @@ package struct Alert: Codable, Hashable, Sendable {
   package var text: String
   /// How to fix it.
   package var fix: String
+  /// The probe that has failed, if one has found this.
+  package var probe: FailedProbe?
 
   package init(kind: String, node: String? = nil, text: String, fix: String) {
     self.kind = kind
@@ -36,7 +38,7 @@ package struct Alert: Codable, Hashable, Sendable {
     self.fix = fix
   }
 
-  var isAboutKubernetes: Bool {
+  package var isAboutKubernetes: Bool {
     [Self.kubernetes, Self.networkPolicy, Self.failover].contains(kind)
   }
 }

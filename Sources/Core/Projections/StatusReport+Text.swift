@@ -55,6 +55,7 @@ extension StatusReport {
       text += "addons: " + (addOns.isEmpty ? "none" : addOns.map(\.rawValue).joined(separator: " "))
       text += off.isEmpty ? "\n" : " (disabled: \(off.joined(separator: " ")))\n"
     }
+    if let support { text += "support: \(support)\n" }
     text += backup?.line(on: screen) ?? ""
     if let pending { text += "under way: \(pending)\n" }
     let table =
@@ -74,10 +75,17 @@ extension StatusReport {
 
   /// The releases that the members run, the oldest first. A replayed state names none, because
   /// nodes with different versions of muster compare digests of its text.
-  private var releaseText: String {
+  private var releases: [KubernetesRelease] {
+    guard basis != .replayed else { return [] }
     let releases = Set(nodes.rows.filter { $0.state != .left }.compactMap(\.kubernetes))
-    guard basis != .replayed, !releases.isEmpty else { return "" }
-    let names = releases.sorted { ($0.minor, $0.patch) < ($1.minor, $1.patch) }.map(\.description)
+    return releases.sorted { ($0.minor, $0.patch) < ($1.minor, $1.patch) }
+  }
+
+  private var support: String? { releases.first.flatMap { ReleaseSupport($0).sentence(at: time) } }
+
+  private var releaseText: String {
+    let names = releases.map(\.description)
+    guard !names.isEmpty else { return "" }
     return ", \(names.count == 1 ? "release" : "releases") \(joinedList(names, "and"))"
   }
 

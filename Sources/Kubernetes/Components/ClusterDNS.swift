@@ -2,7 +2,7 @@
 
 package import NIOCore
 import NIOPosix
-import Platform
+import Probes
 
 /// One question to a DNS server.
 package enum ClusterDNS {
@@ -23,18 +23,13 @@ package enum ClusterDNS {
     else { return false }
     let timeout = group.next().scheduleTask(in: .seconds(1)) { channel.channel.close(promise: nil) }
     defer { timeout.cancel() }
-    let labels = "kubernetes.default.svc.\(domain)".utf8.split(separator: UInt8(ascii: "."))
-    let name = labels.flatMap { [UInt8(truncatingIfNeeded: $0.count)] + $0 }
-    // One question, for a record of the type AAAA or A.
-    let header: [UInt8] = Random.bytes(2) + [1, 0, 0, 1, 0, 0, 0, 0, 0, 0]
-    let query = header + name + [0, 0, host.contains(":") ? 28 : 1, 0, 1]
+    let question = DNSQuestion(domain: domain, isIPv6: host.contains(":"))
+    let query = question.bytes
     let answer = try? await channel.executeThenClose { answers, questions -> [UInt8] in
       try await questions.write(.init(remoteAddress: server, data: ByteBuffer(bytes: query)))
       for try await answer in answers { return Array(buffer: answer.data) }
       return []
     }
-    guard let answer, answer.count >= 12, answer[..<2] == header[..<2] else { return false }
-    // No error, and at least one record.
-    return answer[3] & 0x0f == 0 && answer[6] | answer[7] != 0
+    return question.isAnswered(by: answer ?? [])
   }
 }

@@ -32,6 +32,7 @@ package final class LocalConditions: Sendable {
     var network = NetworkCondition()
     var networkVersion = 0
     var imageProblem: String?
+    var hasPauseImage = false
     var comeback = Comeback.unasked
     var hasNode: Bool?
   }
@@ -47,6 +48,7 @@ package final class LocalConditions: Sendable {
   /// Grows with each change of `network`.
   var networkVersion: Int { state.value.networkVersion }
   var hasNode: Bool? { state.value.hasNode }
+  var hasPauseImage: Bool { state.value.hasPauseImage }
   /// The last answer of the cluster; `allowed` also once the kubelet runs.
   package var comeback: Comeback { state.value.comeback }
 
@@ -72,6 +74,9 @@ package final class LocalConditions: Sendable {
 
   /// Notes why an image cannot be imported; nil if all can.
   package func noteImageProblem(_ text: String?) { state.withLock { $0.imageProblem = text } }
+
+  /// Notes that the runtime has got the pause image.
+  package func notePauseImage() { state.withLock { $0.hasPauseImage = true } }
 
   /// Notes whether the kubelet may start.
   package func noteComeback(_ answer: Comeback) {

@@ -33,7 +33,7 @@ package enum PodRemoval {
         await endContainers(runc: runc, longestGrace: longestGrace, warn: warn)
         NodeNetwork.releaseAddresses(directory)
       }
-      await NodeNetwork.remove(from: directory)
+      await NodeNetwork.remove(from: directory, warn: warn)
       guard directory.exists(mark(in: directory)) else { return }
       defer { try? directory.remove(mark(in: directory)) }
       if hasRuntime { await unmount(["/var/lib/kubelet/pods/", "/var/lib/kubelet/plugins/"]) }

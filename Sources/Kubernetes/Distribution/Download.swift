@@ -14,11 +14,22 @@ package struct Download: Equatable, Sendable {
 
   var name: String { String(address.split(separator: "/").last ?? "") }
 
-  /// What `muster init` takes without `--version`.
-  package static let defaultRelease: String = "1.34.3"
+  /// What `muster init` takes without `--version`: the newest patch of this minor release.
+  package static let defaultRelease: String = "1.36"
+  /// What muster 0.3.0 took, and so what a mirror for it has.
+  static let earlierDefault: String = "1.34.3"
 
-  static func all(of release: KubernetesRelease, for architecture: String) -> [Download] {
-    func hosted(_ project: String, _ version: String) -> String {
+  static func kubernetes(_ release: KubernetesRelease, for architecture: String) -> [Download] {
+    (Component.all(for: .controlPlane).map(\.rawValue) + ["kubectl"]).map {
+      let address = "dl.k8s.io/release/v\(release)/bin/linux/\(architecture)/\($0)"
+      return Download(address: address, checksum: address + ".sha256", programs: [$0])
+    }
+  }
+
+  static func of(_ companion: Companion, _ version: ProgramVersion, for architecture: String)
+    -> Download
+  {
+    func hosted(_ project: String) -> String {
       "github.com/\(project)/releases/download/v\(version)/"
     }
     func archive(_ address: String, sum: String, _ folder: String, _ names: [String]) -> Download {
@@ -26,28 +37,27 @@ package struct Download: Equatable, Sendable {
         address: address, checksum: address + sum, members: names.map { folder + $0 },
         programs: names)
     }
-    let kubernetes = (Component.all(for: .controlPlane).map(\.rawValue) + ["kubectl"]).map {
-      let address = "dl.k8s.io/release/v\(release)/bin/linux/\(architecture)/\($0)"
-      return Download(address: address, checksum: address + ".sha256", programs: [$0])
+    switch companion {
+    case .containerd:
+      return archive(
+        hosted("containerd/containerd")
+          + "containerd-static-\(version)-linux-\(architecture).tar.gz", sum: ".sha256sum",
+        "bin/", ["containerd", "containerd-shim-runc-v2", "ctr"])
+    case .runc:
+      let folder = hosted("opencontainers/runc")
+      return Download(
+        address: folder + "runc.\(architecture)", checksum: folder + "runc.sha256sum",
+        programs: ["runc"])
+    case .plugins:
+      return archive(
+        hosted("containernetworking/plugins")
+          + "cni-plugins-linux-\(architecture)-v\(version).tgz", sum: ".sha256", "./",
+        ProgramSet.networkPlugins)
+    case .coredns:
+      return archive(
+        hosted("coredns/coredns") + "coredns_\(version)_linux_\(architecture).tgz",
+        sum: ".sha256", "", ["coredns"])
     }
-    let (containerd, plugins, coredns) = ("2.2.7", "1.9.0", "1.14.2")
-    let runc = hosted("opencontainers/runc", "1.4.1")
-    return kubernetes + [
-      archive(
-        hosted("containerd/containerd", containerd)
-          + "containerd-static-\(containerd)-linux-\(architecture).tar.gz", sum: ".sha256sum",
-        "bin/", ["containerd", "containerd-shim-runc-v2", "ctr"]),
-      Download(
-        address: runc + "runc.\(architecture)", checksum: runc + "runc.sha256sum",
-        programs: ["runc"]),
-      archive(
-        hosted("containernetworking/plugins", plugins)
-          + "cni-plugins-linux-\(architecture)-v\(plugins).tgz", sum: ".sha256", "./",
-        ProgramSet.networkPlugins),
-      archive(
-        hosted("coredns/coredns", coredns) + "coredns_\(coredns)_linux_\(architecture).tgz",
-        sum: ".sha256", "", ["coredns"]),
-    ]
   }
 
   /// Finds its digest in a file that has one alone, or lines as sha256sum(1) prints them.

@@ -10,6 +10,10 @@ package struct ProgramSource: Sendable {
   /// As `ProgramSet.source` has it.
   private let text: String
   private let store: ProgramStore
+  /// The versions that the operator has named.
+  package var choices: [CompanionChoice] = []
+  /// Gets what the operator should know.
+  package var warn: @Sendable (String) -> Void = { _ in }
 
   private var staging: String { store.directory.programs + "/incoming" }
   private var isFolder: Bool { text.hasPrefix("/") }
@@ -37,17 +41,25 @@ package struct ProgramSource: Sendable {
   /// - Parameters:
   ///   - version: like `1.35` or `1.35.2`; nil for the default, or for what the folder has.
   ///   - model: the set that it follows. It gets the same companions, so that no upgrade gives
-  ///     pods another runtime.
-  package func fetch(_ version: String?, after model: ProgramSet?, progress: FetchProgress.Handler)
-    async throws -> ProgramSet
-  {
+  ///     pods another runtime, and no older ones.
+  ///   - isCopy: whether to look for the model's own programs, in place of current ones.
+  package func fetch(
+    _ version: String?, after model: ProgramSet?, isCopy: Bool = false,
+    progress: FetchProgress.Handler
+  ) async throws -> ProgramSet {
+    guard choices.isEmpty || !isUnpacked else {
+      throw Failure("--with is for downloads; put those programs into \(text) instead", .usage)
+    }
     let lock = try store.lock()
     defer { close(lock) }
     try store.directory.makeFolder(staging)
     let release = try await release(version)
     let wanted = model.map { Set($0.digests.keys) } ?? Set(ProgramSet.names)
-    let known = store.all.first {
-      $0.release == release && $0.source == text && Set($0.digests.keys) == wanted
+    let files = isUnpacked ? [] : try await downloads(of: release, wanted, after: model, isCopy)
+    let request = files.map { $0[0].address + "\n" }.joined()
+    let known = store.all.first { set in
+      let isSame = isCopy ? set.digests == model?.digests : store.request(of: set) == request
+      return isSame && set.release == release && set.source == text
     }
     if let known, !isUnpacked { return known }
     let ready = staging + "/programs"
@@ -56,19 +68,56 @@ package struct ProgramSource: Sendable {
     if isUnpacked {
       try await copy(wanted, after: model, to: ready, progress)
     } else {
-      let files = Download.all(of: release, for: ProgramStore.architecture)
-        .filter { wanted.contains($0.programs[0]) }
-      for (place, file) in files.enumerated() {
-        let path = try await verified(file) {
-          progress(
-            FetchProgress(name: file.name, done: place, total: files.count, bytes: $0))
+      let original = isCopy && model?.architecture == ProgramStore.architecture ? model : nil
+      for (place, candidates) in files.enumerated() {
+        try await get(oneOf: candidates, like: original, to: ready) { file, bytes in
+          progress(FetchProgress(name: file.name, done: place, total: files.count, bytes: bytes))
         }
-        try await unpack(file, at: path, to: ready)
       }
     }
     let found = try await Self.release(in: ready)
     guard found == release else { throw Failure("that kubelet is \(found), not \(release)") }
-    return try keep(release, in: ready)
+    let set = try keep(release, in: ready)
+    if !isUnpacked { try store.note(request: request, of: set) }
+    return set
+  }
+
+  /// Returns for each file the downloads that may stand for it, the best first.
+  private func downloads(
+    of release: KubernetesRelease, _ wanted: Set<String>, after model: ProgramSet?, _ isCopy: Bool
+  ) async throws -> [[Download]] {
+    let architecture = ProgramStore.architecture
+    var files = Download.kubernetes(release, for: architecture).map { [$0] }
+    for companion in Companion.allCases {
+      var running: ProgramVersion?
+      if let model, !isCopy { running = try await companion.version(in: store.folder(of: model)) }
+      let chosen = choices.last { $0.companion == companion }.map { [$0.version] }
+      let versions =
+        chosen ?? companion.candidates(after: running, mayFallBack: isCopy || !text.isEmpty)
+      files.append(versions.map { Download.of(companion, $0, for: architecture) })
+    }
+    return files.filter { wanted.contains($0[0].programs[0]) }
+  }
+
+  /// Gets the first download that the source has, and that has the programs of `original`.
+  private func get(
+    oneOf candidates: [Download], like original: ProgramSet?, to ready: String,
+    progress: (Download, Int64) -> Void
+  ) async throws {
+    for file in candidates {
+      let isLast = file == candidates.last
+      if !isLast, try await lacks(file.checksum) { continue }
+      for name in file.programs { try store.directory.remove("\(ready)/\(name)") }
+      try await unpack(file, at: try await verified(file) { progress(file, $0) }, to: ready)
+      guard let original else {
+        if file != candidates[0] {
+          warn("the source lacks \(candidates[0].address), so an older version is taken")
+        }
+        return
+      }
+      let name = file.programs[0]
+      if try ProgramStore.digest(of: "\(ready)/\(name)") == original.digests[name] { return }
+    }
   }
 
   private func keep(_ release: KubernetesRelease, in ready: String) throws -> ProgramSet {
@@ -89,7 +138,12 @@ package struct ProgramSource: Sendable {
   // MARK: The release
 
   private func release(_ version: String?) async throws -> KubernetesRelease {
-    let typed = version ?? Download.defaultRelease
+    var typed = version ?? Download.defaultRelease
+    if version == nil, !text.isEmpty, !isUnpacked, try await lacks(Self.newestPatch(of: typed)) {
+      warn(
+        "the source lacks \(Self.newestPatch(of: typed)), so \(Download.earlierDefault) is taken")
+      typed = Download.earlierDefault
+    }
     let asked = TypedValue.release(typed) ?? typed
     guard let lowest = KubernetesRelease(asked) ?? KubernetesRelease(asked + ".0"),
       ["1.\(lowest.minor)", "\(lowest)"].contains(asked)
@@ -101,7 +155,7 @@ package struct ProgramSource: Sendable {
         throw Failure("\(text) has Kubernetes \(release), not \(asked)", .usage)
       }
     } else if asked != "\(lowest)", lowest.minor >= KubernetesRelease.oldestMinor {
-      let answer = try await content(of: "dl.k8s.io/release/stable-\(asked).txt")
+      let answer = try await content(of: Self.newestPatch(of: asked))
       guard let newest = KubernetesRelease(answer.trimmingPrefix("v")), newest.minor == lowest.minor
       else { throw Failure("the source names no release of \(asked); give one like \(lowest)") }
       release = newest
@@ -110,6 +164,11 @@ package struct ProgramSource: Sendable {
       throw Failure("muster runs Kubernetes 1.\(KubernetesRelease.oldestMinor) and later", .usage)
     }
     return release
+  }
+
+  /// Returns the address of the file that names it.
+  private static func newestPatch(of minor: String) -> String {
+    "dl.k8s.io/release/stable-\(minor).txt"
   }
 
   private static func release(in folder: String) async throws -> KubernetesRelease {
@@ -180,8 +239,14 @@ package struct ProgramSource: Sendable {
     return Transfer(code: ChildProcess.exitCode(of: status), output: output)
   }
 
+  private static let smallFile = ["--max-filesize", "65536", "--max-time", "60"]
+
+  private func lacks(_ address: String) async throws -> Bool {
+    try await curl(address, Self.smallFile).metNoFile
+  }
+
   private func content(of address: String) async throws -> String {
-    let transfer = try await curl(address, ["--max-filesize", "65536", "--max-time", "60"])
+    let transfer = try await curl(address, Self.smallFile)
     guard transfer.code == 0 else { throw transfer.failure(at: url(address)) }
     return transfer.output
   }

@@ -61,6 +61,13 @@ package struct ProgramStore: Sendable {
     FileSystem.names(in: directory.programs).compactMap { set(in: "\(directory.programs)/\($0)") }
   }
 
+  /// Returns the addresses that were asked for when a set was downloaded; empty if it was not.
+  func request(of set: ProgramSet) -> String { FileSystem.text(of: folder(of: set) + "/request") }
+
+  func note(request: String, of set: ProgramSet) throws {
+    try directory.write(Array(request.utf8), to: folder(of: set) + "/request")
+  }
+
   // MARK: Between nodes
 
   /// Returns a part of a program; an empty one at its end.

@@ -20,6 +20,9 @@ struct Transfer: Sendable {
     return code == 22 && ["408", "429", "500", "502", "503", "504"].contains(status)
   }
 
+  /// Whether the source has answered, but lacks the file. A bucket says 403 for that.
+  var metNoFile: Bool { code == 37 || code == 22 && !metBusyServer }
+
   /// Returns what went wrong, and what to do about it.
   func failure(at url: String) -> Failure {
     let reason = output.split(separator: "\n").last?.trimmingPrefix("curl: ").prefix(300) ?? ""

@@ -101,6 +101,11 @@ enum KernelNetwork {
     }
   }
 
+  static func hasRoute(to host: Host, over device: String) async throws -> Bool {
+    let lines: [Line] = try await read("ip -json route show \(host)/32")
+    return lines.contains { $0.dev == device }
+  }
+
   /// Gives a machine without a default route one to the Services. Without any, the kernel refuses a
   /// program's packets before kube-proxy's rules see them.
   static func routeServices(_ range: AddressRange) async throws {

@@ -16,6 +16,8 @@ enum NetworkEntry: Hashable, Sendable {
   /// Keeps packets for unknown pods off the default route.
   case unreachable(AddressRange)
 
+  var isRoute: Bool { if case .route = self { true } else { false } }
+
   /// An entry replaces the one with its key.
   var key: String {
     switch self {
@@ -31,7 +33,11 @@ enum NetworkEntry: Hashable, Sendable {
 struct NetworkCommands: Equatable, Sendable {
   var (nft, bridge, ip): ([String], [String], [String]) = ([], [], [])
 
-  init(adding added: Set<NetworkEntry>, removing removed: Set<NetworkEntry>) {
+  private let mtu: Int?
+
+  /// - Parameter mtu: that of the routes; nil for that of their links.
+  init(adding added: Set<NetworkEntry>, removing removed: Set<NetworkEntry>, mtu: Int? = nil) {
+    self.mtu = mtu
     let replaced = Set(added.map(\.key))
     // IPv6 takes no gateway in the tunnel while a direct route leads to that address.
     for case .route(let range, let via, false) in removed
@@ -55,7 +61,9 @@ struct NetworkCommands: Equatable, Sendable {
       ip.append("neighbour \(verb) \(host) dev \(tunnel) lladdr \(mac) nud permanent")
     case .route(let range, let via, let isTunnel):
       let way = isAdded ? " via \(via)" + (isTunnel ? " dev \(tunnel) onlink" : "") : ""
-      ip.append("route \(verb) \(range)\(way) \(owner)")
+      // Without the lock, older kernels forward larger packets all the same.
+      let size = isAdded ? mtu.map { " mtu lock \($0)" } : nil
+      ip.append("route \(verb) \(range)\(way) \(owner)\(size ?? "")")
     case .unreachable(let range): ip.append("route \(verb) unreachable \(range) \(owner)")
     }
   }
@@ -98,15 +106,19 @@ package struct NetworkLayout: Equatable, Sendable {
   /// Running pods keep their MTU, so the tunnel's share is taken off even if no peer needs it.
   func mtu(onLinkWith mtu: Int) -> Int { mtu - (host.isIPv6 ? 70 : 50) }
 
+  /// Both sides must decide alike, or rp_filter drops what comes the other way.
+  func isDirect(to peer: NodeRange) -> Bool {
+    !alwaysTunnels && peer.host.map(link.contains) == true
+      && AddressRange(peer.address)?.contains(host) == true
+  }
+
   /// Returns what the node needs for a peer, or for itself.
   func entries(for peer: NodeRange) -> [NetworkEntry] {
     guard let theirs = peer.number, let other = peer.host, other.isIPv6 == host.isIPv6 else {
       return []
     }
     guard theirs != number else { return ranges.whole.map(NetworkEntry.unreachable) }
-    // Both sides must decide alike, or rp_filter drops what comes the other way.
-    let isDirect =
-      !alwaysTunnels && link.contains(other) && AddressRange(peer.address)?.contains(host) == true
+    let isDirect = isDirect(to: peer)
     var entries: [NetworkEntry] = [.member(other)]
     let tunnelled = ranges[theirs].filter { !isDirect || $0.isIPv6 != other.isIPv6 }
     if !tunnelled.isEmpty { entries.append(.forwarding(mac: Self.mac(theirs), to: other)) }

@@ -26,6 +26,15 @@ package struct NetworkPlugins: Codable, Equatable, Sendable {
     }.map { escapedForDisplay("\(configurations)/\($0)") }
   }
 
+  /// Returns where a plugin is. The runtime itself asks for `loopback`, by that name.
+  func path(of name: String) -> String { "\(programs)/\(name == "loopback" ? "" : prefix)\(name)" }
+
+  /// The plugins, and all configurations among which the runtime chooses.
+  package var files: [String] {
+    ProgramSet.networkPlugins.map(path)
+      + FileSystem.names(in: configurations).map { "\(configurations)/\($0)" }
+  }
+
   var missing: [String] {
     source == nil ? ProgramSet.networkPlugins.filter { FileStatus("\(programs)/\($0)") == nil } : []
   }
@@ -35,8 +44,7 @@ package struct NetworkPlugins: Codable, Equatable, Sendable {
       guard let source, let original = FileStatus("\(source)/\(name)", followingLinks: true) else {
         continue
       }
-      // The runtime itself asks for `loopback`.
-      let path = "\(programs)/\(name == "loopback" ? "" : prefix)\(name)"
+      let path = path(of: name)
       if let copy = FileStatus(path), copy.size > 0,
         name == "loopback" || (copy.size, copy.seconds) == (original.size, original.seconds)
       {

@@ -12,6 +12,9 @@ package struct NetworkWish: Equatable, Sendable {
   package var services: [AddressRange] = []
   package var alwaysTunnels: Bool
   package var plugins: NetworkPlugins
+  /// The settings `probes` and `pod-mtu`.
+  package var hasProbes: Bool = false
+  package var mtu: Int?
 
   package init(_ ranges: PodRanges, alwaysTunnels: Bool, plugins: NetworkPlugins) {
     (self.ranges, self.alwaysTunnels, self.plugins) = (ranges, alwaysTunnels, plugins)
@@ -25,6 +28,10 @@ package struct NodeNetwork: Sendable {
     var cluster: String
     var plugins: NetworkPlugins
     var table: RangeTable
+    /// The largest packet that the probes have got to all peers, if the link takes larger ones.
+    var pathMTU: Int?
+    /// What firewalld was asked for.
+    var firewalld: [[String]]?
   }
 
   private let directory: DataDirectory
@@ -35,6 +42,7 @@ package struct NodeNetwork: Sendable {
   /// What the last repair made, and for how many peers each entry is needed.
   package private(set) var layout: NetworkLayout?
   private var entries: [NetworkEntry: Int] = [:]
+  private var sizes: PacketSizes?
 
   package var table: RangeTable { record.table }
   package var own: NodeRange? { table.ranges.values.first { $0.node == node } }
@@ -43,9 +51,20 @@ package struct NodeNetwork: Sendable {
   {
     (self.directory, self.wish, self.node) = (directory, wish, node)
     saved = Self.record(in: directory)
-    let table = saved.flatMap { $0.cluster == cluster ? $0.table : nil }
-    record = Record(cluster: cluster, plugins: wish.plugins, table: table ?? RangeTable())
+    let known = saved?.cluster == cluster ? saved : nil
+    record = Record(
+      cluster: cluster, plugins: wish.plugins, table: known?.table ?? RangeTable(),
+      pathMTU: wish.mtu == nil ? known?.pathMTU : nil, firewalld: saved?.firewalld)
   }
+
+  /// Nil until the probes have their places.
+  package var probed: ProbedNetwork? {
+    guard wish.hasProbes, let layout, let sizes else { return nil }
+    return ProbedNetwork(layout, of: table.ranges, mtu: sizes.pods, isMTUFixed: wish.mtu != nil)
+  }
+
+  /// Has the next repair keep the pods' packets to a size.
+  package mutating func limitPackets(to size: Int) { record.pathMTU = size }
 
   private static func path(in directory: DataDirectory) -> String {
     directory.components + "/network.json"
@@ -75,27 +94,25 @@ package struct NodeNetwork: Sendable {
       if entries[entry] == nil { added.insert(entry) } else if count == 0 { removed.insert(entry) }
       entries[entry] = count == 0 ? nil : count
     }
-    try await KernelNetwork.run(NetworkCommands(adding: added, removing: removed))
+    try await KernelNetwork.run(
+      NetworkCommands(adding: added, removing: removed, mtu: sizes?.routes))
   }
 
   /// Compares everything with what the kernel has, and changes what differs.
   package mutating func repair() async throws {
     guard let own, let new = NetworkLayout(own, in: wish.ranges, alwaysTunnels: wish.alwaysTunnels)
     else { return }
-    // On a full disk the network goes on, if a record says that it has to be removed one day.
-    if record != saved {
-      do {
-        try directory.write(try JSON.encode(record), to: Self.path(in: directory))
-        saved = record
-      } catch {
-        if saved == nil { throw error }
-      }
-    }
+    try save()
     let isNew = new != layout
     entries = Dictionary(
       table.ranges.values.flatMap(new.entries).map { ($0, 1) }, uniquingKeysWith: +)
     var found = try await repairFirewall(new, isNew: isNew)
-    let mtu = try await repairTunnel(new)
+    let link = try await KernelNetwork.link(with: new.host)
+    let newSizes = PacketSizes(
+      fitting: new.mtu(onLinkWith: link?.mtu ?? 1500), path: record.pathMTU, chosen: wish.mtu)
+    // Until the end, so that a repair that fails is made in full again.
+    let isResized = exchange(&sizes, with: nil) != newSizes
+    try await repairTunnel(new, on: link, mtu: newSizes.tunnel)
     layout = new
     KernelNetwork.forgetUnansweredConnectionsSoon()
     found += try await KernelNetwork.tunnelEntries()
@@ -104,11 +121,42 @@ package struct NodeNetwork: Sendable {
       found += try await KernelNetwork.routes(isIPv6: range.isIPv6)
     }
     try await wish.plugins.install(
-      new.pluginConfiguration(mtu: mtu, prefix: wish.plugins.prefix), with: directory)
+      new.pluginConfiguration(mtu: newSizes.pods, prefix: wish.plugins.prefix), with: directory)
     let wanted = Set(entries.keys)
+    let missing = wanted.subtracting(isResized ? found.filter { !$0.isRoute } : found)
     try await KernelNetwork.run(
-      NetworkCommands(adding: wanted.subtracting(found), removing: Set(found).subtracting(wanted)))
+      NetworkCommands(
+        adding: missing, removing: Set(found).subtracting(wanted), mtu: newSizes.routes))
     for range in wish.services { try await KernelNetwork.routeServices(range) }
+    let range = wish.ranges[new.number][0]
+    if wish.hasProbes, !range.isIPv6 {
+      try await ProbePlaces.repair(
+        in: range, mtu: newSizes.pods, isNew: isNew || isResized, directory)
+    } else {
+      try await ProbePlaces.remove()
+    }
+    sizes = newSizes
+    if wish.hasProbes { try await openFirewalld(link: link?.ifname) }
+    try await HostPorts.restore(with: wish.plugins)
+  }
+
+  /// On a full disk the network goes on, if a record says that it has to be removed one day.
+  private mutating func save() throws {
+    guard record != saved else { return }
+    do {
+      try directory.write(try JSON.encode(record), to: Self.path(in: directory))
+      saved = record
+    } catch {
+      if saved == nil { throw error }
+    }
+  }
+
+  private mutating func openFirewalld(link: String?) async throws {
+    for options in try await Firewalld.open(for: wish.ranges.whole, link: link)
+    where record.firewalld?.contains(options) != true {
+      record.firewalld = (record.firewalld ?? []) + [options]
+    }
+    try save()
   }
 
   /// Returns the members that it has.
@@ -126,10 +174,11 @@ package struct NodeNetwork: Sendable {
     return hosts.map(NetworkEntry.member)
   }
 
-  /// Returns the MTU of the pods.
-  private func repairTunnel(_ layout: NetworkLayout) async throws -> Int {
-    let (device, link) = (NetworkLayout.device, try await KernelNetwork.link(with: layout.host))
-    let (mtu, tunnel) = (layout.mtu(onLinkWith: link?.mtu ?? 1500), await KernelNetwork.tunnel())
+  private func repairTunnel(_ layout: NetworkLayout, on link: KernelNetwork.Link?, mtu: Int)
+    async throws
+  {
+    let device = NetworkLayout.device
+    let tunnel = await KernelNetwork.tunnel()
     var lines: [String] = []
     // Peers take packets only from the node's address. While the link lacks that, nothing changes.
     let isRight =
@@ -148,7 +197,6 @@ package struct NodeNetwork: Sendable {
       lines.append("link set \(device) address \(layout.mac) mtu \(mtu) up")
     }
     try await KernelNetwork.run("ip", lines)
-    return mtu
   }
 
   private static let kind = "type vxlan id 1 dstport \(NetworkLayout.port) nolearning"
@@ -185,8 +233,15 @@ package struct NodeNetwork: Sendable {
   }
 
   /// Removes all that this node has set up. Forwarding stays on, since others may need it.
-  package static func remove(from directory: DataDirectory) async {
+  package static func remove(from directory: DataDirectory, warn: (String) -> Void) async {
     guard exists(in: directory) else { return }
+    do {
+      try TunnelChoice(directory).set(false)
+      try await ProbePlaces.remove()
+      try await Firewalld.close(record(in: directory)?.firewalld ?? [])
+    } catch {
+      warn("not all of the pods' network is removed: \(error)")
+    }
     (record(in: directory)?.plugins ?? NetworkPlugins()).remove()
     try? await KernelNetwork.run("ip", ["link del \(NetworkLayout.device)"])
     try? await KernelNetwork.run("nft", ["delete table inet muster"])

@@ -135,6 +135,10 @@ package enum API {
     .POST, "/v1/programs", .anyKey, on: .cluster)
   /// Waits for a change. The answer is nil if none came.
   package static let ranges = Get<RangeTable?>(.GET, "/v1/ranges", .member, on: .cluster)
+  /// The name of the node with the id `node` if its probes answer those of the caller; else empty.
+  package static let probePeer = Get<String>(.GET, "/v1/probes/peer", .member, on: .cluster)
+  /// Whether the probes of this node answer those of the node with the id `node`.
+  package static let probesAnswer = Get<Bool>(.GET, "/v1/probes/answer", .peer, on: .cluster)
   /// The claims whose data is on the node of the parameter `node`.
   package static let claims = Get<[String]>(.GET, "/v1/claims", .local)
   /// The warnings of the drain that the change `suppose` brings to the node `node`.

@@ -29,6 +29,18 @@ package struct ComponentsAnswer: Codable, Sendable {
     package init(name: String, state: State) { (self.name, self.state) = (name, state) }
   }
 
+  /// What the probes of this node have found.
+  package struct Probes: Codable, Equatable, Sendable {
+    /// Whether something is not tried yet, or has only just begun to fail.
+    package var isPending: Bool
+    package var failures: [Alert]
+
+    package init(isPending: Bool, failures: [Alert] = []) {
+      self.isPending = isPending
+      self.failures = failures
+    }
+  }
+
   package var schemaVersion: Int = 1
   /// The folder with the programs.
   package var folder: String
@@ -53,6 +65,8 @@ package struct ComponentsAnswer: Codable, Sendable {
   package var troubles: [String]?
   /// What works, but may not do so for long or for all pods.
   package var notes: [String]?
+  /// Nil if the setting `probes` is off.
+  package var probes: Probes?
 
   package init(folder: String) { self.folder = folder }
 
@@ -98,7 +112,8 @@ package struct ComponentsAnswer: Codable, Sendable {
       text += "\n\(row.name): \(problem)\n" + row.lastLines.map { "    \($0)\n" }.joined()
       if let fix = row.fix { text += "next: \(fix)\n" }
     }
-    for line in (troubles ?? []) + (notes ?? []).map({ "note: \($0)" }) { text += "\n\(line)\n" }
+    let problems = (troubles ?? []) + (probes?.failures.map(\.text) ?? [])
+    for line in problems + (notes ?? []).map({ "note: \($0)" }) { text += "\n\(line)\n" }
     return text
   }
 }

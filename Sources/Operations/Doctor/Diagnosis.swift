@@ -147,7 +147,7 @@ struct DoctorCheck: Sendable {
   /// All checks, in the order in which they are listed. The datastore matters most.
   static let all =
     datastore + system + directory + log + identity + alerts + network + clock + disk + availability
-    + maintenance + tokens + proxy + kubernetes + components + hooks + backups
+    + maintenance + tokens + proxy + kubernetes + components + probes + hooks + backups
 }
 
 extension Diagnosis {

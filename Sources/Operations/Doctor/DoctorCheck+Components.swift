@@ -122,6 +122,15 @@ extension DoctorCheck {
       facts.alerts.first { $0.kind == Alert.failover }.map { .warn($0.text, fix: $0.fix) }
         ?? .pass("nothing is known to wait")
     },
+    componentCheck("K8S-16", "support of the release") { facts, found in
+      guard let release = found.answer.version.flatMap({ KubernetesRelease($0) }),
+        let sentence = ReleaseSupport(release).sentence(at: facts.now)
+      else { return .skip("its end is not known") }
+      guard ReleaseSupport(release).hasEnded(at: facts.now) else { return .pass(sentence) }
+      return .warn(
+        sentence + ". Upgrade on a control-plane node",
+        next: facts.muster("upgrade 1.\(release.minor + 1) --dry-run"))
+    },
   ]
 
   private static func componentCheck(

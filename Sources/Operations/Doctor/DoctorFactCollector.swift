@@ -70,6 +70,7 @@ struct DoctorFactCollector: Sendable {
     if let proxy = await version?["proxy"] { facts.hasProxy = proxy == "on" }
     checkOptions(&facts, running: await options)
     facts.backup = await backup
+    if !facts.failedProbes.isEmpty { facts.firewall = await FirewallFacts.ofMachine() }
     return facts
   }
 

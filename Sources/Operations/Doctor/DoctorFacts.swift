@@ -227,6 +227,9 @@ struct DoctorFacts: Sendable {
   /// Whether no node was ever started in the data dir.
   var isFresh = false
 
+  /// Read only if a probe fails.
+  var firewall = FirewallFacts()
+
   /// The alerts of all running nodes. They are not in the log.
   var alerts: [Alert] { ((agentStatus?.alerts ?? []) + peers.flatMap(\.alerts)).distinct }
 

@@ -3,6 +3,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +19,32 @@
 
 int clinux_accept(int listener) {
   return accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+}
+
+struct socket_order {
+  int space, domain, type, protocol, descriptor, error;
+};
+
+static void *open_socket(void *argument) {
+  struct socket_order *order = argument;
+  if (setns(order->space, CLONE_NEWNET) == 0) {
+    order->descriptor = socket(order->domain, order->type, order->protocol);
+  }
+  order->error = errno;
+  return NULL;
+}
+
+int clinux_socket_in(const char *path, int domain, int type, int protocol) {
+  int space = open(path, O_RDONLY | O_CLOEXEC);
+  if (space < 0) return -1;
+  struct socket_order order = {space, domain, type, protocol, -1, 0};
+  // A thread of its own enters the namespace and ends there, so none has to find its way back.
+  pthread_t thread;
+  int code = pthread_create(&thread, NULL, open_socket, &order);
+  if (code == 0) pthread_join(thread, NULL);
+  close(space);
+  errno = code != 0 ? code : order.error;
+  return order.descriptor;
 }
 
 static int copy_status(int result, const struct stat *info, struct clinux_file *out) {

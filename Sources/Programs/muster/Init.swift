@@ -17,7 +17,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
     commandName: "init", abstract: "Make this machine a Kubernetes that runs pods.",
     discussion: """
       It downloads Kubernetes, containerd, runc, the CNI plugins and CoreDNS, verifies them, \
-      starts the agent, and waits until the Node is Ready. The cluster has a network, DNS and a \
+      starts the agent, and waits until a pod has worked. The cluster has a network, DNS and a \
       storage class. Other machines need only muster join. After an interruption, repeat it.
 
       The name, the address, the ranges and the domain are kept in agent.yaml. The ranges cannot \
@@ -47,7 +47,8 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
 
   func validate() throws {
     if fetchOnly, node.given != AgentOptions() {
-      throw ValidationError("--fetch-only starts no node, so it takes only --version and --from")
+      throw ValidationError(
+        "--fetch-only starts no node, so it takes only --version, --from and --with")
     }
   }
 
@@ -73,6 +74,9 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       }
       let restored = directory.inheritedRelease?.description
       programs = store.folder(of: try await source.fetch(version ?? restored, into: store))
+    } else if !source.choices.isEmpty, let release = store.current?.release {
+      throw Failure(
+        "this node has its programs; run: muster upgrade \(release) --with ...", .refused)
     } else if let version, let release = store.current?.release,
       !["1.\(release.minor)", "\(release)"].contains(TypedValue.release(version) ?? version)
     {
@@ -159,6 +163,9 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
         if own?.status != "Ready" {
           state = own?.reason ?? "the Node is not Ready"
         } else if await admitsPods() {
+          if let why = try await ProbeWait(agent: agent, limit: Self.stepLimit).obstacle() {
+            throw Failure("Kubernetes runs, but \(why)")
+          }
           return Terminal.out(Self.advice(answer.version ?? ""))
         } else {
           state = "the namespace default has no ServiceAccount"
@@ -196,12 +203,21 @@ struct SourceOption: ParsableArguments {
       "A mirror of the projects' servers, or a folder with such a mirror or with the programs.",
       valueName: "mirror-or-folder"), completion: .directory)
   var from: String?
+  @Option(
+    name: .customLong("with"),
+    help: ArgumentHelp(
+      "Another version of containerd, runc, cni-plugins or coredns, like runc=1.4.3.",
+      valueName: "program=version"))
+  var choices: [String] = []
 
   /// Fetches a set, and shows how far it is. Ctrl-C ends curl, too.
   func fetch(_ version: String?, into store: ProgramStore, after model: ProgramSet? = nil)
     async throws -> ProgramSet
   {
-    let source = try ProgramSource(from ?? model?.source ?? "", into: store)
+    var prepared = try ProgramSource(from ?? model?.source ?? "", into: store)
+    prepared.choices = try choices.map(CompanionChoice.init(parsing:))
+    prepared.warn = { Terminal.note("warning: \($0)") }
+    let source = prepared
     if from?.hasPrefix("http:") == true {
       Terminal.note("note: without https, the digests show damage but not forgery")
     }
@@ -221,6 +237,11 @@ struct SourceOption: ParsableArguments {
       defer { tasks.cancelAll() }
       guard let set = try await tasks.next() ?? nil else {
         throw Failure("interrupted: the same command goes on from here", .timedOut)
+      }
+      let support = ReleaseSupport(set.release)
+      if support.hasEnded(at: .now), let sentence = support.sentence(at: .now) {
+        if showsBar { Terminal.showStatus("") }
+        Terminal.note("warning: \(sentence)")
       }
       return set
     }

@@ -86,6 +86,17 @@ struct Join: AsyncParsableCommand {
         ? "nothing was changed"
         : "the agent goes on joining for up to \(timeout) s. The same join attaches "
           + "to it, muster join --cancel ends it, and muster status tells what this node is")
+    if !dryRun, !cancel, !arbiter { await warnUnlessPodsWork() }
+  }
+
+  /// The node has joined, so nothing here changes the exit code.
+  private func warnUnlessPodsWork() async {
+    do {
+      let why = try await ProbeWait(agent: agent, limit: .seconds(timeout)).obstacle()
+      if let why { Terminal.note("warning: the node has joined, but \(why)") }
+    } catch {
+      Terminal.note("warning: it is not known whether pods work here: \(error)")
+    }
   }
 
   /// Starts the agent of a machine that has only the package, with the given name and address.

@@ -52,6 +52,7 @@ struct UpgradeCommand: AsyncParsableCommand {
       Examples:
 
         muster upgrade 1.35
+        muster upgrade 1.36 --with runc=1.4.3
         muster upgrade /opt/kubernetes/1.35
       """)
 
@@ -91,8 +92,10 @@ struct UpgradeCommand: AsyncParsableCommand {
       plan.folder = "\(set.release)"
       plan.changes = [Setting(SettingKey.programs, "\(set)")]
       Terminal.note("the other nodes fetch \(set.summary)")
-    } else if source.from != nil {
-      throw ValidationError("--from is for programs that muster init has fetched; name the folder")
+    } else if source.from != nil || !source.choices.isEmpty {
+      let option = source.from == nil ? "--with" : "--from"
+      throw ValidationError(
+        "\(option) is for programs that muster init has fetched; name the folder")
     }
     if !options.dryRun, !noBackup {
       plan.isForced = options.force

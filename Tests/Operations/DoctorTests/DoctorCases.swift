@@ -35,6 +35,11 @@ extension DoctorTests {
     DoctorCase("K8S-14", .warn) {
       $0.agentStatus?.alerts = [Alert(kind: Alert.failover, text: "none", fix: "disable")]
     },
+    DoctorCase("K8S-15", .fail) {
+      let probe = FailedProbe(.start, from: $0.node.value?.name ?? "")
+      $0.components?.answer.probes = .init(isPending: false, failures: [probe.alert("no runc")])
+    },
+    DoctorCase("K8S-16", .warn) { $0.components?.answer.version = "1.31.0" },
     DoctorCase("K8S-09", .warn) {
       $0.components?.answer.components = [.init(name: "kube-proxy", state: .ready)]
       $0.components?.hasConntrack = false

@@ -56,8 +56,19 @@ extension Program {
         #expect(folders.count == 1 && folder.contains("/programs/1.35.2-"))
         let files = try FileManager.default.subpathsOfDirectory(atPath: node.data + "/programs")
         #expect(
-          files.count == 1 + 15 + 1 && !files.contains { $0.hasSuffix("escaped") }, "\(files)")
+          files.count == 1 + 15 + 2 && !files.contains { $0.hasSuffix("escaped") }, "\(files)")
+        let newest = try await fetch("good", "--with", "runc=1.5.0")
+        #expect(newest.out.contains("/programs/1.36.2-"), "\(newest)")
+        let request = try String(
+          contentsOfFile: newest.out.dropLast() + "/request", encoding: .utf8)
+        #expect(request.contains("/runc/releases/download/v1.5.0/"))
+        let old = try await fetch("old")
+        #expect(old.out.contains("/programs/1.34.3-"), "\(old)")
+        #expect(
+          old.err.contains("get containerd-static-2.2.7-") && old.err.contains("no more fixes"))
+        #expect(old.err.ranges(of: "warning: the source lacks").count == 5)
         for words in [
+          ["--with", "runc=new"], ["--with", "runc=1.4.3"],
           ["--version", "1.30"], ["--version", "latest"], ["--from", "http://a:b@c/"],
         ] {
           #expect(try await node.run(["init", "--fetch-only", "--from", folder] + words).code == 2)

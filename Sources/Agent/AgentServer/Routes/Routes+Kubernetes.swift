@@ -75,6 +75,7 @@ extension Routes {
       answer(API.components) { call in
         let supervisor = try cluster.requireSupervisor()
         var answer = await supervisor.answer
+        if await supervisor.mayHaveProbes { answer.probes = agent.probes.summary }
         if call.query.flag("brief") {
           if case .controlPlane(let node) = agent.mode, let own = agent.file.nodeID {
             answer.isListed = await node.driver.withReplica { $0.cluster.node(own)?.apiserverReady }

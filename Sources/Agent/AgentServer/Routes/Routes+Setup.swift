@@ -47,6 +47,13 @@ extension Routes {
         try call.check()
         return change
       },
+      answer(API.probePeer) { call in
+        guard let id = call.query.text("node").flatMap({ NodeID($0) }) else { return "" }
+        return try await Networking(agent).name(ofProbed: id, by: call.member.id) ?? ""
+      },
+      answer(API.probesAnswer) { call in
+        call.query.text("node").flatMap { NodeID($0) }.map(agent.probes.answers) ?? false
+      },
       answer(API.claims) { call in
         let node = try agent.controlPlane("list volumes")
         let name = call.query.text("node") ?? ""

@@ -94,7 +94,8 @@ extension AppliedState {
 
   /// Takes over a peer's alerts about this node.
   package func noteAlerts(_ alerts: [Alert]) {
-    duplicates.withLock { $0.noteAlerts(alerts, now: MonotonicClock.now()) }
+    let own = alerts.filter { !$0.isAboutKubernetes }
+    duplicates.withLock { $0.noteAlerts(own, now: MonotonicClock.now()) }
   }
 
   func noteClosing() {

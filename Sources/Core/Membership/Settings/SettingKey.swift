@@ -7,6 +7,8 @@ package enum SettingKey {
   package static let apiNames: String = SettingTable.rows.apiNames.name
   package static let hardening: String = SettingTable.rows.hardening.name
   package static let failover: String = SettingTable.rows.failover.name
+  package static let probes: String = SettingTable.rows.probes.name
+  package static let podMTU: String = SettingTable.rows.podMTU.name
   package static let apiAddress: String = SettingTable.rows.apiAddress.name
   package static let loadBalancer: String = SettingTable.rows.loadBalancer.name
   package static let pool: String = SettingTable.rows.pool.name

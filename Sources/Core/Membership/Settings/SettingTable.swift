@@ -9,6 +9,9 @@ package struct SettingTable: Sendable {
     "network", .onOff(or: AddOn.alwaysTunnel), new: "on", older: "off", needsPrograms: true,
     restarts: [.controllers, .kubelet], since: "0.3.0",
     help: "whether muster connects the pods; with tunnel, no route is direct", page: "AddOns.md")
+  package let podMTU = SettingRow(
+    "pod-mtu", .packetSize, restarts: [.kubelet], since: "0.4.0",
+    help: "the largest packet of a pod, in place of what each node finds", page: "AddOns.md")
   package let dns = SettingRow(
     "dns", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.dns, .kubelet],
     since: "0.3.0", help: "whether muster runs the cluster's DNS", page: "AddOns.md")
@@ -47,6 +50,10 @@ package struct SettingTable: Sendable {
   package let failover = SettingRow(
     "failover", .onOff, new: "on", older: "off", restarts: [.kubelet], since: "0.3.0",
     help: "whether traffic and pods move off a machine that is down", page: "Failover.md")
+  package let probes = SettingRow(
+    "probes", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.kubelet],
+    since: "0.4.0", help: "whether nodes try what a pod does, and adapt the network to it",
+    page: "Probes.md")
   package let hardening = SettingRow(
     "hardening", .onOff, new: "on", older: "off", restarts: [.apiserver, .kubelet], since: "0.3.0",
     help: "whether Secrets are encrypted and components have stricter flags", page: "Security.md")

@@ -99,6 +99,19 @@ extension SettingType<UInt32?> {
   }
 }
 
+extension SettingType<Int?> {
+  static var packetSize: Self {
+    Self(
+      "a number from 1000 to 9000",
+      parse: { text in
+        guard let size = Int(text), "\(size)" == text, (1000...9000).contains(size) else {
+          return nil
+        }
+        return size
+      })
+  }
+}
+
 extension SettingType<Digest?> {
   /// A file that goes to the nodes and into backups.
   package static var file: Self {

@@ -44,6 +44,11 @@ package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
     Host(number: first | UInt128(offset), isIPv6: isIPv6)
   }
 
+  /// Its last address.
+  package var last: Host {
+    Host(number: first | ~(UInt128.max << ((isIPv6 ? 128 : 32) - bits)), isIPv6: isIPv6)
+  }
+
   package func contains(_ host: Host) -> Bool {
     guard let (number, family) = host.number, family == isIPv6 else { return false }
     return (number ^ first) >> ((isIPv6 ? 128 : 32) - bits) == 0

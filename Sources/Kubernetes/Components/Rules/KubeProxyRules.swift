@@ -101,7 +101,7 @@ extension Supervisor {
   /// Whether kube-proxy has a process here. Some network plugins replace it.
   package var runsKubeProxy: Bool { states[.proxy]?.process != nil }
 
-  /// Whether what comes to the address of a Service reaches its pods, as far as muster sees to that.
+  /// Whether the addresses of Services lead to their pods here. True if muster runs no kube-proxy.
   package var forwardsServices: Bool {
     !runs(.proxy) || rules.kubeProxy.hasWrittenRules || states[.proxy]?.verdict == .stable
   }

@@ -16,6 +16,9 @@
 // accept4(2): accepts the next connection, non-blocking and closed on exec.
 int clinux_accept(int listener);
 
+// socket(2) in the network namespace that is mounted at `path`. The caller stays in its own.
+int clinux_socket_in(const char *path, int domain, int type, int protocol);
+
 // The status of a file.
 struct clinux_file {
   uint64_t device, inode;

@@ -1,0 +1,86 @@
+import Components
+import Membership
+import Platform
+import PodNetwork
+import Probes
+import Projections
+
+/// The attempts of one round of the pods' network, all at once.
+struct NetworkRound: Sendable {
+  let name: String
+  let network: ProbedNetwork
+  let demand: ProbeDemand
+  let pod: any ProbeSender
+  let machine: any ProbeSender
+  /// Returns the name of a node if its probes should answer.
+  let nameIfExpected: @Sendable (NodeID) async -> String?
+
+  private static let smallPacket = 64
+
+  func outcomes(with peers: Set<NodeID>) async -> [ProbeLedger.Subject: ProbeOutcome] {
+    await withTaskGroup(of: (ProbeLedger.Subject, ProbeOutcome).self) { attempts in
+      for step in [ProbeStep.outside, .dns, .service] {
+        attempts.addTask { (.init(step), await outcome(of: step)) }
+      }
+      for peer in peers {
+        attempts.addTask { (.init(.pods, of: peer), await outcome(with: peer)) }
+      }
+      return await attempts.reduce(into: [:]) { $0[$1.0] = $1.1 }
+    }
+  }
+
+  private func outcome(of step: ProbeStep) async -> ProbeOutcome {
+    var place = ""
+    do throws(Failure) {
+      switch (step, demand.dns, demand.service) {
+      case (.outside, _, _):
+        try await pod.knock(at: ProbePlaces.outsideAddress, port: ProbePlaces.port)
+      case (.dns, .ready(let server), _):
+        place = " at \(server)"
+        try await pod.resolve(at: server, domain: demand.domain)
+      case (.service, _, .ready(let service)):
+        place = " at \(service):443"
+        try await pod.knock(at: service, port: 443)
+      default: return .skipped
+      }
+      return .passed
+    } catch {
+      let probe = FailedProbe(step, from: name, source: "\(network.pods)")
+      return .failed(probe.alert("\(error)\(place)"))
+    }
+  }
+
+  private func outcome(with id: NodeID) async -> ProbeOutcome {
+    guard let peer = network.peers[id] else { return .skipped }
+    guard let (step, reason) = await firstFailure(at: peer.address) else { return .passed }
+    guard let other = await nameIfExpected(id) else { return .skipped }
+    let probe = FailedProbe(step, from: name, to: other, source: "\(network.pods)")
+    let way = peer.isDirect ? "over the direct route" : "through the tunnel"
+    return .failed(probe.alert("\(reason) \(way)", about: id))
+  }
+
+  private func firstFailure(at address: Host) async -> (ProbeStep, String)? {
+    var step = ProbeStep.pods
+    do throws(Failure) {
+      try await pod.knock(at: address, port: ProbePlaces.port)
+      step = .machineToPods
+      try await machine.knock(at: address, port: ProbePlaces.port)
+    } catch {
+      return (step, "\(error)")
+    }
+    // A network may drop all pings on purpose.
+    guard await !echoes(address, size: network.mtu), await echoes(address, size: Self.smallPacket)
+    else { return nil }
+    return (.fullSize, "no answer to \(network.mtu) bytes")
+  }
+
+  /// Returns whether a packet of a size gets to an address and back.
+  func echoes(_ address: Host, size: Int, limit: Duration = .seconds(1)) async -> Bool {
+    do {
+      try await pod.ping(address, size: size, limit: limit)
+      return true
+    } catch {
+      return false
+    }
+  }
+}

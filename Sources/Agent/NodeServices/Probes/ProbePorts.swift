@@ -1,0 +1,21 @@
+import Platform
+import PodNetwork
+
+/// Keeps the port open at which the probes knock, in both of their places.
+struct ProbePorts {
+  private var sockets: [String: (namespace: UInt64?, socket: ProbeSocket)] = [:]
+
+  /// Opens it again in a place that was made anew.
+  mutating func keepOpen() throws {
+    for place in [ProbePlaces.pod, ProbePlaces.outside] {
+      let namespace = FileStatus(place)?.inode
+      if let open = sockets[place], open.namespace == namespace {
+        open.socket.dropConnections()
+        continue
+      }
+      let socket = try ProbeSocket(.tcp, in: place)
+      try socket.listen(port: ProbePlaces.port)
+      sockets[place] = (namespace, socket)
+    }
+  }
+}

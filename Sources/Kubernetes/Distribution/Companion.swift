@@ -1,0 +1,76 @@
+import Membership
+import Platform
+
+/// A program that Kubernetes needs beside itself, and that has releases of its own.
+package enum Companion: String, CaseIterable, Sendable {
+  case containerd, runc
+  case plugins = "cni-plugins"
+  case coredns
+
+  /// The version that muster takes, followed by those that its earlier releases took.
+  var versions: [ProgramVersion] {
+    let numbers: [[Int]] =
+      switch self {
+      case .containerd: [[2, 3, 6], [2, 2, 7]]
+      case .runc: [[1, 4, 3], [1, 4, 1]]
+      case .plugins: [[1, 9, 1], [1, 9, 0]]
+      case .coredns: [[1, 14, 7], [1, 14, 2]]
+      }
+    return numbers.map(ProgramVersion.init)
+  }
+
+  /// Returns the versions to ask a source for, the best first. None is older than what runs.
+  /// - Parameter mayFallBack: whether the source may have been filled for an earlier muster.
+  func candidates(after running: ProgramVersion?, mayFallBack: Bool) -> [ProgramVersion] {
+    let known = mayFallBack ? versions : [versions[0]]
+    guard let running else { return known }
+    let candidates = known.filter { $0 >= running }
+    return candidates.isEmpty ? [running] : candidates
+  }
+
+  /// Asks the program in a folder for its version; nil if it is not there, or names none.
+  func version(in folder: String) async throws -> ProgramVersion? {
+    let path = "\(folder)/\(self == .plugins ? "ptp" : rawValue)"
+    guard FileStatus(path) != nil else { return nil }
+    let answer = try await ChildProcess.output(of: [path, "--version"], .patient)
+    let line = answer.text.prefix { $0 != "\n" }
+    return line.split { !$0.isNumber && $0 != "." }.lazy.compactMap(ProgramVersion.init).first
+  }
+}
+
+/// A version like `1.4.3`.
+package struct ProgramVersion: Comparable, Hashable, Sendable, CustomStringConvertible {
+  private let numbers: [Int]
+
+  fileprivate init(_ numbers: [Int]) { self.numbers = numbers }
+
+  package init?(_ text: Substring) {
+    let parts = text.trimmingPrefix("v").split(separator: ".", omittingEmptySubsequences: false)
+    numbers = parts.compactMap { $0.allSatisfy(\.isNumber) ? UInt16($0).map(Int.init) : nil }
+    guard parts.count == 3, numbers.count == 3 else { return nil }
+  }
+
+  package var description: String { numbers.map(String.init).joined(separator: ".") }
+
+  package static func < (one: Self, other: Self) -> Bool {
+    one.numbers.lexicographicallyPrecedes(other.numbers)
+  }
+}
+
+/// An operator's choice, like `runc=1.4.4`.
+package struct CompanionChoice: Sendable {
+  let companion: Companion
+  let version: ProgramVersion
+
+  package init(parsing text: String) throws {
+    let parts = text.split(separator: "=")
+    guard parts.count == 2, let companion = Companion(rawValue: String(parts[0])),
+      let version = ProgramVersion(parts[1])
+    else {
+      let names = joinedList(Companion.allCases.map(\.rawValue), "or")
+      throw Failure("\(quoted(text)) is not like runc=1.4.3, with \(names)", .usage)
+    }
+    self.companion = companion
+    self.version = version
+  }
+}

@@ -1,0 +1,53 @@
+import Membership
+import Platform
+
+/// firewalld rejects in a table of its own, which no rule of muster can override. So it is asked to
+/// let the pods through. That lasts until its next reload, and changes none of its files.
+enum Firewalld {
+  /// Returns its rules; nil unless it runs with nftables.
+  static func rules() async throws -> String? {
+    guard ChildProcess.find("firewall-cmd") != nil, let nft = ChildProcess.find("nft") else {
+      return nil
+    }
+    let listing = try await ChildProcess.output(of: [nft, "list", "table", "inet", "firewalld"])
+    return listing.status == 0 ? listing.text : nil
+  }
+
+  /// Returns the options of firewall-cmd for all that `rules` lack.
+  /// - Parameter zone: that of the node's link; nil for the default zone.
+  static func additions(for pods: [AddressRange], zone: String?, to rules: String) -> [[String]] {
+    let sources = pods.filter { rules.firstRange(of: "saddr \($0) ") == nil }
+    var additions = sources.map { ["--zone=trusted", "--add-source=\($0)"] }
+    // muster's own table drops what strangers send there.
+    if rules.firstRange(of: "udp dport \(NetworkLayout.port) ") == nil {
+      let port = "--add-port=\(NetworkLayout.port)/udp"
+      additions.append(zone.map { ["--zone=\($0)", port] } ?? [port])
+    }
+    return additions
+  }
+
+  /// Lets the pods and the tunnel through, and returns the options with which it did.
+  static func open(for pods: [AddressRange], link: String?) async throws -> [[String]] {
+    guard let rules = try await rules(), !additions(for: pods, zone: nil, to: rules).isEmpty else {
+      return []
+    }
+    let additions = additions(for: pods, zone: try await zone(of: link), to: rules)
+    for options in additions { try await ChildProcess.tool(["firewall-cmd"] + options) }
+    return additions
+  }
+
+  private static func zone(of link: String?) async throws -> String? {
+    guard let link, let program = ChildProcess.find("firewall-cmd") else { return nil }
+    let answer = try await ChildProcess.output(of: [program, "--get-zone-of-interface=\(link)"])
+    return answer.status == 0 ? answer.text.split(separator: "\n").last.map(String.init) : nil
+  }
+
+  /// Takes back what `open` has returned.
+  static func close(_ additions: [[String]]) async throws {
+    guard !additions.isEmpty, try await rules() != nil else { return }
+    for options in additions {
+      let removal = options.map { $0.replacing("--add-", with: "--remove-") }
+      try await ChildProcess.tool(["firewall-cmd"] + removal)
+    }
+  }
+}

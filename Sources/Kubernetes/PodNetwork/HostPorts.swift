@@ -1,0 +1,99 @@
+// The plugin portmap writes the rules of a hostPort once, when its pod starts. After a flush of the
+// firewall, it is run again with what the runtime has kept of that call.
+
+import Platform
+
+enum HostPorts {
+  /// A file in which the runtime's CNI library keeps a pod's arguments and result.
+  struct Attachment: Decodable {
+    struct Mapping: Codable {
+      var hostPort, containerPort: Int
+      var `protocol`, hostIP: String
+
+      /// As containerd spells them. The plugin takes any case.
+      enum CodingKeys: String, CodingKey {
+        case hostPort = "HostPort"
+        case containerPort = "ContainerPort"
+        case `protocol` = "Protocol"
+        case hostIP = "HostIP"
+      }
+    }
+    struct Arguments: Codable { var portMappings: [Mapping]? }
+    struct Result: Codable {
+      struct Interface: Codable { var name, sandbox: String? }
+      struct Address: Codable {
+        var version: String?
+        var address: String
+        var interface: Int?
+      }
+      var cniVersion: String
+      var interfaces: [Interface]
+      var ips: [Address]
+    }
+
+    var containerId, ifName: String
+    var capabilityArgs: Arguments?
+    var result: Result
+
+    var hasPorts: Bool { capabilityArgs?.portMappings?.isEmpty == false }
+  }
+
+  private struct Input: Encodable {
+    var cniVersion: String
+    var name = "muster"
+    var type = "portmap"
+    var runtimeConfig: Attachment.Arguments?
+    var prevResult: Attachment.Result
+  }
+
+  private static let cache = "/var/lib/cni/results"
+  /// A pod that ends loses its rules first, and its address within this time.
+  private static let endingTime = Duration.seconds(2)
+
+  /// Writes the rules that running pods have lost.
+  static func restore(with plugins: NetworkPlugins) async throws {
+    let suspects = Set(try await lost().map(\.containerId))
+    guard !suspects.isEmpty else { return }
+    try await Task.sleep(for: endingTime)
+    for pod in try await lost() where suspects.contains(pod.containerId) {
+      try await run("ADD", for: pod, with: plugins)
+      // The rule of a pod that has ended meanwhile would keep the port from the next one.
+      if !running().contains(pod.containerId) { try await run("DEL", for: pod, with: plugins) }
+    }
+  }
+
+  /// Returns the ids of the pods that have an address.
+  private static func running() -> Set<String> {
+    let folder = NetworkLayout.leases + "/muster"
+    let leases = FileSystem.names(in: folder).map { FileSystem.text(of: "\(folder)/\($0)") }
+    return Set(leases.map { String($0.prefix(while: \.isHexDigit)) }.filter { $0.count == 64 })
+  }
+
+  private static func lost() async throws -> [Attachment] {
+    let texts = running().map { FileSystem.text(of: "\(cache)/muster-\($0)-eth0") }
+    let pods = try texts.filter { $0.firstRange(of: #""HostPort":"#) != nil }.map {
+      try JSON.decode(Attachment.self, Array($0.utf8))
+    }.filter(\.hasPorts)
+    guard !pods.isEmpty, let iptables = ChildProcess.find("iptables") else { return [] }
+    let hasIPv4 = pods[0].result.ips.contains { !$0.address.contains(":") }
+    let tool = hasIPv4 ? iptables : iptables.replacing("iptables", with: "ip6tables")
+    // The exit code is 1 if the chain is gone.
+    let rules = try await ChildProcess.output(
+      of: [tool, "--wait", "-t", "nat", "-S", "CNI-HOSTPORT-DNAT"])
+    return pods.filter { rules.text.firstRange(of: $0.containerId) == nil }
+  }
+
+  private static func run(_ command: String, for pod: Attachment, with plugins: NetworkPlugins)
+    async throws
+  {
+    let input = Input(
+      cniVersion: pod.result.cniVersion, runtimeConfig: pod.capabilityArgs, prevResult: pod.result)
+    let namespace = pod.result.interfaces.compactMap(\.sandbox).first ?? ""
+    try await ChildProcess.tool(
+      [
+        "env", "CNI_COMMAND=\(command)", "CNI_CONTAINERID=\(pod.containerId)",
+        "CNI_NETNS=\(namespace)", "CNI_IFNAME=\(pod.ifName)", "CNI_PATH=\(plugins.programs)",
+        plugins.path(of: "portmap"),
+      ], .init(input: String(decoding: try JSON.encode(input), as: UTF8.self)))
+  }
+}

@@ -1,0 +1,48 @@
+import Platform
+
+/// A question for the address of the Service `kubernetes`.
+package struct DNSQuestion: Sendable {
+  private let id = Random.bytes(2)
+  package let bytes: [UInt8]
+
+  /// - Parameter domain: the cluster's domain.
+  package init(domain: String, isIPv6: Bool) {
+    let labels = "kubernetes.default.svc.\(domain)".utf8.split(separator: UInt8(ascii: "."))
+    let name = labels.flatMap { [UInt8(truncatingIfNeeded: $0.count)] + $0 }
+    // One question, for a record of the type AAAA or A.
+    let header: [UInt8] = id + [1, 0, 0, 1, 0, 0, 0, 0, 0, 0]
+    bytes = header + name + [0, 0, isIPv6 ? 28 : 1, 0, 1]
+  }
+
+  /// Returns whether a datagram answers it without an error, and with at least one record.
+  package func isAnswered(by answer: [UInt8]) -> Bool {
+    answer.count >= 12 && answer.starts(with: id) && answer[3] & 0x0f == 0
+      && answer[6] | answer[7] != 0
+  }
+}
+
+/// An echo request of ICMP, as ping(8) sends it.
+struct EchoRequest: Sendable {
+  private static let ipHeader = 20
+  private let id = Random.bytes(4)
+  private(set) var bytes: [UInt8]
+
+  /// - Parameter size: that of the whole packet.
+  init(size: Int) {
+    bytes = [8, 0, 0, 0] + id
+    // The zeros that fill it add nothing to the checksum.
+    var sum = stride(from: 0, to: bytes.count, by: 2).reduce(0) { [bytes] sum, place in
+      sum + Int(bytes[place]) << 8 + Int(bytes[place + 1])
+    }
+    while sum > 0xffff { sum = sum & 0xffff + sum >> 16 }
+    bytes[2] = ~UInt8(sum >> 8)
+    bytes[3] = ~UInt8(sum & 0xff)
+    bytes += repeatElement(0, count: max(0, size - Self.ipHeader - bytes.count))
+  }
+
+  /// - Parameter packet: with its IP header.
+  func isAnswered(by packet: [UInt8]) -> Bool {
+    let message = packet.dropFirst(Int((packet.first ?? 0) & 0x0f) * 4)
+    return message.first == 0 && message.dropFirst(4).starts(with: id)
+  }
+}

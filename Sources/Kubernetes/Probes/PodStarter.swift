@@ -1,0 +1,128 @@
+// Starts a pod as a kubelet does, through the Container Runtime Interface. The numbers of the
+// fields are those of `runtime.v1` in Kubernetes's cri-api.
+
+import Datastore
+import EtcdAPI
+import Membership
+import NIOCore
+package import Platform
+
+/// A container runtime, as the probes use it. Each call throws why it has failed.
+package protocol PodStarter: Sendable {
+  /// Differs after a change of one of the programs with which pods start.
+  var mark: String { get }
+  /// Asks the runtime for its version.
+  func greet() async throws
+  /// Starts a pod with nothing but its first container, and removes it.
+  func startPod() async throws
+}
+
+/// A runtime behind a socket.
+package struct RuntimeClient: PodStarter {
+  private let socket: String
+  private let cgroup: String
+  private let hasOwnNetwork: Bool
+  private let files: [String]
+  private let clock: any ServiceClock
+
+  /// The time in which a program that cannot be run has ended.
+  private static let settlingTime = Duration.milliseconds(250)
+
+  /// - Parameters:
+  ///   - hasOwnNetwork: false for the machine's. Other network plugins ask the API for each pod.
+  ///   - files: those that the runtime needs to start a pod.
+  package init(
+    socket: String, usesSystemd: Bool, hasOwnNetwork: Bool, files: [String],
+    clock: any ServiceClock
+  ) {
+    self.socket = socket
+    cgroup = usesSystemd ? "/kubepods.slice/kubepods-besteffort.slice" : "/kubepods/besteffort"
+    self.hasOwnNetwork = hasOwnNetwork
+    self.files = files
+    self.clock = clock
+  }
+
+  package var mark: String {
+    (files + [socket]).map { path in
+      FileStatus(path, followingLinks: true).map {
+        "\($0.inode) \($0.mode) \($0.size) \($0.seconds) \($0.nanoseconds)"
+      } ?? "none"
+    }.joined(separator: ",")
+  }
+
+  package func greet() async throws { _ = try await call("Version", [], seconds: 4) }
+
+  /// The kubelet removes a pod that it does not know. So it cleans up after a failure here, but may
+  /// also end this one early: only several failures in a row mean something.
+  package func startPod() async throws {
+    // The answer has the pod's id in its first field, which is all that the other requests need.
+    let id = try await call("RunPodSandbox", request, seconds: 120)
+    await clock.sleep(Self.settlingTime)
+    let status = try await call("PodSandboxStatus", id, seconds: 30)
+    _ = try await call("StopPodSandbox", id, seconds: 30)
+    _ = try await call("RemovePodSandbox", id, seconds: 30)
+    guard try Self.isReady(status) else { throw Failure("its first container ends at once") }
+  }
+
+  private var request: [UInt8] {
+    var request = ProtobufWriter()
+    request.addMessage(1) { configuration in
+      configuration.addMessage(1) { metadata in
+        metadata.add(1, "muster-probe")
+        metadata.add(2, hex(Random.bytes(16)))
+        metadata.add(3, "kube-system")
+      }
+      configuration.addMessage(8) { linux in
+        linux.add(1, cgroup)
+        linux.addMessage(2) { security in
+          let networkOfNode: UInt64 = 2
+          security.addMessage(1) { $0.add(1, hasOwnNetwork ? 0 : networkOfNode) }
+        }
+      }
+    }
+    return request.bytes
+  }
+
+  /// The state "ready" is 0, and therefore left out.
+  private static func isReady(_ answer: [UInt8]) throws -> Bool {
+    guard let status = try field(1, in: answer[...])?.bytes else { return false }
+    return try field(3, in: status)?.number ?? 0 == 0
+  }
+
+  private static func field(_ number: UInt64, in message: ArraySlice<UInt8>) throws
+    -> ProtobufReader.Value?
+  {
+    var reader = ProtobufReader(message)
+    while let field = try reader.next() {
+      if field.number == number { return field.value }
+    }
+    return nil
+  }
+
+  private func call(_ method: String, _ request: [UInt8], seconds: Int64) async throws -> [UInt8] {
+    let client = try await EtcdClient.connect(to: .socket(path: socket))
+    do {
+      let answer = try await withTaskCancellationHandler {
+        try await client.call(
+          "/runtime.v1.RuntimeService/\(method)", request, timeout: .seconds(seconds))
+      } onCancel: {
+        Task { await client.close() }
+      }
+      await client.close()
+      return answer
+    } catch {
+      await client.close()
+      guard let status = error as? GRPCStatus else { throw error }
+      throw Failure(Self.withoutIDs(status.message))
+    }
+  }
+
+  /// Leaves out the ids of containers, so that the same cause gives the same text.
+  static func withoutIDs(_ message: String) -> String {
+    let words = message.prefix(1000).split(whereSeparator: \.isWhitespace).map { word in
+      let runs = word.split { !$0.isHexDigit }.filter { $0.count >= 32 }
+      return runs.reduce(String(word)) { $0.replacing($1, with: "ID") }
+    }
+    return escapedForDisplay(words.joined(separator: " "))
+  }
+}

@@ -1,0 +1,100 @@
+// Looks on this machine for the cause of a probe that fails.
+
+import AgentAPI
+import Membership
+import NodeFiles
+import Projections
+
+extension DoctorCheck {
+  static let probes = [
+    DoctorCheck("K8S-15", "what a pod does") { facts in
+      guard let answer = facts.components?.answer else {
+        return .skip("no agent runs Kubernetes here")
+      }
+      let failures = facts.failedProbes
+      guard failures.isEmpty else { return facts.verdict(on: failures) }
+      guard let probes = answer.probes else {
+        return .skip("nothing is tried; for that: \(facts.muster("set probes=on"))")
+      }
+      return probes.isPending ? .skip("not all was tried yet") : .pass("it was tried, and works")
+    }
+  ]
+}
+
+extension DoctorFacts {
+  /// The alerts of the probes of which this node is one end.
+  var failedProbes: [Alert] {
+    let all = (components?.answer.probes?.failures ?? []) + alerts
+    let name = node.value?.name
+    return all.distinct.filter { alert in
+      alert.probe.map { $0.isWellFormed && ($0.from == name || $0.to == name) } ?? false
+    }
+  }
+
+  fileprivate func verdict(on failures: [Alert]) -> DoctorCheck.Verdict {
+    let finding = failures.map(\.text).joined(separator: "\n  ")
+    let cures = failures.compactMap(\.probe).flatMap(cures)
+    guard !cures.isEmpty else {
+      let (hint, next) = failures[0].probe.map(nextStep) ?? ("", muster("status"))
+      return .fail(hint.isEmpty ? finding : "\(finding)\n  \(hint)", next: next)
+    }
+    let names = Set(cures.map(\.firewall.name)).sorted()
+    var seen: Set<String> = []
+    let commands = cures.flatMap(\.commands).filter { seen.insert($0).inserted }
+    let isLasting = commands.allSatisfy { $0.hasPrefix("ufw") || $0.hasPrefix("firewall-cmd") }
+    return .fail(
+      "\(finding)\n  A firewall of this machine drops packets: \(joinedList(names, "and"))"
+        + (isLasting ? "" : ". Add the rules below to its own files too, or they end at a reboot"),
+      fix: commands.joined(separator: " && "))
+  }
+
+  private typealias Cure = (firewall: Firewall, commands: [String])
+
+  private func cures(of probe: FailedProbe) -> [Cure] {
+    guard let source = probe.source else { return [] }
+    func cures(at hook: Firewall.Hook, isOfPods: Bool = true, _ commands: (Firewall) -> [String])
+      -> [Cure]
+    {
+      firewall.firewalls(at: hook, isOfPods: isOfPods).map { ($0, commands($0)) }
+        .filter { (cure: Cure) in !cure.commands.isEmpty }
+    }
+    let forwarding = cures(at: .forward) { $0.commands(forwarding: source) }
+    switch ProbeStep(rawValue: probe.step) {
+    case .kubelet, .agent:
+      guard probe.to == node.value?.name, let port = probe.port else { return [] }
+      return cures(at: .input, isOfPods: false) { $0.commands(admitting: source, to: port) }
+    case .dns:
+      return cures(at: .input) { firewall in
+        ["udp", "tcp"].flatMap {
+          firewall.commands(admittingPods: source, to: KubernetesNames.dnsPort, $0)
+        }
+      }
+    case .service:
+      guard !isWorker else { return forwarding }
+      return forwarding + cures(at: .input) { $0.commands(admittingPods: source, to: 6443, "tcp") }
+    case .outside, .pods, .machineToPods: return forwarding
+    case .start, .fullSize, nil: return []
+    }
+  }
+
+  /// Returns what to do if no firewall of this machine is the cause.
+  private func nextStep(after probe: FailedProbe) -> (hint: String, command: String) {
+    let isOtherEnd = probe.to != node.value?.name
+    let elsewhere = "Run muster doctor on \(isOtherEnd ? probe.to : probe.from), too"
+    switch ProbeStep(rawValue: probe.step) {
+    case .start: return ("", "tail \(path("components/containerd.log"))")
+    case .dns: return ("", muster("kubectl -n kube-system describe service kube-dns"))
+    case .service: return ("", muster("kubernetes restart kube-proxy"))
+    case .outside: return ("", "nft list ruleset; ip rule")
+    case .fullSize: return ("The path takes only smaller ones", muster("set pod-mtu=1200"))
+    case .machineToPods: return (elsewhere, muster("set network=tunnel"))
+    case .pods:
+      let hint = "\(elsewhere). The network between the two has to pass UDP port 8473"
+      return (hint, "ip route show proto 77")
+    case .kubelet, .agent:
+      let hint = "No firewall of this machine drops that. The network has to pass it, too"
+      return (isOtherEnd ? elsewhere : hint, "ss -ltn")
+    case nil: return ("", muster("status"))
+    }
+  }
+}

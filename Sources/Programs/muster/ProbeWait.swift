@@ -1,0 +1,41 @@
+import AgentAPI
+import Platform
+import Projections
+
+/// Waits at the end of `init` and `join` until the node has tried a pod.
+struct ProbeWait {
+  let agent: LocalAgent
+  let limit: Duration
+
+  /// A failure is reported once it has lasted for some seconds already. A node that has just begun
+  /// gets this much more, in which it may take the tunnel.
+  private static let patience = Duration.seconds(15)
+
+  /// Returns why no pod can work here; nil if one does, or if the node has no probes.
+  func obstacle() async throws -> String? {
+    let deadline = Deadline(after: limit)
+    var patience: Deadline?
+    var hasSpoken = false
+    while !deadline.hasPassed {
+      let answer: ComponentsAnswer
+      do { answer = try await agent.client.call(API.components.query("brief=1")) } catch let error
+        as APIError
+      {
+        // Any other refusal says that muster runs no Kubernetes here.
+        guard error.code == "starting" else { return nil }
+        try await Task.sleep(for: .milliseconds(250))
+        continue
+      }
+      guard let probes = answer.probes, probes.isPending || !probes.failures.isEmpty else {
+        return nil
+      }
+      if !exchange(&hasSpoken, with: true) { Terminal.note("try a pod") }
+      let isStarting = answer.components.contains { $0.state == .starting }
+      let alert = probes.failures.first ?? (isStarting ? nil : answer.alerts(on: "this node").first)
+      patience = alert == nil ? nil : patience ?? Deadline(after: Self.patience)
+      if let alert, patience?.hasPassed == true { return "\(alert.text)\nnext: \(alert.fix)" }
+      try await Task.sleep(for: .milliseconds(250))
+    }
+    return "no pod could be tried here yet. The agent goes on\nnext: muster doctor"
+  }
+}

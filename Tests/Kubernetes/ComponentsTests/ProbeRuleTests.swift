@@ -1,0 +1,116 @@
+import Membership
+import Projections
+import Testing
+
+@testable import PodNetwork
+@testable import Probes
+
+@Suite("The rules of the probes")
+struct ProbeRuleTests {
+  private let failure = ProbeOutcome.failed(FailedProbe(.outside, from: "n1").alert("no answer"))
+
+  @Test("A failure counts after 12 s and three attempts in a row, and ends with one success")
+  func tolerance() {
+    var ledger = ProbeLedger()
+    let subject = ProbeLedger.Subject(.outside)
+    // An agent that was paused between two attempts has not seen a lasting failure.
+    for second in [0, 60] { ledger.note(failure, of: subject, at: .seconds(second)) }
+    #expect(ledger.alerts.isEmpty && ledger.isUndecided)
+    ledger.note(.skipped, of: subject, at: .seconds(61))
+    for second in 62...73 { ledger.note(failure, of: subject, at: .seconds(second)) }
+    #expect(ledger.alerts.isEmpty)
+    ledger.note(failure, of: subject, at: .seconds(74))
+    #expect(ledger.alerts.count == 1 && !ledger.isUndecided)
+    ledger.note(.passed, of: subject, at: .seconds(75))
+    #expect(ledger.alerts.isEmpty)
+  }
+
+  @Test("Every node has its turn, and a round stays small", arguments: [0, 1, 2, 3, 10, 1000])
+  func turns(count: Int) {
+    let others = (0..<count).map { NodeID(UInt64($0 + 1)) }
+    var turns = ProbeTurns(share: 2)
+    var tried: Set<NodeID> = []
+    for _ in 0...count / 2 {
+      let chosen = turns.choose(among: others, failing: Set(others.suffix(5)))
+      #expect(chosen.count <= 5 && chosen.isSuperset(of: others.prefix(1)))
+      tried.formUnion(chosen)
+    }
+    #expect(tried == Set(others))
+  }
+
+  /// Returns the decisions of rounds that are a second apart, with their seconds.
+  private func decisions(in seconds: Int, _ round: (Bool, inout TunnelAttempt.Findings) -> Void)
+    -> [String]
+  {
+    var attempt = TunnelAttempt()
+    var isTaken = false
+    return (0..<seconds).compactMap { second in
+      var findings = TunnelAttempt.Findings()
+      round(isTaken, &findings)
+      guard let decision = attempt.decide(findings, at: .seconds(second)) else { return nil }
+      isTaken = decision != .giveUp
+      return "\(second) \(decision)"
+    }
+  }
+
+  @Test("The tunnel is tried only while no direct route carries, and kept only if it works")
+  func tunnel() {
+    let inCloud = decisions(in: 100) { isTaken, findings in
+      findings.directFails = !isTaken
+      findings.tunnelPasses = isTaken
+    }
+    #expect(inCloud == ["6 take", "7 keep"])
+    let withoutAnyWay = decisions(in: 3640) { isTaken, findings in findings.directFails = !isTaken }
+    #expect(withoutAnyWay == ["6 take", "26 giveUp", "3626 take"])
+    let withOneBadPeer = decisions(in: 100) { _, findings in
+      findings.directFails = true
+      findings.directPasses = true
+    }
+    #expect(withOneBadPeer.isEmpty)
+  }
+
+  @Test("A path's limit is found exactly, and losses of all sizes are no limit")
+  func pathSize() async {
+    for limit in [1000, 1001, 1350, 1449] {
+      #expect(await PathSize.largest(in: 1000..<1450) { $0 <= limit } == limit)
+    }
+    #expect(await PathSize.largest(in: 1000..<1450) { $0 <= 600 } == nil)
+    for period in 2...5 {
+      var sent = 0
+      let size = await PathSize.largest(in: 1000..<1450) { _ in
+        sent += 1
+        return sent % period != 0
+      }
+      #expect(size == nil, "with each \(period). packet lost")
+    }
+  }
+
+  @Test("Routes carry a smaller size, so that running pods learn it")
+  func packetSizes() {
+    #expect(PacketSizes(fitting: 1450, path: nil, chosen: nil).routes == nil)
+    let narrow = PacketSizes(fitting: 1450, path: 1350, chosen: nil)
+    #expect([narrow.pods, narrow.tunnel, narrow.routes] == [1350, 1350, 1350])
+    let wide = PacketSizes(fitting: 1450, path: 1350, chosen: 1500)
+    #expect([wide.pods, wide.tunnel, wide.routes] == [1500, 1450, nil])
+  }
+
+  @Test("firewalld is asked only for what it lacks")
+  func firewalld() throws {
+    let pods = try #require(AddressRange.list("10.244.0.0/16"))
+    #expect(
+      Firewalld.additions(for: pods, zone: "work", to: "udp dport 84730 accept")
+        == [
+          ["--zone=trusted", "--add-source=10.244.0.0/16"], ["--zone=work", "--add-port=8473/udp"],
+        ])
+    let rules = "ip saddr 10.244.0.0/16 goto filter_FWD_trusted\nudp dport 8473 accept"
+    #expect(Firewalld.additions(for: pods, zone: nil, to: rules).isEmpty)
+  }
+
+  @Test("What another node sends goes into a command only if it is a name or an address")
+  func wellFormed() {
+    #expect(FailedProbe(.pods, from: "n1", to: "n2", source: "10.244.0.0/16").isWellFormed)
+    #expect(FailedProbe(.agent, from: "n1", to: "n2", source: "fd00::1").isWellFormed)
+    #expect(!FailedProbe(.pods, from: "n1", source: "10.0.0.1; reboot").isWellFormed)
+    #expect(!FailedProbe(.pods, from: "n1", to: "n2\"}").isWellFormed)
+  }
+}

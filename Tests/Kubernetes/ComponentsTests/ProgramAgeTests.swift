@@ -1,0 +1,64 @@
+import Foundation
+import Membership
+import NodeFiles
+import Projections
+import Testing
+
+@testable import Components
+@testable import Distribution
+@testable import Platform
+
+@Suite("Current and old programs")
+struct ProgramAgeTests {
+  @Test("No companion gets older by an upgrade, and only a mirror may give an earlier default")
+  func candidates() {
+    func versions(after running: Substring, mayFallBack: Bool = true) -> [String] {
+      Companion.runc.candidates(after: ProgramVersion(running), mayFallBack: mayFallBack)
+        .map(\.description)
+    }
+    #expect(versions(after: "") == ["1.4.3", "1.4.1"])
+    #expect(versions(after: "1.4.1", mayFallBack: false) == ["1.4.3"])
+    #expect(versions(after: "1.4.2") == ["1.4.3"])
+    #expect(versions(after: "1.10.0") == ["1.10.0"])
+  }
+
+  @Test("The end of a release's support is told before and after it")
+  func support() throws {
+    let newYear = Timestamp(milliseconds: 1_798_761_600_000)
+    let sentences = try ["1.31.0", "1.34.3", "1.36.2", "1.40.0"].map {
+      ReleaseSupport(try #require(KubernetesRelease($0))).sentence(at: newYear)
+    }
+    #expect(
+      sentences == [
+        "Kubernetes 1.31 gets no more fixes", "Kubernetes 1.34 gets no more fixes since 2026-10-27",
+        "Kubernetes 1.36 gets fixes until 2027-06-28", nil,
+      ])
+  }
+
+  @Test("Only earlier programs go, a day after the upgrade, and not while a process runs from them")
+  func sweep() throws {
+    let directory = ComponentNode.temporary().directory
+    defer { try? FileManager.default.removeItem(atPath: directory.path) }
+    let store = ProgramStore(directory)
+    let sets = try (1...3).map { patch in
+      let set = try #require(ProgramSet("1.34.\(patch) amd64 runc=\(Digest(words: [1, 2, 3, 4]))"))
+      let folder = store.folder(of: set)
+      try directory.write(Array(set.description.utf8), to: folder + "/list")
+      try FileManager.default.copyItem(atPath: "/bin/sleep", toPath: folder + "/runc")
+      try FileManager.default.setAttributes(
+        [.modificationDate: Date(timeIntervalSince1970: Double(patch))],
+        ofItemAtPath: folder + "/list")
+      return set
+    }
+    try directory.usePrograms(store.folder(of: sets[1]))
+    #expect(store.superseded(at: .now).isEmpty)
+    #expect(store.superseded(at: Timestamp.now.adding(seconds: 90_000)) == [sets[0]])
+    let program = store.folder(of: sets[0]) + "/runc"
+    let user = try #require(ChildProcess.start(program, ["sleep", "300"], environment: []))
+    #expect(try !store.removeIfUnused(sets[0]))
+    kill(user, SIGKILL)
+    _ = ChildProcess.wait(for: user)
+    #expect(try store.removeIfUnused(sets[0]))
+    #expect(Set(store.all) == Set(sets[1...]))
+  }
+}

@@ -1,0 +1,117 @@
+"""On machines and networks that stop pods, muster finds a way round, or says which step fails."""
+
+import json
+import re
+import time
+
+from addons import require_contact
+from cluster import Cluster
+from machines import LabError, Machine, wait_until
+from traffic import web_pod
+from truth import METRICS, expect
+
+# The seconds in which `health` must notice.
+NOTICE_LIMIT = 30
+FOREIGN_CHAIN = "add table inet own; add chain inet own {0} {{ type filter hook {0} priority 10; }}"
+# What breaks the pods of n4, what `health` must say, and what undoes it.
+BREAKS = {
+    "a firewall rejects what is forwarded": (
+        f"nft '{FOREIGN_CHAIN.format('forward')}; add rule inet own forward reject'",
+        "n4 does not forward",
+        "nft delete table inet own",
+    ),
+    "a firewall closes the kubelet's port": (
+        "iptables -I INPUT -p tcp --dport 10250 -j DROP",
+        "does not reach the kubelet of n4",
+        "iptables -D INPUT -p tcp --dport 10250 -j DROP",
+    ),
+    "a firewall closes the port of DNS": (
+        f"nft '{FOREIGN_CHAIN.format('input')}; add rule inet own input udp dport 1053 drop'",
+        "pods on n4 get no answer from the cluster's DNS",
+        "nft delete table inet own",
+    ),
+}
+RUNC = "/var/lib/muster/programs/current/runc"
+
+
+def require_notice(what: str, server: Machine, words: str) -> None:
+    began = time.monotonic()
+    expect(f"health notices that {what}", server, "muster health", "NOT HEALTHY", words)
+    if (seconds := time.monotonic() - began) > NOTICE_LIMIT:
+        raise LabError(f"health noticed only after {seconds:.0f} s that {what}")
+    print(f"  after {seconds:.0f} s")
+
+
+def require_health(server: Machine) -> None:
+    server.shell("muster health --wait --timeout 2m")
+
+
+def probes(cluster: Cluster) -> None:
+    """A node's pods break in several ways. Health names the step, and the doctor's cure works."""
+    server, worker = cluster.machines[0], cluster.machines[3]
+    for what, (damage, words, undo) in BREAKS.items():
+        worker.shell(damage)
+        require_notice(what, server, words)
+        expect("the metrics have it", server, METRICS, "muster_probe_failing{", 'to="n4"')
+
+        def is_cured() -> bool:
+            said = worker.shell("muster doctor --check K8S-15 || true")
+            if cure := re.search(r"fix: (.*)", said):
+                cluster.type(worker, cure[1])
+            return bool(server.shell("muster health --wait --timeout 15s"))
+
+        wait_until("the doctor's cure", is_cured, seconds=90, pause=1)
+        print("holds: the doctor's cure works as printed")
+        worker.shell(undo)
+    worker.shell("iptables -S INPUT | sed -n '/-s 10.0.0../s/^-A/-D/p' | xargs -r -L 1 iptables")
+    worker.shell(f"chmod -x {RUNC}")
+    require_notice("runc cannot be run", server, "no pod starts on n4")
+    worker.shell(f"chmod +x {RUNC}")
+    require_health(server)
+
+
+def host_port(cluster: Cluster) -> None:
+    """A hostPort comes back after all rules of the firewall were flushed."""
+    server, worker = cluster.machines[0], cluster.machines[3]
+    container = {"name": "front", "ports": [{"containerPort": 80, "hostPort": 8081}]}
+    spec = {"nodeName": worker.name, "terminationGracePeriodSeconds": 0, "containers": [container]}
+    options = f"--image busybox:lab --override-type strategic --overrides '{json.dumps({'spec': spec})}'"
+    server.shell(f"muster kubectl run front {options} -- httpd -f -p 80 -h /etc")
+    fetch = f"curl --silent --max-time 2 {worker.address}:8081/hostname"
+    expect("a hostPort answers", Machine("desk"), fetch, "front")
+    worker.shell("nft flush ruleset")
+    expect("it answers again after a flush", Machine("desk"), fetch, "front")
+    server.shell("muster kubectl delete pod front")
+    require_health(server)
+
+
+def on_switch(rules: str) -> None:
+    """Has the switch drop packets by rules of nftables; by none if they are empty."""
+    chain = "add chain bridge lab ports { type filter hook forward priority 0; }"
+    script = f"add table bridge lab; {chain}; flush table bridge lab; {rules}"
+    Machine("desk").shell(f"chroot \"$LAB/debian\" nft '{script}'")
+
+
+def cloud(cluster: Cluster) -> None:
+    """A switch passes only the machines' own addresses, and then only small packets. Pods go on."""
+    server, worker = cluster.machines[0], cluster.machines[3]
+    strangers = "add rule bridge lab ports ip daddr != 10.0.0.0/24 drop"
+    on_switch(strangers)
+    require_contact(cluster, "the nodes take the tunnel by themselves")
+    require_health(server)
+    # Only the tunnel is narrow, since muster's own connections and the kubelets' need their full size.
+    on_switch(f"{strangers}; add rule bridge lab ports udp dport 8473 ip length > 1400 drop")
+    for machine in cluster.machines:
+        expect(f"{machine.name} finds the path's size", machine, "ip link show muster0", "mtu 1350 ")
+    pod = server.shell(f"nsenter --net --target {web_pod(server)} hostname -I").split()[0]
+    large = f"curl --silent --max-time 5 --header 'Filler: {'x' * 4000}' --write-out ' %{{http_code}}' {pod}"
+    expect("a running pod gets a large request through", worker, f"nsenter --net -t {web_pod(worker)} {large}", " 200")
+    require_health(server)
+    on_switch("")
+    cluster.type(server, "muster set pod-mtu=1400")
+    expect("a set size replaces it", worker, "ip link show muster0; cat /etc/cni/net.d/*", "mtu 1400 ", '"mtu": 1400')
+    cluster.type(server, "muster unset pod-mtu")
+    cluster.wait_until_whole(server)
+
+
+HOSTS = {"probes": probes, "host-port": host_port, "cloud": cloud}
