@@ -32,6 +32,7 @@ BREAKS = {
     ),
 }
 RUNC = "/var/lib/muster/programs/current/runc"
+LEASES = "/run/muster/addresses/muster"
 
 
 def require_notice(what: str, server: Machine, words: str) -> None:
@@ -67,6 +68,16 @@ def probes(cluster: Cluster) -> None:
     worker.shell(f"chmod -x {RUNC}")
     require_notice("runc cannot be run", server, "no pod starts on n4")
     worker.shell(f"chmod +x {RUNC}")
+    require_health(server)
+
+    # No program changes, so only the pod that cannot start tells the probe to try.
+    prefix = server.shell("muster kubectl get node n4 --output jsonpath={.spec.podCIDR}").rpartition(".")[0]
+    worker.shell(f"cd {LEASES}; for n in $(seq 2 254); do [ -e {prefix}.$n ] || echo taken >{prefix}.$n; done")
+    spec = json.dumps({"spec": {"nodeName": worker.name, "terminationGracePeriodSeconds": 0}})
+    server.shell(f"muster kubectl run late --image busybox:lab --overrides '{spec}' -- sleep 999")
+    require_notice("the pods' addresses are used up", server, "no IP addresses available")
+    worker.shell(f"cd {LEASES}; grep --files-with-matches --line-regexp taken * | xargs rm")
+    server.shell("muster kubectl delete pod late")
     require_health(server)
 
 

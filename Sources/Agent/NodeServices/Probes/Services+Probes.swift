@@ -16,7 +16,8 @@ extension Services {
   func probes(beside supervisor: Supervisor, _ desk: NetworkDesk) -> [(any NodeService)?] {
     let name = supervisor.node.name
     let machine = SystemProbeSender(in: nil, clock: clock)
-    let pods = WaitingPods(on: name, kubernetes: agent.kubernetesAsNode, clock: clock)
+    let pods = WaitingPods(
+      on: name, kubernetes: agent.kubernetesAsKubelet, clock: clock, logger: logger)
     return [
       pods,
       PodStartProbe(
