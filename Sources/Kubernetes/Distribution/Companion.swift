@@ -20,11 +20,10 @@ package enum Companion: String, CaseIterable, Sendable {
   }
 
   /// Returns the versions to ask a source for, the best first. None is older than what runs.
-  /// - Parameter mayFallBack: whether the source may have been filled for an earlier muster.
-  func candidates(after running: ProgramVersion?, mayFallBack: Bool) -> [ProgramVersion] {
-    let known = mayFallBack ? versions : [versions[0]]
-    guard let running else { return known }
-    let candidates = known.filter { $0 >= running }
+  /// A mirror may have been filled for an earlier muster, and may answer under the projects' names.
+  func candidates(after running: ProgramVersion?) -> [ProgramVersion] {
+    guard let running else { return versions }
+    let candidates = versions.filter { $0 >= running }
     return candidates.isEmpty ? [running] : candidates
   }
 

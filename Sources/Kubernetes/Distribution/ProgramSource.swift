@@ -93,7 +93,7 @@ package struct ProgramSource: Sendable {
       if let model, !isCopy { running = try await companion.version(in: store.folder(of: model)) }
       let chosen = choices.last { $0.companion == companion }.map { [$0.version] }
       let versions =
-        chosen ?? companion.candidates(after: running, mayFallBack: isCopy || !text.isEmpty)
+        chosen ?? companion.candidates(after: running)
       files.append(versions.map { Download.of(companion, $0, for: architecture) })
     }
     return files.filter { wanted.contains($0[0].programs[0]) }
@@ -139,7 +139,7 @@ package struct ProgramSource: Sendable {
 
   private func release(_ version: String?) async throws -> KubernetesRelease {
     var typed = version ?? Download.defaultRelease
-    if version == nil, !text.isEmpty, !isUnpacked, try await lacks(Self.newestPatch(of: typed)) {
+    if version == nil, !isUnpacked, try await lacks(Self.newestPatch(of: typed)) {
       warn(
         "the source lacks \(Self.newestPatch(of: typed)), so \(Download.earlierDefault) is taken")
       typed = Download.earlierDefault

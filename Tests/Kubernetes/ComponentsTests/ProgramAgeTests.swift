@@ -10,14 +10,13 @@ import Testing
 
 @Suite("Current and old programs")
 struct ProgramAgeTests {
-  @Test("No companion gets older by an upgrade, and only a mirror may give an earlier default")
+  @Test("No companion gets older by an upgrade")
   func candidates() {
-    func versions(after running: Substring, mayFallBack: Bool = true) -> [String] {
-      Companion.runc.candidates(after: ProgramVersion(running), mayFallBack: mayFallBack)
+    func versions(after running: Substring) -> [String] {
+      Companion.runc.candidates(after: ProgramVersion(running))
         .map(\.description)
     }
     #expect(versions(after: "") == ["1.4.3", "1.4.1"])
-    #expect(versions(after: "1.4.1", mayFallBack: false) == ["1.4.3"])
     #expect(versions(after: "1.4.2") == ["1.4.3"])
     #expect(versions(after: "1.10.0") == ["1.10.0"])
   }
