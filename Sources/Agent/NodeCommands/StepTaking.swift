@@ -112,6 +112,8 @@ package struct StepTaking: NodeOperation {
         throw error
       }
     }
+    // The leader asks again at once, and each answer would request the reboot again.
+    try await Task.sleep(for: .seconds(10))
     return .pending
   }
 
