@@ -196,10 +196,13 @@ package final class WorkerNode: HookEndpointsSource {
     }
   }
 
-  /// The duration of a long poll in seconds: the refresh interval, below the server's limit. A
-  /// random part keeps workers from falling into step.
+  /// Only the start of a poll counts as contact, and after 30 s without one a worker is missed.
+  private static let longestPoll: Int64 = 20
+
+  /// The duration of a long poll in seconds: the refresh interval at most. A random part keeps
+  /// workers from falling into step.
   private var pollTime: Int64 {
-    let longest = min(max(isPinned ? 30 : arguments.refreshInterval, 1), 55)
+    let longest = isPinned ? Self.longestPoll : min(arguments.refreshInterval, Self.longestPoll)
     return max(1, longest - Int64(Random.number() % UInt64(max(1, longest / 5))))
   }
 
