@@ -82,7 +82,7 @@ package struct StatusReport: Hashable, Sendable {
   /// names the node that answers. `muster doctor` runs anywhere, and its advice names a node.
   package mutating func address(toWorker worker: NodeID) {
     nodes.markCaller(worker)
-    guard let advice = next, let answeredBy, !advice.hasPrefix("on "),
+    guard let advice = next, let answeredBy, !advice.hasPrefix("on "), !advice.contains(": on "),
       advice.replacing("muster doctor", with: "").contains("muster ")
     else { return }
     next = "on \(answeredBy): \(advice)"

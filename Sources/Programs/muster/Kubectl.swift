@@ -31,6 +31,9 @@ struct Kubectl: AsyncParsableCommand {
     }
     guard let format = Self.format(words) else {
       try directory.requireNode()
+      if try NodeFile.load(directory)?.isArbiter == true {
+        throw Failure("an arbiter has no kubectl. Type this on another control-plane node")
+      }
       throw Failure(
         "kubectl is not installed (it is not in PATH); without it only this is answered: "
           + "muster kubectl get nodes [-o wide]")

@@ -103,6 +103,16 @@ extension ControllerCase {
     #expect(bench.group.alerts.map(\.fix) == ["muster role n2 control-plane"])
   }
 
+  @Test("Advice with kubectl names a node that has it, if there is an arbiter")
+  func adviceBesideArbiter() async throws {
+    var server = FakeHost.member(1)
+    server.record.endpoints.apiserver = Address("10.0.0.1:6443")
+    bench.host.state.members = [server, FakeHost.member(3, isArbiter: true)]
+    try await bench.settle()
+    let advice = "give the data up: on n1: muster kubectl delete"
+    #expect(bench.group.alerts.map { $0.fix.contains(advice) } == [true])
+  }
+
   @Test("After a restore, data is to be given up only if its machine is gone for good")
   func afterRestore() async throws {
     bench.host.state.members.remove(at: 1)
@@ -133,6 +143,18 @@ extension ControllerCase {
     #expect(bench.group.alerts.map { $0.fix.hasSuffix(command) } == [true])
     bench.host.state.results = [:]
     try await bench.wait(for: "the folder to be found") { bench.alerts.isEmpty }
+  }
+
+  @Test("With probes, a folder is missed that vanishes under one leader")
+  func vanished() async throws {
+    bench.host.state.settings["probes"] = "on"
+    try bench.api.edit(PersistentVolume.self, "pvc-a") { $0.status.phase = "Bound" }
+    try await bench.settle()
+    #expect(bench.alerts.isEmpty)
+    bench.host.state.results[.findFolder(volume: "pvc-a", on: NodeID(2))] = .success(.noFolder)
+    try await bench.wait(for: "the alert") {
+      bench.alerts == ["the data of shop/a was on n2, which has lost it"]
+    }
   }
 
   @Test("A claim on a former member is scheduled anew, and one without a folder is told why")

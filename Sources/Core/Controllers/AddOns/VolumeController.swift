@@ -14,6 +14,8 @@ struct VolumeController: Controller {
   private static let warningReason = "ProvisioningFailed"
   /// How often a node is asked whether a lost folder is back.
   private static let searchInterval = Duration.seconds(10)
+  /// How often the probes ask for a folder that is in use.
+  private static let probeInterval = Duration.seconds(20)
 
   let name = "volumes"
 
@@ -150,14 +152,15 @@ struct VolumeController: Controller {
   }
 
   /// Has a member look for the folder, also in its trash: once for each leader, and again and again
-  /// while the folder is lost.
+  /// while the folder is lost or probed.
   private func verify(_ volume: PersistentVolume, on member: Member, _ pass: inout ControllerPass) {
     let isDown = pass.cluster.setup.failover.outages[member.id] != nil
     guard pass.situation.isLeading, !isDown else { return }
+    let isProbed = pass.cluster.setup[\.probes] && volume.status.phase == "Bound"
     let reply = pass.ask(
       "look for the volume \(volume.fullName) on \(member.name)",
       .findFolder(volume: volume.fullName, on: member.id),
-      every: volume.isLost ? Self.searchInterval : nil)
+      every: volume.isLost ? Self.searchInterval : isProbed ? Self.probeInterval : nil)
     guard let result = reply?.result else { return }
     pass.update(volume, to: "note whether \(member.name) has the volume \(volume.fullName)") {
       $0.metadata.annotations[PersistentVolume.memberAnnotation] = member.id.description
@@ -216,7 +219,7 @@ struct VolumeController: Controller {
     let hasNode = pass.listIfKnown(Node.all)?[volume.node] != nil
     let isLeftBehind = hasNode && member(named: volume.node, in: pass.cluster) == nil
     // Kubernetes or muster may delete some of them before the operator does.
-    return "muster kubectl delete --ignore-not-found --namespace \(claim.namespace)"
+    return "\(pass.kubectl) delete --ignore-not-found --namespace \(claim.namespace)"
       + " pvc/\(claim.name)\(users.joined())" + (isLeftBehind ? " node/\(volume.node)" : "")
   }
 }

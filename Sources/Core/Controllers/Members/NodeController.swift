@@ -51,7 +51,7 @@ struct NodeController: Controller {
         kind: Alert.kubernetes,
         text: escapedForDisplay(
           "\(name) has not joined the restored cluster, but Kubernetes \(harm)"),
-        fix: "join \(name) again; if it is gone for good: muster kubectl delete node \(name)"))
+        fix: "join \(name) again; if it is gone for good: \(pass.kubectl) delete node \(name)"))
   }
 
   private func endDrain(of node: Node, _ member: Member, _ pass: inout ControllerPass) {

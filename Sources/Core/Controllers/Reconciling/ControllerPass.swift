@@ -28,6 +28,19 @@ package struct ControllerPass {
   var cluster: Cluster { situation.cluster }
   var now: Duration { situation.now }
 
+  /// How advice begins a command of kubectl. It names a node if some member cannot run that, as an
+  /// arbiter or a worker.
+  var kubectl: String {
+    let servers = cluster.apiServers
+    let present = servers.first {
+      $0.maintenance == nil && cluster.setup.failover.outages[$0.id] == nil
+    }
+    guard servers.count < cluster.activeCount, let server = present ?? servers.first else {
+      return "muster kubectl"
+    }
+    return "on \(server.name): muster kubectl"
+  }
+
   /// Returns the objects that match a query; nil while they are not known. They are watched for as
   /// long as passes ask for them, and each change causes a new pass.
   mutating func list<Object>(_ query: ObjectQuery<Object>) -> ObjectList<Object>? {
