@@ -169,7 +169,7 @@ class World:
             if due:
                 self._take(due[0])
                 typed[due[0]] = time.monotonic()
-            time.sleep(1)
+            time.sleep(2)
 
     def _complaint(self, since: float) -> str | None:
         health = self.look() or ask(self.server(), "muster health")
