@@ -70,6 +70,17 @@ def probes(cluster: Cluster) -> None:
     worker.shell(f"chmod +x {RUNC}")
     require_health(server)
 
+    worker.shell("mount --bind /var/log/pods /var/log/pods; mount -o remount,bind,ro /var/log/pods")
+    require_notice("the pods' logs are read-only", server, "/var/log/pods cannot be written")
+    worker.shell("umount /var/log/pods")
+    require_health(server)
+
+    redirect = "PREROUTING -p tcp --dport 80 -j REDIRECT --to-ports 8080"
+    worker.shell(f"iptables -t nat -A {redirect}")
+    require_notice("a rule takes port 80 away", server, "do not reach pods on n4")
+    worker.shell(f"iptables -t nat -D {redirect}")
+    require_health(server)
+
     # No program changes, so only the pod that cannot start tells the probe to try.
     prefix = server.shell("muster kubectl get node n4 --output jsonpath={.spec.podCIDR}").rpartition(".")[0]
     worker.shell(f"cd {LEASES}; for n in $(seq 2 254); do [ -e {prefix}.$n ] || echo taken >{prefix}.$n; done")
@@ -94,6 +105,17 @@ def host_port(cluster: Cluster) -> None:
     expect("it answers again after a flush", Machine("desk"), fetch, "front")
     server.shell("muster kubectl delete pod front")
     require_health(server)
+
+
+def pod_route(cluster: Cluster) -> None:
+    """The way to a running pod comes back after something has deleted its route, or its device's address."""
+    server, worker = cluster.machines[0], cluster.machines[3]
+    pod = worker.shell(f"nsenter --net --target {web_pod(worker)} hostname -I").split()[0]
+    device = worker.shell(f"ip route show {pod}").split()[2]
+    fetch = f"curl --silent --max-time 2 --write-out ' %{{http_code}}' {pod}"
+    for damage in f"ip route delete {pod}", f"ip -4 address flush dev {device}":
+        worker.shell(damage)
+        expect(f"the pod answers after: {damage}", server, fetch, " 200")
 
 
 def on_switch(rules: str) -> None:
@@ -125,4 +147,4 @@ def cloud(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
-HOSTS = {"probes": probes, "host-port": host_port, "cloud": cloud}
+HOSTS = {"probes": probes, "host-port": host_port, "pod-route": pod_route, "cloud": cloud}

@@ -4,49 +4,14 @@
 import Platform
 
 enum HostPorts {
-  /// A file in which the runtime's CNI library keeps a pod's arguments and result.
-  struct Attachment: Decodable {
-    struct Mapping: Codable {
-      var hostPort, containerPort: Int
-      var `protocol`, hostIP: String
-
-      /// As containerd spells them. The plugin takes any case.
-      enum CodingKeys: String, CodingKey {
-        case hostPort = "HostPort"
-        case containerPort = "ContainerPort"
-        case `protocol` = "Protocol"
-        case hostIP = "HostIP"
-      }
-    }
-    struct Arguments: Codable { var portMappings: [Mapping]? }
-    struct Result: Codable {
-      struct Interface: Codable { var name, sandbox: String? }
-      struct Address: Codable {
-        var version: String?
-        var address: String
-        var interface: Int?
-      }
-      var cniVersion: String
-      var interfaces: [Interface]
-      var ips: [Address]
-    }
-
-    var containerId, ifName: String
-    var capabilityArgs: Arguments?
-    var result: Result
-
-    var hasPorts: Bool { capabilityArgs?.portMappings?.isEmpty == false }
-  }
-
   private struct Input: Encodable {
     var cniVersion: String
     var name = "muster"
     var type = "portmap"
-    var runtimeConfig: Attachment.Arguments?
-    var prevResult: Attachment.Result
+    var runtimeConfig: PodAttachment.Arguments?
+    var prevResult: PodAttachment.Result
   }
 
-  private static let cache = "/var/lib/cni/results"
   /// A pod that ends loses its rules first, and its address within this time.
   private static let endingTime = Duration.seconds(2)
 
@@ -62,17 +27,12 @@ enum HostPorts {
     }
   }
 
-  /// Returns the ids of the pods that have an address.
-  private static func running() -> Set<String> {
-    let folder = NetworkLayout.leases + "/muster"
-    let leases = FileSystem.names(in: folder).map { FileSystem.text(of: "\(folder)/\($0)") }
-    return Set(leases.map { String($0.prefix(while: \.isHexDigit)) }.filter { $0.count == 64 })
-  }
+  private static func running() -> Set<String> { Set(PodAttachment.running().values) }
 
-  private static func lost() async throws -> [Attachment] {
-    let texts = running().map { FileSystem.text(of: "\(cache)/muster-\($0)-eth0") }
+  private static func lost() async throws -> [PodAttachment] {
+    let texts = running().map(PodAttachment.text)
     let pods = try texts.filter { $0.firstRange(of: #""HostPort":"#) != nil }.map {
-      try JSON.decode(Attachment.self, Array($0.utf8))
+      try JSON.decode(PodAttachment.self, Array($0.utf8))
     }.filter(\.hasPorts)
     guard !pods.isEmpty, let iptables = ChildProcess.find("iptables") else { return [] }
     let hasIPv4 = pods[0].result.ips.contains { !$0.address.contains(":") }
@@ -83,7 +43,7 @@ enum HostPorts {
     return pods.filter { rules.text.firstRange(of: $0.containerId) == nil }
   }
 
-  private static func run(_ command: String, for pod: Attachment, with plugins: NetworkPlugins)
+  private static func run(_ command: String, for pod: PodAttachment, with plugins: NetworkPlugins)
     async throws
   {
     let input = Input(

@@ -106,6 +106,12 @@ enum KernelNetwork {
     return lines.contains { $0.dev == device }
   }
 
+  /// Returns the addresses and ranges within an IPv4 range that have a route.
+  static func destinations(in range: AddressRange) async throws -> Set<String> {
+    let lines: [Line] = try await read("ip -json route show root \(range)")
+    return Set(lines.compactMap(\.dst))
+  }
+
   /// Gives a machine without a default route one to the Services. Without any, the kernel refuses a
   /// program's packets before kube-proxy's rules see them.
   static func routeServices(_ range: AddressRange) async throws {

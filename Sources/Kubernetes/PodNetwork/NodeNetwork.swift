@@ -137,6 +137,7 @@ package struct NodeNetwork: Sendable {
     }
     sizes = newSizes
     if wish.hasProbes { try await openFirewalld(link: link?.ifname) }
+    if !range.isIPv6 { try await PodRoutes.restore(in: range) }
     try await HostPorts.restore(with: wish.plugins)
   }
 

@@ -13,8 +13,10 @@ package enum ProbePlaces {
   package static let outside: String = "/run/muster/probes/outside"
   /// 192.0.0.8, which RFC 7600 reserves as an address that no machine has.
   package static let outsideAddress: Host = .ipv4(0xc000_0008)
-  /// The TCP port that answers in both.
-  package static let port: UInt16 = 8473
+  /// The TCP port that answers in the first: the one that pods use most, and that stray rules of a
+  /// firewall most often take away.
+  package static let podPort: UInt16 = 80
+  package static let outsidePort: UInt16 = 8473
 
   private static let devices = [pod: "vethmuster0", outside: "vethmuster1"]
 

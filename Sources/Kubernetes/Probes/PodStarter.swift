@@ -3,6 +3,7 @@
 
 import Datastore
 import EtcdAPI
+import Glibc
 import Membership
 import NIOCore
 package import Platform
@@ -13,6 +14,9 @@ package protocol PodStarter: Sendable {
   var mark: String { get }
   /// Asks the runtime for its version.
   func greet() async throws
+  /// Checks that the kubelet can make the folders of a pod, which it does before it calls the
+  /// runtime.
+  func checkFolders() throws
   /// Starts a pod with nothing but its first container, and removes it.
   func startPod() async throws
 }
@@ -25,6 +29,9 @@ package struct RuntimeClient: PodStarter {
   private let files: [String]
   private let clock: any ServiceClock
 
+  private static let kubeletFolders = [
+    "/var/lib/kubelet/pods", "/var/log/pods", "/var/log/containers",
+  ]
   /// The time in which a program that cannot be run has ended.
   private static let settlingTime = Duration.milliseconds(250)
 
@@ -51,6 +58,13 @@ package struct RuntimeClient: PodStarter {
   }
 
   package func greet() async throws { _ = try await call("Version", [], seconds: 4) }
+
+  package func checkFolders() throws {
+    // A kubelet with other folders lacks these.
+    for folder in Self.kubeletFolders where access(folder, W_OK) != 0 && errno != ENOENT {
+      throw Failure("\(folder) cannot be written: \(String(cString: strerror(errno)))")
+    }
+  }
 
   /// The kubelet removes a pod that it does not know. So it cleans up after a failure here, but may
   /// also end this one early: only several failures in a row mean something.

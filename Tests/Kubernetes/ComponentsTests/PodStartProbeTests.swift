@@ -12,11 +12,14 @@ import Testing
 private final class FakeRuntime: PodStarter {
   let programs = Shared("first")
   let isBroken = Shared(false)
+  let isReadOnly = Shared(false)
   let starts = Shared(0)
 
   var mark: String { programs.value }
 
   func greet() {}
+
+  func checkFolders() throws { if isReadOnly.value { throw Failure("read-only") } }
 
   func startPod() throws {
     starts.withLock { $0 += 1 }
@@ -62,5 +65,9 @@ struct PodStartProbeTests {
     #expect(board.summary.failures.map(\.text) == ["no pod starts on n1: exec format error"])
     runtime.isBroken.replace(by: false)
     try await clock.pass { board.summary.failures.isEmpty }
+
+    runtime.isReadOnly.replace(by: true)
+    try await clock.pass(seconds: 25)
+    #expect(board.summary.failures.map(\.text) == ["no pod starts on n1: read-only"])
   }
 }

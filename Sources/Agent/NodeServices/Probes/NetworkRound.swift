@@ -34,7 +34,7 @@ struct NetworkRound: Sendable {
     do throws(Failure) {
       switch (step, demand.dns, demand.service) {
       case (.outside, _, _):
-        try await pod.knock(at: ProbePlaces.outsideAddress, port: ProbePlaces.port)
+        try await pod.knock(at: ProbePlaces.outsideAddress, port: ProbePlaces.outsidePort)
       case (.dns, .ready(let server), _):
         place = " at \(server)"
         try await pod.resolve(at: server, domain: demand.domain)
@@ -62,9 +62,9 @@ struct NetworkRound: Sendable {
   private func firstFailure(at address: Host) async -> (ProbeStep, String)? {
     var step = ProbeStep.pods
     do throws(Failure) {
-      try await pod.knock(at: address, port: ProbePlaces.port)
+      try await pod.knock(at: address, port: ProbePlaces.podPort)
       step = .machineToPods
-      try await machine.knock(at: address, port: ProbePlaces.port)
+      try await machine.knock(at: address, port: ProbePlaces.podPort)
     } catch {
       return (step, "\(error)")
     }

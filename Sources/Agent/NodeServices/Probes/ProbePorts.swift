@@ -7,14 +7,17 @@ struct ProbePorts {
 
   /// Opens it again in a place that was made anew.
   mutating func keepOpen() throws {
-    for place in [ProbePlaces.pod, ProbePlaces.outside] {
+    let ports = [
+      ProbePlaces.pod: ProbePlaces.podPort, ProbePlaces.outside: ProbePlaces.outsidePort,
+    ]
+    for (place, port) in ports {
       let namespace = FileStatus(place)?.inode
       if let open = sockets[place], open.namespace == namespace {
         open.socket.dropConnections()
         continue
       }
       let socket = try ProbeSocket(.tcp, in: place)
-      try socket.listen(port: ProbePlaces.port)
+      try socket.listen(port: port)
       sockets[place] = (namespace, socket)
     }
   }

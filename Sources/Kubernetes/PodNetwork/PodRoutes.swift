@@ -1,0 +1,30 @@
+// The plugin ptp adds the route to a pod once, when that starts. A network manager that tidies up
+// may delete it, or the address of its device. The probes would not notice that.
+
+import Glibc
+import Membership
+import Platform
+
+enum PodRoutes {
+  /// Brings back the ways to the running pods of a node's IPv4 range.
+  static func restore(in range: AddressRange) async throws {
+    let running = PodAttachment.running().filter { !$0.key.contains(":") }
+    guard !running.isEmpty else { return }
+    let routed = try await KernelNetwork.destinations(in: range)
+    for (address, id) in running where !routed.contains(address) {
+      let text = PodAttachment.text(of: id)
+      guard !text.isEmpty else { continue }
+      let result = try JSON.decode(PodAttachment.self, Array(text.utf8)).result
+      guard let device = result.interfaces.first(where: { $0.sandbox == nil })?.name,
+        let gateway = result.ips.first(where: { $0.address.hasPrefix(address + "/") })?.gateway,
+        if_nametoindex(device) != 0
+      else { continue }
+      try await KernelNetwork.run(
+        "ip",
+        [
+          "link set \(device) up", "address replace \(gateway)/32 dev \(device)",
+          "route replace \(address)/32 dev \(device) scope host",
+        ])
+    }
+  }
+}
