@@ -25,7 +25,7 @@ struct APIServerWatch: NodeService {
   let logger: Logger
 
   func run() async {
-    var readiness = ReadinessDebouncer(trustsFirstReady: isSupervised)
+    var readiness = ReadinessDebouncer(isSupervised: isSupervised)
     repeat {
       let isReady = await probe.isReady()
       guard !Task.isCancelled, let recorded = await recorded(),
@@ -130,10 +130,12 @@ struct ReadinessDebouncer: Equatable, Sendable {
   private var differsSince: UInt64?
   /// The times of the reports within the last hour.
   private var reportTimes: [UInt64] = []
-  /// Whether the first readiness is reported at once, also after a start that was reported as slow.
-  private let trustsFirstReady: Bool
+  /// Whether muster runs the server. Its first readiness is then reported at once, also after a
+  /// start that was reported as slow. A later one waits only the shortest time: on a slow machine,
+  /// each restart of a rollout is two changes, and its next step waits for the second.
+  private let isSupervised: Bool
 
-  init(trustsFirstReady: Bool = false) { self.trustsFirstReady = trustsFirstReady }
+  init(isSupervised: Bool = false) { self.isSupervised = isSupervised }
 
   /// Takes an observation.
   /// - Parameters:
@@ -146,10 +148,11 @@ struct ReadinessDebouncer: Equatable, Sendable {
       differsSince = nil
       return false
     }
-    if trustsFirstReady, isReady, reportTimes.count < 2 { return true }
+    if isSupervised, isReady, reportTimes.count < 2 { return true }
     let since = differsSince ?? now
     differsSince = since
-    return now - min(now, since) >= requiredDuration(at: now)
+    let required = isSupervised && isReady ? Self.hold : requiredDuration(at: now)
+    return now - min(now, since) >= required
   }
 
   /// Records that the log accepted a report.

@@ -66,6 +66,20 @@ struct ReadinessTests {
     #expect(changes.count > 24, "changes are still recorded")
   }
 
+  @Test("However often muster restarts its own server, that is ready again after ten seconds")
+  func restarts() {
+    var readiness = ReadinessDebouncer(isSupervised: true)
+    var (logged, changes) = (false, [UInt64]())
+    for second in stride(from: UInt64(0), to: 3600, by: 2) {
+      guard readiness.observe(!logged, recorded: logged, at: second * Self.second) else { continue }
+      logged.toggle()
+      readiness.didReport(at: second * Self.second)
+      if logged, let last = changes.last { #expect(second - last <= 12) }
+      changes.append(second)
+    }
+    #expect((10...20).contains(changes.count))
+  }
+
   @Test("After an hour without changes the delay is as short as at first")
   func forgets() {
     var readiness = ReadinessDebouncer()
