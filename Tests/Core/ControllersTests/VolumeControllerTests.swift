@@ -107,7 +107,7 @@ extension ControllerCase {
   func adviceBesideArbiter() async throws {
     var server = FakeHost.member(1)
     server.record.endpoints.apiserver = Address("10.0.0.1:6443")
-    bench.host.state.members = [server, FakeHost.member(3, isArbiter: true)]
+    bench.host.state.members = [server, FakeHost.member(3), FakeHost.member(4, isArbiter: true)]
     try await bench.settle()
     let advice = "give the data up: on n1: muster kubectl delete"
     #expect(bench.group.alerts.map { $0.fix.contains(advice) } == [true])
