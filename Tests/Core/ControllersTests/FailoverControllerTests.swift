@@ -178,6 +178,16 @@ extension ControllerCase {
     try await bench.wait(for: "the return") { bench.outage == nil && !isTainted }
   }
 
+  @Test("A fenced pod that Kubernetes has not evicted keeps its name for 10 s")
+  func evictionComesFirst() async throws {
+    let bench = try ControllerBench(.failover)
+    try bench.addPod("db", of: "StatefulSet")
+    try bench.host.record(.failover(.fenced(NodeID(2), outage: 7)))
+    bench.start()
+    try await bench.wait(for: "the deletion") { bench.api[Pod.self, "shop/db"] == nil }
+    #expect(bench.clock.time >= .seconds(10))
+  }
+
   @Test("No machine is switched off while the volumes are unknown")
   func unknownVolumes() async throws {
     let bench = try ControllerBench(.failover)

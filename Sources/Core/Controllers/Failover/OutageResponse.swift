@@ -9,6 +9,8 @@ struct OutageResponse: Sendable {
   /// The time between two rounds of deletions, without and with a fence.
   private static let replacementInterval = Duration.seconds(10)
   private static let fenceInterval = Duration.seconds(1)
+  /// How long Kubernetes may take to evict the pods of a fenced machine. It may have run there.
+  private static let evictionPatience = Duration.seconds(10)
 
   private let member: Member
   private let graceEnd: Duration
@@ -16,6 +18,7 @@ struct OutageResponse: Sendable {
   private var isDiverted = false
   /// The last round of deletions, with the uids of its pods.
   private var round: (start: Duration, pods: Set<String>)?
+  private var evictionDeadline: Duration?
 
   init(to member: Member, at now: Duration) {
     self.member = member
@@ -81,7 +84,8 @@ struct OutageResponse: Sendable {
     }
     divertTraffic(from: pods, &pass)
     guard isTainted || isTaintFailing else { return }
-    for pod in paced(pods.filter(\.awaitsDeletion), by: Self.fenceInterval, &pass) {
+    let due = evicted(pods.filter(\.awaitsDeletion), &pass)
+    for pod in paced(due, by: Self.fenceInterval, &pass) {
       pass.change(
         "delete the pod \(pod.fullName) on \(member.name) by force", .write(.deleteByForce, pod))
     }
@@ -91,6 +95,14 @@ struct OutageResponse: Sendable {
       let left = pass.list(query.anew(for: fence)), !left.contains(where: \.awaitsDeletion)
     else { return }
     recordReturn(fence: fence, &pass)
+  }
+
+  /// Leaves out the pods that Kubernetes is about to evict because of the taint. It deletes them by
+  /// name, so if one were gone by then, it would hit a StatefulSet's next pod.
+  private mutating func evicted(_ pods: [Pod], _ pass: inout ControllerPass) -> [Pod] {
+    let deadline = evictionDeadline ?? pass.now + Self.evictionPatience
+    evictionDeadline = deadline
+    return pass.hasPassed(deadline) ? pods : pods.filter(\.metadata.isEnding)
   }
 
   /// Returns the pods that may be deleted now. One that is tied to the node is replaced there at

@@ -112,11 +112,20 @@ extension FailoverWorld {
         kubernetes.store(node)
       }
     }
+    pods.forEach(evictIfFenced)
     for (name, owner) in Self.singlePods {
       let fullName = "default/" + name
       if machines.count(where: { $0.pods.contains(fullName) }) > 1 { fail("\(name) runs twice") }
       if kubernetes.pods[fullName] == nil { schedule(name, of: owner) }
     }
+  }
+
+  private func evictIfFenced(_ pod: Pod) {
+    let node = kubernetes.nodes[pod.spec.nodeName]
+    guard node?.has(.outOfService) == true, !pod.metadata.isEnding else { return }
+    var evicted = pod
+    evicted.metadata.deletionTimestamp = ""
+    kubernetes.store(evicted)
   }
 
   private func schedule(_ name: String, of owner: String) {
