@@ -117,6 +117,7 @@ def fence(cluster: Cluster) -> None:
     for server in cluster.servers:
         write(server.path("/var/lib/muster/fence"), HOOK)
         server.shell("chmod 700 /var/lib/muster/fence")
+        server.sync()
     asked = cluster.witness(machine)
     machine.unplug()
     every = [each for each in cluster.servers if each is not machine]

@@ -13,6 +13,8 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TypeVar
 
+import disk
+
 Value = TypeVar("Value")
 
 TOOLS = Path(__file__).resolve().parent
@@ -117,7 +119,12 @@ class Machine:
     def shell(self, script: str, stdin: str = "") -> str:
         return run(*self.enter(), "sh", "-ec", script, stdin=stdin)
 
-    def make(self) -> None:
+    @property
+    def image(self) -> Path:
+        """The file with its own file system. Without that, its files are folders of this machine."""
+        return self.folder / disk.IMAGE
+
+    def make(self, has_own_disk: bool = False) -> None:
         if self.folder.exists():
             raise LabError(f"{self.name} exists; boot or scrap it")
         if not (LAB / "debian").exists():
@@ -137,6 +144,18 @@ class Machine:
         (etc / "systemd/system").mkdir()
         for unit in "sys-kernel-debug.mount", "sys-kernel-tracing.mount", "fstrim.timer":
             (etc / "systemd/system" / unit).symlink_to("/dev/null")
+        if has_own_disk:
+            run("env", f"--chdir={self.folder}", "sh", "-ec", disk.MAKE)
+
+    def install(self) -> None:
+        """Installs the shared package."""
+        self.shell(INSTALL)
+        self.sync()
+
+    def sync(self) -> None:
+        """Makes what was written so far outlast a power cut."""
+        if self.image.exists():
+            self.shell("sync --file-system /var")
 
     def boot(self) -> None:
         if self.pid or not self.folder.exists():
@@ -169,8 +188,13 @@ class Machine:
         if self.name != "desk" and Machine("desk").pid:
             desk().shell(f"ip link delete {self.name} 2>/dev/null || true")
         if pid := self.pid:
-            os.kill(pid, signal.SIGKILL)
+            try:
+                if device := self._loop_device():
+                    disk.cut_off(self.path("/var"), Path(device))
+            finally:
+                os.kill(pid, signal.SIGKILL)
             wait_until(f"the end of {self.name}", lambda: not self.pid)
+        wait_until(f"the disk of {self.name}", lambda: not self._loop_device())
         if (file := self.folder / "cgroups").exists():
             groups = list(filter(os.path.exists, file.read_text().split("\n")))
             report_processor_time(groups)
@@ -186,6 +210,12 @@ class Machine:
         if pid := self.pid:
             return pid
         raise LabError(f"{self.name} is off")
+
+    def _loop_device(self) -> str:
+        """Returns the device of its own disk; empty if that is not in use."""
+        if not self.image.exists():
+            return ""
+        return run("losetup", "--noheadings", "--output", "NAME", "--associated", self.image).strip()
 
     def _remember(self, pid: int) -> None:
         write(new := self.folder / "pid.new", f"{pid} {start_time(pid)}")
@@ -280,16 +310,16 @@ def share(package: Path) -> None:
     shutil.rmtree(LAB / "unpacked")
 
 
-def up(names: Sequence[str], package: Path | None) -> None:
+def up(names: Sequence[str], package: Path | None, have_own_disks: bool = False) -> None:
     """Makes and boots machines, and installs the package on them if there is one."""
     (LAB / "shared").mkdir(parents=True, exist_ok=True)
     if package:
         share(package)
     for machine in map(Machine, names):
-        machine.make()
+        machine.make(have_own_disks)
         machine.boot()
         if package:
-            machine.shell(INSTALL)
+            machine.install()
 
 
 def save_journals() -> None:

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from laws import GOOD_RUN, Answer, broken_since
-from machines import LAB, LabError, Machine
+from machines import LabError, Machine
 
 ADDRESS = "10.0.0.200"
 GREETING = "the secret greeting"
@@ -38,9 +38,10 @@ def get(port: int, path: str) -> str:
         connection.close()
 
 
-def signatures() -> list[list[str]]:
-    """Returns, for each volume on any machine, who has written to it."""
-    return [path.read_text().split() for path in LAB.glob("machines/n*/var/lib/muster-volumes/pvc-*/turns")]
+def signatures(machines: list[Machine]) -> list[list[str]]:
+    """Returns, for each volume on a machine that runs, who has written to it."""
+    folders = [machine.path("/var/lib/muster-volumes") for machine in machines if machine.pid]
+    return [path.read_text().split() for folder in folders for path in folder.glob("pvc-*/turns")]
 
 
 class Customer:

@@ -104,6 +104,7 @@ def full_disk(world: World) -> None:
         f"systemctl stop muster; cp -a {LOG} {LOG}.disk; umount --lazy {LOG}; rmdir {LOG}; mv {LOG}.disk {LOG}\n"
         "systemctl daemon-reload; systemctl reset-failed; systemctl start muster"
     )
+    machine.sync()
 
 
 @step("join", copies=2, needs=lambda world: world.outsiders)

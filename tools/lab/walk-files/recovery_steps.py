@@ -1,6 +1,5 @@
 """Steps in which something is lost for good."""
 
-import shutil
 
 from change_steps import make_backup_key
 from console import ask
@@ -28,11 +27,12 @@ def lose_control_plane(world: World, kept: Machine) -> None:
     world.expect_outage()
     destroy(world, [each for each in world.voters if each is not kept])
     kept.shell("systemctl disable muster")
+    kept.sync()
     world.away.add(kept)
     kept.power_off()
-    shutil.rmtree(old := kept.folder / "var/lib/old", ignore_errors=True)
-    (kept.folder / "var/lib/muster").rename(old)
     kept.boot()
+    kept.shell("rm -rf /var/lib/old; mv /var/lib/muster /var/lib/old")
+    kept.sync()
 
 
 @step("remove-node", needs=can_lose_any)

@@ -67,7 +67,8 @@ spec:
               /busybox ln -s /data/lines /www/lines
               /busybox cat >/www/cgi-bin/add <<'END'
               #!/busybox sh
-              echo "$QUERY_STRING" >>/data/lines && printf 'Content-Type: text/plain\r\n\r\nrecorded'
+              echo "$QUERY_STRING" >>/data/lines && /busybox sync /data/lines &&
+                printf 'Content-Type: text/plain\r\n\r\nrecorded'
               END
               /busybox chmod +x /www/cgi-bin/add
               /busybox httpd -p 8080 -h /www

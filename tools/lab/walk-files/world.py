@@ -14,7 +14,7 @@ from cluster import Object, ready_condition
 from console import Console, Result, ask
 from customer import ADDRESS, Customer, signatures
 from laws import Report, Violation
-from machines import DESK, INSTALL, LabError, Machine
+from machines import DESK, LabError, Machine
 
 APPLICATION = Path(__file__).with_name("shop.yaml").read_text()
 REFUSED = (3, 6)
@@ -102,9 +102,9 @@ class World:
     def unpack(self, machine: Machine) -> None:
         """Puts a new machine with muster's package in this one's place."""
         machine.scrap()
-        machine.make()
+        machine.make(has_own_disk=True)
         machine.boot()
-        machine.shell(INSTALL)
+        machine.install()
 
     def found(self, release: str) -> None:
         """Begins the cluster and its application."""
@@ -224,7 +224,8 @@ class World:
     def judge(self) -> None:
         """Checks the laws that concern a whole step."""
         acknowledged = list(self.customer.acknowledged)
-        violations = [laws.lost_lines(acknowledged, self.customer.stored_lines()), *map(laws.two_writers, signatures())]
+        violations = [laws.lost_lines(acknowledged, self.customer.stored_lines())]
+        violations += map(laws.two_writers, signatures(self.machines))
         for part, answers in self.customer.answers.items():
             if part not in self.interrupted:
                 recent = [answer for answer in answers if answer.time >= self.start]
