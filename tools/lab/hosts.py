@@ -31,6 +31,15 @@ BREAKS = {
         "nft delete table inet own",
     ),
 }
+# The same for what only a real pod shows.
+START_BREAKS = {
+    "the kubelet cannot mount": ("chmod -x /usr/bin/mount", "kube-api-access", "chmod +x /usr/bin/mount"),
+    "the registry is out of reach": (
+        "iptables -I OUTPUT -p tcp --dport 5000 -j REJECT --reject-with tcp-reset",
+        "the pod default/late does not start on n4: Failed to pull",
+        "iptables -D OUTPUT -p tcp --dport 5000 -j REJECT --reject-with tcp-reset",
+    ),
+}
 RUNC = "/var/lib/muster/programs/current/runc"
 LEASES = "/run/muster/addresses/muster"
 
@@ -92,6 +101,24 @@ def probes(cluster: Cluster) -> None:
     require_health(server)
 
 
+def failed_start(cluster: Cluster) -> None:
+    """Health names a pod that its machine keeps from starting, but not one with a fault of its own."""
+    server, worker = cluster.machines[0], cluster.machines[3]
+    spec = json.dumps({"spec": {"nodeName": worker.name, "terminationGracePeriodSeconds": 0}})
+    run = f"muster kubectl run --overrides '{spec}' --image-pull-policy Always"
+    server.shell(f"{run} typo --image busybox:typo")
+    expect("a pod with a wrong image waits", server, "muster kubectl get pod typo", "ImagePullBackOff")
+    for what, (damage, words, undo) in START_BREAKS.items():
+        worker.shell(damage)
+        server.shell(f"{run} late --image busybox:lab -- sleep 999")
+        require_notice(what, server, words)
+        worker.shell(undo)
+        server.shell("muster kubectl wait --for condition=Ready --timeout 3m pod/late")
+        require_health(server)
+        server.shell("muster kubectl delete pod late")
+    server.shell("muster kubectl delete pod typo")
+
+
 def host_port(cluster: Cluster) -> None:
     """A hostPort comes back after all rules of the firewall were flushed."""
     server, worker = cluster.machines[0], cluster.machines[3]
@@ -147,4 +174,4 @@ def cloud(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
-HOSTS = {"probes": probes, "host-port": host_port, "pod-route": pod_route, "cloud": cloud}
+HOSTS = {"probes": probes, "failed-start": failed_start, "host-port": host_port, "pod-route": pod_route, "cloud": cloud}

@@ -10,6 +10,7 @@ package import Projections
 /// Asks whether a pod waits for the cluster, rather than for a reason of its own.
 package struct PendingPodCheck: NodeOperation {
   private static let claimLimit = 10
+  private static let startLimit = 5
 
   let agent: RunningNode
 
@@ -39,6 +40,15 @@ package struct PendingPodCheck: NodeOperation {
       claims[name] = try await agent.kubernetes.get(
         PersistentVolumeClaim.self, named: parts[1], in: parts[0])
     }
-    return pods.alert(in: cluster, claims: claims)
+    if let alert = pods.alert(in: cluster, claims: claims) { return alert }
+    return cluster.setup[\.probes] ? try await failedStart(among: pods.placed) : nil
+  }
+
+  private func failedStart(among pods: [Pod]) async throws -> Alert? {
+    for pod in pods.prefix(Self.startLimit) {
+      let events = try await agent.kubernetes.page(of: KubernetesEvent.about(pod), from: nil)
+      if let alert = FailedStart.alert(of: pod, with: events.objects) { return alert }
+    }
+    return nil
   }
 }

@@ -8,6 +8,15 @@ package struct KubernetesEvent: APIObject {
   package var type: String = ""
   package var reason: String = ""
   package var message: String = ""
+  /// How often it has happened, and when it last did.
+  package var count: Int?
+  package var lastTimestamp: String = ""
 
   package init() {}
+
+  /// Returns a query for those about an object.
+  package static func about(_ object: some APIObject) -> ObjectQuery<KubernetesEvent> {
+    ObjectQuery(
+      namespace: object.metadata.namespace, fields: ["involvedObject.uid": object.metadata.uid])
+  }
 }
