@@ -145,6 +145,31 @@ def pod_route(cluster: Cluster) -> None:
         expect(f"the pod answers after: {damage}", server, fetch, " 200")
 
 
+def real_pods(cluster: Cluster) -> None:
+    """Health notices what breaks running pods but spares the probes' own, and its advice works."""
+    server, worker = cluster.machines[0], cluster.machines[3]
+    in_pod = f"nsenter --net --target {web_pod(worker)}"
+    device = worker.shell(f"ip route show $({in_pod} hostname -I)").split()[2]
+    worker.shell(f"tc qdisc add dev {device} root pfifo limit 0")
+    require_notice("a pod's device drops everything", server, "a pod on n4 is cut off")
+    worker.shell(f"tc qdisc delete dev {device} root")
+    require_health(server)
+
+    prefix = server.shell("muster kubectl get node n2 --output jsonpath={.spec.podCIDR}").rpartition(".")[0]
+    freezer = "/sys/fs/cgroup/freezer/kubepods/freezer.state"
+    for what, damage, words in [
+        ("a route hides some pods", f"ip route add blackhole {prefix}.0/25", "hides pods of another node"),
+        ("the pods are frozen", f"echo FROZEN >{freezer} || systemctl freeze kubepods.slice", "are frozen"),
+    ]:
+        worker.shell(damage)
+        require_notice(what, server, words)
+        said = server.shell("muster health || true")
+        if not (cure := re.search(r"(ip route delete|echo \w+) [\w./>]+", said)):
+            raise LabError(f"health names no cure: {said}")
+        worker.shell(cure[0])
+        require_health(server)
+
+
 def on_switch(rules: str) -> None:
     """Has the switch drop packets by rules of nftables; by none if they are empty."""
     chain = "add chain bridge lab ports { type filter hook forward priority 0; }"
@@ -174,4 +199,11 @@ def cloud(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
-HOSTS = {"probes": probes, "failed-start": failed_start, "host-port": host_port, "pod-route": pod_route, "cloud": cloud}
+HOSTS = {
+    "probes": probes,
+    "failed-start": failed_start,
+    "host-port": host_port,
+    "pod-route": pod_route,
+    "real-pods": real_pods,
+    "cloud": cloud,
+}

@@ -81,10 +81,11 @@ struct NetworkKeeper: NodeService {
         if clock.now >= nextRepair {
           try await network.repair()
           desk.network.replace(by: network.probed)
-          nextRepair = clock.now + Self.repairInterval.nanoseconds
+          let pause = network.conflict == nil ? Self.repairInterval : Self.obstacleInterval
+          nextRepair = clock.now + pause.nanoseconds
           failures = 0
         }
-        if failures == 0 { note(network, problem: nil) }
+        if failures == 0 { note(network, problem: network.conflict) }
       } catch {
         logger.debug("the network of the pods is not repaired: \(error)")
         let backoff = min(Duration.seconds(failures), Self.longestBackoff)

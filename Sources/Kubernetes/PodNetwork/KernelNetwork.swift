@@ -106,10 +106,18 @@ enum KernelNetwork {
     return lines.contains { $0.dev == device }
   }
 
-  /// Returns the addresses and ranges within an IPv4 range that have a route.
-  static func destinations(in range: AddressRange) async throws -> Set<String> {
+  /// Returns the routes within an IPv4 range, whoever has made them.
+  static func routes(in range: AddressRange) async throws -> [KernelRoute] {
     let lines: [Line] = try await read("ip -json route show root \(range)")
-    return Set(lines.compactMap(\.dst))
+    return lines.compactMap { line in
+      line.dst.flatMap { KernelRoute(to: $0, over: line.dev) }
+    }
+  }
+
+  /// Returns whether the kernel has asked in vain for the hardware address of a host.
+  static func isUnresolved(_ host: Host) async throws -> Bool {
+    let lines: [Line] = try await read("ip -json neighbour show to \(host)")
+    return !lines.isEmpty && lines.allSatisfy { $0.lladdr == nil }
   }
 
   /// Gives a machine without a default route one to the Services. Without any, the kernel refuses a

@@ -43,6 +43,8 @@ package struct NodeNetwork: Sendable {
   package private(set) var layout: NetworkLayout?
   private var entries: [NetworkEntry: Int] = [:]
   private var sizes: PacketSizes?
+  /// What the last repair has found and must leave to the operator.
+  package private(set) var conflict: String?
 
   package var table: RangeTable { record.table }
   package var own: NodeRange? { table.ranges.values.first { $0.node == node } }
@@ -137,8 +139,18 @@ package struct NodeNetwork: Sendable {
     }
     sizes = newSizes
     if wish.hasProbes { try await openFirewalld(link: link?.ifname) }
-    if !range.isIPv6 { try await PodRoutes.restore(in: range) }
+    if !range.isIPv6 { try await checkRoutes(as: new.number) }
     try await HostPorts.restore(with: wish.plugins)
+  }
+
+  private mutating func checkRoutes(as number: Int) async throws {
+    let routes = try await KernelNetwork.routes(in: wish.ranges.whole[0])
+    try await PodRoutes.restore(beside: routes)
+    guard wish.hasProbes else { return }
+    let numbers = table.ranges.keys
+    let ranges = wish.ranges
+    conflict =
+      routes.compactMap { $0.conflict(in: ranges, ownNumber: number, numbers: numbers) }.first
   }
 
   /// On a full disk the network goes on, if a record says that it has to be removed one day.

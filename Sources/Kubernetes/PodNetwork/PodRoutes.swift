@@ -6,11 +6,12 @@ import Membership
 import Platform
 
 enum PodRoutes {
-  /// Brings back the ways to the running pods of a node's IPv4 range.
-  static func restore(in range: AddressRange) async throws {
+  /// Brings back the ways to the running pods that have an IPv4 address.
+  /// - Parameter routes: those that the kernel has.
+  static func restore(beside routes: [KernelRoute]) async throws {
     let running = PodAttachment.running().filter { !$0.key.contains(":") }
     guard !running.isEmpty else { return }
-    let routed = try await KernelNetwork.destinations(in: range)
+    let routed = Set(routes.map(\.destination))
     for (address, id) in running where !routed.contains(address) {
       let text = PodAttachment.text(of: id)
       guard !text.isEmpty else { continue }

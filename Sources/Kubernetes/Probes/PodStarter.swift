@@ -14,9 +14,9 @@ package protocol PodStarter: Sendable {
   var mark: String { get }
   /// Asks the runtime for its version.
   func greet() async throws
-  /// Checks that the kubelet can make the folders of a pod, which it does before it calls the
-  /// runtime.
-  func checkFolders() throws
+  /// Checks, without starting anything, that the kubelet can make the folders of a pod, and that
+  /// the pods' cgroup is not frozen.
+  func checkMachine() throws
   /// Starts a pod with nothing but its first container, and removes it.
   func startPod() async throws
 }
@@ -59,10 +59,25 @@ package struct RuntimeClient: PodStarter {
 
   package func greet() async throws { _ = try await call("Version", [], seconds: 4) }
 
-  package func checkFolders() throws {
+  package func checkMachine() throws {
+    if let (file, thawed) = frozenCgroup {
+      throw Failure("all pods are frozen. Run there: echo \(thawed) >\(file)")
+    }
     // A kubelet with other folders lacks these.
     for folder in Self.kubeletFolders where access(folder, W_OK) != 0 && errno != ENOENT {
       throw Failure("\(folder) cannot be written: \(String(cString: strerror(errno)))")
+    }
+  }
+
+  /// The file that has frozen the pods, in cgroup v1 or v2, and the value that thaws them.
+  private var frozenCgroup: (file: String, thawed: String)? {
+    let pods = cgroup.dropFirst().prefix { $0 != "/" }
+    let switches = [
+      (file: "/sys/fs/cgroup/freezer/\(pods)/freezer.state", thawed: "THAWED"),
+      (file: "/sys/fs/cgroup/\(pods)/cgroup.freeze", thawed: "0"),
+    ]
+    return switches.first { file, thawed in
+      ProcFiles.text(file).map { $0 != thawed + "\n" } ?? false
     }
   }
 

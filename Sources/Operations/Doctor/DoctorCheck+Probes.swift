@@ -73,7 +73,7 @@ extension DoctorFacts {
       guard !isWorker else { return forwarding }
       return forwarding + cures(at: .input) { $0.commands(admittingPods: source, to: 6443, "tcp") }
     case .outside, .pods, .machineToPods: return forwarding
-    case .start, .fullSize, nil: return []
+    case .start, .fullSize, .ownPods, nil: return []
     }
   }
 
@@ -86,6 +86,9 @@ extension DoctorFacts {
     case .dns: return ("", muster("kubectl -n kube-system describe service kube-dns"))
     case .service: return ("", muster("kubernetes restart kube-proxy"))
     case .outside: return ("", "nft list ruleset; ip rule")
+    case .ownPods:
+      let hint = "Look at that pod's device, or delete the pod: its successor gets a new one"
+      return (hint, "ip route; tc qdisc")
     case .fullSize: return ("The path takes only smaller ones", muster("set pod-mtu=1200"))
     case .machineToPods: return (elsewhere, muster("set network=tunnel"))
     case .pods:

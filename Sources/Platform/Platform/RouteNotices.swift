@@ -16,13 +16,14 @@ package final class RouteNotices: Sendable {
 
   deinit { close(descriptor) }
 
-  /// Returns whether, since the last call, a route of that protocol or to a pod was deleted, a link
-  /// came up, or the link with that name changed. A link that goes down loses its routes without a
-  /// notice.
+  /// Returns whether, since the last call, a route of that protocol or to a pod was deleted, one was
+  /// added by hand, a link came up, or the link with that name changed. A link that goes down loses
+  /// its routes without a notice.
   package func take(of owner: UInt8, link: String) -> Bool {
     var (message, isRelevant) = ([UInt8](repeating: 0, count: 64), false)
     let (added, deleted, mainTable, kernel): (UInt8, UInt8, UInt8, UInt8) = (24, 25, 254, 2)
     let scopeOfPods: UInt8 = 254
+    let byHand: [UInt8] = [3, 4]
     while case let count = recv(descriptor, &message, message.count, 0), count != 0 {
       guard count > 0 || errno == ENOBUFS else { break }
       let kind = message[4] | message[5]
@@ -31,6 +32,11 @@ package final class RouteNotices: Sendable {
       // The name is the first attribute of a link.
       if [16, 17].contains(kind), message[36...].starts(with: link.utf8) { isRelevant = true }
       if kind == added, message[20] == mainTable, message[21] == kernel { isRelevant = true }
+      if kind == added, message[16] == AF_INET, message[20] == mainTable,
+        byHand.contains(message[21]), message[22] != scopeOfPods
+      {
+        isRelevant = true
+      }
     }
     return isRelevant
   }

@@ -19,7 +19,7 @@ private final class FakeRuntime: PodStarter {
 
   func greet() {}
 
-  func checkFolders() throws { if isReadOnly.value { throw Failure("read-only") } }
+  func checkMachine() throws { if isReadOnly.value { throw Failure("read-only") } }
 
   func startPod() throws {
     starts.withLock { $0 += 1 }

@@ -36,6 +36,7 @@ struct PodNetworkProbe: NodeService {
 
   func run() async {
     var state = State()
+    var ownPods = OwnPodsProbe(name: name, pods: LeasedPods(), machine: machine, logger: logger)
     var pause = Duration.zero
     while await clock.sleep(pause) {
       let demand = await demand()
@@ -46,6 +47,7 @@ struct PodNetworkProbe: NodeService {
           name: name, network: network, demand: demand, pod: pod, machine: machine,
           nameIfExpected: nameIfExpected)
         await play(round, &state)
+        note(await ownPods.attempt(), of: .init(.ownPods), &state)
         isWaiting = demand.isNetworkStarting || state.tunnel.isOpen
       } else {
         board.answer { _ in false }
@@ -72,14 +74,19 @@ struct PodNetworkProbe: NodeService {
     }
   }
 
+  private func note(_ outcome: ProbeOutcome, of subject: ProbeLedger.Subject, _ state: inout State)
+  {
+    if state.ledger.note(outcome, of: subject, at: clock.time) {
+      desk.orders.withLock { $0.repair = true }
+    }
+  }
+
   private func play(_ round: NetworkRound, _ state: inout State) async {
     let network = round.network
     let peers = state.turns.choose(among: network.order, failing: state.ledger.failingNodes)
     var findings = TunnelAttempt.Findings()
     for (subject, outcome) in await round.outcomes(with: peers) {
-      if state.ledger.note(outcome, of: subject, at: clock.time) {
-        desk.orders.withLock { $0.repair = true }
-      }
+      note(outcome, of: subject, &state)
       guard let peer = subject.node.flatMap({ network.peers[$0] }), outcome != .skipped else {
         continue
       }

@@ -57,7 +57,7 @@ struct PodStartProbe: NodeService {
     } catch {
       return .failed(alert("containerd does not answer: \(error)"))
     }
-    do { try starter.checkFolders() } catch { return .failed(alert("\(error)")) }
+    do { try starter.checkMachine() } catch { return .failed(alert("\(error)")) }
     guard startsPod else { return .passed }
     return await withTaskGroup(of: Void.self) { tasks in
       tasks.addTask {

@@ -1,0 +1,30 @@
+package import Membership
+import Platform
+
+/// The pods that run on this machine, as its network knows them.
+package protocol OwnPods: Sendable {
+  /// Their IPv4 addresses, sorted.
+  var addresses: [Host] { get }
+  /// Has the kernel ask anew for a pod's hardware address, with the next packet to it.
+  func forget(_ address: Host) async throws
+  /// Returns whether the kernel has asked for that in vain.
+  func isUnresolved(_ address: Host) async throws -> Bool
+}
+
+/// Those of muster's network.
+package struct LeasedPods: OwnPods {
+  package init() {}
+
+  package var addresses: [Host] {
+    FileSystem.names(in: NetworkLayout.leases + "/muster").sorted()
+      .compactMap { AddressRange($0 + "/32")?[0] }.filter { !$0.isIPv6 }
+  }
+
+  package func forget(_ address: Host) async throws {
+    try await KernelNetwork.run("ip", ["neighbour flush to \(address)"])
+  }
+
+  package func isUnresolved(_ address: Host) async throws -> Bool {
+    try await KernelNetwork.isUnresolved(address)
+  }
+}
