@@ -154,6 +154,11 @@ def real_pods(cluster: Cluster) -> None:
     require_notice("a pod's device drops everything", server, "a pod on n4 is cut off")
     worker.shell(f"tc qdisc delete dev {device} root")
     require_health(server)
+    forwarding = f"/proc/sys/net/ipv4/conf/{device}/forwarding"
+    worker.shell(f"echo 0 >{forwarding}")
+    require_notice("a pod's device forwards nothing", server, "answers its machine, but no other pod")
+    worker.shell(f"echo 1 >{forwarding}")
+    require_health(server)
 
     prefix = server.shell("muster kubectl get node n2 --output jsonpath={.spec.podCIDR}").rpartition(".")[0]
     freezer = "/sys/fs/cgroup/freezer/kubepods/freezer.state"

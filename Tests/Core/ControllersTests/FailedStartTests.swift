@@ -31,6 +31,7 @@ struct FailedStartTests {
     let start = "the pod shop/a does not start on n2: "
     #expect(text("FailedCreatePodSandBox: no resolv.conf") == start + "no resolv.conf")
     #expect(text(Self.token) != nil)
+    #expect(text("Pulled", "Failed: Error: write etc-hosts: no space left on device") != nil)
     #expect(text("Pulled", "Failed: Error: failed to create containerd container: no") != nil)
   }
 

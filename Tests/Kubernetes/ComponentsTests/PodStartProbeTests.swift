@@ -29,13 +29,13 @@ private final class FakeRuntime: PodStarter {
 
 @Suite("The probe that starts a pod", .timeLimit(.minutes(5)))
 struct PodStartProbeTests {
-  /// Never lets the 20 s of a slow start pass, since the fake runtime answers at once.
+  /// Never lets the 15 s of a slow start pass, since the fake runtime answers at once.
   private struct RoundClock: ServiceClock {
     let rounds: SteppedClock
     var now: UInt64 { rounds.now }
     var wall: Timestamp { rounds.wall }
     func sleep(_ duration: Duration) async -> Bool {
-      duration < .seconds(20) ? await rounds.sleep(duration) : false
+      duration < .seconds(15) ? await rounds.sleep(duration) : false
     }
   }
 

@@ -18,7 +18,7 @@ struct PodStartProbe: NodeService {
   let logger: Logger
 
   /// A start that takes longer is reported while it goes on.
-  private static let slowStart = Duration.seconds(20)
+  private static let slowStart = Duration.seconds(15)
   /// Each attempt writes to the runtime's log.
   private static let retryInterval = Duration.seconds(10)
   private static let subject = ProbeLedger.Subject(.start)
@@ -62,7 +62,7 @@ struct PodStartProbe: NodeService {
     return await withTaskGroup(of: Void.self) { tasks in
       tasks.addTask {
         guard await clock.sleep(Self.slowStart) else { return }
-        let slow = alert("the probe's pod has not started within 20 s")
+        let slow = alert("the probe's pod has not started within 15 s")
         board.post(.init(isPending: true, failures: [slow]), from: .podStart)
       }
       defer { tasks.cancelAll() }
