@@ -135,12 +135,13 @@ def host_port(cluster: Cluster) -> None:
 
 
 def pod_route(cluster: Cluster) -> None:
-    """The way to a running pod comes back after something has deleted its route, or its device's address."""
+    """The way to a running pod comes back after something has taken its route, address or forwarding."""
     server, worker = cluster.machines[0], cluster.machines[3]
     pod = worker.shell(f"nsenter --net --target {web_pod(worker)} hostname -I").split()[0]
     device = worker.shell(f"ip route show {pod}").split()[2]
     fetch = f"curl --silent --max-time 2 --write-out ' %{{http_code}}' {pod}"
-    for damage in f"ip route delete {pod}", f"ip -4 address flush dev {device}":
+    no_forwarding = f"echo 0 >/proc/sys/net/ipv4/conf/{device}/forwarding"
+    for damage in f"ip route delete {pod}", f"ip -4 address flush dev {device}", no_forwarding:
         worker.shell(damage)
         expect(f"the pod answers after: {damage}", server, fetch, " 200")
 
@@ -153,11 +154,6 @@ def real_pods(cluster: Cluster) -> None:
     worker.shell(f"tc qdisc add dev {device} root pfifo limit 0")
     require_notice("a pod's device drops everything", server, "a pod on n4 is cut off")
     worker.shell(f"tc qdisc delete dev {device} root")
-    require_health(server)
-    forwarding = f"/proc/sys/net/ipv4/conf/{device}/forwarding"
-    worker.shell(f"echo 0 >{forwarding}")
-    require_notice("a pod's device forwards nothing", server, "answers its machine, but no other pod")
-    worker.shell(f"echo 1 >{forwarding}")
     require_health(server)
 
     prefix = server.shell("muster kubectl get node n2 --output jsonpath={.spec.podCIDR}").rpartition(".")[0]

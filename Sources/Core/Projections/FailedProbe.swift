@@ -16,7 +16,7 @@ package enum ProbeStep: String, Sendable, CaseIterable {
   case fullSize = "full-size"
   /// The machine itself connects to that pod, as it does for a NodePort or a webhook.
   case machineToPods = "machine-to-pods"
-  /// The real pods of a node answer another pod there.
+  /// The real pods of a node answer their machine.
   case ownPods = "own-pods"
   /// A control-plane node connects to the kubelet or the agent of another node.
   case kubelet, agent
@@ -59,7 +59,7 @@ package struct FailedProbe: Codable, Hashable, Sendable {
     case .pods: "pods on \(from) do not reach pods on \(to)"
     case .fullSize: "large packets are lost between pods on \(from) and pods on \(to)"
     case .machineToPods: "the machine \(from) does not reach pods on \(to)"
-    case .ownPods: "a pod on \(from) is cut off"
+    case .ownPods: "a pod on \(from) is cut off from its machine"
     case .kubelet: "\(from) does not reach the kubelet of \(to), so kubectl logs and exec fail"
     case .agent: "\(from) does not reach the agent of \(to), so volumes and rollouts fail"
     case nil: "the probe \(step) fails from \(from) to \(to)"

@@ -179,6 +179,15 @@ enum KernelNetwork {
     try set(path, "1")
   }
 
+  /// Each device has its own switch for IPv4, which a new one takes from `default`.
+  static func forwardFromPods() throws {
+    let base = "/proc/sys/net/ipv4/conf"
+    for link in FileSystem.names(in: base) where link == "default" || link.hasPrefix("veth") {
+      let setting = "\(base)/\(link)/forwarding"
+      if ProcFiles.text(setting) == "0\n" { try set(setting, "1") }
+    }
+  }
+
   /// A connection that a dead pod never answered leads the next one from the same port to that pod
   /// again, for two minutes by default. An operator's own value stays.
   static func forgetUnansweredConnectionsSoon() {

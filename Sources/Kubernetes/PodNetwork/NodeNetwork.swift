@@ -146,6 +146,7 @@ package struct NodeNetwork: Sendable {
   private mutating func checkRoutes(as number: Int) async throws {
     let routes = try await KernelNetwork.routes(in: wish.ranges.whole[0])
     try await PodRoutes.restore(beside: routes)
+    try KernelNetwork.forwardFromPods()
     guard wish.hasProbes else { return }
     let numbers = table.ranges.keys
     let ranges = wish.ranges

@@ -15,20 +15,14 @@ private final class FakePods: OwnPods, ProbeSender {
   let pings = Shared(0)
   private let isCached = Shared(true)
 
-  private let silent: Set<Host>
-
-  /// - Parameter silent: the addresses that answer no ping, by default that of the ninth pod.
-  init(isCutOff: Bool = false, silent: Set<Host> = [.ipv4(0x0af4_0009)]) {
-    self.isCutOff = isCutOff
-    self.silent = silent
-  }
+  init(isCutOff: Bool) { self.isCutOff = isCutOff }
 
   func forget(_ address: Host) { isCached.replace(by: false) }
   func isUnresolved(_ address: Host) -> Bool { isCutOff && !isCached.value }
 
   func ping(_ host: Host, size: Int, limit: Duration) throws(Failure) {
     pings.withLock { $0 += 1 }
-    if silent.contains(host) { throw Failure("no answer") }
+    if host == addresses[8] { throw Failure("no answer") }
   }
 
   func knock(at host: Host, port: UInt16) { Issue.record("a real pod gets a connection") }
@@ -37,12 +31,8 @@ private final class FakePods: OwnPods, ProbeSender {
 
 @Suite("The ways to real pods")
 struct OwnPodsProbeTests {
-  private func failures(_ pods: FakePods, fromMachine: FakePods? = nil, rounds: Int) async
-    -> [ProbeStep?]
-  {
-    var probe = OwnPodsProbe(
-      name: "n1", pods: pods, pod: pods, machine: fromMachine ?? pods, logger: Logger(label: "test")
-    )
+  private func failures(_ pods: FakePods, rounds: Int) async -> [ProbeStep?] {
+    var probe = OwnPodsProbe(name: "n1", pods: pods, machine: pods, logger: Logger(label: "test"))
     var steps: [ProbeStep?] = []
     for _ in 0..<rounds { steps.append(await probe.attempt().failedStep) }
     return steps
@@ -58,15 +48,7 @@ struct OwnPodsProbeTests {
   func ownFirewall() async {
     let pods = FakePods(isCutOff: false)
     #expect(await failures(pods, rounds: 3) == [nil, nil, nil])
-    #expect(pods.pings.value == 3 * 4 + 2)
-  }
-
-  @Test("A pod that answers only its machine fails, unless no ping is forwarded")
-  func notForwarded() async {
-    let machine = FakePods(silent: [])
-    #expect(await failures(FakePods(), fromMachine: machine, rounds: 3).last == .ownPods)
-    let noPings = FakePods(silent: Set(machine.addresses + [ProbePlaces.outsideAddress]))
-    #expect(await failures(noPings, fromMachine: machine, rounds: 3) == [nil, nil, nil])
+    #expect(pods.pings.value == 3 * 4 + 1)
   }
 
   @Test(

@@ -36,8 +36,7 @@ struct PodNetworkProbe: NodeService {
 
   func run() async {
     var state = State()
-    var ownPods = OwnPodsProbe(
-      name: name, pods: LeasedPods(), pod: pod, machine: machine, logger: logger)
+    var ownPods = OwnPodsProbe(name: name, pods: LeasedPods(), machine: machine, logger: logger)
     var pause = Duration.zero
     while await clock.sleep(pause) {
       let demand = await demand()
