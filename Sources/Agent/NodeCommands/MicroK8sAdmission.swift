@@ -92,12 +92,12 @@ package struct MicroK8sAdmission: NodeOperation {
         "not possible to join: the certificates of a MicroK8s worker cannot be revoked. Install "
           + "muster on it, or have the agent of \(settings.name) started with --accept-microk8s")
     }
-    let names =
-      [SettingKey.apiNames, SettingKey.apiAddress].flatMap {
-        (cluster.setup[$0] ?? "").split(separator: ",").map(String.init)
-      }
-      + cluster.controlPlane.compactMap { $0.record.endpoints.apiserver?.host.description }
-      + KubernetesAuthority.serverNames + settings.chosenAddresses.map(\.description)
+    var names = KubernetesAuthority.serverNames
+    for key in [SettingKey.apiNames, SettingKey.apiAddress] {
+      names += (cluster.setup[key] ?? "").split(separator: ",").map(String.init)
+    }
+    names += cluster.controlPlane.compactMap { $0.record.endpoints.apiserver?.host.description }
+    names += settings.chosenAddresses.map(\.description)
     let name = name.lowercased()
     if name.hasPrefix("kubernetes.default.") || names.contains(where: { $0.lowercased() == name }) {
       throw MicroK8sRefusal(

@@ -15,12 +15,13 @@ extension Supervisor {
     guard let folder = programs[component], programs.problem == nil, !awaitsSettings else { return }
     guard runs(component) else { return await stop(state) }
     guard rules.mayPlan(state, on: self) else { return }
-    let isBackingOff = state.process == nil && now < state.policy.nextStart
-    if isBackingOff { return }
+    // Swift 6.2 sees a data race where the right side of `&&` or `||` has both `state` and `self`.
+    let isBackingOff = now < state.policy.nextStart
+    if isBackingOff, state.process == nil { return }
+    let isCheckDue = now >= state.nextCheck
+    let needsStart = state.process == nil || state.mustRestart
     do {
-      if state.process == nil || state.mustRestart || now >= state.nextCheck {
-        try await prepare(state, from: folder)
-      }
+      if needsStart || isCheckDue { try await prepare(state, from: folder) }
       guard state.isOutdated, await rules.mayStart(state, on: self) else { return }
       try await start(state, from: folder)
     } catch {

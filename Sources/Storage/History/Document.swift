@@ -5,7 +5,7 @@ package indirect enum Document: Equatable, Sendable {
   case object([(String, Document)])
   case list([Document])
   case text(String)
-  case number(Int64)
+  case integer(Int64)
   case bool(Bool)
   case null
 
@@ -15,7 +15,7 @@ package indirect enum Document: Equatable, Sendable {
   }
 
   package static func number(_ value: some BinaryInteger) -> Document {
-    .number(Int64(clamping: value))
+    .integer(Int64(clamping: value))
   }
   package static func text(_ value: String?) -> Document {
     if let value { Document.text(value) } else { .null }
@@ -137,7 +137,7 @@ package indirect enum Document: Equatable, Sendable {
   private var scalar: String {
     switch self {
     case .text(let value): Document.quote(value)
-    case .number(let value): "\(value)"
+    case .integer(let value): "\(value)"
     case .bool(let value): value ? "true" : "false"
     case .null, .object, .list: "null"
     }

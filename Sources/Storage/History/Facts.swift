@@ -30,26 +30,37 @@ package struct Facts: Hashable, Sendable {
 
   /// All possible paths; `*` stands for a name or an id.
   package static let pathPatterns: [String] =
-    ["id", "incarnation", "formed"].map { "cluster." + $0 }
-    + ["leader.name", "leader.term", "datastore.since", "ca.certificate", "ca.stage"]
-    + [
-      "highAvailability", "canLose", "quorumHeld", "voters", "healthyVoters", "standbys",
-      "critical",
-    ]
-    .map { "ha." + $0 } + ["endpoints.apiservers", "endpoints.index", "nodes.count"]
-    + ["since", "outgoing"].map { "change." + $0 }
-    + ["node", "kind", "since"].map { "departure." + $0 }
-    + ["voters", "standbys", "suspectAfter", "recoverAfter", "spread", "datastoreLimit"]
-    .map { "policy." + $0 }
-    + [
-      "id", "role", "datastoreRole", "state", "suspectedSince", "lostSince", "maintenance",
-      "voteLentTo", "address", "datastoreAddress", "apiserverAddress", "apiserverReady",
-      "extraAddresses", "failureDomain", "version", "key", "joined", "token",
-    ].map { "nodes.*." + $0 }
-    + CertificateUse.allCases.map { "nodes.*.\($0.rawValue)Certificate" }
-    + ["name", "how", "index", "actor", "reason"].map { "departed.*." + $0 }
-    + ["roles", "usesLeft", "expires", "issuer", "admitted", "revoked"].map { "tokens.*." + $0 }
-    + KubernetesSetup.factPatterns
+    groups.flatMap { group, names in names.map { "\(group).\($0)" } } + KubernetesSetup.factPatterns
+
+  private static let groups: [(String, [String])] = [
+    ("cluster", ["id", "incarnation", "formed"]),
+    ("leader", ["name", "term"]),
+    ("datastore", ["since"]),
+    ("ca", ["certificate", "stage"]),
+    (
+      "ha",
+      [
+        "highAvailability", "canLose", "quorumHeld", "voters", "healthyVoters", "standbys",
+        "critical",
+      ]
+    ),
+    ("endpoints", ["apiservers", "index"]),
+    ("nodes", ["count"]),
+    ("change", ["since", "outgoing"]),
+    ("departure", ["node", "kind", "since"]),
+    ("policy", ["voters", "standbys", "suspectAfter", "recoverAfter", "spread", "datastoreLimit"]),
+    (
+      "nodes.*",
+      [
+        "id", "role", "datastoreRole", "state", "suspectedSince", "lostSince", "maintenance",
+        "voteLentTo", "address", "datastoreAddress", "apiserverAddress", "apiserverReady",
+        "extraAddresses", "failureDomain", "version", "key", "joined", "token",
+      ]
+    ),
+    ("nodes.*", CertificateUse.allCases.map { $0.rawValue + "Certificate" }),
+    ("departed.*", ["name", "how", "index", "actor", "reason"]),
+    ("tokens.*", ["roles", "usesLeft", "expires", "issuer", "admitted", "revoked"]),
+  ]
 
   package init(_ cluster: Cluster) {
     guard cluster.isFormed else { return }
