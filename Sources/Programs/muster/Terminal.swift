@@ -17,9 +17,10 @@ enum Terminal {
   /// The width of the terminal on standard output; nil if it is no terminal.
   private static var width: Int? {
     guard isatty(STDOUT_FILENO) == 1 else { return nil }
-    var size = winsize()
-    guard ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_col >= 40 else { return 80 }
-    return Int(size.ws_col)
+    // A `winsize`, which Swift 6.2 takes for a type of NIO. The columns come second.
+    var size = [UInt16](repeating: 0, count: 4)
+    guard ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) == 0, size[1] >= 40 else { return 80 }
+    return Int(size[1])
   }
 
   /// Standard output. It has colours if it is a capable terminal and NO_COLOR is not set.
