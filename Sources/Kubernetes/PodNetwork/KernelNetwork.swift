@@ -106,7 +106,7 @@ enum KernelNetwork {
     return lines.contains { $0.dev == device }
   }
 
-  /// Returns the routes within an IPv4 range, whoever has made them.
+  /// Returns all routes within an IPv4 range, including those of other programs.
   static func routes(in range: AddressRange) async throws -> [KernelRoute] {
     let lines: [Line] = try await read("ip -json route show root \(range)")
     return lines.compactMap { line in
