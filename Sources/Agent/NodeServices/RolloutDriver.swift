@@ -26,15 +26,19 @@ struct RolloutDriver: NodeService {
     let index: UInt64
     var since: UInt64
     var isDrained = false
+    /// Whether a drain has to wait for Kubernetes's controllers.
+    var mustDelayDrain = false
     var page: String?
     var outcome = StepOutcome.pending
   }
 
   func run() async {
     var (progress, lastError) = (StepProgress(index: 0, since: 0), "")
+    var backoff = ControllerBackoff()
     repeat {
       let version = log.applied.version
       let setup = await log.cluster().setup
+      backoff.observe(setup.rollout, at: clock.time)
       let isMoving = setup.rollout?.isMoving == true
       guard isMoving || setup.continuesWithSecrets, let (cluster, health) = await leading() else {
         await log.applied.wait(above: version)
@@ -48,6 +52,7 @@ struct RolloutDriver: NodeService {
         if progress.index != rollout.positionIndex {
           progress = StepProgress(index: rollout.positionIndex, since: clock.now)
         }
+        progress.mustDelayDrain = backoff.mayBeBehind(at: clock.time) && !rollout.plan.isForced
         if let next = await position(after: rollout, cluster, health, &progress) {
           try await append(next)
         }
@@ -103,6 +108,10 @@ struct RolloutDriver: NodeService {
       return progress.page == nil ? .done : .pending
     }
     if progress.outcome == .needsDrain {
+      if progress.mustDelayDrain {
+        progress.since = clock.now
+        return .needsDrain
+      }
       if let left = await drain(member.name) {
         guard clock.now - progress.since >= RolloutPlan.drainLimit.nanoseconds else {
           return .needsDrain
