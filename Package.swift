@@ -80,9 +80,14 @@ let layers: [Target] = [
     ["Datastore", "Membership", "Projections", "Raft", "Schema", "DequeModule"]),
   // One type for each kind of Kubernetes's objects, and queries and writes as values.
   library("Sources/Core/KubernetesObjects", ["HashTreeCollections"]),
+  // What NetworkPolicies allow each pod, as addresses and ports. Never knows a firewall.
+  library("Sources/Core/NetworkPolicies", ["KubernetesObjects", "Membership"]),
   // What Kubernetes should have, given the log, and when a change is retried. Never knows a client.
   library(
-    "Sources/Core/Controllers", ["KubernetesObjects", "Membership", "Projections", "Replication"]),
+    "Sources/Core/Controllers",
+    [
+      "KubernetesObjects", "Membership", "NetworkPolicies", "Projections", "Replication",
+    ]),
   // Histograms, and pages for Prometheus. Never knows what is measured.
   library("Sources/Core/Monitoring"),
 
@@ -154,9 +159,9 @@ let layers: [Target] = [
   library(
     "Sources/Node/AgentAPI",
     [
-      "Certificates", "EventLog", "History", "Membership", "NodeFiles", "NodeOptions", "Platform",
-      "Projections", "Schema", "Transport", "YAML", "AsyncHTTPClient", "Crypto", "NIOCore",
-      "NIOFoundationEssentialsCompat", "NIOHTTP1",
+      "Certificates", "EventLog", "History", "Membership", "NetworkPolicies", "NodeFiles",
+      "NodeOptions", "Platform", "Projections", "Schema", "Transport", "YAML", "AsyncHTTPClient",
+      "Crypto", "NIOCore", "NIOFoundationEssentialsCompat", "NIOHTTP1",
     ]),
   // What commands print, from a live state or from history.
   library(
@@ -195,7 +200,11 @@ let layers: [Target] = [
   // Fetches and keeps the programs of Kubernetes. Never knows a node or a log.
   library("Sources/Kubernetes/Distribution", ["Membership", "NodeFiles", "Platform", "Crypto"]),
   // Routes, tunnel and firewall for the pods of one node. Never knows the log, only a `RangeTable`.
-  library("Sources/Kubernetes/PodNetwork", ["AgentAPI", "Membership", "NodeFiles", "Platform"]),
+  library(
+    "Sources/Kubernetes/PodNetwork",
+    [
+      "AgentAPI", "KubernetesObjects", "Membership", "NetworkPolicies", "NodeFiles", "Platform",
+    ]),
   // Tries what a pod does, and judges the outcomes. Never knows the log, or what else runs.
   library(
     "Sources/Kubernetes/Probes",
@@ -244,9 +253,9 @@ let layers: [Target] = [
     [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "Datastore",
       "DatastoreNode", "DatastoreStorage", "EtcdAPI", "EventLog", "History", "Hooks",
-      "KubernetesClient", "KubernetesObjects", "Membership", "Monitoring", "NodeChanges",
-      "NodeFiles", "NodeOptions", "Platform", "PodNetwork", "Projections", "Proxy", "Raft",
-      "Replication", "Reports", "Schema", "Transport", "WorkerProxy", "Logging", "NIOCore",
+      "KubernetesClient", "KubernetesObjects", "Membership", "Monitoring", "NetworkPolicies",
+      "NodeChanges", "NodeFiles", "NodeOptions", "Platform", "PodNetwork", "Projections", "Proxy",
+      "Raft", "Replication", "Reports", "Schema", "Transport", "WorkerProxy", "Logging", "NIOCore",
       "NIOPosix", "NIOSSL",
     ]),
   // One type for each command, like `Leaving`. Never decides who should vote: it asks the rules.
@@ -255,9 +264,10 @@ let layers: [Target] = [
     [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "DatastoreNode",
       "Distribution", "EventLog", "History", "Hooks", "KubernetesClient", "KubernetesObjects",
-      "Membership", "MicroK8s", "Monitoring", "NodeChanges", "NodeFiles", "NodeOptions",
-      "NodeRuntime", "Platform", "PodNetwork", "Projections", "Proxy", "Raft", "Replication",
-      "Reports", "Schema", "Transport", "WorkerProxy", "Logging", "NIOCore", "NIOPosix",
+      "Membership", "MicroK8s", "Monitoring", "NetworkPolicies", "NodeChanges", "NodeFiles",
+      "NodeOptions", "NodeRuntime", "Platform", "PodNetwork", "Projections", "Proxy", "Raft",
+      "Replication", "Reports", "Schema", "Transport", "WorkerProxy", "Logging", "NIOCore",
+      "NIOPosix",
     ]),
   // The handlers of the routes, and the read-only Kubernetes API.
   library(
@@ -265,10 +275,10 @@ let layers: [Target] = [
     [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "DatastoreNode",
       "EventLog", "History", "Hooks", "KubernetesAPI", "Membership", "MicroK8s", "Monitoring",
-      "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "Platform", "Projections", "Proxy",
-      "Replication", "Reports", "Schema", "Transport", "Crypto", "HTTPTypes", "Hummingbird",
-      "HummingbirdCore", "HummingbirdTLS", "Logging", "NIOCore", "NIOHTTP1", "NIOHTTPTypes",
-      "NIOPosix", "NIOSSL", "ServiceLifecycle",
+      "NetworkPolicies", "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "Platform",
+      "Projections", "Proxy", "Replication", "Reports", "Schema", "Transport", "Crypto",
+      "HTTPTypes", "Hummingbird", "HummingbirdCore", "HummingbirdTLS", "Logging", "NIOCore",
+      "NIOHTTP1", "NIOHTTPTypes", "NIOPosix", "NIOSSL", "ServiceLifecycle",
     ]),
   // The jobs in the background, and `Services`, which lists them.
   library(
@@ -276,10 +286,9 @@ let layers: [Target] = [
     [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "Datastore",
       "Distribution", "EtcdAPI", "Hooks", "KubernetesClient", "KubernetesObjects", "Membership",
-      "NodeCommands",
-      "NodeFiles", "NodeOptions", "NodeRuntime", "Platform", "PodNetwork", "Probes", "Projections",
-      "Proxy", "Replication", "Schema", "Transport", "WorkerProxy", "AsyncHTTPClient", "Logging",
-      "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
+      "NetworkPolicies", "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "Platform",
+      "PodNetwork", "Probes", "Projections", "Proxy", "Replication", "Schema", "Transport",
+      "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
     ]),
   // Options, signals and wiring. Only `muster agent` imports it.
   library(
@@ -337,9 +346,9 @@ let layers: [Target] = [
     "Sources/Programs/muster",
     [
       "Agent", "AgentAPI", "Backup", "CLinux", "Components", "DatastoreCopy", "Distribution",
-      "Doctor", "History", "Membership", "NodeChanges", "NodeFiles", "NodeOptions", "Platform",
-      "PodNetwork", "Projections", "Reports", "WorkerProxy", "YAML", "ArgumentParser", "NIOCore",
-      "NIOPosix",
+      "Doctor", "History", "Membership", "NetworkPolicies", "NodeChanges", "NodeFiles",
+      "NodeOptions", "Platform", "PodNetwork", "Projections", "Reports", "WorkerProxy", "YAML",
+      "ArgumentParser", "NIOCore", "NIOPosix",
     ]),
   program("Sources/Programs/muster-sim", ["Raft", "Scenarios", "Simulator"]),
   // Without package access, it sees Raft as other packages do.
@@ -352,10 +361,13 @@ let laws: [Target] = [
     "Tests/Core/ControllersTests",
     [
       "ControllerLoop", "Controllers", "FakeKubernetes", "KubernetesClient", "KubernetesObjects",
-      "Membership", "Platform", "Projections", "Replication", "Logging",
+      "Membership", "NetworkPolicies", "Platform", "Projections", "Replication", "Logging",
     ]),
   tests("Tests/Core/MembershipTests", ["Membership", "Raft"]),
   tests("Tests/Core/MonitoringTests", ["Monitoring"]),
+  tests(
+    "Tests/Core/NetworkPoliciesTests",
+    ["KubernetesObjects", "Membership", "NetworkPolicies", "Raft"]),
   tests("Tests/Core/ProjectionsTests", ["Membership", "Projections"]),
   tests("Tests/Core/RaftTests", ["Raft"]),
   tests(
@@ -399,9 +411,10 @@ let laws: [Target] = [
   tests(
     "Tests/Kubernetes/ComponentsTests",
     [
-      "AgentAPI", "Certificates", "Components", "Distribution", "KubernetesObjects", "Membership",
-      "NodeFiles", "NodeRuntime", "NodeServices", "Platform", "PodNetwork", "Probes", "Projections",
-      "Transport", "Logging",
+      "AgentAPI", "Certificates", "Components", "Distribution", "FakeKubernetes",
+      "KubernetesObjects", "Membership", "NetworkPolicies", "NodeCommands", "NodeFiles",
+      "NodeRuntime", "NodeServices", "Platform", "PodNetwork", "Probes", "Projections", "Transport",
+      "Logging",
     ]),
   tests(
     "Tests/Kubernetes/KubernetesTests",

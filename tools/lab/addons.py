@@ -29,7 +29,6 @@ spec:
       args: [sh, -c, "echo written >>/data/file; exec /busybox sleep 9999"]
       volumeMounts: [{name: data, mountPath: /data}]
 """
-POLICY = "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: closed}, spec: {podSelector: {}}}"
 # Prints what pods leave on a machine.
 LEFTOVERS = """
 pgrep --list-name 'pause|busybox|containerd-shim' || true
@@ -57,13 +56,12 @@ def seconds_to_pod(asked: Machine, node: Machine, since: float) -> float:
 def check_add_ons(cluster: Cluster) -> None:
     """The cluster is whole, and is so again afterwards."""
     server, worker = cluster.machines[1], cluster.machines[3]
-    expect("status lists the add-ons", worker, "muster status", "addons: network dns hostpath-storage\n")
-    server.shell("muster kubectl apply -f -", stdin=f"{WRITER}---\n{POLICY}")
-    expect("a NetworkPolicy is pointed out", worker, "muster status", "enforces no NetworkPolicy", "default/closed")
+    expect("status lists the add-ons", worker, "muster status", "addons: network dns hostpath-storage network-policy")
+    server.shell("muster kubectl apply -f -", stdin=WRITER)
     expect("a pod writes to its volume", worker, f"cat {VOLUMES}/pvc-*/file", "written")
     expect("remove-node names the volume", server, "muster remove-node n4 --force --dry-run", "data of default/data")
     expect("what-if names the volume", server, "muster what-if fail n4", "data of default/data")
-    server.shell("muster kubectl delete pod/writer pvc/data networkpolicy/closed")
+    server.shell("muster kubectl delete pod/writer pvc/data")
     expect("a deleted volume is in the trash", worker, f"cat {VOLUMES}/trash/pvc-*/file", "written")
     wait_until("the end of the volume", lambda: not objects(server, "pv"), pause=1)
 

@@ -88,7 +88,7 @@ class Cluster:
         write(CREDENTIALS / "client.pem", part("client-certificate") + part("client-key"))
         write(CREDENTIALS / "ca.crt", part("certificate-authority"))
 
-    def wait_until_whole(self, asked: Machine, more_pods: int = 0) -> None:
+    def wait_until_whole(self, asked: Machine, more_pods: int = 0, more_endpoints: int = 0) -> None:
         """Waits until muster is healthy, and every Node, API server and pod serves."""
 
         def is_whole() -> bool:
@@ -103,7 +103,7 @@ class Cluster:
                 "endpoints": sum(each["conditions"]["ready"] for item in slices for each in item["endpoints"] or []),
             }
             # Each machine has a Node, a web pod and DNS, each server also an API server.
-            wanted = {"Nodes and pods": 4 + 4 + more_pods, "endpoints": 4 + 4 + 3}
+            wanted = {"Nodes and pods": 4 + 4 + more_pods, "endpoints": 4 + 4 + 3 + more_endpoints}
             if found != wanted:
                 raise LabError(f"ready: {found}; wanted: {wanted}")
             asked.shell("muster health")

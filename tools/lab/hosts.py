@@ -195,7 +195,8 @@ def cloud(cluster: Cluster) -> None:
     require_health(server)
     on_switch("")
     cluster.type(server, "muster set pod-mtu=1400")
-    expect("a set size replaces it", worker, "ip link show muster0; cat /etc/cni/net.d/*", "mtu 1400 ", '"mtu": 1400')
+    sizes = "ip link show muster0; tr -d ' ' </etc/cni/net.d/10-muster.conflist"
+    expect("a set size replaces it", worker, sizes, "mtu 1400 ", '"mtu":1400')
     cluster.type(server, "muster unset pod-mtu")
     cluster.wait_until_whole(server)
 

@@ -53,4 +53,6 @@ def locate(path: str) -> Path | None:
         return FOLDER / f"{match[1] or ''}{match[2]}"
     if match := re.fullmatch(r"github\.com/\w+/(\w+)/releases/download/v[\d.]+/([\w.-]+)", path):
         return FOLDER / (match[1] + (".sha256" if ".sha256" in match[2] else ""))
+    if match := re.fullmatch(r"get\.helm\.sh/helm-v[\d.]+-linux-\w+\.tar\.gz(\.sha256sum)?", path):
+        return FOLDER / ("helm.sha256" if match[1] else "helm")
     return None

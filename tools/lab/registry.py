@@ -1,5 +1,6 @@
 """The lab's images. As a program, it serves them in place of other registries, the mirror, and DNS."""
 
+import base64
 import contextlib
 import hashlib
 import http.server
@@ -21,6 +22,9 @@ IMAGES = LAB / "images"
 # The desk answers for these with HTTPS. Only the machines of bare.py know that, and trust its certificate.
 PUBLIC_HOSTS = ["dl.k8s.io", "github.com", "registry-1.docker.io"]
 CERTIFICATE = LAB / "machines/desk/public.crt"
+# The same images, with that certificate and behind a password.
+PRIVATE_HOST = f"{DESK}:5443"
+LOGIN = "ann:open sesame"
 
 
 def store(kind: str, content: bytes) -> dict[str, str | int]:
@@ -33,12 +37,12 @@ def store(kind: str, content: bytes) -> dict[str, str | int]:
     return {"mediaType": f"application/vnd.oci.image.{kind}", "digest": digest, "size": len(content)}
 
 
-def layer(source: Path) -> dict[str, str | int]:
+def layer_bytes(source: Path) -> bytes:
     content = io.BytesIO()
     with tarfile.open(fileobj=content, mode="w") as archive:
         for path in sorted(source.iterdir()) if source.is_dir() else [source]:
             archive.add(path, path.name)
-    return store("layer.v1.tar", content.getvalue())
+    return content.getvalue()
 
 
 def add_image(
@@ -49,7 +53,7 @@ def add_image(
     user: str = "",
 ) -> None:
     """Makes an image with a layer for each folder or program. A tag is a link to its manifest."""
-    layers = [layer(source) for source in sources]
+    layers = [store("layer.v1.tar", layer_bytes(source)) for source in sources]
     if entrypoint is None and sources[-1].is_file():
         entrypoint = ["/" + sources[-1].name]
     settings = {
@@ -98,22 +102,39 @@ class Registry(http.server.BaseHTTPRequestHandler):
     do_HEAD = do_GET
 
 
-def public_server() -> http.server.ThreadingHTTPServer:
+class PrivateRegistry(Registry):
+    def do_GET(self) -> None:
+        if self.headers["Authorization"] == "Basic " + base64.b64encode(LOGIN.encode()).decode():
+            return super().do_GET()
+        self.send_response(401)
+        self.send_header("WWW-Authenticate", 'Basic realm="lab"')
+        self.send_header("Content-Length", "0")
+        return self.end_headers()
+
+    do_HEAD = do_GET
+
+
+def secure_servers() -> list[http.server.ThreadingHTTPServer]:
     key = CERTIFICATE.with_suffix(".key")
     request = "openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=lab".split()
-    names = "subjectAltName=" + ",".join(f"DNS:{host}" for host in PUBLIC_HOSTS)
+    names = f"subjectAltName=IP:{DESK}," + ",".join(f"DNS:{host}" for host in PUBLIC_HOSTS)
     run(*request, "-addext", names, "-keyout", key, "-out", CERTIFICATE)
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(CERTIFICATE, key)
-    server = http.server.ThreadingHTTPServer((DESK, 443), Registry)
-    server.socket = tls.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
-    return server
+    servers = [
+        http.server.ThreadingHTTPServer((DESK, 443), Registry),
+        http.server.ThreadingHTTPServer((DESK, int(PRIVATE_HOST.partition(":")[2])), PrivateRegistry),
+    ]
+    for server in servers:
+        server.socket = tls.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
+    return servers
 
 
 def serve() -> None:
     registry = http.server.ThreadingHTTPServer((DESK, 5000), Registry)
     threading.Thread(target=registry.serve_forever, daemon=True).start()
-    threading.Thread(target=public_server().serve_forever, daemon=True).start()
+    for server in secure_servers():
+        threading.Thread(target=server.serve_forever, daemon=True).start()
     with socket.socket(type=socket.SOCK_DGRAM) as dns:
         dns.bind((DESK, 53))
         while True:

@@ -19,6 +19,8 @@ RULES = [
     (r"tools/(bench|endurance|fuzz|lint|check-links|ruff|record-release|test$|test-lanes)", NO_PART),
     (r"tools/test-files/(times|unlinted|allowed-skips|tidy|\w+\.py)", NO_PART),
     (r"tools/lab/(first-application|bare\.py|page\.py)", r"lab/first-application"),
+    (r"tools/lab/(own-kernel|vm)", r"lab/own-kernel"),
+    (r"tools/lab/(applications|policies)\.py", r"lab/(applications|metrics|walk)"),
     (r"tools/lab/package-upgrade", r"lab/package-upgrade"),
     (r"tools/lab/walk", r"lab/walk"),
     (r"tools/lab/procedures\.py", r"lab/recoveries"),

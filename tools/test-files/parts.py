@@ -9,7 +9,8 @@ from pathlib import Path
 TABLE = Path(__file__).with_name("times")
 # The processor seconds that the parts of the default tier may use together.
 BUDGET = 780
-TIERS = ["default", "long"]
+# A part of the tier `named` runs only if it is asked for by its name.
+TIERS = ["default", "long", "named"]
 LANES = ["computing", "waiting", "serial", "alone"]
 # These Swift tests have no row: tools/lint or the part that is named runs them.
 RUN_BY_SCRIPTS = [

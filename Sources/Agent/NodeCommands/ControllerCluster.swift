@@ -51,6 +51,10 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
       let address = await TimeLimit.runBlocking(Self.resolverLimit) { host.resolved }
       guard let address else { throw Failure("no name server answers", .timedOut) }
       return .resolved(address)
+    case .connect(let host, let port): return .accepts(await Fencing(agent).accepts(host, port))
+    case .readKubeletAuthority:
+      let (certificates, root) = try directory.kubeletAuthority()
+      return .authority(certificates: certificates, root: root)
     }
   }
 

@@ -1,5 +1,6 @@
 package import AgentAPI
 import Certificates
+import Hooks
 import Logging
 import Membership
 import NIOCore
@@ -26,6 +27,17 @@ extension NodeOperation {
   var httpGroup: any EventLoopGroup { agent.httpGroup }
   var logger: Logger { agent.logger }
   var isStopping: Bool { agent.isStopping }
+
+  /// The control-plane nodes except this one.
+  var otherServers: [NodeAddress] {
+    let list: EndpointsAnswer? =
+      switch mode {
+      case .controlPlane(let node): node.memberDirectory.endpoints
+      case .worker(let worker): worker.endpoints
+      case .starting, .departed: nil
+      }
+    return (list?.servers ?? []).filter { $0.node != file.node }.compactMap(NodeAddress.init)
+  }
 
   /// Sends a request to a member, at the address that `--peer` gives if there is one.
   @discardableResult

@@ -91,14 +91,7 @@ package struct Provisioning: NodeOperation {
 
   /// Returns the folder with the programs of an upgrade, after fetching them if necessary.
   func folder(of set: ProgramSet) async throws -> String {
-    let list: EndpointsAnswer? =
-      switch mode {
-      case .controlPlane(let node): node.memberDirectory.endpoints
-      case .worker(let worker): worker.endpoints
-      case .starting, .departed: nil
-      }
-    let servers = (list?.servers ?? []).filter { $0.node != file.node }.compactMap(NodeAddress.init)
-    return try await fetch(set, from: Random.shuffled(servers), token: nil) { _ in }
+    try await fetch(set, from: Random.shuffled(otherServers), token: nil) { _ in }
   }
 
   /// Does the same, but turns to the source in the log if no other node has the programs.

@@ -57,6 +57,9 @@ package struct RollingOut: NodeOperation {
       default: false
       }
     try await follow(node, isStopWanted: isStopWanted, report)
+    if case .begin(let plan, _) = request.action {
+      try await Enabling(agent).awaitPods(of: plan, on: node, report)
+    }
     if let address = await node.cluster().sharedAPIAddress, address != cluster.sharedAPIAddress {
       await Floating(agent).awaitAPI(at: address)
     }
@@ -154,7 +157,7 @@ package struct RollingOut: NodeOperation {
     let steps = Rollout(plan, at: 0).steps(in: cluster)
     let turns = Set(steps.map(\.node))
     let members = cluster.nodes.filter { $0.isActive && $0.isControlPlane || turns.contains($0.id) }
-    var notes: [String] = []
+    var notes = try await Enabling(agent).check(plan, in: cluster)
     var releases: [String: String] = [:]
     for (member, result) in await ask(members, about: plan, withFiles: withFiles) {
       switch result {
@@ -176,7 +179,8 @@ package struct RollingOut: NodeOperation {
     }
     notes += await DrainPreview(agent).warnings(about: drained, for: .turn).map { "note: \($0)" }
     let kubelets = steps.filter { $0.component == .kubelet }.compactMap { cluster.node($0.node) }
-    if let note = KubeletRestart.note(for: kubelets.map(\.record.kubernetes)) { notes.append(note) }
+    let restarted = plan.concernsOnlyNetwork ? [] : kubelets.map(\.record.kubernetes)
+    if let note = KubeletRestart.note(for: restarted) { notes.append(note) }
     let foreign = cluster.nodes.filter { $0.isActive && $0.record.isKeyless }.map(\.name)
     return notes
       + (foreign.isEmpty ? [] : ["note: MicroK8s runs \(joinedList(foreign, "and")); left out"])
@@ -241,8 +245,9 @@ package struct RollingOut: NodeOperation {
       return try await StepTaking(agent).check(plan, withFiles: withFiles)
     }
     let route = API.checkRollout(plan).query("files=\(withFiles)")
-    // An upgrade's check includes fetching the programs.
-    let timeout = plan.programs == nil ? Self.checkTimeout : Self.fetchTimeout
+    // The check includes fetching programs and archives.
+    let timeout =
+      plan.programs == nil && plan.archives.isEmpty ? Self.checkTimeout : Self.fetchTimeout
     do { return try await call(route, at: member, timeout: timeout) } catch {
       // A connection from before the node lost its power fails once.
       guard error.exitStatus == .unreachable else { throw error }
@@ -335,6 +340,12 @@ package struct RollingOut: NodeOperation {
 }
 
 extension RolloutPlan {
+  /// Whether the kubelets have turns only for settings that the agents follow, without a restart.
+  fileprivate var concernsOnlyNetwork: Bool {
+    let keys = [AddOn.networkPolicy.rawValue, SettingKey.probes, SettingKey.podMTU]
+    return task == .set && changes.allSatisfy { keys.contains($0.key) }
+  }
+
   /// Returns whether a member's turn begins with a drain.
   fileprivate func drains(_ member: Member, upgradingTo release: String?) -> Bool {
     guard task == .upgrade else { return task == .reboot }

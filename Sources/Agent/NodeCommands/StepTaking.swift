@@ -36,7 +36,11 @@ package struct StepTaking: NodeOperation {
     }
     var plan = plan
     if let set = plan.programs { plan.folder = try await Provisioning(agent).folder(of: set) }
-    return try await ComponentCluster(agent).requireSupervisor().check(plan)?.description ?? ""
+    let release = try await ComponentCluster(agent).requireSupervisor().check(plan)
+    for archive in plan.archives {
+      try await NodeArchives(agent).prepare(archive, fetches: withFiles)
+    }
+    return release?.description ?? ""
   }
 
   /// Begins this node's turn unless it has begun, and waits some seconds for its outcome.

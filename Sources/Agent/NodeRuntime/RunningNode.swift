@@ -67,6 +67,7 @@ package final class RunningNode: Sendable {
   package let invitations = Shared(InvitationDrafts())
   package let componentAlerts = Shared(ComponentAlerts())
   package let probes = ProbeBoard()
+  package let startingPods = StartingPods()
   package let failover = FailoverMemory()
   /// This node's last turn in a rollout; it has no outcome while it is being taken.
   package let step = Shared<(request: StepRequest, outcome: StepOutcome?)?>(nil)

@@ -50,6 +50,9 @@ struct ImageKeeper: NodeService {
         nextCheck = clock.now + Self.checkInterval.nanoseconds
         failingSince = nil
         conditions.notePauseImage()
+        do { try await importer.findLostImages() } catch {
+          logger.debug("the images of the archives are not checked: \(error)")
+        }
         archives = archives.filter { $0.value.problem == nil }
       }
       archives = await importArchives(with: importer, seenBefore: archives)

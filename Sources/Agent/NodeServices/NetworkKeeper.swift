@@ -17,6 +17,8 @@ struct NetworkKeeper: NodeService {
   let ranges: RangeFollower
   let conditions: LocalConditions
   var desk = NetworkDesk()
+  /// Keeps the NetworkPolicies in force, or removes their rules.
+  var keepPolicies: @Sendable (NetworkWish) async -> Void = { _ in }
   let clock: any ServiceClock
   let logger: Logger
 
@@ -40,6 +42,7 @@ struct NetworkKeeper: NodeService {
       }
       await withTaskGroup { tasks in
         tasks.addTask { await keep(current) }
+        tasks.addTask { await keepPolicies(current) }
         var seen = version
         repeat {
           seen = await changes.wait(above: seen)

@@ -10,6 +10,7 @@ import NodeFiles
 import NodeOptions
 import NodeRuntime
 package import Platform
+import PodNetwork
 import Projections
 import Replication
 import Schema
@@ -21,9 +22,11 @@ extension Services {
   )?] {
     let trashAlert = Shared<Alert?>(nil)
     let pressureAlert = Shared<Alert?>(nil)
+    let policyAlert = Shared<Alert?>(nil)
+    let archiveAlert = Shared<Alert?>(nil)
     let desk = NetworkDesk()
     return [
-      problemReporter(with: trashAlert, pressureAlert),
+      problemReporter(with: trashAlert, pressureAlert, policyAlert, archiveAlert),
       settingsFollower(),
       agent.file.nodeID.map { id in
         OwnFlagsReporter(
@@ -38,9 +41,14 @@ extension Services {
       ) {
         conditions.noteNode(exists: $0)
       },
-      networkKeeper(supervisor, conditions, desk),
+      networkKeeper(supervisor, conditions, desk, policyAlert: policyAlert),
       ImageKeeper(
         importer: { await supervisor.imageImporter }, conditions: conditions, clock: clock,
+        logger: logger),
+      ArchiveKeeper(
+        name: supervisor.node.name, changes: supervisor.changes,
+        wanted: { await supervisor.wantedArchives }, importer: { await supervisor.imageImporter },
+        source: NodeArchives(agent), conditions: conditions, alert: archiveAlert, clock: clock,
         logger: logger),
       ProgramSweeper(
         store: ProgramStore(agent.directory), settings: { try await Configuring(agent).refresh() },
@@ -147,10 +155,9 @@ extension Services {
   }
 
   private func networkKeeper(
-    _ supervisor: Supervisor, _ conditions: LocalConditions, _ desk: NetworkDesk
-  ) -> (
-    any NodeService
-  )? {
+    _ supervisor: Supervisor, _ conditions: LocalConditions, _ desk: NetworkDesk,
+    policyAlert: Shared<Alert?>
+  ) -> (any NodeService)? {
     guard let id = agent.file.nodeID else { return nil }
     let networking = Networking(agent)
     let ranges = RangeFollower(
@@ -160,7 +167,27 @@ extension Services {
       node: supervisor.node, cluster: agent.file.cluster,
       isWanted: { await supervisor.networkDemand.isWanted },
       wish: { await supervisor.networkDemand.wish() }, changes: supervisor.changes, ranges: ranges,
-      conditions: conditions, desk: desk, clock: clock, logger: logger)
+      conditions: conditions, desk: desk,
+      keepPolicies: { await keepPolicies(as: $0, on: supervisor.node, alert: policyAlert) },
+      clock: clock, logger: logger)
+  }
+
+  private func keepPolicies(as wish: NetworkWish, on node: ComponentNode, alert: Shared<Alert?>)
+    async
+  {
+    let firewall = KernelPolicyFirewall(node.directory)
+    guard wish.hasPolicies else {
+      do { try await firewall.remove() } catch {
+        logger.warning("the rules of the NetworkPolicies are not removed: \(error)")
+      }
+      return
+    }
+    let guarding = Guarding(agent)
+    let keeper = PolicyKeeper(
+      name: node.name, firewall: firewall, starting: agent.startingPods,
+      poll: { try await guarding.update(after: $0) }, publish: guarding.publish, alert: alert,
+      clock: clock, logger: logger)
+    await keeper.keep(in: wish.ranges.whole)
   }
 
   /// Those of a node that runs components.

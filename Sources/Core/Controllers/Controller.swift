@@ -26,6 +26,8 @@ package let standingControllers: [any Controller] = [
   DNSController(),
   VolumeController(),
   NetworkPolicyController(),
+  IngressController(),
+  MetricsServerController(),
   FailoverController(),
   LoadBalancerController(),
   EndedPodController(),

@@ -15,7 +15,7 @@ package struct Alert: Codable, Hashable, Sendable {
   package static let datastore = "datastore"
   /// A Kubernetes component that muster runs has a problem.
   package static let kubernetes: String = "kubernetes"
-  /// Kubernetes has NetworkPolicies, which muster's network does not enforce.
+  /// Kubernetes has NetworkPolicies that muster's network does not enforce.
   package static let networkPolicy: String = "network-policy"
   /// Pods wait for a fence, or a floating address or a Service for a node.
   package static let failover: String = "failover"

@@ -24,7 +24,7 @@ struct ComponentFiles: Sendable {
   /// Writes what is missing or outdated, and returns a digest of the files and flags.
   func update() async throws -> String {
     var digest = SHA256()
-    digest.update(data: Array(plan.flags.arguments.joined(separator: "\n").utf8))
+    digest.update(data: Array(plan.decisiveFlags.arguments.joined(separator: "\n").utf8))
     for file in plan.files {
       let path = file.path(in: directory)
       let old = try directory.read(path).map { String(decoding: $0, as: UTF8.self) } ?? ""
@@ -67,8 +67,11 @@ struct ComponentFiles: Sendable {
     case .auditPolicy: return Hardening.auditPolicy
     case .resolver: return plan.ranges.dnsAddress.map { "nameserver \($0)\n" } ?? ""
     case .runtimeConfiguration:
-      try OwnRuntime.writeMirrors(plan.settings, directory)
-      return OwnRuntime.configuration(programs: plan.machine.ownRuntime ?? "", directory)
+      let registries = RegistryFiles(
+        settings: plan.settings, files: SettingFiles(directory, as: node.role))
+      try registries.write(in: directory)
+      let own = OwnRuntime.configuration(programs: plan.machine.ownRuntime ?? "", directory)
+      return try own + registries.logins()
     case .dnsConfiguration:
       let zones = SettingKey.file(plan.settings[SettingKey.dnsZones])
         .flatMap(SettingFiles(directory, as: node.role).read)
@@ -176,6 +179,15 @@ struct ComponentFiles: Sendable {
 extension DataDirectory {
   /// The certificate and key with which this node calls API servers that muster runs.
   package var nodeCertificate: String { ComponentFile.certificate(.node).path(in: canonical) }
+
+  /// Returns the certificates by which kubelets are verified, and those of the Kubernetes CA.
+  package func kubeletAuthority() throws -> (certificates: String, root: String) {
+    let root = try KubernetesAuthority.load(from: kubernetes)
+    let derived = try CertificateKind.Issuer.kubelet.authority(root).parts.map {
+      try $0.signerPEM()
+    }
+    return (derived.joined() + root.certificatePEM, root.certificatePEM)
+  }
 
   /// The certificates that this node has for components.
   var componentCertificates: [(kind: CertificateKind, key: CertifiedKey)] {

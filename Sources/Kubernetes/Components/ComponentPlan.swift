@@ -20,6 +20,7 @@ struct ComponentPlan: Sendable {
   private(set) var files: [ComponentFile] = []
 
   static let defaultRuntime = "/run/containerd/containerd.sock"
+  private static let metricsFlag = "containerd"
 
   /// - Parameter minor: the minor version of the component.
   init(
@@ -38,13 +39,21 @@ struct ComponentPlan: Sendable {
       case .apiserver: apiserver().overridden(by: safeguards(minor))
       case .controllers: controllers()
       case .scheduler: leaderElected()
-      case .kubelet: kubelet()
+      case .kubelet: kubelet(minor)
       case .proxy: proxy()
       case .containerd: ["config": use(.runtimeConfiguration)] as ComponentFlags
       case .dns: dns()
       }
     flags = own.overridden(by: chosen)
     if component == .apiserver { keepRestrictions() }
+  }
+
+  /// The flags for whose change it restarts. That for metrics waits for the next restart, since a
+  /// kubelet's makes pods unready.
+  var decisiveFlags: ComponentFlags {
+    var decisive = flags
+    if component == .kubelet, !chosen.has(Self.metricsFlag) { decisive.remove(Self.metricsFlag) }
+    return decisive
   }
 
   /// All flags of the operator.
@@ -172,7 +181,7 @@ struct ComponentPlan: Sendable {
     ])
   }
 
-  private mutating func kubelet() -> ComponentFlags {
+  private mutating func kubelet(_ minor: Int) -> ComponentFlags {
     defer { _ = use(.certificate(.kubelet)) }
     if machine.resolvesOnLoopback, AddOn.dns.isOn(in: settings) { _ = use(.resolver) }
     // Another configuration lacks the certificates for calls from API servers.
@@ -184,6 +193,8 @@ struct ComponentPlan: Sendable {
       "config": use(.kubeletConfiguration),
       "hostname-override": node.name,
       "node-ip": node.address.isLoopback ? nil : "\(node.address)",
+      // Without it, the metrics of containers lack their names. Kubernetes 1.37 has no such flag.
+      Self.metricsFlag: machine.ownRuntime != nil && minor < 37 ? OwnRuntime.socket : nil,
     ]
   }
 

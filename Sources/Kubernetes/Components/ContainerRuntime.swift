@@ -1,8 +1,9 @@
 // The container runtime of a node: muster's own containerd, or the machine's.
 
 import FoundationEssentials
+import Glibc
 import Membership
-import NodeFiles
+package import NodeFiles
 import Platform
 package import PodNetwork
 
@@ -35,6 +36,8 @@ enum OwnRuntime {
       throw Failure("\(folder)/\(escapedForDisplay(name)) must be written in version 2")
     }
     try directory.write(Array(directory.canonical.path.utf8), to: ownerFile)
+    // The root of a pod with `hostUsers: false` is an ordinary user, who has to pass through.
+    guard chmod(Self.folder, 0o711) == 0 else { throw Failure.system("open up", Self.folder) }
   }
 
   /// The archive of that image, which the package has; nil beside a program that was only built.
@@ -78,7 +81,7 @@ enum OwnRuntime {
       bin_dir = "\(plugins.programs)"
       conf_dir = "\(plugins.configurations)"
       [\(cri).registry]
-      config_path = \(quoted(registries(in: directory)))
+      config_path = \(quoted(RegistryFiles.folder(in: directory)))
       [\(cri).containerd.runtimes.runc]
       runtime_type = "io.containerd.runc.v2"
       runtime_path = \(quoted(programs + "/containerd-shim-runc-v2"))
@@ -91,24 +94,6 @@ enum OwnRuntime {
       """
   }
 
-  private static func registries(in directory: DataDirectory) -> String {
-    ComponentFile.folder(in: directory) + "/registries"
-  }
-
-  /// Writes the mirrors among the settings. containerd reads them at each pull.
-  static func writeMirrors(_ settings: [String: String], _ directory: DataDirectory) throws {
-    let folder = registries(in: directory)
-    for host in FileSystem.names(in: folder) where settings[SettingKey.registry + host] == nil {
-      try directory.removeTree("\(folder)/\(host)")
-    }
-    for (key, list) in settings where key.hasPrefix(SettingKey.registry) {
-      let text = list.split(separator: ",").map {
-        "[host.\(quoted($0))]\ncapabilities = [\"pull\", \"resolve\"]\n"
-      }
-      let path = "\(folder)/\(key.dropFirst(SettingKey.registry.count))/hosts.toml"
-      try directory.write(Array(text.joined().utf8), to: path)
-    }
-  }
 }
 
 /// What a node has to know about its runtime.
@@ -183,4 +168,9 @@ extension NetworkPlugins {
     if FileStatus(folder + "/ptp") != nil { plugins.source = folder }
     return plugins
   }
+}
+
+extension DataDirectory {
+  /// The socket of muster's own containerd; nil if this node has none.
+  package var runtimeSocket: String? { PodRemoval.isComplete(in: self) ? OwnRuntime.socket : nil }
 }

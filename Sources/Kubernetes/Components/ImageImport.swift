@@ -1,7 +1,9 @@
+package import Membership
 import NodeFiles
 import Platform
 
-/// Imports image archives into a container runtime: the pause image, and those in `images/`.
+/// Imports image archives into a container runtime: the pause image, those in `images/`, and the
+/// cluster's.
 package protocol ImageImporter: Sendable {
   /// Writes the program of the pause image again where a power cut has left it empty.
   func mendPauseImage() async throws
@@ -11,14 +13,37 @@ package protocol ImageImporter: Sendable {
   var waiting: [(name: String, mark: String)] { get }
   /// Imports a waiting archive.
   func add(_ name: String, mark: String) async throws
+  /// Makes the archives wait again whose images have gone from the runtime.
+  func findLostImages() async throws
+
+  /// Returns the names of all images.
+  func names() async throws -> Set<String>
+  /// Imports the archive at a path.
+  func load(_ path: String) async throws
+  /// Removes an image. Its running containers go on.
+  func remove(_ name: String) async throws
+  /// As `SharedImages.imported`.
+  var sharedImages: [String: String] { get }
+  /// Stores that.
+  func note(sharedImages: [String: String]) throws
+
+  /// The archive from which the standard CNI plugins were installed.
+  var pluginArchive: Digest? { get }
+  /// Installs those that the machine lacks.
+  func installPlugins(from path: String, digest: Digest) async throws
+  /// Removes those that were installed.
+  func removePlugins() throws
 }
 
 /// Imports into muster's own containerd.
 struct ImageImport: ImageImporter {
-  private let directory: DataDirectory
+  let directory: DataDirectory
   private let ctr: [String]
   /// Keeps the kubelet from collecting an image as garbage.
   private static let pinned = "io.cri-containerd.pinned=pinned"
+  private static let archiveLabel = "muster-archive"
+  /// containerd unpacks the compressed ones.
+  private static let suffixes = [".tar", ".tar.gz", ".tgz", ".tar.zst"]
   private static let importLimit = Duration.seconds(3600)
 
   init(_ directory: DataDirectory, programs: String) {
@@ -30,7 +55,7 @@ struct ImageImport: ImageImporter {
   func ensurePauseImage() async throws {
     let name = OwnRuntime.pauseImage
     guard let archive = OwnRuntime.pauseArchive,
-      try await !ChildProcess.tool(ctr + ["list", "--quiet", "name==" + name]).contains("/")
+      try await list("name==" + name).isEmpty
     else { return }
     try await ChildProcess.tool(ctr + ["import", archive], .patient)
     try await ChildProcess.tool(ctr + ["label", name, Self.pinned])
@@ -66,27 +91,89 @@ struct ImageImport: ImageImporter {
     try await ChildProcess.tool(["sync", "--file-system", directory.containers], .patient)
   }
 
+  // MARK: The archives in `images/`
+
   var waiting: [(name: String, mark: String)] {
-    FileSystem.names(in: directory.images).filter { $0.hasSuffix(".tar") }.compactMap { name in
+    let names = FileSystem.names(in: directory.images)
+    return names.filter { Self.suffixes.contains(where: $0.hasSuffix) }.compactMap { name in
       guard let file = FileStatus("\(directory.images)/\(name)", followingLinks: true) else {
         return nil
       }
       let mark = "\(file.size) \(file.seconds) \(file.nanoseconds)"
-      return FileSystem.text(of: note(name)) == mark ? nil : (name, mark)
+      return note(of: name).first == mark ? nil : (name, mark)
     }
   }
 
-  /// It lies with the images, so that both are deleted together.
-  private func note(_ name: String) -> String { "\(directory.containers)/imported/\(name)" }
+  /// They lie with the images, so that both are deleted together.
+  private var notes: String { directory.containers + "/imported" }
+
+  /// Returns the mark of an archive when it was imported, and then the names of its images.
+  private func note(of name: String) -> [String] {
+    FileSystem.text(of: "\(notes)/\(name)").split(separator: "\n").map(String.init)
+  }
 
   func add(_ name: String, mark: String) async throws {
-    // containerd 1.6 knows neither that option nor the label.
-    let pins =
+    let label = SettingFiles.digest(of: Array((name + mark).utf8)).description.prefix(16)
+    try await load("\(directory.images)/\(name)", labels: ["\(Self.archiveLabel)=x\(label)"])
+    let filter = "labels.\"\(Self.archiveLabel)\"==x\(label)"
+    let names = try await list(filter).filter { ImageName($0)?.description == $0 }
+    try directory.write(
+      Array(([mark] + names).joined(separator: "\n").utf8), to: "\(notes)/\(name)")
+  }
+
+  func findLostImages() async throws {
+    let archives = FileSystem.names(in: notes)
+    guard !archives.isEmpty else { return }
+    let present = try await names()
+    for archive in archives where !present.isSuperset(of: note(of: archive).dropFirst()) {
+      try directory.remove("\(notes)/\(archive)")
+    }
+  }
+
+  // MARK: Any image
+
+  func names() async throws -> Set<String> { Set(try await list()) }
+
+  /// Returns the names of the images that match. Lines with blanks are ctr's warnings.
+  private func list(_ filters: String...) async throws -> [String] {
+    let listing = try await ChildProcess.tool(ctr + ["list", "--quiet"] + filters)
+    return listing.split(separator: "\n").filter { !$0.contains(" ") }.map(String.init)
+  }
+
+  func load(_ path: String) async throws { try await load(path, labels: []) }
+
+  private func load(_ path: String, labels: [String]) async throws {
+    // containerd 1.6 knows neither that option nor the label that pins an image.
+    let hasLabels =
       try await ChildProcess.tool(ctr + ["import", "--help"]).firstRange(of: "--label") != nil
-    let words =
-      ["import"] + (pins ? ["--label", Self.pinned] : []) + ["\(directory.images)/\(name)"]
-    try await ChildProcess.tool(ctr + words, .init(limit: Self.importLimit))
+    let options = hasLabels ? ([Self.pinned] + labels).flatMap { ["--label", $0] } : []
+    try await ChildProcess.run(ctr + ["import"] + options + [path], .init(limit: Self.importLimit))
     try await sync()
-    try directory.write(Array(mark.utf8), to: note(name))
+  }
+
+  /// The runtime also knows an image by its id, and frees it only without that name, too.
+  func remove(_ name: String) async throws {
+    let row = try await ChildProcess.tool(ctr + ["list", "name==\(quoted(name))"])
+    guard
+      let digest = row.split(whereSeparator: \.isWhitespace).last(where: { $0.hasPrefix("sha256:") }
+      )
+    else { return }
+    let others = try await list("target.digest==\(digest)").filter { $0 != name }
+    let ids = others.allSatisfy { $0.hasPrefix("sha256:") } ? others : []
+    try await ChildProcess.tool(ctr + ["remove", name] + ids, .patient)
+  }
+
+  private var sharedNote: String { directory.containers + "/shared-images" }
+
+  var sharedImages: [String: String] {
+    let lines = FileSystem.text(of: sharedNote).split(separator: "\n").map {
+      $0.split(separator: " ")
+    }
+    return lines.filter { $0.count == 2 }.reduce(into: [:]) { $0[String($1[0])] = String($1[1]) }
+  }
+
+  func note(sharedImages: [String: String]) throws {
+    let lines = sharedImages.map { "\($0) \($1)\n" }.sorted()
+    try directory.write(Array(lines.joined().utf8), to: sharedNote)
   }
 }

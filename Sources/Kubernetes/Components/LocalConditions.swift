@@ -33,6 +33,8 @@ package final class LocalConditions: Sendable {
     var networkVersion = 0
     var imageProblem: String?
     var hasPauseImage = false
+    var archives: [String: StoredArchive] = [:]
+    var archiveProblem: String?
     var comeback = Comeback.unasked
     var hasNode: Bool?
   }
@@ -49,6 +51,10 @@ package final class LocalConditions: Sendable {
   var networkVersion: Int { state.value.networkVersion }
   var hasNode: Bool? { state.value.hasNode }
   var hasPauseImage: Bool { state.value.hasPauseImage }
+  /// The archives that were last applied, by the keys of their settings, and why a new one failed.
+  var archives: (applied: [String: StoredArchive], problem: String?) {
+    state.withLock { ($0.archives, $0.archiveProblem) }
+  }
   /// The last answer of the cluster; `allowed` also once the kubelet runs.
   package var comeback: Comeback { state.value.comeback }
 
@@ -77,6 +83,14 @@ package final class LocalConditions: Sendable {
 
   /// Notes that the runtime has got the pause image.
   package func notePauseImage() { state.withLock { $0.hasPauseImage = true } }
+
+  /// Notes that new settings with archives were applied, and why one that has changed failed.
+  package func noteArchives(_ archives: [String: StoredArchive], problem: String?) {
+    state.withLock { state in
+      state.archives = archives
+      state.archiveProblem = problem
+    }
+  }
 
   /// Notes whether the kubelet may start.
   package func noteComeback(_ answer: Comeback) {

@@ -27,6 +27,7 @@ package struct NetworkDemand: Sendable {
       ranges, alwaysTunnels: settings[AddOn.network.rawValue] == AddOn.alwaysTunnel,
       plugins: await NetworkPlugins.of(folder, isManaged: isManaged))
     wish.services = settings[SettingKey.serviceRange].flatMap(AddressRange.list) ?? []
+    wish.hasPolicies = records.has(.networkPolicy)
     wish.hasProbes = settings[SettingKey.probes] == "on"
     wish.mtu = settings[SettingKey.podMTU].flatMap { Int($0) }
     return wish

@@ -32,8 +32,8 @@ enum NodeDNS {
       let code = line.prefix { $0 != "#" }.filter { !$0.isWhitespace }
       // Otherwise a block would listen elsewhere, and never be asked.
       let isHead = depth == 0 && code.last == "{" && code.first != "("
-      blocks += line + (isHead ? "\n  import node\n" : "\n")
-      hasRoot = hasRoot || isHead && code == ".{"
+      blocks += isHead ? withoutUsualPort(line) + "\n  import node\n" : line + "\n"
+      hasRoot = hasRoot || isHead && [".{", ".:53{"].contains(code)
       depth += code.count { $0 == "{" } - code.count { $0 == "}" }
     }
     return """
@@ -50,12 +50,23 @@ enum NodeDNS {
           pods insecure
           fallthrough in-addr.arpa ip6.arpa
         }
-        \(upstream.isEmpty ? "" : "forward . " + upstream.joined(separator: " "))
+        \(upstream.isEmpty ? "" : forwarding(to: upstream))
         cache 30
         loadbalance
       }
       \(blocks)
       """
+  }
+
+  /// The servers are asked in their order, as the machine does: a later one may know fewer names.
+  private static func forwarding(to servers: [String]) -> String {
+    let rule = "forward . " + servers.joined(separator: " ")
+    return servers.count == 1 ? rule : rule + " {\n    policy sequential\n  }"
+  }
+
+  /// Corefiles of other clusters name port 53, at which pods reach this server's own port.
+  private static func withoutUsualPort(_ head: Substring) -> String {
+    [" ", "\t", ",", "{"].reduce(String(head)) { $0.replacing(":53" + $1, with: $1) }
   }
 }
 

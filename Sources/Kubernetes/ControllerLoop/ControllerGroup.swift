@@ -41,6 +41,11 @@ package struct ControllerGroup: NodeService {
     loops.compactMap { $0.state.controller as? Kind }.first
   }
 
+  /// Returns the loop that runs the controller of a type.
+  package func loop<Kind: Controller>(of type: Kind.Type) -> ControllerLoop? {
+    loops.first { $0.state.controller is Kind }
+  }
+
   /// What the controllers see, and what they fail to do.
   package var alerts: [Alert] { failureAlerts(of: loops) + loops.flatMap(\.state.alerts) }
 

@@ -60,6 +60,15 @@ package struct Download: Equatable, Sendable {
     }
   }
 
+  static let helmVersion = "4.2.0"
+
+  static func helm(for architecture: String) -> Download {
+    let address = "get.helm.sh/helm-v\(helmVersion)-linux-\(architecture).tar.gz"
+    return Download(
+      address: address, checksum: address + ".sha256sum", members: ["linux-\(architecture)/helm"],
+      programs: ["helm"])
+  }
+
   /// Finds its digest in a file that has one alone, or lines as sha256sum(1) prints them.
   func digest(in text: String) -> Digest? {
     text.split(whereSeparator: \.isNewline).lazy.compactMap { line -> Digest? in

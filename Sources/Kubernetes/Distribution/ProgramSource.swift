@@ -8,17 +8,17 @@ import Platform
 /// The projects' own servers, a mirror of them, or a folder.
 package struct ProgramSource: Sendable {
   /// As `ProgramSet.source` has it.
-  private let text: String
-  private let store: ProgramStore
+  let text: String
+  let store: ProgramStore
   /// The versions that the operator has named.
   package var choices: [CompanionChoice] = []
   /// Gets what the operator should know.
   package var warn: @Sendable (String) -> Void = { _ in }
 
-  private var staging: String { store.directory.programs + "/incoming" }
+  var staging: String { store.directory.programs + "/incoming" }
   private var isFolder: Bool { text.hasPrefix("/") }
   /// Whether it is a folder with the programs themselves.
-  private var isUnpacked: Bool { isFolder && Self.isFile(text + "/kubelet") }
+  var isUnpacked: Bool { isFolder && Self.isFile(text + "/kubelet") }
 
   /// - Parameter given: a mirror or a folder; empty for the projects' servers.
   package init(_ given: String, into store: ProgramStore) throws {
@@ -116,14 +116,14 @@ package struct ProgramSource: Sendable {
         return
       }
       let name = file.programs[0]
-      if try ProgramStore.digest(of: "\(ready)/\(name)") == original.digests[name] { return }
+      if try ChunkedFile.digest(of: "\(ready)/\(name)") == original.digests[name] { return }
     }
   }
 
   private func keep(_ release: KubernetesRelease, in ready: String) throws -> ProgramSet {
     var digests: [String: Digest] = [:]
     for name in FileSystem.names(in: ready) {
-      digests[name] = try ProgramStore.digest(of: "\(ready)/\(name)")
+      digests[name] = try ChunkedFile.digest(of: "\(ready)/\(name)")
     }
     let set = ProgramSet(release, for: ProgramStore.architecture, from: text, digests: digests)
     let folder = store.folder(of: set)
@@ -181,7 +181,7 @@ package struct ProgramSource: Sendable {
 
   // MARK: A folder of programs
 
-  private static func isFile(_ path: String) -> Bool {
+  static func isFile(_ path: String) -> Bool {
     FileStatus(path, followingLinks: true)?.kind == .file
   }
 
@@ -241,7 +241,7 @@ package struct ProgramSource: Sendable {
 
   private static let smallFile = ["--max-filesize", "65536", "--max-time", "60"]
 
-  private func lacks(_ address: String) async throws -> Bool {
+  func lacks(_ address: String) async throws -> Bool {
     try await curl(address, Self.smallFile).metNoFile
   }
 
@@ -252,20 +252,20 @@ package struct ProgramSource: Sendable {
   }
 
   /// Returns the path of a file that has its published digest.
-  private func verified(_ file: Download, progress: (Int64) -> Void) async throws -> String {
+  func verified(_ file: Download, progress: (Int64) -> Void) async throws -> String {
     progress(0)
     guard let digest = file.digest(in: try await content(of: file.checksum)) else {
       throw Failure("\(url(file.checksum)) has no SHA-256 of \(file.name)", .damaged)
     }
     let path = "\(staging)/\(digest)"
     var mayBeStale = store.directory.exists(path)
-    if mayBeStale, try ProgramStore.digest(of: path) == digest { return path }
+    if mayBeStale, try ChunkedFile.digest(of: path) == digest { return path }
     for attempt in 1... {
       try store.requireRoom()
       let before = FileStatus(path)?.size ?? 0
       let transfer = try await download(file.address, to: path, progress)
       let code = transfer.code
-      if code == 0, try ProgramStore.digest(of: path) == digest { break }
+      if code == 0, try ChunkedFile.digest(of: path) == digest { break }
       // 33 and 36: the server cannot resume.
       if [0, 23, 33, 36].contains(code) { unlink(path) }
       if code == 0, !mayBeStale {
@@ -299,7 +299,7 @@ package struct ProgramSource: Sendable {
   }
 
   /// Takes only the expected names from an archive, and only as plain files.
-  private func unpack(_ file: Download, at path: String, to ready: String) async throws {
+  func unpack(_ file: Download, at path: String, to ready: String) async throws {
     guard !file.members.isEmpty else {
       guard chmod(path, 0o700) == 0, link(path, "\(ready)/\(file.programs[0])") == 0 else {
         throw Failure.system("store", file.name)

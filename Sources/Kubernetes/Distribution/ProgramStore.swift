@@ -1,7 +1,6 @@
 // The programs that muster fetched: a folder for each set, with its list. A program gets its name
 // there only once it has the digest in the list, so whatever has a name can be run.
 
-import Crypto
 import Glibc
 package import Membership
 package import NodeFiles
@@ -28,8 +27,6 @@ package struct FetchProgress: Sendable {
 /// The sets of programs on one node.
 package struct ProgramStore: Sendable {
   let directory: DataDirectory
-  /// The most that one request between nodes carries.
-  private static let chunkSize = 4 << 20
   static let fileLimit: Int64 = 1 << 30
 
   package init(_ directory: DataDirectory) { self.directory = directory }
@@ -74,13 +71,7 @@ package struct ProgramStore: Sendable {
   package func chunk(of name: String, inSet setName: String, at offset: Int64) throws -> [UInt8] {
     guard let set = all.first(where: { $0.name == setName }), set.digests[name] != nil, offset >= 0
     else { throw Failure("it lacks that program", .timedOut) }
-    let descriptor = open("\(folder(of: set))/\(name)", O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else { throw Failure.system("read", name) }
-    defer { close(descriptor) }
-    var bytes = [UInt8](repeating: 0, count: Self.chunkSize)
-    let count = pread(descriptor, &bytes, bytes.count, off_t(offset))
-    guard count >= 0 else { throw Failure.system("read", name) }
-    return count == bytes.count ? bytes : Array(bytes[..<count])
+    return try ChunkedFile.chunk(of: "\(folder(of: set))/\(name)", at: offset)
   }
 
   /// Returns a part of a program from an offset on, as `chunk` does on another node.
@@ -105,10 +96,12 @@ package struct ProgramStore: Sendable {
         try requireRoom()
         do {
           guard let read = readers.first else { throw Failure("no node has \(name)") }
-          try await receive(name, into: path + ".part", from: read) {
+          try await ChunkedFile.receive(into: path + ".part", limit: Self.fileLimit) {
+            try await read(name, $0)
+          } progress: {
             progress(FetchProgress(name: name, done: place, total: set.digests.count, bytes: $0))
           }
-          guard try Self.digest(of: path + ".part") == digest else {
+          guard try ChunkedFile.digest(of: path + ".part") == digest else {
             unlink(path + ".part")
             throw Failure("\(name) has another digest than the cluster's log says", .damaged)
           }
@@ -117,24 +110,6 @@ package struct ProgramStore: Sendable {
           readers.removeFirst()
         }
       }
-    }
-  }
-
-  private func receive(
-    _ name: String, into path: String, from read: Reader, progress: (Int64) -> Void
-  ) async throws {
-    let descriptor = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
-    guard descriptor >= 0 else { throw Failure.system("write", path) }
-    defer { close(descriptor) }
-    progress(0)
-    while let size = FileStatus(descriptor: descriptor)?.size, size < Self.fileLimit {
-      let bytes = try await read(name, size)
-      guard FileSystem.write(bytes, to: descriptor) else {
-        defer { unlink(path) }
-        throw Failure.system("write", path)
-      }
-      if bytes.count < Self.chunkSize { return }
-      progress(size + Int64(bytes.count))
     }
   }
 
@@ -181,17 +156,5 @@ package struct ProgramStore: Sendable {
       throw Failure.system("store", path)
     }
     try directory.move(file, to: path)
-  }
-
-  static func digest(of path: String) throws -> Membership.Digest? {
-    let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else { return nil }
-    defer { close(descriptor) }
-    var (hash, bytes) = (SHA256(), [UInt8](repeating: 0, count: 1 << 20))
-    while case let count = read(descriptor, &bytes, bytes.count), count != 0 {
-      guard count > 0 else { throw Failure.system("read", path) }
-      hash.update(data: bytes[..<count])
-    }
-    return Membership.Digest(bytes: Array(hash.finalize()))
   }
 }

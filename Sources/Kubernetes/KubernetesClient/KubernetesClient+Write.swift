@@ -124,3 +124,10 @@ extension ObjectRequest {
     return patch
   }
 }
+
+extension JSONValue {
+  /// Creates the JSON of a value.
+  package init(encoding value: some Encodable) throws {
+    self = try JSON.decode(Self.self, JSON.encode(value))
+  }
+}

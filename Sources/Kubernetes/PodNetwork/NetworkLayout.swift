@@ -5,6 +5,7 @@
 // address of the peer's range, a neighbour entry from there to a MAC that follows from its number,
 // and a forwarding entry from that to the peer.
 
+import KubernetesObjects
 package import Membership
 
 /// One thing that the kernel has for a peer.
@@ -199,32 +200,22 @@ package struct NetworkLayout: Equatable, Sendable {
 
   // MARK: The pods
 
-  /// Returns the configuration for the container runtime.
-  /// - Parameter prefix: what the names of the plugins begin with.
-  func pluginConfiguration(mtu: Int, prefix: String) -> String {
-    let subnets = ranges[number].map { #"[{"subnet": "\#($0)"}]"# }.joined(separator: ", ")
-    let routes = ranges.whole.map { #"{"dst": "\#($0.isIPv6 ? "::" : "0.0.0.0")/0"}"# }
+  /// Returns the plugins that the container runtime calls for each pod.
+  /// - Parameter prefix: what their names begin with.
+  func plugins(mtu: Int, prefix: String) -> [JSONValue] {
+    let subnets = ranges[number].map { range -> JSONValue in [["subnet": "\(range)"]] }
+    let routes = ranges.whole.map { range -> JSONValue in
+      ["dst": range.isIPv6 ? "::/0" : "0.0.0.0/0"]
+    }
     // Below /run, so that a reboot frees addresses that have leaked.
-    return """
-      {
-        "cniVersion": "0.4.0",
-        "name": "muster",
-        "plugins": [
-          {
-            "type": "\(prefix)ptp",
-            "mtu": \(mtu),
-            "ipam": {
-              "type": "\(prefix)host-local",
-              "dataDir": "\(Self.leases)",
-              "ranges": [\(subnets)],
-              "routes": [\(routes.joined(separator: ", "))]
-            }
-          },
-          {"type": "\(prefix)portmap", "capabilities": {"portMappings": true}}
-        ]
-      }
-
-      """
+    let addresses: JSONValue = [
+      "type": "\(prefix)host-local", "dataDir": .string(Self.leases), "ranges": .array(subnets),
+      "routes": .array(routes),
+    ]
+    return [
+      ["type": "\(prefix)ptp", "mtu": .number(mtu), "ipam": addresses],
+      ["type": "\(prefix)portmap", "capabilities": ["portMappings": true]],
+    ]
   }
 
   static let leases = "/run/muster/addresses"

@@ -1,4 +1,5 @@
 import Glibc
+import KubernetesObjects
 import Membership
 import NodeFiles
 import Platform
@@ -29,9 +30,11 @@ package struct NetworkPlugins: Codable, Equatable, Sendable {
   /// Returns where a plugin is. The runtime itself asks for `loopback`, by that name.
   func path(of name: String) -> String { "\(programs)/\(name == "loopback" ? "" : prefix)\(name)" }
 
+  private var policyPlugin: String { "\(programs)/\(PolicyPlugin.name)" }
+
   /// The plugins, and all configurations among which the runtime chooses.
   package var files: [String] {
-    ProgramSet.networkPlugins.map(path)
+    ProgramSet.networkPlugins.map(path) + [policyPlugin]
       + FileSystem.names(in: configurations).map { "\(configurations)/\($0)" }
   }
 
@@ -39,7 +42,38 @@ package struct NetworkPlugins: Codable, Equatable, Sendable {
     source == nil ? ProgramSet.networkPlugins.filter { FileStatus("\(programs)/\($0)") == nil } : []
   }
 
-  func install(_ configuration: String, with directory: DataDirectory) async throws {
+  /// Installs the plugins, and has the runtime call a chain of them.
+  func install(_ chain: [JSONValue], withPolicies: Bool, _ directory: DataDirectory) async throws {
+    try await copyPrograms()
+    var own = chain
+    if withPolicies {
+      let script = try PolicyPlugin.script(for: directory)
+      if FileSystem.text(of: policyPlugin) != script || access(policyPlugin, X_OK) != 0 {
+        try directory.write(Array(script.utf8), to: policyPlugin, mode: 0o700)
+      }
+      own.append(["type": .string(PolicyPlugin.name)])
+    }
+    // A file that cannot be read is replaced.
+    let old = try? JSON.decode(JSONValue.self, Array(FileSystem.text(of: file).utf8))
+    let new = Self.configuration(of: own, after: old) { access("\(programs)/\($0)", X_OK) == 0 }
+    if new != old { try directory.write(try JSON.encode(new, pretty: true) + [10], to: file) }
+    if !withPolicies { unlink(policyPlugin) }
+  }
+
+  /// Returns the configuration with muster's plugins. Those that others have added, as a service
+  /// mesh does, stay behind them while their programs are there.
+  static func configuration(
+    of own: [JSONValue], after old: JSONValue?, isInstalled: (String) -> Bool
+  ) -> JSONValue {
+    let added = (old?["plugins"].elements ?? []).filter { plugin in
+      let type = plugin["type"].text
+      let isOwn = type.hasPrefix("muster-") || ProgramSet.networkPlugins.contains(type)
+      return !type.isEmpty && !isOwn && isInstalled(type)
+    }
+    return ["cniVersion": "0.4.0", "name": "muster", "plugins": .array(own + added)]
+  }
+
+  private func copyPrograms() async throws {
     for name in ProgramSet.networkPlugins {
       guard let source, let original = FileStatus("\(source)/\(name)", followingLinks: true) else {
         continue
@@ -56,12 +90,11 @@ package struct NetworkPlugins: Codable, Equatable, Sendable {
         throw Failure.system("make", path)
       }
     }
-    guard FileSystem.text(of: file) != configuration else { return }
-    try directory.write(Array(configuration.utf8), to: file)
   }
 
   func remove() {
     unlink(file)
+    unlink(policyPlugin)
     guard source != nil else { return }
     for name in ProgramSet.networkPlugins { unlink("\(programs)/\(prefix)\(name)") }
   }

@@ -12,7 +12,8 @@ package struct NetworkWish: Equatable, Sendable {
   package var services: [AddressRange] = []
   package var alwaysTunnels: Bool
   package var plugins: NetworkPlugins
-  /// The settings `probes` and `pod-mtu`.
+  /// The settings `network-policy`, `probes` and `pod-mtu`.
+  package var hasPolicies: Bool = false
   package var hasProbes: Bool = false
   package var mtu: Int?
 
@@ -123,7 +124,8 @@ package struct NodeNetwork: Sendable {
       found += try await KernelNetwork.routes(isIPv6: range.isIPv6)
     }
     try await wish.plugins.install(
-      new.pluginConfiguration(mtu: newSizes.pods, prefix: wish.plugins.prefix), with: directory)
+      new.plugins(mtu: newSizes.pods, prefix: wish.plugins.prefix),
+      withPolicies: wish.hasPolicies, directory)
     let wanted = Set(entries.keys)
     let missing = wanted.subtracting(isResized ? found.filter { !$0.isRoute } : found)
     try await KernelNetwork.run(
@@ -252,6 +254,7 @@ package struct NodeNetwork: Sendable {
     do {
       try TunnelChoice(directory).set(false)
       try await ProbePlaces.remove()
+      try await KernelPolicyFirewall(directory).remove()
       try await Firewalld.close(record(in: directory)?.firewalld ?? [])
     } catch {
       warn("not all of the pods' network is removed: \(error)")

@@ -29,6 +29,8 @@ struct PodAttachment: Decodable {
   }
 
   var containerId, ifName: String
+  /// Pairs of a name and a value.
+  var cniArgs: [[String]]?
   var capabilityArgs: Arguments?
   var result: Result
 
@@ -46,5 +48,15 @@ struct PodAttachment: Decodable {
   /// Returns the file of a pod; it is empty until the plugins have set the pod up.
   static func text(of id: String) -> String {
     FileSystem.text(of: "/var/lib/cni/results/muster-\(id)-eth0")
+  }
+}
+
+extension PodAttachment {
+  /// Returns nil until the runtime has written all of a pod's file.
+  init?(id: String) {
+    guard let attachment = try? JSON.decode(Self.self, Array(Self.text(of: id).utf8)) else {
+      return nil
+    }
+    self = attachment
   }
 }

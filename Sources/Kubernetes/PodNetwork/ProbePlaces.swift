@@ -19,6 +19,7 @@ package enum ProbePlaces {
   package static let outsidePort: UInt16 = 8473
 
   private static let devices = [pod: "vethmuster0", outside: "vethmuster1"]
+  static var deviceNames: [String] { devices.values.sorted() }
 
   /// Returns the probes' address in a node's range. No pod gets it, since the plugin host-local
   /// takes it for the broadcast address.

@@ -98,7 +98,7 @@ package struct RuntimeClient: PodStarter {
     request.addMessage(1) { configuration in
       configuration.addMessage(1) { metadata in
         metadata.add(1, "muster-probe")
-        metadata.add(2, hex(Random.bytes(16)))
+        metadata.add(2, KubernetesNames.probeUIDPrefix + hex(Random.bytes(16)))
         metadata.add(3, "kube-system")
       }
       configuration.addMessage(8) { linux in

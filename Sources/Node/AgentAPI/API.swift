@@ -3,6 +3,7 @@
 
 package import Membership
 import NIOHTTP1
+package import NetworkPolicies
 package import NodeOptions
 package import Projections
 
@@ -133,6 +134,15 @@ package enum API {
 
   package static let program = Route<ProgramRequest, [UInt8]>(
     .POST, "/v1/programs", .anyKey, on: .cluster)
+  /// A part of a `StoredArchive`, from the parameter `offset` on.
+  package static let archive = Get<[UInt8]>(.GET, "/v1/archives/:digest", .member, on: .cluster)
+  /// Waits until the caller's rules differ from the parameter `version`; nil if they have not.
+  package static let policyRules = Get<PolicyUpdate?>(
+    .GET, "/v1/network-policy/rules", .member, on: .cluster)
+  /// Waits some seconds until the rules for a new pod of this node are in force.
+  package static let guardPod = Route<LocalPod, Nothing>(.POST, "/v1/network-policy/pods", .local)
+  /// With the parameters `from` and `to`.
+  package static let policyVerdict = Get<PolicyVerdict>(.GET, "/v1/network-policy/why", .local)
   /// Waits for a change. The answer is nil if none came.
   package static let ranges = Get<RangeTable?>(.GET, "/v1/ranges", .member, on: .cluster)
   /// The name of the node with the id `node` if its probes answer those of the caller; else empty.

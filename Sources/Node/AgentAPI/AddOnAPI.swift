@@ -1,6 +1,7 @@
 // JSON types about the programs, the network and the volumes of Kubernetes.
 
 package import Membership
+package import NetworkPolicies
 
 /// The nodes' parts of the pods' range, or what has changed of them.
 package struct RangeTable: Equatable, Sendable {
@@ -83,4 +84,16 @@ package struct VolumeRequest: Codable, Equatable, Sendable {
   package var name: String
 
   package init(_ action: Action, _ name: String) { (self.action, self.name) = (action, name) }
+}
+
+/// The rules for the pods of one node.
+package struct PolicyUpdate: Codable, Sendable {
+  /// A digest of the rules, which is the same on every control-plane node.
+  package var version: String
+  package var policy: NodePolicy
+
+  package init(version: String, policy: NodePolicy) {
+    self.version = version
+    self.policy = policy
+  }
 }

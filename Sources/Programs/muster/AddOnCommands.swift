@@ -3,40 +3,73 @@
 import AgentAPI
 import ArgumentParser
 import Components
+import Distribution
 import Glibc
 import Membership
 import NodeFiles
 import Platform
 
 struct AddOnOptions: ParsableArguments {
+  private static let known = AddOn.allCases.map(\.rawValue) + [SettingKey.cniPlugins]
+
   @OptionGroup var agent: LocalAgent
   @Argument(
-    help: ArgumentHelp("network, dns or hostpath-storage.", valueName: "addon"),
-    completion: .list(AddOn.allCases.map(\.rawValue)))
+    help: ArgumentHelp(joinedList(Self.known, "or") + ".", valueName: "addon"),
+    completion: .list(Self.known))
   var names: [String]
   @OptionGroup var options: RolloutOptions
 
-  func set(_ value: String) async throws {
-    let addOns = try Set(names.map(Self.addOn))
-    try await options.begin(
-      RolloutPlan(changing: addOns.map { Setting($0.rawValue, value) }), agent)
+  func set(isOn: Bool) async throws {
+    let keys = try Set(names.map(Self.key))
+    var changes = keys.subtracting([SettingKey.cniPlugins]).map { Setting($0, isOn ? "on" : "off") }
+    if keys.contains(SettingKey.cniPlugins) {
+      changes += isOn ? try await plugins() : [Setting(SettingKey.cniPlugins, nil)]
+    } else if !isOn, keys.contains(AddOn.network.rawValue), agent.directory.runtimeSocket != nil {
+      // Other networks, like flannel, expect them.
+      do { changes += try await plugins() } catch  where error.exitStatus != .timedOut {
+        Terminal.note("warning: the nodes do not get the standard CNI plugins: \(error)")
+      }
+    }
+    try await options.begin(RolloutPlan(changing: changes), agent)
   }
 
-  private static func addOn(_ name: String) throws -> AddOn {
-    if let addOn = AddOn(rawValue: name == "storage" ? AddOn.storage.rawValue : name) {
-      return addOn
+  /// Fetches the standard CNI plugins, and returns the setting that gives them to all nodes.
+  private func plugins() async throws -> [Setting] {
+    try await agent.requireArchiveServer()
+    let store = ProgramStore(agent.directory)
+    guard let set = store.current else {
+      throw Failure(
+        "this node has its own programs. Run: apt-get install containernetworking-plugins")
     }
+    guard !options.dryRun else {
+      Terminal.note("note: the standard CNI plugins would be fetched for all nodes")
+      return []
+    }
+    let source = try ProgramSource(set.source, into: store)
+    let archives = ArchiveStore(agent.directory)
+    let archive = try await FetchDisplay.run {
+      try await source.fetchPlugins(like: set, into: archives, progress: $0)
+    }
+    return [Setting(SettingKey.cniPlugins, archive.description)]
+  }
+
+  private static func key(_ name: String) throws -> String {
+    let key = name == "storage" ? AddOn.storage.rawValue : name
+    if known.contains(key) { return key }
     let advice =
       if ["rbac", "ha-cluster"].contains(name) {
         "\(name) is always on"
+      } else if ["helm", "helm3"].contains(name) {
+        "Helm is always there: muster helm"
+      } else if name == "registry" {
+        "muster gives your images to all nodes without a registry: muster images import FILE"
       } else if name.hasPrefix("metallb") {
         "muster gives Services addresses itself: muster set load-balancer-pool=FIRST-LAST"
       } else if name.hasPrefix("dns:") {
         "DNS asks each machine's own resolver. For other servers: muster set dns.zones=FILE"
       } else {
-        "muster has network, dns and hostpath-storage, but no \(quoted(name)). Install that as on "
-          + "any Kubernetes: muster kubectl apply -f MANIFEST, or with Helm and the kubeconfig of "
-          + "muster config"
+        "muster has \(joinedList(known, "and")), but no \(quoted(name)). Install that as on any "
+          + "Kubernetes: muster kubectl apply -f MANIFEST, or muster helm install NAME CHART"
       }
     throw Failure(advice, .usage)
   }
@@ -44,26 +77,29 @@ struct AddOnOptions: ParsableArguments {
 
 struct Enable: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "enable", abstract: "Turn on the pods' network, DNS or the storage class.",
+    commandName: "enable", abstract: "Turn on add-ons, like the ingress or metrics-server.",
     discussion: """
-      For the whole cluster, node by node. muster init turns all three on.
+      For the whole cluster. muster init turns on network, dns, hostpath-storage and \
+      network-policy. For ingress and metrics-server, the nodes pull an image, and the command \
+      returns once the add-on answers.
 
       Examples:
 
         muster enable network dns hostpath-storage
+        muster enable ingress metrics-server
       """)
 
   @OptionGroup var addOns: AddOnOptions
 
-  func run() async throws { try await addOns.set("on") }
+  func run() async throws { try await addOns.set(isOn: true) }
 }
 
 struct Disable: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "disable", abstract: "Turn off the pods' network, DNS or the storage class.",
+    commandName: "disable", abstract: "Turn off add-ons, and remove what they have brought.",
     discussion: """
       Without the network, pods on different nodes lose contact until you install another plugin \
-      and make them anew. Volumes stay.
+      and make them anew. For that plugin, the nodes get cni-plugins. Volumes stay.
 
       Examples:
 
@@ -72,7 +108,7 @@ struct Disable: AsyncParsableCommand {
 
   @OptionGroup var addOns: AddOnOptions
 
-  func run() async throws { try await addOns.set("off") }
+  func run() async throws { try await addOns.set(isOn: false) }
 }
 
 struct StartCommand: AsyncParsableCommand {

@@ -12,7 +12,8 @@ enum CommandLineArguments {
   static func normalized(_ typed: [String]) throws -> [String] {
     // The shell asks for completions.
     if typed.first == "---completion" { return typed }
-    let arguments = Array(typed.map(plainDashes).drop { ["muster", "microk8s"].contains($0) })
+    var arguments = Array(typed.map(plainDashes).drop { ["muster", "microk8s"].contains($0) })
+    if arguments.first == "helm3" { arguments[0] = "helm" }
     var commands = Muster.configuration.subcommands
     var path: [String] = []
     var options: [String] = []
@@ -76,10 +77,9 @@ enum CommandLineArguments {
   ]
 
   private static func unknown(_ word: String) -> ValidationError {
-    let images = "put image archives into /var/lib/muster/images; muster imports them"
     let others = [
       "inspect": "muster doctor checks this machine; muster bundle packs a report for others",
-      "images": images, "ctr": images, "refresh-certs": "muster renews certificates by itself",
+      "refresh-certs": "muster renews certificates by itself",
     ]
     if let advice = others[word.lowercased()] {
       return ValidationError("there is no command \(word): \(advice)")

@@ -9,6 +9,7 @@ import YAML
 /// A change from the command line or from a file. Its errors name its line.
 struct GivenSetting {
   private static let fileLimit = 64 << 10
+  private static let certificateStart = Array("-----BEGIN CERTIFICATE-----".utf8)
 
   let setting: Setting
   /// Like `settings.txt:3`; nil on the command line.
@@ -70,12 +71,28 @@ struct GivenSetting {
     // What is wrong with the key comes before what is wrong with the file.
     if let why = SettingKey.problem(Setting(key, "none")) { throw failure(why) }
     do throws(Failure) {
-      let bytes = try SettingFiles.content(of: path)
+      var bytes = try SettingFiles.content(of: path)
+      if key.hasPrefix(SettingKey.registryLogin) { bytes = try Self.login(in: bytes) }
+      if key.hasPrefix(SettingKey.registryCA), bytes.firstRange(of: Self.certificateStart) == nil {
+        throw Failure("that file has no certificate in the PEM format", .usage)
+      }
       if key == SettingKey.previousSecretsKey { _ = try SettingFiles.secretsKeys(in: bytes) }
       return (Setting(key, SettingKey.value(ofFile: SettingFiles.digest(of: bytes))), bytes)
     } catch {
+      // What stands in place of the path may be the password itself.
+      if key.hasPrefix(SettingKey.registryLogin), FileStatus(path) == nil {
+        throw failure("\(key) takes the path of a file with the line USER:PASSWORD")
+      }
       throw failure(error.message, error.exitCode)
     }
+  }
+
+  private static func login(in bytes: [UInt8]) throws(Failure) -> [UInt8] {
+    let text: String
+    do throws(TextError) { text = try TextFile.decode(bytes) } catch {
+      throw Failure("that file", error, .usage)
+    }
+    return try RegistryFiles.login(from: text, salt: Random.bytes(16))
   }
 
   /// Adds to the cluster's refusal the lines whose key, flag or address it mentions.

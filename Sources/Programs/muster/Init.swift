@@ -210,7 +210,7 @@ struct SourceOption: ParsableArguments {
       valueName: "program=version"))
   var choices: [String] = []
 
-  /// Fetches a set, and shows how far it is. Ctrl-C ends curl, too.
+  /// Fetches a set, and shows how far it is.
   func fetch(_ version: String?, into store: ProgramStore, after model: ProgramSet? = nil)
     async throws -> ProgramSet
   {
@@ -221,30 +221,14 @@ struct SourceOption: ParsableArguments {
     if from?.hasPrefix("http:") == true {
       Terminal.note("note: without https, the digests show damage but not forgery")
     }
-    let (interruption, showsBar) = (await InterruptSignals(), isatty(STDERR_FILENO) == 1)
-    defer { if showsBar { Terminal.showStatus("") } }
-    return try await withThrowingTaskGroup(of: ProgramSet?.self) { tasks in
-      tasks.addTask {
-        try await source.fetch(version, after: model) { progress in
-          if showsBar { return Terminal.showStatus(progress.bar) }
-          if progress.bytes == 0 { Terminal.note(progress.line) }
-        }
-      }
-      tasks.addTask {
-        _ = await interruption.waitForSignal()
-        return nil
-      }
-      defer { tasks.cancelAll() }
-      guard let set = try await tasks.next() ?? nil else {
-        throw Failure("interrupted: the same command goes on from here", .timedOut)
-      }
-      let support = ReleaseSupport(set.release)
-      if support.hasEnded(at: .now), let sentence = support.sentence(at: .now) {
-        if showsBar { Terminal.showStatus("") }
-        Terminal.note("warning: \(sentence)")
-      }
-      return set
+    let set = try await FetchDisplay.run {
+      try await source.fetch(version, after: model, progress: $0)
     }
+    let support = ReleaseSupport(set.release)
+    if support.hasEnded(at: .now), let sentence = support.sentence(at: .now) {
+      Terminal.note("warning: \(sentence)")
+    }
+    return set
   }
 }
 

@@ -6,6 +6,7 @@
 
 import ArgumentParser
 import NodeOptions
+import PodNetwork
 
 @main
 struct Muster: AsyncParsableCommand {
@@ -26,6 +27,7 @@ struct Muster: AsyncParsableCommand {
           Init.self, AddNode.self, Join.self, Status.self, Kubectl.self, Config.self,
           SetCommand.self, UpgradeCommand.self, BackupCommand.self, DoctorCommand.self,
         ]),
+      CommandGroup(name: "Application", subcommands: [Images.self, Helm.self, Ctr.self]),
       CommandGroup(
         name: "Node",
         subcommands: [
@@ -78,6 +80,9 @@ struct Muster: AsyncParsableCommand {
 
   static func main() async {
     Terminal.prepare()
+    if case let words = CommandLine.arguments, words.count == 3, words[1] == PolicyPlugin.argument {
+      return await NetworkPluginCall(directory: words[2]).answer()
+    }
     var warns = false
     do {
       let words = try CommandLineArguments.normalized(Array(CommandLine.arguments.dropFirst()))

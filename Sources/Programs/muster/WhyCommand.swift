@@ -1,5 +1,8 @@
+import AgentAPI
 import ArgumentParser
 import History
+import NetworkPolicies
+import Platform
 import Reports
 
 struct WhyCommand: AsyncParsableCommand {
@@ -10,10 +13,14 @@ struct WhyCommand: AsyncParsableCommand {
       Ask about ha, leader, endpoints, policy, a node by name (even one that is gone), or an \
       invitation by its id, as token list shows it: who issued it, and who joined with it.
 
+      With --to, it says which NetworkPolicies allow or block a connection from a pod or an \
+      address.
+
       Examples:
 
         muster why ha
         muster why n2 --at -15m
+        muster why shop/web --to shop/db:5432
       """)
 
   @OptionGroup var origin: HistoryOrigin
@@ -24,8 +31,29 @@ struct WhyCommand: AsyncParsableCommand {
       "ha, leader, endpoints, policy, a node's name, or an invitation's id.",
       valueName: "question"), completion: .questions)
   var question: String
+  @Option(
+    name: .customLong("to"),
+    help: ArgumentHelp(
+      "What a pod connects to, like shop/db:5432 or 10.1.0.9:53/udp.", valueName: "pod:port"))
+  var target: String?
+
+  func validate() throws {
+    if target == nil, question.contains("/") {
+      throw ValidationError("for a pod, say what it connects to, like --to shop/db:5432")
+    }
+    if target != nil, moment.at != nil || origin.file != nil {
+      throw ValidationError("NetworkPolicies are explained only as they are now, on a node")
+    }
+  }
+
+  private func explainConnection(to target: String) async throws {
+    let query = "from=\(percentEncoded(question))&to=\(percentEncoded(target))"
+    let verdict = try await origin.agent.client.call(API.policyVerdict.query(query))
+    Terminal.out(try Rendering.text(verdict, pretty: verdict.text, format: output.format.rawValue))
+  }
 
   func run() async throws {
+    if let target { return try await explainConnection(to: target) }
     let reader = try await origin.open()
     let index = try moment.index(reader)
     var why = try Why(

@@ -6,7 +6,7 @@ struct ControllerCase: Sendable, CustomTestStringConvertible {
   /// Each stands in the file with the tests of its controller.
   static let all: [ControllerCase] = [
     .access, .nodes, .dns, .volumes, .networkPolicy, .failover, .loadBalancers, .drain,
-    .endedPods,
+    .endedPods, .ingress, .metricsServer,
   ]
 
   let controller: any Controller

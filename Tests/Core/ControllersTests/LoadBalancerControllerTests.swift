@@ -63,6 +63,54 @@ extension ControllerCase {
     try await bench.wait(for: "the holders to be left alone") { count == nil }
   }
 
+  @Test("Services share an address only if both want that, and their ports differ")
+  func sharing() async throws {
+    bench.host.state.settings[SettingKey.pool] = "10.0.0.200-10.0.0.209"
+    for (name, port) in [("dns", 53), ("dns-web", 80), ("late", 80)] {
+      try bench.addService(name, port: port) { $0.spec.loadBalancerIP = "10.0.0.205" }
+    }
+    for (name, port) in [("mail", 25), ("mail-web", 80)] {
+      try bench.addService(name, port: port) {
+        $0.metadata.annotations["metallb.universe.tf/allow-shared-ip"] = "mail"
+      }
+    }
+    try bench.addService("noted") {
+      $0.metadata.annotations["metallb.io/loadBalancerIPs"] = "10.0.0.209"
+    }
+    bench.start()
+    try await bench.settle()
+    #expect(["dns", "dns-web", "late", "noted"].map(bench.addresses) == [[205], [205], [], [209]])
+    #expect(["a", "b", "mail", "mail-web"].flatMap(bench.addresses) == [200, 201, 202, 202])
+  }
+
+  @Test("A Service gets an address of each family, or an alert if it requires one that is lacking")
+  func dualStack() async throws {
+    var addresses: [String]? {
+      bench.api[Service.self, "shop/both"]?.status.loadBalancer.ingress.map(\.ip)
+    }
+    bench.host.state.settings[SettingKey.pool] = "10.0.0.200-10.0.0.202"
+    try bench.addService("both") {
+      $0.spec.ipFamilies = ["IPv6", "IPv4"]
+      $0.spec.ipFamilyPolicy = "RequireDualStack"
+    }
+    bench.start()
+    try await bench.settle()
+    #expect(bench.alerts.map { $0.contains("shop/both has no IPv6 address") } == [true])
+    bench.host.state.settings[SettingKey.pool] = "10.0.0.200-10.0.0.202,fd00::9"
+    try await bench.settle()
+    #expect(addresses == ["fd00::9", "10.0.0.202"] && bench.alerts == [])
+  }
+
+  @Test("No Service gets the address of a node that is excluded from load balancers")
+  func exclusion() async throws {
+    try bench.api.edit(Node.self, "n2") {
+      $0.metadata.labels["node.kubernetes.io/exclude-from-external-load-balancers"] = ""
+    }
+    bench.start()
+    try await bench.settle()
+    #expect(bench.addresses("a") == [1, 3])
+  }
+
   @Test("An address leaves a node in maintenance, unless all are")
   func maintenance() async throws {
     bench.host.state.settings[SettingKey.pool] = "10.0.0.200"
@@ -86,6 +134,18 @@ extension ControllerCase {
     #expect(setup.conflict(after: [Setting("kubelet.max-pods", "200")]) == nil)
     bench.host.state.settings[SettingKey.pool] = "10.0.0.200"
     #expect(setup.conflict(after: [Setting(SettingKey.pool, nil)]) != nil)
+  }
+
+  @Test("Images are refused before the settings outgrow one event")
+  func roomForImages() {
+    let archive = StoredArchive(
+      digest: Digest(words: [1, 2, 3, 4]), size: 1, architectures: ["amd64"])
+    let images = (1...250).map {
+      Setting("image.registry.example/shop/service-\($0):1.0", "\(archive)")
+    }
+    let setup = bench.host.cluster().setup
+    #expect(setup.conflict(after: Array(images.prefix(200))) == nil)
+    #expect(setup.conflict(after: images) != nil)
   }
 
   @Test("Without a pool, no Service gets a port that a program, a pod or an older Service uses")

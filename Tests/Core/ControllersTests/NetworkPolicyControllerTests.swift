@@ -1,5 +1,7 @@
+import ControllerLoop
 import FakeKubernetes
 import KubernetesObjects
+import NetworkPolicies
 import Testing
 
 @testable import Controllers
@@ -26,6 +28,37 @@ extension ControllerCase {
     #expect(ControllerCase.networkPolicy.isDone(bench))
     bench.host.state.settings["network"] = "off"
     try await bench.wait(for: "the end of the alert") { bench.alerts.isEmpty }
+  }
+
+  @Test("Pods are watched only while there is a policy, and a faulty one is named")
+  func projection() async throws {
+    let bench = try ControllerBench(.networkPolicy)
+    var controller: NetworkPolicyController? {
+      bench.group.controller(NetworkPolicyController.self)
+    }
+    bench.host.state.settings["network-policy"] = "on"
+    bench.api.remove(NetworkPolicy.self, "shop/closed")
+    try bench.api.put(Pod(named: "db", in: "shop"), with: #"{"spec": {"nodeName": "n2"}}"#)
+    bench.start()
+    try await bench.settle()
+    #expect(controller?.policy?.part(of: "n2") == NodePolicy())
+    #expect(!bench.api.requests.contains("list pods"))
+
+    let rule = #"{"from": [{"ipBlock": {"cidr": "010.0.0.0/8"}}]}"#
+    try bench.api.put(
+      NetworkPolicy(named: "odd", in: "shop"),
+      with: #"{"spec": {"policyTypes": ["Ingress"], "ingress": [\#(rule)]}}"#)
+    try await bench.settle()
+    let part = try #require(controller?.policy?.part(of: "n2"))
+    #expect(part.pods.values.map(\.ingress) == [0] && part.profiles == [[]])
+    #expect(bench.alerts.map { $0.contains("shop/odd allows nothing") } == [true])
+
+    let generation = controller?.generation
+    try bench.api.edit(Pod.self, "shop/db") { $0.status.phase = "Running" }
+    try await bench.settle()
+    #expect(controller?.generation == generation)
+    bench.api.set(.unreachable, for: "")
+    try await bench.wait(for: "no outdated rules") { controller?.policy == nil }
   }
 
   @Test("A watch that always fails after a good list is reported")

@@ -119,5 +119,7 @@ import Testing
     #expect(
       file.contains("forward . 127.0.0.1\n") && file.contains("allow net 10.244.0.0/16 10.0.0.1"))
     #expect(file.hasSuffix("lan { # ours\n  import node\n  hosts {\n  }\n}\n"))
+    let ported = NodeDNS.configuration(plan, kubeconfig: "k", zones: "lan:53 b:5353 c:53{\n}")
+    #expect(ported.contains("lan b:5353 c{\n  import node"))
   }
 }

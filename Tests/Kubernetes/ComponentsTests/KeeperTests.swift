@@ -8,27 +8,6 @@ import Testing
 @testable import NodeServices
 @testable import Platform
 
-private final class FakeImporter: ImageImporter {
-  /// The marks of the archives that wait, by name.
-  let archives = Shared<[String: String]>([:])
-  let attempts = Shared<[String]>([])
-  let isBroken = Shared(false)
-
-  var waiting: [(name: String, mark: String)] { archives.value.map { ($0.key, $0.value) } }
-
-  func mendPauseImage() {}
-
-  func ensurePauseImage() throws {
-    if isBroken.value { throw Failure("no answer") }
-  }
-
-  func add(_ name: String, mark: String) throws {
-    attempts.withLock { $0.append(mark) }
-    if mark == "damaged" { throw Failure("no archive") }
-    archives.withLock { $0[name] = nil }
-  }
-}
-
 @Suite("The services beside the components", .timeLimit(.minutes(5)))
 struct KeeperTests {
   private let clock = SteppedClock()

@@ -99,17 +99,3 @@ extension ObjectRequest {
       && matches("fieldSelector") { $0.split(separator: ".").reduce(object) { $0[String($1)] } }
   }
 }
-
-extension JSONValue {
-  var text: String { if case .string(let text) = self { text } else { "" } }
-
-  /// Applies a merge patch.
-  func merged(with patch: JSONValue) -> JSONValue {
-    guard case .object(let changes) = patch else { return patch }
-    var result = fields
-    for (key, value) in changes {
-      result[key] = value == .null ? nil : self[key].merged(with: value)
-    }
-    return .object(result)
-  }
-}

@@ -1,9 +1,10 @@
 """All steps of the walk. Importing a module registers its steps."""
 
+import application_steps
 import change_steps
 import fault_steps
 import membership_steps
 import recovery_steps
 from deck import STEPS
 
-__all__ = ["STEPS", "change_steps", "fault_steps", "membership_steps", "recovery_steps"]
+__all__ = ["STEPS", "application_steps", "change_steps", "fault_steps", "membership_steps", "recovery_steps"]

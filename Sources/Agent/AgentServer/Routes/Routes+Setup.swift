@@ -37,33 +37,10 @@ extension Routes {
         try await Administering(agent).revoke(
           user: $0.query.text("name") ?? "", actor: $0.actor, reason: $0.query.text("reason") ?? "")
       },
-      serve(API.program) { call in
-        let bytes = try await Provisioning(agent).chunk(call.body, for: call.key)
-        return AgentResponse.bytes(bytes, type: "application/octet-stream")
-      },
-      answer(API.ranges) { call in
-        let known = try ["incarnation", "after"].map { try call.query.number($0) ?? 0 }
-        let change = try await agent.controlPlane("list ranges").ranges(since: known)
-        try call.check()
-        return change
-      },
-      answer(API.probePeer) { call in
-        guard let id = call.query.text("node").flatMap({ NodeID($0) }) else { return "" }
-        return try await Networking(agent).name(ofProbed: id, by: call.member.id) ?? ""
-      },
-      answer(API.probesAnswer) { call in
-        call.query.text("node").flatMap { NodeID($0) }.map(agent.probes.answers) ?? false
-      },
-      answer(API.claims) { call in
-        let node = try agent.controlPlane("list volumes")
-        let name = call.query.text("node") ?? ""
-        return node.kubernetes.value?.claims(on: name, in: await node.cluster()) ?? []
-      },
       answer(API.drainPlan) { call in
         let verb = call.query.text("suppose") ?? ""
         return await Previewing(agent).drainWarnings(verb, of: call.query.text("node") ?? "")
       },
-      answer(API.volume) { try await VolumeFolders(agent.directory).perform($0.body, at: .now) },
       answer(API.flags) { call in
         guard let component = call.query.text("component").flatMap(Component.init) else {
           throw HTTPError(.notFound)

@@ -1,20 +1,77 @@
 import KubernetesObjects
 import Membership
+package import NetworkPolicies
 import Projections
 
-/// Warns of NetworkPolicies, which muster's network does not enforce.
-struct NetworkPolicyController: Controller {
-  let name = "network-policy"
+/// Projects NetworkPolicies, pods and namespaces to the rules that nodes ask for. Without a policy,
+/// it watches no pod.
+package struct NetworkPolicyController: Controller {
+  private static let alertLimit = 5
 
-  func plan(_ pass: inout ControllerPass) {
-    guard pass.cluster.setup.has(.network), let policies = pass.list(NetworkPolicy.all),
-      !policies.isEmpty
-    else { return }
+  package let name: String = "network-policy"
+  /// Nil while the objects are not known.
+  package private(set) var policy: ClusterPolicy?
+  /// Grows with each change of `policy`.
+  package private(set) var generation: Int = 0
+  private var inputs: PolicyInputs?
+
+  package mutating func plan(_ pass: inout ControllerPass) {
+    let setup = pass.cluster.setup
+    guard setup.expected(.network).map({ $0 != "off" }) == true else { return forget() }
+    guard let policies = pass.list(NetworkPolicy.all) else { return forget() }
+    guard setup.expected(.networkPolicy) == "on" else {
+      if !policies.isEmpty { pass.alerts.append(Self.alert(ignoring: policies.names)) }
+      return forget()
+    }
+    var pods: ObjectList<Pod>? = ObjectList()
+    var namespaces: ObjectList<Namespace>? = ObjectList()
+    if !policies.isEmpty {
+      pods = pass.list(Pod.all)
+      namespaces = pass.list(Namespace.all)
+    }
+    guard let pods, let namespaces else { return forget() }
+    let current = PolicyInputs(
+      policies: Array(policies.unsorted), pods: Array(pods.unsorted),
+      namespaces: Array(namespaces.unsorted), in: pass.cluster)
+    if current != inputs {
+      inputs = current
+      policy = ClusterPolicy(current)
+      generation += 1
+    }
+    if !policies.isEmpty { report(current, &pass) }
+  }
+
+  private mutating func forget() {
+    inputs = nil
+    policy = nil
+  }
+
+  private static func alert(ignoring names: [String]) -> Alert {
+    Alert(
+      kind: Alert.networkPolicy,
+      text: "muster's network enforces no NetworkPolicy, so nothing comes of " + shortList(names),
+      fix: "muster enable network-policy --force")
+  }
+
+  private func report(_ inputs: PolicyInputs, _ pass: inout ControllerPass) {
+    for (policy, reason) in inputs.faults.prefix(Self.alertLimit) {
+      let place = policy.replacing("/", with: " ")
+      pass.alerts.append(
+        Alert(
+          kind: Alert.networkPolicy,
+          text: "a part of the NetworkPolicy \(policy) allows nothing: \(reason)",
+          fix: "\(pass.kubectl) edit networkpolicy -n \(place)"))
+    }
+    let since = SettingTable.rows.networkPolicy.definition.since
+    let lacking = pass.cluster.nodes.filter { member in
+      let isOld = member.runs(.kubelet) && member.record.reported.precedes(since)
+      return isOld || member.isActive && member.record.isKeyless
+    }.map(\.name)
+    guard !lacking.isEmpty else { return }
     pass.alerts.append(
       Alert(
-        kind: Alert.networkPolicy,
-        text: "muster's network enforces no NetworkPolicy, so nothing comes of "
-          + shortList(policies.names),
-        fix: "muster disable network, then install Calico or Cilium"))
+        kind: Alert.kubernetes,
+        text: "no NetworkPolicy guards the pods on \(shortList(lacking))",
+        fix: "install muster \(since) or later there"))
   }
 }

@@ -9,6 +9,7 @@ package struct LoadBalancerController: Controller {
   /// Without a pool, a Service has the addresses of this many nodes at most.
   private static let nodeLimit = 16
   private static let alertLimit = 5
+  private static let exclusionLabel = "node.kubernetes.io/exclude-from-external-load-balancers"
   /// How often a node is asked for its ports, and the link about an address that is taken.
   private static let portInterval = Duration.seconds(30)
   private static let probeInterval = Duration.seconds(60)
@@ -33,11 +34,13 @@ package struct LoadBalancerController: Controller {
       $0.metadata.creationTimestamp < $1.metadata.creationTimestamp
     }
     given = given.filter { list[$0.key] != nil }
-    guard let homes = homes(of: services, &pass) else { return }
+    guard let homes = homes(of: services, &pass), let nodes = pass.list(Node.all) else { return }
+    let excluded = Set(
+      nodes.unsorted.filter { $0.metadata.labels[Self.exclusionLabel] != nil }.map(\.fullName))
     if let pool = pass.cluster.setup.pool {
-      serve(services, from: pool, homes: homes, &pass)
+      serve(services, from: pool, homes: homes, avoiding: excluded, &pass)
     } else {
-      serveFromNodes(services, homes: homes, &pass)
+      serveFromNodes(services, homes: homes, without: excluded, &pass)
     }
   }
 
@@ -68,7 +71,7 @@ package struct LoadBalancerController: Controller {
   /// The leader asks the link about each address before a Service gets it.
   private mutating func serve(
     _ services: [Service], from pool: AddressPool, homes: [String: Set<String>],
-    _ pass: inout ControllerPass
+    avoiding excluded: Set<String>, _ pass: inout ControllerPass
   ) {
     let own = Set(services.flatMap(\.addresses) + pass.cluster.setup.failover.holders.keys)
     var unproven: Set<Host> = []
@@ -82,15 +85,24 @@ package struct LoadBalancerController: Controller {
       return true
     }
     let members = Self.servingMembers(of: pass.cluster)
-    candidates = [:]
+    var holders: [Host: [Member]] = [:]
     for service in services {
       let hosts = plan.addresses[service.fullName] ?? []
-      guard unproven.isDisjoint(with: hosts) else { continue }
+      // A Service that waits for its second family keeps its first.
+      let proven = hosts.filter { !unproven.contains($0) }
+      guard proven.count == hosts.count || !proven.isEmpty else { continue }
       let eligible = members.filter { homes[service.fullName]?.contains($0.name) ?? true }
-      // A node in maintenance may go off at any time, but is better than none.
-      let staying = eligible.filter { $0.maintenance == nil }
-      for host in hosts { candidates?[host] = (staying.isEmpty ? eligible : staying).map(\.id) }
-      publish(hosts, of: service, &pass)
+      for host in proven {
+        // The holder of a shared address should have a pod of each Service.
+        let earlier = holders[host] ?? []
+        holders[host] = earlier.isEmpty ? eligible : earlier.preferring(eligible.contains)
+      }
+      publish(proven, of: service, &pass)
+    }
+    // A node in maintenance may go off at any time, but is better than none.
+    candidates = holders.mapValues { members in
+      members.preferring { !excluded.contains($0.name) }.preferring { $0.maintenance == nil }
+        .map(\.id)
     }
     report(plan, &pass)
   }
@@ -98,7 +110,8 @@ package struct LoadBalancerController: Controller {
   // MARK: Without a pool
 
   private mutating func serveFromNodes(
-    _ services: [Service], homes: [String: Set<String>], _ pass: inout ControllerPass
+    _ services: [Service], homes: [String: Set<String>], without excluded: Set<String>,
+    _ pass: inout ControllerPass
   ) {
     candidates = [:]
     // A new Service must not get a port that a program has opened since the last question.
@@ -106,7 +119,14 @@ package struct LoadBalancerController: Controller {
     if !waiting.isSubset(of: unserved) { lastArrival = pass.now }
     unserved = waiting
 
-    let members = Self.servingMembers(of: pass.cluster)
+    let members = Self.servingMembers(of: pass.cluster).filter { !excluded.contains($0.name) }
+    if members.isEmpty, !excluded.isEmpty, !services.isEmpty {
+      pass.alerts.append(
+        Alert(
+          kind: Alert.failover,
+          text: "no Service has an address, since the nodes are excluded from load balancers",
+          fix: "\(pass.kubectl) label node \(excluded.sorted()[0]) \(Self.exclusionLabel)-"))
+    }
     let allHomes = Set(homes.values.joined())
     let further = members.dropFirst(Self.nodeLimit).filter { allHomes.contains($0.name) }
     guard !services.isEmpty,
@@ -151,7 +171,7 @@ package struct LoadBalancerController: Controller {
     for (name, problem) in plan.problems.sorted(by: { $0.key < $1.key }).prefix(Self.alertLimit) {
       pass.alerts.append(
         Alert(
-          kind: Alert.failover, text: "the Service \(name) has no address: \(problem)",
+          kind: Alert.failover, text: "the Service \(name) \(problem)",
           fix: "muster set \(SettingKey.pool)=FIRST-LAST"))
     }
   }
@@ -165,5 +185,12 @@ package struct LoadBalancerController: Controller {
       guard before[service.fullName]?.isSuperset(of: service.addresses) == true else { continue }
       publish([], of: service, &pass)
     }
+  }
+}
+
+extension [Member] {
+  /// Returns those that meet a condition, or all if none does.
+  fileprivate func preferring(_ isBetter: (Member) -> Bool) -> [Member] {
+    contains(where: isBetter) ? filter(isBetter) : self
   }
 }

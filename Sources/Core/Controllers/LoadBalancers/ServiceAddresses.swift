@@ -1,7 +1,7 @@
 // kube-proxy forwards whatever stands in the status of a Service, so that is also where an address
 // of the pool is remembered.
 
-import KubernetesObjects
+package import KubernetesObjects
 import Membership
 
 /// The addresses that each Service of the type LoadBalancer is to have, by its full name.
@@ -28,39 +28,59 @@ struct ServiceAddresses: Sendable {
   }
 
   private(set) var addresses: [String: [Host]] = [:]
-  /// Why a Service has none.
+  /// What a Service lacks, like `has no address: ...`.
   private(set) var problems: [String: String] = [:]
+  /// The Services that have each address of the pool.
+  private var users: [Host: [Service]] = [:]
 
-  /// Gives each Service one address of a pool. It keeps the one that it has.
+  /// Gives each Service one address of a pool for each of its families. It keeps those that it has.
   /// - Parameters:
   ///   - services: the oldest first.
   ///   - isUsable: returns whether an address may be given out anew.
   init(_ services: [Service], pool: AddressPool, isUsable: (Host) -> Bool) {
-    var free = pool.hosts
-    for service in services {
-      addresses[service.fullName] = Self.take(from: &free, for: service, service.addresses.contains)
+    for service in services { take(from: pool, for: service, service.addresses.contains) }
+    let choosy = services.filter { !$0.requests(in: pool).isEmpty }
+    for service in choosy + services { take(from: pool, for: service, isUsable) }
+    for service in services where addresses[service.fullName] == nil {
+      let namesAddress = service.spec.loadBalancerIP != nil || !service.requests(in: pool).isEmpty
+      problems[service.fullName] =
+        namesAddress
+        ? "has no address: its loadBalancerIP is not in the pool, or another Service uses it"
+        : "has no address: the pool has no free address of its family"
     }
-    let new = services.filter { addresses[$0.fullName] == nil }
-    for service in new.filter(\.namesAddress) + new.filter({ !$0.namesAddress }) {
-      if let taken = Self.take(from: &free, for: service, isUsable) {
-        addresses[service.fullName] = taken
-      } else if service.namesAddress {
-        problems[service.fullName] = "its loadBalancerIP is not a free address of the pool"
-      } else {
-        problems[service.fullName] = "the pool has no free address of its family"
+    for service in services { noteMissingFamily(of: service) }
+  }
+
+  /// Gives a Service an address of each family that it still lacks, if one fits.
+  private mutating func take(from pool: AddressPool, for service: Service, _ fits: (Host) -> Bool) {
+    let requests = service.requests(in: pool)
+    if service.spec.loadBalancerIP != nil, requests.isEmpty { return }
+    var own = addresses[service.fullName] ?? []
+    for isIPv6 in service.families where !own.contains(where: { $0.isIPv6 == isIPv6 }) {
+      let named = requests.filter { $0.isIPv6 == isIPv6 }
+      let hosts = named.isEmpty ? pool.hosts.filter { $0.isIPv6 == isIPv6 } : named
+      let shared = hosts.filter { host in
+        users[host]?.allSatisfy { service.mayShare(host, with: $0, in: pool) } == true
       }
+      guard let host = (shared + hosts.filter { users[$0] == nil }).first(where: fits) else {
+        continue
+      }
+      users[host, default: []].append(service)
+      own.append(host)
+    }
+    guard !own.isEmpty else { return }
+    addresses[service.fullName] = service.families.flatMap { family in
+      own.filter { $0.isIPv6 == family }
     }
   }
 
-  private static func take(from free: inout [Host], for service: Service, _ fits: (Host) -> Bool)
-    -> [Host]?
-  {
-    let requested = service.spec.loadBalancerIP.flatMap(AddressPool.host)
-    let place = free.firstIndex { host in
-      let isAsRequested = !service.namesAddress || host == requested
-      return isAsRequested && service.hasFamily(of: host) && fits(host)
-    }
-    return place.map { [free.remove(at: $0)] }
+  private mutating func noteMissingFamily(of service: Service) {
+    let own = addresses[service.fullName] ?? []
+    guard service.spec.ipFamilyPolicy == "RequireDualStack", let first = own.first,
+      own.allSatisfy({ $0.isIPv6 == first.isIPv6 })
+    else { return }
+    let family = first.isIPv6 ? "IPv4" : "IPv6"
+    problems[service.fullName] = "has no \(family) address: no pool has a free one"
   }
 
   /// Gives each Service the addresses of the machines on which its ports are free.
@@ -70,22 +90,24 @@ struct ServiceAddresses: Sendable {
     for service in services {
       let fitting = machines.indices.filter { place in
         let hasPod = homes[service.fullName]?.contains(machines[place].name) ?? true
-        return hasPod && service.hasFamily(of: machines[place].host)
+        return hasPod && service.families.contains(machines[place].host.isIPv6)
       }
       let free = fitting.filter { machines[$0].ports.isDisjoint(with: service.ports) }
       for place in free { machines[place].ports.formUnion(service.ports) }
       addresses[service.fullName] = free.map { machines[$0].host }
       if free.isEmpty, let first = fitting.first {
         let taken = machines[first].ports.intersection(service.ports).sorted()
-        problems[service.fullName] = "the nodes or an older Service use \(joinedList(taken, "and"))"
+        problems[service.fullName] =
+          "has no address: the nodes or an older Service use \(joinedList(taken, "and"))"
       }
+      noteMissingFamily(of: service)
     }
   }
 }
 
 extension Service {
   /// Whether muster gives it its addresses.
-  var isBalanced: Bool {
+  package var isBalanced: Bool {
     spec.type == "LoadBalancer" && spec.loadBalancerClass == nil && !metadata.isEnding
   }
 
@@ -94,13 +116,38 @@ extension Service {
 
   var addresses: [Host] { status.loadBalancer.ingress.compactMap { AddressPool.host($0.ip) } }
 
-  fileprivate var namesAddress: Bool { spec.loadBalancerIP != nil }
+  /// Returns an annotation that charts set for MetalLB.
+  private func annotation(_ name: String) -> String? {
+    metadata.annotations["metallb.io/" + name]
+      ?? metadata.annotations["metallb.universe.tf/" + name]
+  }
 
-  fileprivate var ports: Set<String> {
+  /// Returns the addresses of a pool that it asks for.
+  fileprivate func requests(in pool: AddressPool) -> [Host] {
+    let texts = (spec.loadBalancerIP ?? annotation("loadBalancerIPs") ?? "").split {
+      ", ".contains($0)
+    }
+    return texts.compactMap { AddressPool.host(String($0)) }.filter { host in
+      pool.hosts.contains(host) && families.contains(host.isIPv6)
+    }
+  }
+
+  /// Two Services share an address if both ask for it or have one key, and their ports differ.
+  fileprivate func mayShare(_ host: Host, with other: Service, in pool: AddressPool) -> Bool {
+    let key = annotation("allow-shared-ip")
+    let hasSameKey = key != nil && key == other.annotation("allow-shared-ip")
+    let isWanted =
+      hasSameKey || requests(in: pool).contains(host) && other.requests(in: pool).contains(host)
+    return isWanted && ports.isDisjoint(with: other.ports)
+  }
+
+  /// Like `TCP/80`.
+  package var ports: Set<String> {
     Set(spec.ports.map { "\($0.protocol ?? "TCP")/\($0.port ?? 0)" })
   }
 
-  fileprivate func hasFamily(of host: Host) -> Bool {
-    host.isIPv6 == (spec.ipFamilies.first == "IPv6")
+  /// For each of its families, whether that is IPv6.
+  fileprivate var families: [Bool] {
+    spec.ipFamilies.isEmpty ? [false] : spec.ipFamilies.map { $0 == "IPv6" }
   }
 }

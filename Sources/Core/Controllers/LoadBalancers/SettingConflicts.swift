@@ -2,10 +2,27 @@ package import Membership
 
 extension KubernetesSetup {
   private static let proxyMode = "\(Component.proxy.rawValue).proxy-mode"
+  /// A new log gets all settings in one event, which has 32 KiB at most.
+  private static let textLimit = 28 << 10
 
-  /// Returns why changes would cut the nodes apart; nil if they would not. A cluster that has such
-  /// settings already can still change all others.
+  /// Returns why the settings would do harm after some changes; nil if they would not. A cluster
+  /// that has such settings already can still change all others.
   package func conflict(after changes: [Setting]) -> String? {
+    partition(after: changes) ?? excess(after: changes)
+  }
+
+  private func excess(after changes: [Setting]) -> String? {
+    guard changes.contains(where: { StoredArchive($0) != nil && self[$0.key] == nil }) else {
+      return nil
+    }
+    var next = settings.mapValues(\.value)
+    for change in changes { next[change.key] = change.value }
+    let bytes = next.reduce(0) { $0 + $1.key.utf8.count + $1.value.utf8.count + 2 }
+    guard bytes > Self.textLimit else { return nil }
+    return "the settings have no room for further images. To see which can go: muster images list"
+  }
+
+  private func partition(after changes: [Setting]) -> String? {
     let keys = [Self.proxyMode, SettingKey.loadBalancer, SettingKey.pool]
     guard changes.contains(where: { keys.contains($0.key) }) else { return nil }
     var next = self

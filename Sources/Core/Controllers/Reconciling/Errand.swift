@@ -12,12 +12,15 @@ package enum Errand: Hashable, Sendable {
   /// Asks the link whether a node can hold an address that no machine has.
   case probe(Host)
   case resolve(Host)
+  /// Opens a TCP connection, and closes it.
+  case connect(Host, port: UInt16)
+  case readKubeletAuthority
 
   /// Whether it changes nothing, and so needs neither leadership nor a majority.
   var isQuestion: Bool {
     switch self {
     case .makeFolder, .trashFolder, .switchOff: false
-    case .findFolder, .listPorts, .probe, .resolve: true
+    case .findFolder, .listPorts, .probe, .resolve, .connect, .readKubeletAuthority: true
     }
   }
 }
@@ -34,6 +37,9 @@ package enum ErrandResult: Equatable, Sendable {
   case addressIsFree(Bool)
   /// The IP address of a name; the name itself if it has none.
   case resolved(Host)
+  case accepts(Bool)
+  /// The certificates differ at each reading. Those of the Kubernetes CA, `root`, do not.
+  case authority(certificates: String, root: String)
 }
 
 /// What became of the attempts at an errand.

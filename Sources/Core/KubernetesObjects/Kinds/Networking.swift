@@ -4,6 +4,7 @@ package struct Service: APIObject {
     package var type: String = ""
     package var clusterIP: String?
     package var ipFamilies: [String] = []
+    package var ipFamilyPolicy: String?
     package var ports: [ServicePort] = []
     package var internalTrafficPolicy: String?
     package var externalTrafficPolicy: String?
@@ -82,16 +83,6 @@ package struct EndpointSlice: APIObject {
   package var addressType: String = ""
   package var ports: [ServicePort] = []
   package var endpoints: [Endpoint] = []
-
-  package init() {}
-}
-
-/// Says which pods may reach others.
-package struct NetworkPolicy: APIObject {
-  package static let kind: ObjectKind = .init(
-    "NetworkPolicy", resource: "networkpolicies", apiVersion: "networking.k8s.io/v1")
-
-  package var metadata: ObjectMetadata = .init()
 
   package init() {}
 }

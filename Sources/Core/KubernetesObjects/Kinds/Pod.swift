@@ -3,11 +3,13 @@ package struct Pod: APIObject {
   package struct Spec: OmittedIfEmpty, Sendable {
     package var nodeName: String = ""
     package var schedulerName: String?
+    package var hostNetwork: Bool = false
     var nodeSelector: [String: String] = [:]
     var affinity: Affinity?
     var tolerations: [Toleration] = []
     var volumes: [Volume] = []
     var containers: [Container] = []
+    var initContainers: [Container] = []
 
     package init() {}
 
@@ -22,8 +24,19 @@ package struct Pod: APIObject {
     /// Why it has failed, like `Evicted`; empty if its containers have ended by themselves.
     package var reason: String = ""
     package var conditions: [ObjectCondition] = []
+    var podIP: String = ""
+    var podIPs: [[String: String]] = []
 
     package init() {}
+
+    /// Its IP addresses, one of each family.
+    package var addresses: [String] {
+      get { podIPs.compactMap { $0["ip"] } }
+      set {
+        podIP = newValue.first ?? ""
+        podIPs = newValue.map { ["ip": $0] }
+      }
+    }
   }
 
   package struct Toleration: Codable, Equatable, Sendable {
@@ -67,6 +80,8 @@ package struct Pod: APIObject {
 
   struct Container: Codable, Equatable, Sendable {
     struct Port: Codable, Equatable, Sendable {
+      var name: String?
+      var containerPort: Int?
       var hostPort: Int?
       var `protocol`: String?
     }
@@ -81,6 +96,7 @@ package struct Pod: APIObject {
   }
 
   package static let kind: ObjectKind = .init("Pod", resource: "pods")
+  private static let mirrorAnnotation = "kubernetes.io/config.mirror"
 
   package var metadata: ObjectMetadata = .init()
   package var spec: Spec = .init()
@@ -99,7 +115,18 @@ package struct Pod: APIObject {
   package var hasFinished: Bool { status.phase == "Succeeded" || status.phase == "Failed" }
 
   /// Whether it only shows a static pod, which the kubelet runs from a file.
-  package var isMirror: Bool { metadata.annotations["kubernetes.io/config.mirror"] != nil }
+  package var isMirror: Bool { metadata.annotations[Self.mirrorAnnotation] != nil }
+
+  /// The UID by which its kubelet knows it. That of a static pod is not its mirror's.
+  package var localUID: String { metadata.annotations[Self.mirrorAnnotation] ?? metadata.uid }
+
+  /// The numbers of its containers' ports, by protocol and name, like `TCP/http`.
+  package var namedPorts: [String: [Int]] {
+    (spec.containers + spec.initContainers).flatMap(\.ports).reduce(into: [:]) { all, port in
+      guard let name = port.name, let number = port.containerPort else { return }
+      all["\(port.protocol ?? "TCP")/\(name)", default: []].append(number)
+    }
+  }
 
   /// The full names of the claims that it mounts.
   package var claims: [String] {

@@ -1,5 +1,5 @@
 /// A condition on one label.
-package struct LabelCondition: Codable, Equatable, Sendable {
+package struct LabelCondition: Codable, Hashable, Sendable {
   var key: String
   var `operator`: String
   var values: [String]
@@ -23,11 +23,12 @@ package struct LabelCondition: Codable, Equatable, Sendable {
 }
 
 /// Chooses objects by their labels. An empty one chooses all.
-package struct LabelSelector: Codable, Equatable, Sendable {
+package struct LabelSelector: Codable, Hashable, Sendable {
   var matchLabels: [String: String]
   var matchExpressions: [LabelCondition]
 
-  func matches(_ labels: [String: String]) -> Bool {
+  /// Returns whether it chooses an object with these labels.
+  package func matches(_ labels: [String: String]) -> Bool {
     matchLabels.allSatisfy { labels[$0.key] == $0.value }
       && matchExpressions.allSatisfy { $0.matches(labels) }
   }

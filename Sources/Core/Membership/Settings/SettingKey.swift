@@ -20,6 +20,12 @@ package enum SettingKey {
   package static let release: String = SettingTable.release.name
   /// `registry.HOST` has the mirrors of that registry.
   package static let registry: String = "registry."
+  /// `registry-ca.HOST` and `registry-login.HOST` name files for that registry or mirror.
+  package static let registryCA: String = "registry-ca."
+  package static let registryLogin: String = "registry-login."
+  /// `image.NAME` has the archive of that image.
+  package static let image: String = "image."
+  package static let cniPlugins: String = SettingTable.rows.cniPlugins.name
   /// The operator's own configuration for encrypted Secrets.
   package static let ownEncryption: String = "kube-apiserver.encryption-provider-config"
 

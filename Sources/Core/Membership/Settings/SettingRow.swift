@@ -123,7 +123,8 @@ extension SettingTable {
   /// The rows that stand for one key each.
   package static let named: [SettingDefinition] = recorded + [release] + policy.map(\.definition)
   /// All rows, in the order of the help and the manual.
-  package static let all: [SettingDefinition] = [flags, mirrors] + named
+  package static let all: [SettingDefinition] =
+    [flags, mirrors, authorities, logins, images] + named
 
   private static let byName = Dictionary(named.map { ($0.name, $0) }) { first, _ in first }
 
@@ -131,6 +132,9 @@ extension SettingTable {
   package static func definition(of key: String) -> SettingDefinition? {
     if let row = byName[key] { return row }
     if key.hasPrefix(SettingKey.registry) { return mirrors }
+    if key.hasPrefix(SettingKey.registryCA) { return authorities }
+    if key.hasPrefix(SettingKey.registryLogin) { return logins }
+    if key.hasPrefix(SettingKey.image) { return images }
     guard let (component, name) = SettingKey.flag(key) else { return nil }
     var row = flags
     row.restarts = [component]

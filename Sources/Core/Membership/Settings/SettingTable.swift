@@ -12,6 +12,13 @@ package struct SettingTable: Sendable {
   package let podMTU = SettingRow(
     "pod-mtu", .packetSize, restarts: [.kubelet], since: "0.4.0",
     help: "the largest packet of a pod, in place of what each node finds", page: "AddOns.md")
+  package let networkPolicy = SettingRow(
+    "network-policy", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.kubelet],
+    since: "0.4.0", help: "whether muster's network enforces NetworkPolicies",
+    page: "NetworkPolicy.md")
+  package let cniPlugins = SettingRow(
+    "cni-plugins", .archive(madeBy: "muster enable cni-plugins"), restarts: [.containerd],
+    since: "0.4.0", help: "the standard CNI plugins, for other networks", page: "AddOns.md")
   package let dns = SettingRow(
     "dns", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.dns, .kubelet],
     since: "0.3.0", help: "whether muster runs the cluster's DNS", page: "AddOns.md")
@@ -25,6 +32,12 @@ package struct SettingTable: Sendable {
     "trash-gives-way", .onOff, new: "on", older: "off", needsPrograms: true, since: "0.4.0",
     help: "whether deleted volumes leave the trash early when their disk is nearly full",
     page: "AddOns.md")
+  package let ingress = SettingRow(
+    "ingress", .onOff, older: "off", since: "0.4.0", help: "whether Traefik serves Ingresses",
+    page: "ReachingApplications.md")
+  package let metricsServer = SettingRow(
+    "metrics-server", .onOff, older: "off", since: "0.4.0",
+    help: "whether kubectl top and autoscalers get figures", page: "Charts.md")
 
   // MARK: Names and addresses
 
@@ -90,7 +103,17 @@ extension SettingTable {
     help: "a flag of " + joinedList(Component.allCases.map(\.rawValue), "or"))
   static let mirrors = SettingDefinition(
     name: "registry.HOST", syntax: .mirrors, restarts: [.containerd],
-    help: "the mirrors of that registry", page: "WithoutInternet.md")
+    help: "the mirrors of that registry", page: "Images.md")
+  static let authorities = SettingDefinition(
+    name: "registry-ca.HOST", syntax: SettingType.file.syntax.forRegistry, restarts: [.containerd],
+    since: "0.4.0", help: "the certificate of that registry's CA", page: "Images.md")
+  static let logins = SettingDefinition(
+    name: "registry-login.HOST", syntax: SettingType.secretFile.syntax.forRegistry,
+    restarts: [.containerd], since: "0.4.0", help: "USER:PASSWORD for that registry",
+    page: "Images.md")
+  static let images = SettingDefinition(
+    name: "image.NAME", syntax: .image, restarts: [.containerd], since: "0.4.0",
+    help: "an image that every node has", page: "Images.md")
   static let release = SettingDefinition(
     name: "kubernetes", syntax: SettingType.text.syntax, setBy: "muster upgrade",
     help: "the releases that the nodes report")

@@ -170,7 +170,36 @@ extension SettingType<ProgramSet?> {
   }
 }
 
+extension SettingType<StoredArchive?> {
+  static func archive(madeBy command: String) -> Self {
+    let syntax = SettingSyntax(summary: "set by \(command)") { key, value in
+      StoredArchive(value) == nil ? "\(escapedForDisplay(key)) is set by: \(command)" : nil
+    }
+    return Self(syntax: syntax) { $0.flatMap(StoredArchive.init) }
+  }
+}
+
 extension SettingSyntax {
+  static let image: SettingSyntax = {
+    let archive = SettingType.archive(madeBy: "muster images import").syntax
+    return SettingSyntax(summary: archive.summary) { key, value in
+      let name = String(key.dropFirst(SettingKey.image.count))
+      return ImageName(name)?.description == name
+        ? archive.problem(key, value) : "\(quoted(name)) is not the full name of an image"
+    }
+  }()
+
+  /// The same syntax, for a key that ends in a registry's host.
+  var forRegistry: SettingSyntax {
+    var syntax = self
+    syntax.problem = { key, _ in
+      let kind = key.prefix { $0 != "." }
+      return Self.isServer(key.dropFirst(kind.count + 1))
+        ? nil : "\(quoted(key)) names no registry; an example is \(kind).registry.example:5000"
+    }
+    return syntax
+  }
+
   /// The component reads the value, so muster passes it on as it was typed.
   static let flag = SettingSyntax(summary: "what the flag takes") { key, value in
     guard let (component, name) = SettingKey.flag(key),

@@ -2,6 +2,9 @@
 package enum AddOn: String, CaseIterable, Sendable {
   case network, dns
   case storage = "hostpath-storage"
+  case networkPolicy = "network-policy"
+  case ingress
+  case metricsServer = "metrics-server"
 
   /// The value of `network` with which no route is direct.
   package static let alwaysTunnel: String = "tunnel"
@@ -16,6 +19,9 @@ package enum AddOn: String, CaseIterable, Sendable {
     case .network: \.network
     case .dns: \.dns
     case .storage: \.storage
+    case .networkPolicy: \.networkPolicy
+    case .ingress: \.ingress
+    case .metricsServer: \.metricsServer
     }
   }
 }

@@ -19,6 +19,23 @@ package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
     (self.first, self.bits, self.isIPv6) = (first, bits, isIPv6)
   }
 
+  /// Creates the range that has one IP address and no other; nil for a name.
+  package init?(only host: Host) {
+    guard let (number, isIPv6) = host.number else { return nil }
+    self.init(first: number, bits: isIPv6 ? 128 : 32, isIPv6: isIPv6)
+  }
+
+  /// Whether it has only one address.
+  package var isSingle: Bool { bits == (isIPv6 ? 128 : 32) }
+
+  /// Returns the fewest ranges that have its addresses, except those of some others.
+  package func subtracting(_ others: [AddressRange]) -> [AddressRange] {
+    let overlapping = others.filter(overlaps)
+    if overlapping.isEmpty { return [self] }
+    if overlapping.contains(where: { $0.bits <= bits }) { return [] }
+    return [0, 1].flatMap { part($0, bits: bits + 1).subtracting(overlapping) }
+  }
+
   /// Returns the address in a text like `10.0.0.2/24`.
   package static func host(in text: String) -> Host? {
     try? Host(parsing: String(text.prefix { $0 != "/" }))
@@ -57,6 +74,18 @@ package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
   package func overlaps(_ other: AddressRange) -> Bool {
     contains(other[0]) || other.contains(self[0])
   }
+}
+
+extension AddressRange: Codable {
+  package init(from decoder: any Decoder) throws {
+    let value = try decoder.singleValueContainer()
+    guard let range = AddressRange(try value.decode(String.self)) else {
+      throw DecodingError.dataCorruptedError(in: value, debugDescription: "no range of addresses")
+    }
+    self = range
+  }
+
+  package func encode(to encoder: any Encoder) throws { try description.encode(to: encoder) }
 }
 
 extension Host {

@@ -4,6 +4,8 @@ package enum KubernetesNames {
   package static let apiserverUser: String = "kube-apiserver-kubelet-client"
   /// Begins the name of a node's user, role and binding. The node's id follows.
   package static let nodePrefix: String = "muster:node:"
+  /// Begins the UID of a pod that a probe starts. No pod of Kubernetes has such a UID.
+  package static let probeUIDPrefix: String = "probe"
   /// Where CoreDNS listens on each node.
   package static let dnsPort: Int = 1053
 }

@@ -65,8 +65,10 @@ extension RolloutPlan {
 }
 
 extension Setting {
-  /// The value, without the digests of programs.
+  /// The value, without the digests of programs and archives.
   package var summary: String {
-    (key == SettingKey.programs ? value.flatMap(ProgramSet.init)?.summary : nil) ?? value ?? ""
+    if let archive = StoredArchive(self) { return archive.summary }
+    return (key == SettingKey.programs ? value.flatMap(ProgramSet.init)?.summary : nil) ?? value
+      ?? ""
   }
 }

@@ -1,4 +1,4 @@
-import Membership
+package import Membership
 import Platform
 
 /// muster's own containerd runs only from programs that muster has fetched. It needs no API server.
@@ -29,16 +29,31 @@ final class ContainerdRules: ComponentRules {
     supervisor.runs(.containerd) ? supervisor.programs[.containerd]?.path : nil
   }
 
-  /// Refuses a mirror on a node that uses the machine's runtime.
+  /// Refuses registries and archives on a node that uses the machine's runtime.
   func requirePossible(_ changes: [String: String], on supervisor: isolated Supervisor) throws {
-    let setsMirror = changes.keys.contains { $0.hasPrefix(SettingKey.registry) }
-    if setsMirror, !supervisor.runs(.containerd) {
-      throw Failure("it uses the machine's runtime; give the mirror to that", .refused)
+    let keys = changes.keys.filter { key in
+      SettingKey.flag(key) == nil && SettingKey.components(of: key) == [.containerd]
     }
+    guard let key = keys.min(), !supervisor.runs(.containerd) else { return }
+    let subject = key.hasPrefix(SettingKey.registry) ? "the mirror" : escapedForDisplay(key)
+    throw Failure("it uses the machine's runtime; give \(subject) to that", .refused)
+  }
+
+  /// Its turn lasts until the node has the images.
+  override func confirmSettings(on supervisor: isolated Supervisor) async throws {
+    try await supervisor.wait {
+      supervisor.conditions.archives.applied == supervisor.wantedArchives ?? [:]
+    }
+    if let problem = supervisor.conditions.archives.problem { throw Failure(problem) }
   }
 }
 
 extension Supervisor {
+  /// The archives among the settings, by their keys; nil while those are not known.
+  package var wantedArchives: [String: StoredArchive]? {
+    awaitsSettings ? nil : StoredArchive.all(in: records.settings(of: .containerd))
+  }
+
   /// Imports images into muster's own containerd; nil unless that listens.
   package var imageImporter: (any ImageImporter)? {
     guard states[.containerd]?.process != nil, let folder = machine.ownRuntime,

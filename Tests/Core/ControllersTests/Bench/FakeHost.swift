@@ -92,6 +92,8 @@ final class FakeHost: ControllerHost {
     case .listPorts: .ports([])
     case .probe: .addressIsFree(true)
     case .resolve(let host): .resolved(host)
+    case .connect: .accepts(true)
+    case .readKubeletAuthority: .authority(certificates: "CA \(errands.value.count)", root: "root")
     }
   }
 }

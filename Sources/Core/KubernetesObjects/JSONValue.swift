@@ -1,5 +1,3 @@
-import Platform
-
 /// Any JSON document whose numbers are whole.
 package enum JSONValue: Equatable, Sendable {
   case null
@@ -8,10 +6,6 @@ package enum JSONValue: Equatable, Sendable {
   case string(String)
   case array([JSONValue])
   case object([String: JSONValue])
-
-  package init(encoding value: some Encodable) throws {
-    self = try JSON.decode(Self.self, JSON.encode(value))
-  }
 
   /// The fields of an object; none for any other value.
   package var fields: [String: JSONValue] {
@@ -24,9 +18,44 @@ package enum JSONValue: Equatable, Sendable {
     set { self = .object(fields.merging([key: newValue]) { _, new in new }) }
   }
 
+  /// The elements of an array; none for any other value.
+  package var elements: [JSONValue] { if case .array(let elements) = self { elements } else { [] } }
+
+  /// The text of a string; empty for any other value.
+  package var text: String { if case .string(let text) = self { text } else { "" } }
+
+  /// A hash that is the same on every node and in every run.
+  package var fingerprint: String {
+    let hash = canonical.utf8.reduce(0xcbf2_9ce4_8422_2325 as UInt64) {
+      ($0 ^ UInt64($1)) &* 0x100_0000_01b3
+    }
+    return String(hash, radix: 16)
+  }
+
+  private var canonical: String {
+    switch self {
+    case .null: "null"
+    case .bool(let bool): "\(bool)"
+    case .number(let number): "\(number)"
+    case .string(let text): "'\(text)'"
+    case .array(let elements): "[\(elements.map(\.canonical).joined(separator: ","))]"
+    case .object(let fields): "{\(fields.map { "\($0):\($1.canonical)" }.sorted().joined())}"
+    }
+  }
+
+  /// Applies a merge patch.
+  package func merged(with patch: JSONValue) -> JSONValue {
+    guard case .object(let changes) = patch else { return patch }
+    var result = fields
+    for (key, value) in changes {
+      result[key] = value == .null ? nil : self[key].merged(with: value)
+    }
+    return .object(result)
+  }
+
   /// Returns the merge patch (RFC 7386) that turns this value into another. It removes an object
   /// field by field and never as a whole, since the server's may have fields that muster ignores.
-  func patch(to new: JSONValue) -> JSONValue {
+  package func patch(to new: JSONValue) -> JSONValue {
     guard case .object = self else { return new }
     var patch = JSONValue.object([:])
     for key in Set(fields.keys).union(new.fields.keys) where self[key] != new[key] {
@@ -64,5 +93,18 @@ extension JSONValue: Codable {
     case .array(let elements): try value.encode(elements)
     case .object(let fields): try value.encode(fields)
     }
+  }
+}
+
+extension JSONValue: ExpressibleByStringInterpolation, ExpressibleByIntegerLiteral,
+  ExpressibleByBooleanLiteral, ExpressibleByArrayLiteral, ExpressibleByDictionaryLiteral
+{
+  package init(stringLiteral value: String) { self = .string(value) }
+  package init(integerLiteral value: Int) { self = .number(value) }
+  package init(booleanLiteral value: Bool) { self = .bool(value) }
+  package init(arrayLiteral elements: JSONValue...) { self = .array(elements) }
+
+  package init(dictionaryLiteral fields: (String, JSONValue)...) {
+    self = .object(Dictionary(fields) { _, last in last })
   }
 }

@@ -1,0 +1,140 @@
+import AgentAPI
+import ControllerLoop
+import Controllers
+import KubernetesClient
+import KubernetesObjects
+import Membership
+import NodeRuntime
+import Platform
+import Projections
+
+/// Checks that an add-on can be turned on, and waits until it works.
+struct Enabling: NodeOperation {
+  /// Its image has to be pulled first.
+  private static let startLimit = Duration.seconds(180)
+  private static let silentWait = Duration.seconds(20)
+
+  let agent: RunningNode
+
+  init(_ agent: RunningNode) { self.agent = agent }
+
+  // MARK: Before
+
+  /// Throws why the add-ons of a plan would do harm, or would not work.
+  /// - Returns: notes for the operator.
+  func check(_ plan: RolloutPlan, in cluster: Cluster) async throws -> [String] {
+    func begins(_ addOn: AddOn) -> Bool { plan.turnsOn(addOn) && !cluster.setup.has(addOn) }
+    var notes: [String] = []
+    if begins(.networkPolicy) { notes += try await checkPolicies(isForced: plan.isForced) }
+    if begins(.ingress) { try await checkIngress(plan, in: cluster) }
+    if begins(.metricsServer) { try await checkMetricsServer() }
+    if plan.changes.contains(Setting(AddOn.network.rawValue, "off")), cluster.setup.has(.dns) {
+      notes.append(
+        "note: muster's DNS listens at port \(KubernetesNames.dnsPort) of the nodes. With another "
+          + "network, NetworkPolicies must allow that in place of port 53 of the kube-dns pods")
+    }
+    return notes
+  }
+
+  private func refusal(_ reason: String) -> Failure {
+    Failure("nothing was changed: \(reason)", .refused)
+  }
+
+  private func checkPolicies(isForced: Bool) async throws -> [String] {
+    let names = try await agent.kubernetes.list(NetworkPolicy.all).map(\.fullName)
+    guard !names.isEmpty else { return [] }
+    if isForced { return ["note: these NetworkPolicies take effect: \(shortList(names))"] }
+    throw refusal(
+      "these NetworkPolicies would take effect, and may cut pods off: \(shortList(names)). To see "
+        + "them: muster kubectl describe networkpolicies -A. To go on:\n"
+        + "  muster enable network-policy --force")
+  }
+
+  private func checkMetricsServer() async throws {
+    let apis = try await agent.kubernetes.list(MetricsServerController.apiQuery)
+    guard let other = apis.first(where: { !$0.metadata.isManaged }) else { return }
+    throw refusal(
+      "the cluster has a metrics-server already. Keep it, or uninstall it with its APIService "
+        + other.fullName)
+  }
+
+  private func checkIngress(_ plan: RolloutPlan, in cluster: Cluster) async throws {
+    let classes = try await agent.kubernetes.list(Manifest<Kinds.IngressClass>.all)
+    if let rival = IngressController.rival(among: classes) {
+      throw refusal(
+        "the cluster has an ingress controller already. Keep it, or uninstall it with its "
+          + "IngressClass \(rival)")
+    }
+    let getsPool = plan.changes.contains { $0.key == SettingKey.pool && $0.value != nil }
+    guard cluster.setup.balancesLoad, cluster.setup.pool == nil, !getsPool,
+      let user = try await userOfPorts(in: cluster)
+    else { return }
+    throw refusal(
+      "\(user) port 80 or 443 at the nodes' addresses. Free the port, or give the ingress an "
+        + "address of its own: muster set \(SettingKey.pool)=FIRST-LAST")
+  }
+
+  /// Returns who keeps the ingress from the nodes' own addresses, with a verb; nil if nobody does.
+  private func userOfPorts(in cluster: Cluster) async throws -> String? {
+    let query = ObjectQuery<Service>(fields: ["spec.type": "LoadBalancer"])
+    let other = try await agent.kubernetes.list(query).first { service in
+      service.isBalanced && !service.ports.isDisjoint(with: IngressController.ports)
+    }
+    if let other { return "the Service \(other.fullName) has" }
+    let members = LoadBalancerController.servingMembers(of: cluster)
+    for member in members {
+      let ports = try await Floating(agent).ports(of: member)
+      if !ports.contains(where: IngressController.ports.contains) { return nil }
+    }
+    return members.isEmpty ? nil : "programs on \(shortList(members.map(\.name))) have"
+  }
+
+  // MARK: Afterwards
+
+  /// Waits until the add-ons of a plan that run as pods work.
+  func awaitPods(of plan: RolloutPlan, on node: ControlPlane, _ report: ProgressHandler)
+    async throws
+  {
+    guard let controllers = node.kubernetes.value?.controllers else { return }
+    if plan.turnsOn(.ingress) {
+      try await wait(for: .ingress, report) {
+        controllers.controller(IngressController.self)?.condition.finding
+      }
+    }
+    if plan.turnsOn(.metricsServer) {
+      try await wait(for: .metricsServer, report) {
+        controllers.controller(MetricsServerController.self)?.condition.finding
+      }
+    }
+  }
+
+  private func wait(
+    for addOn: AddOn, _ report: ProgressHandler, finding: () -> AddOnCondition.Finding?
+  ) async throws {
+    let deadline = Deadline(after: Self.startLimit)
+    let silence = Deadline(after: Self.silentWait)
+    var problem: Alert?
+    var said: Set<String> = []
+    report(ProgressLine(progress: "start the pods of \(addOn.rawValue)"))
+    while !deadline.hasPassed {
+      switch finding() {
+      case .works(let sentence): return report(ProgressLine(output: sentence))
+      case .fails(let alert): problem = alert
+      case nil: break
+      }
+      if let problem, silence.hasPassed, said.insert(problem.text).inserted {
+        report(ProgressLine(progress: "waiting: \(problem.text)"))
+      }
+      try await Task.sleep(for: .milliseconds(250))
+    }
+    throw Failure(
+      "\(addOn.rawValue) is on, but \(problem?.text ?? "Kubernetes does not answer"). muster keeps "
+        + "trying.\nnext: \(problem?.fix ?? "muster status")", .timedOut)
+  }
+}
+
+extension RolloutPlan {
+  fileprivate func turnsOn(_ addOn: AddOn) -> Bool {
+    changes.contains(Setting(addOn.rawValue, "on"))
+  }
+}

@@ -1,0 +1,112 @@
+package import KubernetesObjects
+import Membership
+import Projections
+
+/// Runs Traefik on every node, behind a Service of the type LoadBalancer.
+package struct IngressController: Controller {
+  private static let objectName = "muster-ingress"
+  private static let image = "docker.io/library/traefik:v3.7.1"
+  /// The first is the default. The second is MicroK8s's.
+  private static let classes = ["traefik", "public"]
+  private static let defaultAnnotation = "ingressclass.kubernetes.io/is-default-class"
+  /// The ports of its Service.
+  package static let ports: [String] = ["TCP/80", "TCP/443"]
+
+  package let name: String = "ingress"
+  package private(set) var condition: AddOnCondition = .init()
+  private var hasAnswered = false
+
+  package mutating func plan(_ pass: inout ControllerPass) {
+    guard let value = pass.cluster.setup.expected(.ingress) else { return }
+    let objects = AddOnObjects(name: Self.objectName, isWanted: value == "on")
+    objects.keepAccount(rules: Self.rules, &pass)
+    for name in Self.classes {
+      objects.keep(
+        Kinds.IngressClass.self, named: name,
+        annotations: name == Self.classes[0] ? [Self.defaultAnnotation: "true"] : [:],
+        ["spec": ["controller": "traefik.io/ingress-controller"]], &pass)
+    }
+    // With `Local`, applications see the client's address.
+    let service: JSONValue = [
+      "type": "LoadBalancer", "externalTrafficPolicy": "Local", "selector": objects.selector,
+      "ipFamilyPolicy": "PreferDualStack",
+      "ports": [
+        ["name": "web", "port": 80, "targetPort": 8000],
+        ["name": "websecure", "port": 443, "targetPort": 8443],
+      ],
+    ]
+    objects.keep(
+      Kinds.Service.self, named: objects.name, in: AddOnObjects.namespace, ["spec": service], &pass)
+    let hasPod = objects.keepPods(container: Self.container, pod: [:], &pass)
+    let found = objects.isWanted ? finding(objects, hasPod: hasPod, &pass) : nil
+    condition.note(found, &pass)
+  }
+
+  private mutating func finding(
+    _ objects: AddOnObjects, hasPod: Bool?, _ pass: inout ControllerPass
+  )
+    -> AddOnCondition.Finding?
+  {
+    let query = Manifest<Kinds.Service>.named(objects.name, in: AddOnObjects.namespace)
+    guard let hasPod, let services = pass.list(query) else { return nil }
+    guard hasPod else { return .fails(objects.alert("no pod of the ingress is ready", pass)) }
+    let given = services.flatMap { $0.body["status"]["loadBalancer"]["ingress"].elements }
+    let hosts = given.compactMap { AddressPool.host($0["ip"].text) }
+    guard let first = hosts.first else {
+      if !given.isEmpty { return .works("The ingress has an address from your load balancer.") }
+      return .fails(
+        Alert(
+          kind: Alert.kubernetes, text: "the ingress has no address",
+          fix: "muster set load-balancer=on \(SettingKey.pool)=FIRST-LAST"))
+    }
+    let reply = pass.ask(
+      "connect to the ingress", .connect(first, port: 80), every: .seconds(hasAnswered ? 10 : 1))
+    hasAnswered = reply?.result == .accepts(true)
+    guard hasAnswered else {
+      return .fails(objects.alert("the ingress does not answer at \(first), port 80", pass))
+    }
+    return .works("The ingress answers at \(shortList(hosts.map(\.description))).")
+  }
+
+  /// Returns a class of another ingress controller that this one would compete with.
+  package static func rival(among classes: [Manifest<Kinds.IngressClass>]) -> String? {
+    classes.first { other in
+      let isDefault = other.metadata.annotations[defaultAnnotation] == "true"
+      let isTraefik = other.body["spec"]["controller"].text.hasPrefix("traefik.io/")
+      return !other.metadata.isManaged
+        && (isDefault || isTraefik || Self.classes.contains(other.fullName))
+    }?.fullName
+  }
+
+  private static let rules: JSONValue = [
+    AddOnObjects.rule(["get", "list", "watch"], on: ["services", "secrets", "nodes"]),
+    AddOnObjects.rule(["list", "watch"], on: ["endpointslices"], in: "discovery.k8s.io"),
+    AddOnObjects.rule(
+      ["get", "list", "watch"], on: ["ingresses", "ingressclasses"], in: "networking.k8s.io"),
+    AddOnObjects.rule(["update"], on: ["ingresses/status"], in: "networking.k8s.io"),
+  ]
+
+  private static let arguments = [
+    "--entrypoints.web.address=:8000",
+    "--entrypoints.web.asdefault=true",
+    "--entrypoints.websecure.address=:8443",
+    "--entrypoints.websecure.asdefault=true",
+    "--entrypoints.websecure.http.tls=true",
+    // A pod that ends serves until the nodes send it no more.
+    "--entrypoints.web.transport.lifecycle.requestacceptgracetimeout=5s",
+    "--entrypoints.websecure.transport.lifecycle.requestacceptgracetimeout=5s",
+    "--entrypoints.ping.address=:8080",
+    "--ping.entrypoint=ping",
+    // Without this, the path /a would also get the requests for /about.
+    "--providers.kubernetesingress.strictprefixmatching=true",
+    "--providers.kubernetesingress.ingressendpoint.publishedservice=kube-system/\(objectName)",
+    "--global.checknewversion=false",
+    "--global.sendanonymoususage=false",
+  ]
+
+  private static let container: JSONValue = [
+    "name": "traefik", "image": .string(image), "args": .array(arguments.map(JSONValue.string)),
+    "resources": ["requests": ["cpu": "20m", "memory": "48Mi"]],
+    "readinessProbe": ["httpGet": ["path": "/ping", "port": 8080], "periodSeconds": 2],
+  ]
+}

@@ -1,0 +1,76 @@
+/// The kind of a `Manifest`.
+package protocol ManifestKind: Sendable {
+  /// Where the API has such objects.
+  static var kind: ObjectKind { get }
+}
+
+/// An object with all its fields as JSON, for those that muster writes whole and hardly reads.
+package struct Manifest<Kind: ManifestKind>: APIObject {
+  private enum CodingKeys: CodingKey { case metadata }
+
+  package static var kind: ObjectKind { Kind.kind }
+
+  package var metadata: ObjectMetadata = .init()
+  /// Its other fields, like `spec` and `status`.
+  package var body: JSONValue = [:]
+
+  package init() {}
+
+  package init(from decoder: any Decoder) throws {
+    let container = try decoder.container(keyedBy: CodingKeys.self)
+    metadata = try container.decode(ObjectMetadata.self, forKey: .metadata)
+    let fields = try [String: JSONValue](from: decoder)
+    body = .object(fields.filter { !["metadata", "kind", "apiVersion"].contains($0.key) })
+  }
+
+  package func encode(to encoder: any Encoder) throws {
+    try body.fields.encode(to: encoder)
+    var container = encoder.container(keyedBy: CodingKeys.self)
+    try container.encode(metadata, forKey: .metadata)
+  }
+}
+
+/// The kinds that add-ons consist of.
+package enum Kinds {
+  private static let rbac = "rbac.authorization.k8s.io/v1"
+
+  package enum APIService: ManifestKind {
+    package static let kind: ObjectKind = .init(
+      "APIService", resource: "apiservices", apiVersion: "apiregistration.k8s.io/v1")
+  }
+
+  package enum ClusterRole: ManifestKind {
+    package static let kind: ObjectKind = KubernetesObjects.ClusterRole.kind
+  }
+
+  package enum ClusterRoleBinding: ManifestKind {
+    package static let kind: ObjectKind = KubernetesObjects.ClusterRoleBinding.kind
+  }
+
+  package enum ConfigMap: ManifestKind {
+    package static let kind: ObjectKind = KubernetesObjects.ConfigMap.kind
+  }
+
+  package enum DaemonSet: ManifestKind {
+    package static let kind: ObjectKind = .init(
+      "DaemonSet", resource: "daemonsets", apiVersion: "apps/v1")
+  }
+
+  package enum IngressClass: ManifestKind {
+    package static let kind: ObjectKind = .init(
+      "IngressClass", resource: "ingressclasses", apiVersion: "networking.k8s.io/v1")
+  }
+
+  package enum RoleBinding: ManifestKind {
+    package static let kind: ObjectKind = .init(
+      "RoleBinding", resource: "rolebindings", apiVersion: rbac)
+  }
+
+  package enum Service: ManifestKind {
+    package static let kind: ObjectKind = KubernetesObjects.Service.kind
+  }
+
+  package enum ServiceAccount: ManifestKind {
+    package static let kind: ObjectKind = .init("ServiceAccount", resource: "serviceaccounts")
+  }
+}

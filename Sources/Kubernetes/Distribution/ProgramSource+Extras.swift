@@ -1,0 +1,59 @@
+// What is fetched only once an operator asks for it.
+
+import Glibc
+package import Membership
+import NodeFiles
+import Platform
+
+extension ProgramStore {
+  /// Where Helm is, once it has been fetched.
+  package var helm: String { "\(directory.programs)/helm-\(Download.helmVersion)" }
+}
+
+extension ProgramSource {
+  /// Gets Helm, and verifies it.
+  package func fetchHelm(progress: FetchProgress.Handler) async throws {
+    let lock = try store.lock()
+    defer { close(lock) }
+    try store.directory.makeFolder(staging)
+    if isUnpacked {
+      guard Self.isFile(text + "/helm") else {
+        throw Failure(
+          "the programs came from \(text), which lacks helm. Put it there, or into PATH")
+      }
+      try await ChildProcess.tool(["install", "--", text + "/helm", staging], .patient)
+    } else {
+      let file = Download.helm(for: ProgramStore.architecture)
+      try await unpack(file, at: try await verified(file, showing: progress), to: staging)
+    }
+    try store.install(staging + "/helm", as: store.helm)
+    try store.directory.removeTree(staging)
+  }
+
+  /// Gets the archive of all CNI plugins, of which a set has four.
+  package func fetchPlugins(
+    like set: ProgramSet, into archives: ArchiveStore, progress: FetchProgress.Handler
+  ) async throws -> StoredArchive {
+    guard !isUnpacked else {
+      throw Failure(
+        "the programs came from \(text), which has only muster's own plugins. Put the others into "
+          + "/opt/cni/bin on every node")
+    }
+    let lock = try store.lock()
+    defer { close(lock) }
+    try store.directory.makeFolder(staging)
+    let running = try await Companion.plugins.version(in: store.folder(of: set))
+    let version = running ?? Companion.plugins.versions[0]
+    let file = Download.of(.plugins, version, for: ProgramStore.architecture)
+    let path = try await verified(file, showing: progress)
+    return try archives.adopt(path, for: [ProgramStore.architecture])
+  }
+
+  private func verified(_ file: Download, showing progress: FetchProgress.Handler) async throws
+    -> String
+  {
+    try await verified(file) {
+      progress(FetchProgress(name: file.name, done: 0, total: 1, bytes: $0))
+    }
+  }
+}

@@ -1,0 +1,102 @@
+package import Membership
+package import NetworkPolicies
+package import NodeFiles
+import Platform
+
+/// What the keeper of the NetworkPolicies needs from its machine.
+package protocol PolicyFirewall: Sendable {
+  /// Whether the cluster had a policy when this node last heard from it; nil if it never has.
+  var hasPolicies: Bool? { get }
+  /// Stores that, so that it outlasts a reboot.
+  func note(hasPolicies: Bool) throws
+  /// Returns whether the kernel has the table.
+  func isLoaded() async throws -> Bool
+  /// Replaces the table.
+  func load(_ table: String) async throws
+  /// Deletes the table, if there is one.
+  func unload() async throws
+  /// Returns the pods that have an address, by the ids of their sandboxes.
+  /// - Parameter known: those that need not be read again.
+  func pods(known: [String: LocalPod]) throws -> [String: LocalPod]
+  /// Ends the connections that an earlier pod had with an address.
+  func forgetConnections(of address: Host) async throws
+}
+
+/// That of this machine.
+package struct KernelPolicyFirewall: PolicyFirewall {
+  private let directory: DataDirectory
+
+  package init(_ directory: DataDirectory) { self.directory = directory }
+
+  private var note: String { directory.components + "/has-policies" }
+
+  package var hasPolicies: Bool? { Bool(FileSystem.text(of: note)) }
+
+  package func note(hasPolicies: Bool) throws {
+    try directory.write(Array("\(hasPolicies)".utf8), to: note)
+  }
+
+  package func isLoaded() async throws -> Bool {
+    guard let nft = ChildProcess.find("nft") else { throw Failure("nft is not installed") }
+    let command = "list chain \(PolicyTable.name) \(PolicyTable.mainChain)"
+    // It fails without the table, and lists no rule after a flush of the table.
+    let listing = try await ChildProcess.output(of: [nft, "--terse", command])
+    return listing.status == 0 && listing.text.firstRange(of: "jump received") != nil
+  }
+
+  package func load(_ table: String) async throws { try await KernelNetwork.run("nft", [table]) }
+
+  package func unload() async throws {
+    try await KernelNetwork.run(
+      "nft", ["table", "delete table"].map { "\($0) \(PolicyTable.name)" })
+  }
+
+  /// Removes the table and the note.
+  package func remove() async throws {
+    guard directory.exists(note) else { return }
+    try await unload()
+    try directory.remove(note)
+  }
+
+  package func pods(known: [String: LocalPod]) throws -> [String: LocalPod] {
+    var pods: [String: LocalPod] = [:]
+    for id in Set(PodAttachment.running().values) {
+      // The runtime may be writing the file just now. The pod is closed until the next look.
+      pods[id] = known[id] ?? PodAttachment(id: id).flatMap(LocalPod.init)
+    }
+    return pods
+  }
+
+  package func forgetConnections(of address: Host) async throws {
+    guard let conntrack = ChildProcess.find("conntrack") else { return }
+    for side in ["--orig-src", "--reply-src"] {
+      // The exit code is 1 if there is none.
+      _ = try await ChildProcess.output(of: [conntrack, "--delete", side, "\(address)"])
+    }
+  }
+
+  /// Throws unless a new pod is guarded as the policies say, or closed.
+  package func requireGuard() async throws {
+    guard let hasPolicies else {
+      throw Failure("this node has not got the NetworkPolicies yet; see: muster status")
+    }
+    if hasPolicies, try await !isLoaded() {
+      throw Failure("the NetworkPolicies are not in force on this node; see: muster status")
+    }
+  }
+}
+
+extension LocalPod {
+  fileprivate init?(_ attachment: PodAttachment) {
+    let uid = attachment.cniArgs?.first { $0.first == PolicyPlugin.uidArgument }?.last
+    self.init(sandbox: attachment.containerId, uid: uid, attachment.result)
+  }
+
+  init?(sandbox: String, uid: String?, _ result: PodAttachment.Result) {
+    guard let uid, let device = result.interfaces.first(where: { $0.sandbox == nil })?.name else {
+      return nil
+    }
+    let addresses = result.ips.compactMap { AddressRange.host(in: $0.address) }
+    self.init(sandbox: sandbox, uid: uid, device: device, addresses: addresses)
+  }
+}

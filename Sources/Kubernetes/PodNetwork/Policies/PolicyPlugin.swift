@@ -1,0 +1,54 @@
+import FoundationEssentials
+import KubernetesObjects
+import Membership
+package import NetworkPolicies
+import NodeFiles
+import Platform
+
+/// muster as the last CNI plugin of its network. It holds a new pod back until its rules are in
+/// force, so that its first connection works.
+package struct PolicyPlugin {
+  /// The argument with which the muster program acts as that plugin.
+  package static let argument: String = "--as-network-plugin"
+  static let name = "muster-policy"
+  static let uidArgument = "K8S_POD_UID"
+
+  /// Nil for a sandbox that is no pod of Kubernetes.
+  package let pod: LocalPod?
+  /// What a plugin prints that changes nothing.
+  package let answer: String
+
+  /// Reads a call of the runtime.
+  /// - Parameter arguments: the variable `CNI_ARGS`.
+  package init(configuration: [UInt8], sandbox: String, arguments: String) throws {
+    let document = try JSON.decode(JSONValue.self, configuration)
+    var previous = document["prevResult"]
+    previous["cniVersion"] = document["cniVersion"]
+    let bytes = try JSON.encode(previous)
+    let uid = arguments.split(separator: ";").map { $0.split(separator: "=").map(String.init) }
+      .first { $0.count == 2 && $0[0] == Self.uidArgument }?[1]
+    pod = LocalPod(sandbox: sandbox, uid: uid, try JSON.decode(PodAttachment.Result.self, bytes))
+    answer = String(decoding: bytes, as: UTF8.self)
+  }
+
+  /// Returns what a plugin prints that has failed. The kubelet then tries again.
+  package static func answer(for error: any Error) -> String {
+    #"{"cniVersion": "0.4.0", "code": 11, "msg": \#(quoted("\(error)"))}"#
+  }
+
+  /// Returns the program that the runtime calls. The end of a pod needs no muster.
+  static func script(for directory: DataDirectory) throws -> String {
+    // A package upgrade replaces the program while the agent runs.
+    let program = try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
+      .replacing(" (deleted)", with: "")
+    let words = [program, argument, DataDirectory.absolute(directory.path)].map(shellQuoted)
+    return """
+      #!/bin/sh
+      case $CNI_COMMAND in
+        ADD) exec \(words.joined(separator: " ")) ;;
+        VERSION) echo '{"cniVersion": "0.4.0", "supportedVersions": ["0.4.0"]}' ;;
+      esac
+
+      """
+  }
+}

@@ -1,0 +1,124 @@
+// A pod is known by its device, whose name is random, and not by its address. So a pod that gets
+// the address of an earlier one does not get its rights, and one that no rule names yet is closed.
+//
+// Packets are dropped and never rejected, so that a client which comes too early tries again.
+
+package import Membership
+package import NetworkPolicies
+
+/// The table of nftables that enforces NetworkPolicies on one node, as a pure function.
+package struct PolicyTable: Sendable {
+  static let name = "inet muster_policy"
+  /// The chain without which the table has no effect.
+  static let mainChain = "forwarded"
+
+  private let policy: NodePolicy
+  private let guarded: [(device: String, rights: NodePolicy.BoundPod)]
+  private let ranges: [AddressRange]
+
+  /// - Parameter ranges: those of all pods.
+  package init(_ policy: NodePolicy, for pods: [LocalPod], in ranges: [AddressRange]) {
+    self.policy = policy
+    self.ranges = ranges
+    guarded = pods.sorted { $0.device < $1.device }.compactMap { pod in
+      policy.pods[pod.uid].map { (pod.device, $0) }
+    }
+  }
+
+  /// The input for `nft` that replaces the table in one transaction.
+  package var text: String {
+    let answers = "ct state established,related accept"
+    let neighbours = "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept"
+    let loops = guarded.map { "\"\($0.device)\" . \"\($0.device)\"" }.joined(separator: ", ")
+    let toItself = guarded.isEmpty ? [] : ["iifname . oifname { \(loops) } accept"]
+    let hooks = [
+      // No pod sends with another's address.
+      chain(
+        "arriving", on: "prerouting priority -310",
+        [#"iifname "veth*" fib saddr . iif oif missing drop"#]),
+      // Services have been translated by now.
+      chain(
+        Self.mainChain, on: "forward priority -5",
+        [answers] + toItself + ["jump sent", "jump received"]),
+      chain("incoming", on: "input priority -5", [answers, neighbours, "jump sent"]),
+    ]
+    let parts = sets + side(.sent) + side(.received) + hooks
+    return "table \(Self.name)\ndelete table \(Self.name)\ntable \(Self.name) {\n\(parts.joined())}"
+  }
+
+  private func chain(_ name: String, on hook: String? = nil, _ rules: [String]) -> String {
+    let head = hook.map { ["type filter hook \($0)"] } ?? []
+    return "chain \(name) {\n\((head + rules).joined(separator: "\n"))\n}\n"
+  }
+
+  // MARK: Peers
+
+  private static func setName(_ number: Int, isIPv6: Bool) -> String {
+    "peers\(number)_v\(isIPv6 ? 6 : 4)"
+  }
+
+  private var sets: [String] {
+    policy.peers.enumerated().flatMap { number, peers in
+      ranges.map(\.isIPv6).map { isIPv6 in
+        let members = peers.filter { $0.isIPv6 == isIPv6 }
+        let elements = members.map { $0.isSingle ? "\($0[0])" : "\($0)" }.joined(separator: ", ")
+        return "set \(Self.setName(number, isIPv6: isIPv6)) {\ntype ipv\(isIPv6 ? 6 : 4)_addr\n"
+          + (members.allSatisfy(\.isSingle) ? "" : "flags interval\n")
+          + (members.isEmpty ? "" : "elements = { \(elements) }\n") + "}\n"
+      }
+    }
+  }
+
+  // MARK: The two sides of a connection
+
+  private enum Side: String {
+    case sent, received
+
+    var device: String { self == .sent ? "iifname" : "oifname" }
+    var ownAddress: String { self == .sent ? "saddr" : "daddr" }
+    var peerAddress: String { self == .sent ? "daddr" : "saddr" }
+
+    func profile(of pod: NodePolicy.BoundPod) -> Int? { self == .sent ? pod.egress : pod.ingress }
+  }
+
+  /// Returns a chain for each profile, and the one that leads each device to its profile.
+  private func side(_ side: Side) -> [String] {
+    let used = Set(guarded.compactMap { side.profile(of: $0.rights) }).sorted()
+    let profiles = used.map { number in
+      let allowances = policy.profiles.indices.contains(number) ? policy.profiles[number] : []
+      return chain("\(side.rawValue)\(number)", allowances.flatMap { rules($0, side) } + ["drop"])
+    }
+    let verdicts =
+      ProbePlaces.deviceNames.map { "\"\($0)\" : return" }
+      + guarded.map { device, rights in
+        let verdict = side.profile(of: rights).map { "goto \(side.rawValue)\($0)" }
+        return "\"\(device)\" : \(verdict ?? "return")"
+      }
+    let unknown = ranges.map {
+      "\(side.device) \"veth*\" \($0.isIPv6 ? "ip6" : "ip") \(side.ownAddress) \($0) drop"
+    }
+    let dispatch = "\(side.device) vmap { \(verdicts.joined(separator: ", ")) }"
+    return profiles + [chain(side.rawValue, [dispatch] + unknown)]
+  }
+
+  private func rules(_ allowance: Allowance, _ side: Side) -> [String] {
+    let ports = allowance.ports.map { ports in
+      let numbers = ports.first == ports.last ? "\(ports.first)" : "\(ports.first)-\(ports.last)"
+      return "meta l4proto \(Self.number(of: ports.transport)) th dport \(numbers) "
+    }
+    let rest = (ports ?? "") + "return"
+    guard let peers = allowance.peers else { return [rest] }
+    return ranges.map(\.isIPv6).map { isIPv6 in
+      "\(isIPv6 ? "ip6" : "ip") \(side.peerAddress) @\(Self.setName(peers, isIPv6: isIPv6)) \(rest)"
+    }
+  }
+
+  /// Names would need /etc/protocols.
+  private static func number(of transport: PortRange.Transport) -> Int {
+    switch transport {
+    case .tcp: 6
+    case .udp: 17
+    case .sctp: 132
+    }
+  }
+}

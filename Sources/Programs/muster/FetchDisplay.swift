@@ -1,0 +1,32 @@
+import Distribution
+import Glibc
+import Membership
+import Platform
+
+/// Shows how far a download is. Ctrl-C ends curl, too.
+enum FetchDisplay {
+  static func run<Value: Sendable>(
+    _ fetch: @escaping @Sendable (@escaping FetchProgress.Handler) async throws -> Value
+  ) async throws -> Value {
+    let interruption = await InterruptSignals()
+    let showsBar = isatty(STDERR_FILENO) == 1
+    defer { if showsBar { Terminal.showStatus("") } }
+    return try await withThrowingTaskGroup(of: Value?.self) { tasks in
+      tasks.addTask {
+        try await fetch { progress in
+          if showsBar { return Terminal.showStatus(progress.bar) }
+          if progress.bytes == 0 { Terminal.note(progress.line) }
+        }
+      }
+      tasks.addTask {
+        _ = await interruption.waitForSignal()
+        return nil
+      }
+      defer { tasks.cancelAll() }
+      guard let value = try await tasks.next() ?? nil else {
+        throw Failure("interrupted: the same command goes on from here", .timedOut)
+      }
+      return value
+    }
+  }
+}

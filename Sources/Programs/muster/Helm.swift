@@ -1,0 +1,35 @@
+import ArgumentParser
+import Distribution
+import Glibc
+import Membership
+import NodeFiles
+import Platform
+
+struct Helm: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "helm", abstract: "Run Helm with this node's kubeconfig.",
+    discussion: """
+      All arguments go to Helm, except --data-dir. If there is no helm in PATH, the first call \
+      fetches it from where the cluster's programs came, and verifies it.
+
+      Examples:
+
+        muster helm list --all-namespaces
+      """)
+
+  @Argument(parsing: .captureForPassthrough, help: "Arguments for Helm.")
+  var arguments: [String] = []
+
+  func run() async throws {
+    let program = try ClientProgram(arguments)
+    try await program.passKubeconfig(mayUseProxy: true)
+    let store = ProgramStore(program.directory)
+    if !program.directory.exists(store.helm) {
+      if let path = program.find("helm") { try program.run(path, as: "helm") }
+      let source = try ProgramSource(store.current?.source ?? "", into: store)
+      try await FetchDisplay.run { try await source.fetchHelm(progress: $0) }
+      for number in [SIGINT, SIGTERM, SIGHUP] { signal(number, SIG_DFL) }
+    }
+    try program.run(store.helm, as: "helm")
+  }
+}

@@ -1,0 +1,130 @@
+import FakeKubernetes
+import KubernetesObjects
+import Membership
+import Platform
+import Testing
+
+@testable import Controllers
+
+private let ingressName = "kube-system/muster-ingress"
+private let metricsName = "kube-system/muster-metrics-server"
+private let apiName = "v1beta1.metrics.k8s.io"
+
+extension ControllerBench {
+  fileprivate subscript<Kind: ManifestKind>(_: Kind.Type, _ name: String) -> Manifest<Kind>? {
+    api[Manifest<Kind>.self, name]
+  }
+
+  fileprivate func setReadyPods(_ count: Int, of name: String) throws {
+    try api.edit(Manifest<Kinds.DaemonSet>.self, name) {
+      $0.body["status"]["numberReady"] = .number(count)
+    }
+  }
+
+  /// The deletions that would undo all creations so far.
+  fileprivate var leftovers: Set<String> {
+    let created = api.writes.filter { $0.hasPrefix("create") }
+    return Set(created.map { $0.replacing("create", with: "delete") }).subtracting(api.writes)
+  }
+}
+
+extension ControllerCase {
+  static let ingress = ControllerCase(
+    controller: IngressController(), request: "create daemonsets muster-ingress",
+    prepare: { $0.host.state.settings["ingress"] = "on" },
+    isDone: { $0[Kinds.DaemonSet.self, ingressName] != nil },
+    isRestDone: { $0[Kinds.IngressClass.self, "public"] != nil })
+
+  static let metricsServer = ControllerCase(
+    controller: MetricsServerController(), request: "create daemonsets muster-metrics-server",
+    prepare: { $0.host.state.settings["metrics-server"] = "on" },
+    isDone: { $0[Kinds.DaemonSet.self, metricsName] != nil },
+    isRestDone: { $0[Kinds.Service.self, metricsName] != nil })
+}
+
+@Suite struct AddOnPodTests {
+  @Test(
+    "Turning an add-on off deletes all that it has created",
+    arguments: [ControllerCase.ingress, .metricsServer])
+  func nothingLeft(_ example: ControllerCase) async throws {
+    let bench = try ControllerBench(example)
+    bench.start()
+    try await bench.settle()
+    #expect(bench.leftovers.count > 5)
+    bench.host.state.settings[example.controller.name] = "off"
+    try await bench.settle()
+    #expect(bench.leftovers == [] && bench.alerts == [])
+  }
+
+  @Test("The ingress is unhealthy until it has a pod and an address, and answers there")
+  func ingressHealth() async throws {
+    let bench = try ControllerBench(.ingress)
+    let knock = Errand.connect(.ipv4(0x0a00_0001), port: 80)
+    bench.host.state.results[knock] = .success(.accepts(false))
+    bench.start()
+    try await bench.wait(for: "no pod") { bench.alerts == ["no pod of the ingress is ready"] }
+    try bench.setReadyPods(1, of: ingressName)
+    try await bench.wait(for: "no address") { bench.alerts == ["the ingress has no address"] }
+    try bench.api.edit(Manifest<Kinds.Service>.self, ingressName) {
+      $0.body["status"] = ["loadBalancer": ["ingress": [["ip": "10.0.0.1"]]]]
+    }
+    try await bench.wait(for: "no answer") { bench.alerts.first?.hasSuffix("port 80") == true }
+    bench.host.state.results[knock] = nil
+    try await bench.wait(for: "health") { bench.alerts.isEmpty }
+  }
+
+  @Test("An operator's edit stays until muster's own fields change")
+  func edits() async throws {
+    let bench = try ControllerBench(.ingress)
+    var policy: JSONValue? {
+      bench[Kinds.Service.self, ingressName]?.body["spec"]["externalTrafficPolicy"]
+    }
+    bench.start()
+    try await bench.settle()
+    try bench.api.edit(Manifest<Kinds.Service>.self, ingressName) {
+      $0.body["spec"]["externalTrafficPolicy"] = "Cluster"
+    }
+    try await bench.settle()
+    #expect(policy == "Cluster")
+    try bench.api.edit(Manifest<Kinds.Service>.self, ingressName) {
+      $0.metadata.annotations["muster/version"] = "earlier"
+    }
+    try await bench.settle()
+    #expect(policy == "Local")
+  }
+
+  @Test("Only a class that would compete keeps the ingress from being enabled")
+  func rivals() {
+    var other = Manifest<Kinds.IngressClass>(named: "nginx")
+    #expect(IngressController.rival(among: [other, .managed("public")]) == nil)
+    #expect(IngressController.rival(among: [other, .init(named: "public")]) == "public")
+    other.metadata.annotations["ingressclass.kubernetes.io/is-default-class"] = "true"
+    #expect(IngressController.rival(among: [other]) == "nginx")
+  }
+
+  @Test("The metrics API is registered only once a pod serves it")
+  func registration() async throws {
+    let bench = try ControllerBench(.metricsServer)
+    bench.start()
+    try await bench.settle()
+    #expect(bench[Kinds.APIService.self, apiName] == nil)
+    try bench.setReadyPods(1, of: metricsName)
+    try await bench.settle()
+    #expect(bench[Kinds.APIService.self, apiName] != nil)
+  }
+
+  @Test("metrics-server restarts for a new CA, and not for another reading of the same")
+  func authority() async throws {
+    let bench = try ControllerBench(.metricsServer)
+    var updates: [String] { bench.api.writes.filter { $0.hasPrefix("update") }.sorted() }
+    bench.start()
+    try await bench.wait(for: "further readings") { bench.host.errands.value.count > 1 }
+    try await bench.settle()
+    #expect(updates == [])
+    bench.host.state.results[.readKubeletAuthority] = .success(
+      .authority(certificates: "new", root: "another"))
+    try await bench.wait(for: "both updates") { updates.count >= 2 }
+    #expect(bench[Kinds.ConfigMap.self, metricsName]?.body["data"]["ca.crt"] == "new")
+    #expect(updates.last == "update daemonsets muster-metrics-server")
+  }
+}

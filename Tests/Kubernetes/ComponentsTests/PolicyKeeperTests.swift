@@ -1,0 +1,116 @@
+import AgentAPI
+import FakeKubernetes
+import KubernetesObjects
+import Membership
+import NodeRuntime
+import Platform
+import Projections
+import Testing
+
+@testable import NetworkPolicies
+@testable import NodeServices
+@testable import PodNetwork
+
+private final class FakeFirewall: PolicyFirewall {
+  let note = Shared<Bool?>(nil)
+  let table = Shared<String?>(nil)
+  let isBroken = Shared(false)
+
+  var hasPolicies: Bool? { note.value }
+
+  func note(hasPolicies: Bool) { note.replace(by: hasPolicies) }
+  func isLoaded() -> Bool { table.value != nil }
+  func unload() { table.replace(by: nil) }
+  func pods(known: [String: LocalPod]) -> [String: LocalPod] { known }
+  func forgetConnections(of address: Host) {}
+
+  func load(_ text: String) throws {
+    if isBroken.value { throw Failure("no such module") }
+    table.replace(by: text)
+  }
+}
+
+@Suite(.timeLimit(.minutes(5)))
+struct PolicyKeeperTests {
+  private let clock = ManualClock()
+  private let firewall = FakeFirewall()
+  private let starting = StartingPods()
+  private let alert = Shared<Alert?>(nil)
+  /// What the control plane says; nil while it is away.
+  private let rules = Shared<NodePolicy?>(nil)
+
+  private func start() throws -> Task<Void, Never> {
+    let keeper = PolicyKeeper(
+      name: "n1", firewall: firewall, starting: starting,
+      poll: { known in
+        guard await clock.sleep(.milliseconds(50)), let policy = rules.value else {
+          throw Failure("no answer")
+        }
+        let version = String(decoding: try JSON.encode(policy), as: UTF8.self)
+        return version == known ? nil : PolicyUpdate(version: version, policy: policy)
+      }, publish: { pod in rules.withLock { $0?.pods[pod.uid] = pod } }, alert: alert, clock: clock,
+      logger: quietLogger)
+    let ranges = try #require(AddressRange.list("10.244.0.0/16"))
+    return Task { await keeper.keep(in: ranges) }
+  }
+
+  private var closedPod: NodePolicy {
+    var policy = NodePolicy()
+    policy.isActive = true
+    policy.profiles = [[]]
+    policy.pods["u"] = .init(namespace: "a", name: "web", uid: "u", addresses: [], egress: 0)
+    return policy
+  }
+
+  @Test("A new pod gets its rules and its address is published, also after a flush")
+  func newPod() async throws {
+    rules.replace(by: closedPod)
+    let task = try start()
+    defer { task.cancel() }
+    try await clock.wait(for: "the table") { firewall.isLoaded() }
+    let pod = try #require(LocalPod(sandbox: "s", uid: "u", device: "veth1", addresses: [.ipv4(9)]))
+    async let held: Void = starting.hold(pod)
+    try await clock.wait(for: "the address") { rules.value?.knows(pod) == true }
+    try await clock.wait(for: "the release") { starting.waiting.isEmpty }
+    try await held
+    firewall.unload()
+    try await clock.wait(for: "the repair") { firewall.isLoaded() }
+    #expect(firewall.table.value?.contains(#""veth1" : goto sent0"#) == true)
+
+    rules.replace(by: NodePolicy())
+    try await clock.wait(for: "the end") { !firewall.isLoaded() && firewall.hasPolicies == false }
+  }
+
+  @Test(
+    "Without a control plane, the last table stays, or a closed one comes",
+    arguments: ["last", nil])
+  func withoutControlPlane(table: String?) async throws {
+    firewall.note(hasPolicies: true)
+    firewall.table.replace(by: table)
+    let task = try start()
+    defer { task.cancel() }
+    try await clock.wait(for: "the alert") { alert.value?.text.hasSuffix("no answer") == true }
+    #expect(firewall.table.value?.contains(table ?? "ip saddr 10.244.0.0/16 drop") == true)
+  }
+
+  @Test("A table that cannot be loaded is reported, and noted so that no pod starts")
+  func brokenKernel() async throws {
+    rules.replace(by: closedPod)
+    firewall.isBroken.replace(by: true)
+    let task = try start()
+    defer { task.cancel() }
+    try await clock.wait(for: "the alert") { alert.value?.text.hasSuffix("no such module") == true }
+    #expect(firewall.hasPolicies == true)
+    firewall.isBroken.replace(by: false)
+    try await clock.wait(for: "the table") { firewall.isLoaded() && alert.value == nil }
+  }
+
+  @Test("A plugin that another program has chained stays while it is installed")
+  func chainedPlugins() {
+    let old: JSONValue = [
+      "plugins": [["type": "muster-ptp"], ["type": "portmap"], ["type": "mesh"], ["type": "gone"]]
+    ]
+    let new = NetworkPlugins.configuration(of: [["type": "ptp"]], after: old) { $0 != "gone" }
+    #expect(new["plugins"] == [["type": "ptp"], ["type": "mesh"]])
+  }
+}

@@ -1,0 +1,44 @@
+"""Steps that bring what applications need."""
+
+import mirror
+from applications import ARCHITECTURE, PROGRAMS, image_archive
+from deck import step
+from world import World
+
+# It allows what the customer does, so that a fault of the rules interrupts the application.
+POLICY = """
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: shop}
+spec:
+  podSelector: {matchLabels: {part-of: shop}}
+  policyTypes: [Ingress, Egress]
+  ingress: [{ports: [{port: web}, {port: writer}]}]
+"""
+
+
+@step("kubectl", "disable", "enable", copies=2)
+def guard_shop(world: World) -> None:
+    """The application gets a NetworkPolicy, which it keeps. The setting may be turned off and on."""
+    world.type(world.server(), "muster kubectl apply -f -", POLICY)
+    if world.random.random() < 0.5:
+        world.type(world.server(), "muster disable network-policy")
+        world.type(world.server(), "muster enable network-policy --force")
+
+
+@step("images import", "images remove", "ctr")
+def import_image(world: World) -> None:
+    """An image is imported on all nodes, and removed."""
+    server = world.server()
+    server.path("/root/image.tar").write_bytes(image_archive("walk:1"))
+    world.type(server, "muster images import /root/image.tar")
+    for node in world.nodes:
+        world.type(node, "muster ctr images list --quiet | grep walk:1")
+    world.type(server, "muster images remove walk:1")
+
+
+@step("helm", needs=lambda _: (PROGRAMS / "helm").exists())
+def call_helm(world: World) -> None:
+    """Helm is fetched, and lists the releases."""
+    mirror.publish("helm", {f"linux-{ARCHITECTURE}/helm": PROGRAMS / "helm"})
+    world.type(world.server(), "muster helm list")
