@@ -248,11 +248,15 @@ package struct RollingOut: NodeOperation {
     // The check includes fetching programs and archives.
     let timeout =
       plan.programs == nil && plan.archives.isEmpty ? Self.checkTimeout : Self.fetchTimeout
-    do { return try await call(route, at: member, timeout: timeout) } catch {
-      // A connection from before the node lost its power fails once.
-      guard error.exitStatus == .unreachable else { throw error }
-      return try await call(route, at: member, timeout: timeout)
+    // Each connection from before the node lost its power fails once, and at once.
+    let retries = Deadline(after: .seconds(2))
+    while !retries.hasPassed {
+      do { return try await call(route, at: member, timeout: timeout) } catch {
+        guard error.exitStatus == .unreachable else { throw error }
+        try await Task.sleep(for: .milliseconds(100))
+      }
     }
+    return try await call(route, at: member, timeout: timeout)
   }
 
   // MARK: A rollout that is under way
