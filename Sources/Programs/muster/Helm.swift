@@ -14,7 +14,7 @@ struct Helm: AsyncParsableCommand {
 
       Examples:
 
-        muster helm list --all-namespaces
+        muster helm list
       """)
 
   @Argument(parsing: .captureForPassthrough, help: "Arguments for Helm.")

@@ -31,7 +31,8 @@ extension Program {
         }
         let after = try await others[0].events()
         #expect(after.map(\.hash).starts(with: before.map(\.hash)))
-        #expect(after.last?.type == "token.issued")
+        // On a busy machine, another election may follow.
+        #expect(after.dropFirst(before.count).contains { $0.type == "token.issued" })
 
         try await leader.start()
         try await eventually("it is highly available again, and all nodes have the same events") {

@@ -112,7 +112,7 @@ extension Program {
 
         #expect(try await n1.run("init", "--version", "1.35").err.contains("muster upgrade 1.35"))
         #expect(try await n1.run("enable", "dns").err.contains("has no coredns"))
-        #expect(try await n1.run("enable", "ingress").err.contains("kubectl apply"))
+        #expect(try await n1.run("enable", "kubeflow").err.contains("kubectl apply"))
         #expect(try await n1.run("reset").code == 3)
         try await w1.succeed("leave")
         let alone = try await w1.status().cluster
