@@ -36,7 +36,7 @@ package struct PolicyTable: Sendable {
       chain(
         "arriving", on: "prerouting priority -310",
         [#"iifname "veth*" fib saddr . iif oif missing drop"#]),
-      // Services have been translated by now.
+      // kube-proxy replaces the address of a Service before this hook.
       chain(
         Self.mainChain, on: "forward priority -5",
         [answers] + toItself + ["jump sent", "jump received"]),
