@@ -4,7 +4,7 @@ import Membership
 /// Turns the peers of rules into numbered sets of addresses. Equal selectors are evaluated once.
 struct RuleResolver {
   private struct Question: Hashable {
-    var selections: [PolicyTerms.Selection]
+    var selection: PolicyTerms.Selection
     /// Empty unless the answer depends on it.
     var namespace: String
   }
@@ -46,23 +46,18 @@ struct RuleResolver {
     in rule: PolicyTerms.Rule, of namespace: String, blocks: [[AddressRange]]
   ) -> [Int?] {
     if rule.allowsAllPeers { return [nil] }
-    var numbers = blocks.map { peers.number(of: $0) }
-    if !rule.selections.isEmpty { numbers.append(set(chosenBy: rule.selections, in: namespace)) }
-    return numbers
+    return blocks.map { peers.number(of: $0) }
+      + rule.selections.map { set(chosenBy: $0, in: namespace) }
   }
 
-  private mutating func set(chosenBy selections: [PolicyTerms.Selection], in namespace: String)
-    -> Int
+  private mutating func set(chosenBy selection: PolicyTerms.Selection, in namespace: String) -> Int
   {
-    let isLocal = selections.contains { $0.namespaces == nil }
-    let question = Question(selections: selections, namespace: isLocal ? namespace : "")
+    let isLocal = selection.namespaces == nil
+    let question = Question(selection: selection, namespace: isLocal ? namespace : "")
     if let known = answers[question] { return known }
     var hosts: [Host] = []
-    for other in namespaces {
-      let looking = selections.filter { inputs.peer($0, from: namespace, looksInto: other) }
-      guard !looking.isEmpty else { continue }
-      for pod in inputs.pods[other] ?? []
-      where looking.contains(where: { $0.pods?.matches(pod.labels) ?? true }) {
+    for other in namespaces where inputs.peer(selection, from: namespace, looksInto: other) {
+      for pod in inputs.pods[other] ?? [] where selection.pods?.matches(pod.labels) ?? true {
         hosts += pod.addresses
       }
     }
