@@ -18,6 +18,8 @@ protocol ComponentLauncher: Sendable {
   func release(of program: String) async throws -> KubernetesRelease
   /// Reserves the machine's one place for muster's containerd, or throws why it must not start.
   func claimRuntime() throws
+  /// Makes the `UsualSocket`, unless the machine has another runtime.
+  func linkRuntime() throws
 
   /// Returns the components that run, also those that an earlier agent started.
   func running() -> [ComponentProcess]

@@ -193,8 +193,9 @@ struct ComponentPlan: Sendable {
       "config": use(.kubeletConfiguration),
       "hostname-override": node.name,
       "node-ip": node.address.isLoopback ? nil : "\(node.address)",
-      // Without it, the metrics of containers lack their names. Kubernetes 1.37 has no such flag.
-      Self.metricsFlag: machine.ownRuntime != nil && minor < 37 ? OwnRuntime.socket : nil,
+      // Without it, the metrics of containers lack their names.
+      Self.metricsFlag: machine.ownRuntime != nil && minor < UsualSocket.firstMinor
+        ? OwnRuntime.socket : nil,
     ]
   }
 

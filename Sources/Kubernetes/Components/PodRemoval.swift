@@ -71,6 +71,7 @@ package enum PodRemoval {
       guard (try? await ChildProcess.tool(["ip", "netns", "pids", name])) == "" else { continue }
       _ = try? await ChildProcess.tool(["ip", "netns", "delete", name])
     }
+    UsualSocket().remove()
     for file in [OwnRuntime.socket, OwnRuntime.ownerFile] { unlink(file) }
   }
 

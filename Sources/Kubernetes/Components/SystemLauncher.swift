@@ -41,6 +41,8 @@ struct SystemLauncher: ComponentLauncher {
 
   func claimRuntime() throws { try OwnRuntime.claim(for: directory) }
 
+  func linkRuntime() throws { if !UsualSocket.isSpokenFor { try UsualSocket().link() } }
+
   // MARK: Processes
 
   func running() -> [ComponentProcess] {

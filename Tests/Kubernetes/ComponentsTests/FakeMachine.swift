@@ -45,6 +45,7 @@ final class FakeMachine: ComponentLauncher, ComponentProbe {
   }
 
   func claimRuntime() { events.withLock { $0.append("claim the runtime") } }
+  func linkRuntime() { events.withLock { $0.append("link the runtime") } }
 
   func running() -> [ComponentProcess] { alive.value.values.map(\.process) }
 

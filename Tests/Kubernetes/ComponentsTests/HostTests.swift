@@ -12,6 +12,23 @@ import Testing
 
 @Suite("Machines that are less kind than the lab")
 struct HostTests {
+  @Test("The link to muster's runtime never replaces or removes another's socket")
+  func usualSocket() throws {
+    let directory = ComponentNode.temporary().directory
+    defer { try? directory.remove(directory.path) }
+    let socket = UsualSocket(path: directory.path + "/containerd.sock")
+    try directory.write([1], to: socket.path)
+    try socket.link()
+    socket.remove()
+    #expect(FileStatus(socket.path)?.size == 1)
+
+    try directory.remove(socket.path)
+    try socket.link()
+    #expect(FileStatus(socket.path)?.size == .init(OwnRuntime.socket.count))
+    socket.remove()
+    #expect(FileStatus(socket.path) == nil)
+  }
+
   @Test("The memory cgroup is missed where the kernel's version of cgroups lacks it")
   func memoryCgroup() {
     func isMissed(_ controllers: String?, _ table: String?) -> Bool {

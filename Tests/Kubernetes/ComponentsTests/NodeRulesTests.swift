@@ -105,6 +105,19 @@ struct NodeRulesTests {
     }
   }
 
+  @Test(
+    "Only a kubelet that cannot be told the runtime's socket gets a link to it",
+    arguments: [("1.36.0", false), ("1.37.0", true)])
+  func linkedRuntime(release: String, isLinked: Bool) async throws {
+    try await SupervisorBench.run { bench in
+      bench.node.hasManagedPrograms = true
+      bench.machine.sockets.replace(by: [OwnRuntime.socket])
+      try await bench.begin(release: release)
+      try await bench.clock.pass { bench.machine.runs(.kubelet) }
+      #expect(bench.machine.takeEvents().contains("link the runtime") == isLinked)
+    }
+  }
+
   @Test("A node forwards Services once its kube-proxy has settled, and not before")
   func firstRules() async throws {
     try await SupervisorBench.run { bench in

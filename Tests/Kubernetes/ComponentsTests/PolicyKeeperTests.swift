@@ -15,11 +15,13 @@ private final class FakeFirewall: PolicyFirewall {
   let note = Shared<Bool?>(nil)
   let table = Shared<String?>(nil)
   let isBroken = Shared(false)
+  let isBypassed = Shared(false)
 
   var hasPolicies: Bool? { note.value }
 
   func note(hasPolicies: Bool) { note.replace(by: hasPolicies) }
   func isLoaded() -> Bool { table.value != nil }
+  func leaks() -> Bool { isBypassed.value }
   func unload() { table.replace(by: nil) }
   func pods(known: [String: LocalPod]) -> [String: LocalPod] { known }
   func forgetConnections(of address: Host) {}
@@ -103,6 +105,17 @@ struct PolicyKeeperTests {
     #expect(firewall.hasPolicies == true)
     firewall.isBroken.replace(by: false)
     try await clock.wait(for: "the table") { firewall.isLoaded() && alert.value == nil }
+  }
+
+  @Test("A table without effect is reported for as long as loading it again does not help")
+  func bypassedTable() async throws {
+    rules.replace(by: closedPod)
+    firewall.isBypassed.replace(by: true)
+    let task = try start()
+    defer { task.cancel() }
+    try await clock.wait(for: "the alert") { alert.value?.text.contains("bypassing") == true }
+    firewall.isBypassed.replace(by: false)
+    try await clock.wait(for: "its end") { alert.value == nil }
   }
 
   @Test("A plugin that another program has chained stays while it is installed")

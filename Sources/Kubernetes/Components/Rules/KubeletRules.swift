@@ -123,6 +123,15 @@ final class KubeletRules: ComponentRules {
       fix: "apt-get install containerd")
   }
 
+  override func willStart(on supervisor: isolated Supervisor) {
+    guard supervisor.runs(.containerd), let release = supervisor.programs[.kubelet]?.release,
+      release.minor >= UsualSocket.firstMinor
+    else { return }
+    do { try supervisor.launcher.linkRuntime() } catch {
+      supervisor.logger.warning("the metrics of containers will lack their names: \(error)")
+    }
+  }
+
   // MARK: Rollouts
 
   override func needsDrain(from old: KubernetesRelease, to new: KubernetesRelease) -> Bool {
