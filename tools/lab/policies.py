@@ -168,6 +168,8 @@ def policies(cluster: Cluster) -> None:
 
     worker.shell("nft flush ruleset")
     require_rules(cluster, "the rules are back after a flush")
+    worker.shell("nft flush chain inet muster_policy sent")
+    require_rules(cluster, "and after that of one chain")
     cluster.type(server, "muster set network=tunnel")
     require_rules(cluster, "they hold through the tunnel")
     cluster.type(server, "muster set network=on")

@@ -20,7 +20,7 @@ struct PolicyKeeper: Sendable {
   let clock: any ServiceClock
   let logger: Logger
 
-  /// How often the kernel is asked whether it still has the table.
+  /// How often the table is checked: the kernel must have it, and drop what it forbids.
   private static let checkInterval = Duration.seconds(3)
   private static let retryInterval = Duration.milliseconds(500)
   /// A restart of the only API server takes less.
@@ -38,6 +38,8 @@ struct PolicyKeeper: Sendable {
     /// Empty once the table is gone; nil if that is not known.
     var table: String?
     var nextCheck = Duration.zero
+    /// The checks in a row that the table has failed.
+    var failedChecks = 0
   }
 
   /// Runs until its task is cancelled. The rules stay.
@@ -56,7 +58,7 @@ struct PolicyKeeper: Sendable {
           where writing.withLock({ $0.insert(pod.uid).inserted }) {
             tasks.addTask { await correct(pod, among: writing) }
           }
-          alert.replace(by: silence(latest))
+          alert.replace(by: leak(state) ?? silence(latest))
         } catch {
           state.table = nil
           alert.replace(by: problem("are not in force on \(name), so no pod starts: \(error)"))
@@ -120,10 +122,7 @@ struct PolicyKeeper: Sendable {
     let noted = Result { if firewall.hasPolicies != true { try firewall.note(hasPolicies: true) } }
     if table == state.table, clock.time >= state.nextCheck {
       state.nextCheck = clock.time + Self.checkInterval
-      if try await !firewall.isLoaded() {
-        logger.warning("something has deleted the rules of the NetworkPolicies; they are restored")
-        state.table = nil
-      }
+      try await check(&state)
     }
     if table != state.table {
       try await firewall.load(table)
@@ -132,11 +131,29 @@ struct PolicyKeeper: Sendable {
     try noted.get()
   }
 
+  /// Has a table loaded again that is gone, or has no effect.
+  private func check(_ state: inout State) async throws {
+    if try await firewall.isLoaded(), await !firewall.leaks() {
+      state.failedChecks = 0
+      return
+    }
+    if state.failedChecks == 0 {
+      logger.warning("something has changed the rules of the NetworkPolicies; they are restored")
+    }
+    state.failedChecks += 1
+    state.table = nil
+  }
+
   private func correct(_ pod: NodePolicy.BoundPod, among writing: Shared<Set<String>>) async {
     do { try await publish(pod) } catch {
       logger.debug("the address of \(pod.namespace)/\(pod.name) is left to its kubelet: \(error)")
     }
     _ = writing.withLock { $0.remove(pod.uid) }
+  }
+
+  private func leak(_ state: State) -> Alert? {
+    guard state.failedChecks > 1 else { return nil }
+    return problem("do not guard the pods on \(name): something keeps changing or bypassing them")
   }
 
   private func silence(_ news: News) -> Alert? {
@@ -148,6 +165,6 @@ struct PolicyKeeper: Sendable {
 
   private func problem(_ text: String) -> Alert {
     Alert(
-      kind: Alert.kubernetes, text: "the NetworkPolicies \(text)", fix: "on \(name): muster doctor")
+      kind: Alert.kubernetes, text: "\(Alert.policies) \(text)", fix: "on \(name): muster doctor")
   }
 }

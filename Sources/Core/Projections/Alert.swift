@@ -20,7 +20,10 @@ package struct Alert: Codable, Hashable, Sendable {
   /// Pods wait for a fence, or a floating address or a Service for a node.
   package static let failover: String = "failover"
 
-  /// One of the constants above; a newer node may send others.
+  /// The first words of a node's alert about its rules for NetworkPolicies.
+  package static let policies: String = "the NetworkPolicies"
+
+  /// One of the kinds above; a newer node may send others.
   package var kind: String
   /// The affected node's id, if any.
   package var node: String?

@@ -32,6 +32,10 @@ extension DoctorTests {
     DoctorCase("K8S-13", .warn) {
       $0.agentStatus?.alerts = [Alert(kind: Alert.networkPolicy, text: "none", fix: "disable")]
     },
+    DoctorCase("K8S-13", .fail) {
+      let fix = "on \($0.node.value?.name ?? ""): muster doctor"
+      $0.agentStatus?.alerts = [Alert(kind: Alert.kubernetes, text: Alert.policies, fix: fix)]
+    },
     DoctorCase("K8S-14", .warn) {
       $0.agentStatus?.alerts = [Alert(kind: Alert.failover, text: "none", fix: "disable")]
     },

@@ -11,6 +11,8 @@ package protocol PolicyFirewall: Sendable {
   func note(hasPolicies: Bool) throws
   /// Returns whether the kernel has the table.
   func isLoaded() async throws -> Bool
+  /// Returns whether a packet gets through that the table forbids.
+  func leaks() async -> Bool
   /// Replaces the table.
   func load(_ table: String) async throws
   /// Deletes the table, if there is one.
@@ -43,6 +45,8 @@ package struct KernelPolicyFirewall: PolicyFirewall {
     let listing = try await ChildProcess.output(of: [nft, "--terse", command])
     return listing.status == 0 && listing.text.firstRange(of: "jump received") != nil
   }
+
+  package func leaks() async -> Bool { await PolicyProbe.findsLeak() }
 
   package func load(_ table: String) async throws { try await KernelNetwork.run("nft", [table]) }
 

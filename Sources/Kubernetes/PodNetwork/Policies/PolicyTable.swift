@@ -78,6 +78,8 @@ package struct PolicyTable: Sendable {
     var ownAddress: String { self == .sent ? "saddr" : "daddr" }
     var peerAddress: String { self == .sent ? "daddr" : "saddr" }
 
+    var probedPort: UInt16 { self == .sent ? PolicyProbe.sentPort : PolicyProbe.receivedPort }
+
     func profile(of pod: NodePolicy.BoundPod) -> Int? { self == .sent ? pod.egress : pod.ingress }
   }
 
@@ -88,8 +90,10 @@ package struct PolicyTable: Sendable {
       let allowances = policy.profiles.indices.contains(number) ? policy.profiles[number] : []
       return chain("\(side.rawValue)\(number)", allowances.flatMap { rules($0, side) } + ["drop"])
     }
+    let probed = "\(side.rawValue)_probe"
+    let probe = "ip daddr \(ProbePlaces.outsideAddress) tcp dport \(side.probedPort) drop"
     let verdicts =
-      ProbePlaces.deviceNames.map { "\"\($0)\" : return" }
+      ProbePlaces.deviceNames.map { "\"\($0)\" : goto \(probed)" }
       + guarded.map { device, rights in
         let verdict = side.profile(of: rights).map { "goto \(side.rawValue)\($0)" }
         return "\"\(device)\" : \(verdict ?? "return")"
@@ -98,7 +102,7 @@ package struct PolicyTable: Sendable {
       "\(side.device) \"veth*\" \($0.isIPv6 ? "ip6" : "ip") \(side.ownAddress) \($0) drop"
     }
     let dispatch = "\(side.device) vmap { \(verdicts.joined(separator: ", ")) }"
-    return profiles + [chain(side.rawValue, [dispatch] + unknown)]
+    return profiles + [chain(probed, [probe]), chain(side.rawValue, [dispatch] + unknown)]
   }
 
   private func rules(_ allowance: Allowance, _ side: Side) -> [String] {
