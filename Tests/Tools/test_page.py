@@ -6,13 +6,17 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "tools/lab"))
 
-from page import Command, Power, steps  # noqa: E402
+from page import Command, Copy, File, Power, steps  # noqa: E402
 
 
 class PageTests(unittest.TestCase):
     def test_steps_keep_their_order(self):
         page = "```console\nn1$ echo \\\na\na\ndesk$ true\n```\nText.\n<!-- power off: n1 -->\n```sh\nfalse\n```\n"
         self.assertEqual(steps(page), [Command("n1", "echo a", ["a"]), Command("desk", "true"), Power("n1", False)])
+
+    def test_files(self):
+        page = "<!-- file: a -->\n\n```text\nb\n```\n<!-- copy: a n1 -->\n```console\nn1$ cat a\n```\n"
+        self.assertEqual(steps(page), [File("a", "b\n"), Copy("a", "n1"), Command("n1", "cat a")])
 
     def test_output_has_the_shown_lines_in_order(self):
         command = Command("n1", "", ["n1  Ready ...", "...", "n2  Ready ..."])

@@ -82,6 +82,14 @@ def loader() -> Path:
     return LAB / "loader"
 
 
+def add_traefik() -> None:
+    add_image("traefik:v3.7.1", [loader(), PROGRAMS / "traefik"])
+
+
+def add_metrics_server() -> None:
+    add_image("registry.k8s.io/metrics-server/metrics-server:v0.8.1", [Path(os.environ["METRICS_SERVER"])])
+
+
 def images(cluster: Cluster) -> None:
     """An imported image is on every node, also on one that joins later, and goes when it is removed."""
     server, worker = cluster.machines[0], cluster.machines[3]
@@ -140,7 +148,7 @@ def private_registry(cluster: Cluster) -> None:
 def ingress(cluster: Cluster) -> None:
     """The ingress serves with TLS, passes the client's address on, and outlasts the machine with its address."""
     server, desk = cluster.machines[0], Machine("desk")
-    add_image("traefik:v3.7.1", [loader(), PROGRAMS / "traefik"])
+    add_traefik()
     server.shell("muster kubectl create service loadbalancer other --tcp 80")
     expect("ports in use are refused", server, "muster enable ingress", "nothing was changed", "default/other")
     server.shell(f"muster kubectl delete service other; muster set load-balancer-pool={ADDRESS}")
@@ -185,7 +193,7 @@ def ingress(cluster: Cluster) -> None:
 def metrics(cluster: Cluster) -> None:
     """kubectl top and an autoscaler work, and a namespace ends while a server is off. Needs METRICS_SERVER."""
     server, victim = cluster.machines[0], cluster.machines[2]
-    add_image("registry.k8s.io/metrics-server/metrics-server:v0.8.1", [Path(os.environ["METRICS_SERVER"])])
+    add_metrics_server()
     cluster.type(server, f"muster set registry.registry.k8s.io=http://{DESK}:5000")
     began = time.monotonic()
     cluster.type(server, "muster enable metrics-server")

@@ -6,12 +6,19 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import machines
+from applications import add_traefik
 from cluster import stock_desk
-from machines import DESK, FIND_LIBRARIES, Machine, run, wait_until
+from machines import DESK, FIND_LIBRARIES, Machine, run, wait_until, write
 from registry import CERTIFICATE, PUBLIC_HOSTS, add_image
 
 # The lab's Debian has these only to fill the mirror.
 RUNTIME = "containerd runc containernetworking-plugins"
+DESK_HOME = Machine("desk").folder / "home"
+# The first commands of a user on the desk. Podman keeps its images in that folder.
+DESK_LOGIN = f"""
+    cd '{DESK_HOME}'
+    export CONTAINERS_CONF="$PWD/.podman/containers.conf" CONTAINERS_STORAGE_CONF="$PWD/.podman/storage.conf"
+    export CONTAINERS_REGISTRIES_CONF="$PWD/.podman/registries.conf" """
 
 
 def add_busybox() -> None:
@@ -26,10 +33,26 @@ def add_busybox() -> None:
         add_image("busybox:1.37", [Path(root)], cmd=["sh"])
 
 
+def configure_podman() -> None:
+    folder = DESK_HOME / ".podman"
+    files = {
+        "containers.conf": f'[engine]\ntmp_dir = "{folder}/tmp"\nevents_logger = "none"\nlock_type = "file"',
+        "storage.conf": f'[storage]\ndriver = "vfs"\ngraphroot = "{folder}/images"\nrunroot = "/run/containers"',
+        "registries.conf": f'[[registry]]\nprefix = "docker.io"\nlocation = "{DESK}:5000"\ninsecure = true',
+    }
+    for name, text in files.items():
+        write(folder / name, text + "\n")
+    # Podman leaves files there, too. The desk has mounts of its own.
+    for place in "/run/containers", "/var/lib/containers", "/etc/cni/net.d":
+        machines.desk().shell(f"mkdir -p {place}; mount -t tmpfs podman {place}")
+
+
 def up(names: Sequence[str], package: Path) -> None:
     """Makes and boots machines that have the package as a file in /root."""
     stock_desk()
     add_busybox()
+    add_traefik()
+    configure_podman()
     machines.share(package)
     machines.up(names, package=None)
     wait_until("the desk's HTTPS", lambda: machines.desk().shell("ss --no-header --listening --tcp sport 443"))

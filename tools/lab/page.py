@@ -4,6 +4,13 @@ import re
 from dataclasses import dataclass, field
 
 INVITATION = re.compile(r"[\d.]+:\d+/[0-9a-f]{32}/[0-9a-f]{32}")
+STEP = re.compile(
+    r"^```console\n(?P<session>.*?)^```"
+    r"|^<!-- power (?P<state>on|off): (?P<switched>\w+) -->"
+    r"|^<!-- file: (?P<saved>\S+) -->\s+```\w+\n(?P<text>.*?)^```"
+    r"|^<!-- copy: (?P<copied>\S+) (?P<target>\w+) -->",
+    re.DOTALL | re.MULTILINE,
+)
 
 
 @dataclass
@@ -34,18 +41,40 @@ class Power:
     is_on: bool
 
 
+@dataclass
+class File:
+    """A file that the reader saves on the desk."""
+
+    name: str
+    text: str
+
+
+@dataclass
+class Copy:
+    """A file that the reader copies from the desk to root's home folder on a machine."""
+
+    name: str
+    machine: str
+
+
+Step = Command | Power | File | Copy
+
+
 def normalised(line: str) -> str:
     return " ".join(INVITATION.sub("INVITATION", line).split())
 
 
-def steps(page: str) -> list[Command | Power]:
-    found: list[Command | Power] = []
-    for match in re.finditer(r"^```console\n(.*?)^```|^<!-- power (on|off): (\w+) -->", page, re.DOTALL | re.MULTILINE):
-        block, state, machine = match.groups()
-        if block is None:
-            found.append(Power(machine, is_on=state == "on"))
+def steps(page: str) -> list[Step]:
+    found: list[Step] = []
+    for match in STEP.finditer(page):
+        if match["session"]:
+            found += commands(match["session"])
+        elif match["state"]:
+            found.append(Power(match["switched"], is_on=match["state"] == "on"))
+        elif match["saved"]:
+            found.append(File(match["saved"], match["text"]))
         else:
-            found += commands(block)
+            found.append(Copy(match["copied"], match["target"]))
     return found
 
 

@@ -78,6 +78,9 @@ class Registry(http.server.BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         if file := mirror.locate(self.path.removeprefix("/mirror/")) or mirror.locate(self.headers["Host"] + self.path):
             return self.send_file(file, {})
+        if self.path == "/v2/":  # Podman asks this first.
+            self.send_response(200)
+            return self.end_headers()
         match = re.fullmatch(r"/v2/([\w./-]+)/(manifests|blobs)/([\w.:-]+)(?:\?ns=([\w.-]+))?", self.path)
         if not match or ".." in self.path:
             return self.send_error(404)
