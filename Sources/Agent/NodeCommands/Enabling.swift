@@ -31,7 +31,8 @@ struct Enabling: NodeOperation {
     if plan.changes.contains(Setting(AddOn.network.rawValue, "off")), cluster.setup.has(.dns) {
       notes.append(
         "note: muster's DNS listens at port \(KubernetesNames.dnsPort) of the nodes. With another "
-          + "network, NetworkPolicies must allow that in place of port 53 of the kube-dns pods")
+          + "network, NetworkPolicies must allow that in place of port 53 of the kube-dns pods. "
+          + "Or run DNS as pods: see \"another network plugin\" in the manual's AddOns.md")
     }
     return notes
   }
