@@ -1,8 +1,11 @@
 """Steps that bring what applications need."""
 
+import os
+
 import mirror
-from applications import ARCHITECTURE, PROGRAMS, image_archive
+from applications import ARCHITECTURE, PROGRAMS, add_metrics_server, add_traefik, image_archive
 from deck import step
+from machines import DESK
 from world import World
 
 # It allows what the customer does, so that a fault of the rules interrupts the application.
@@ -42,3 +45,23 @@ def call_helm(world: World) -> None:
     """Helm is fetched, and lists the releases."""
     mirror.publish("helm", {f"linux-{ARCHITECTURE}/helm": PROGRAMS / "helm"})
     world.type(world.server(), "muster helm list")
+
+
+def switch(world: World, add_on: str) -> None:
+    """While an add-on is on, it has to work after every step."""
+    world.type(world.server(), f"muster {'disable' if world.has(add_on) else 'enable'} {add_on}")
+
+
+@step("enable", "disable", copies=2, needs=lambda _: (PROGRAMS / "traefik").exists())
+def switch_ingress(world: World) -> None:
+    """The ingress is turned on, or off again."""
+    add_traefik()
+    switch(world, "ingress")
+
+
+@step("enable", "disable", copies=2, needs=lambda _: "METRICS_SERVER" in os.environ)
+def switch_metrics(world: World) -> None:
+    """metrics-server is turned on, or off again. Needs METRICS_SERVER."""
+    add_metrics_server()
+    world.type(world.server(), f"muster set registry.registry.k8s.io=http://{DESK}:5000")
+    switch(world, "metrics-server")

@@ -13,6 +13,7 @@ from laws import GOOD_RUN, Answer, broken_since
 from machines import LabError, Machine
 
 ADDRESS = "10.0.0.200"
+INGRESS = "10.0.0.201"
 GREETING = "the secret greeting"
 CLONE_NEWNET = 0x40000000
 # The seconds after which a request has failed, and those between two requests.
@@ -27,8 +28,8 @@ def enter_desk() -> None:
             raise LabError(f"the desk's network cannot be entered: {os.strerror(ctypes.get_errno())}")
 
 
-def get(port: int, path: str) -> str:
-    connection = http.client.HTTPConnection(ADDRESS, port, timeout=PATIENCE)
+def get(port: int, path: str, host: str = ADDRESS) -> str:
+    connection = http.client.HTTPConnection(host, port, timeout=PATIENCE)
     try:
         connection.request("GET", path)
         return connection.getresponse().read().decode(errors="replace")
@@ -72,6 +73,13 @@ class Customer:
 
     def stored_lines(self) -> list[str]:
         return self._threads.submit(get, 8080, "/lines").result().split()
+
+    def complaint_about_ingress(self) -> str | None:
+        try:
+            page = self._threads.submit(get, 80, "/", INGRESS).result()
+        except LabError as error:
+            page = str(error)
+        return None if page == GREETING else f"the ingress does not serve the page: {page}"
 
     def stop(self) -> None:
         self._stopped.set()

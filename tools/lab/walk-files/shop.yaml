@@ -77,3 +77,10 @@ spec:
           ports: [{name: writer, containerPort: 8080}]
           volumeMounts: [{name: data, mountPath: /data}]
           readinessProbe: {tcpSocket: {port: writer}, periodSeconds: 2, timeoutSeconds: 2}
+---
+# It does nothing until a step enables the ingress.
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: shop}
+spec:
+  rules: [{http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: shop, port: {name: web}}}}]}}]

@@ -12,7 +12,7 @@ import mirror
 from advice import Advice, advice_in
 from cluster import Object, ready_condition
 from console import Console, Result, ask
-from customer import ADDRESS, Customer, signatures
+from customer import ADDRESS, INGRESS, Customer, signatures
 from laws import Report, Violation
 from machines import DESK, LabError, Machine
 
@@ -112,7 +112,7 @@ class World:
         self.expect_outage()
         self.unpack(first)
         self.type(first, f"muster init --version {release} --from {mirror.ADDRESS}")
-        self.type(first, f"muster set registry.docker.io=http://{DESK}:5000 load-balancer-pool={ADDRESS}")
+        self.type(first, f"muster set registry.docker.io=http://{DESK}:5000 load-balancer-pool={ADDRESS}-{INGRESS}")
         self.roles[first] = "control-plane"
         self.deploy()
 
@@ -189,7 +189,17 @@ class World:
         serving = [pod for pod in pods if ready_condition(pod).get("status") == "True"]
         if len(pods) != 3 or len(serving) != 3 or any("deletionTimestamp" in pod["metadata"] for pod in pods):
             return "the pods are: " + ask(self.server(), "muster kubectl get pods --output wide").text
-        return self.customer.complaint(since)
+        return self.customer.complaint(since) or self._complaint_about_add_ons()
+
+    def has(self, add_on: str) -> bool:
+        return ask(self.server(), f"muster get {add_on}").text.strip() == "on"
+
+    def _complaint_about_add_ons(self) -> str | None:
+        if self.has("metrics-server"):
+            top = ask(self.server(), "muster kubectl top nodes --no-headers --request-timeout 5s")
+            if top.code or "unknown" in top.text:
+                return f"kubectl top lacks a node: {top.text}"
+        return self.customer.complaint_about_ingress() if self.has("ingress") else None
 
     def _advice(self, complaint: str) -> list[Advice]:
         gone = [each.name for each in self.outsiders]
