@@ -143,10 +143,14 @@ struct ImageImport: ImageImporter {
   func load(_ path: String) async throws { try await load(path, labels: []) }
 
   private func load(_ path: String, labels: [String]) async throws {
-    // containerd 1.6 knows neither that option nor the label that pins an image.
-    let hasLabels =
-      try await ChildProcess.tool(ctr + ["import", "--help"]).firstRange(of: "--label") != nil
-    let options = hasLabels ? ([Self.pinned] + labels).flatMap { ["--label", $0] } : []
+    // containerd 1.6 knows neither of these options, nor the label that pins an image.
+    let help = try await ChildProcess.tool(ctr + ["import", "--help"])
+    var options: [String] = []
+    if help.firstRange(of: "--label") != nil {
+      options += ([Self.pinned] + labels).flatMap { ["--label", $0] }
+    }
+    // That takes a third less time than containerd's transfer service.
+    if help.firstRange(of: "--local") != nil { options.append("--local") }
     try await ChildProcess.run(ctr + ["import"] + options + [path], .init(limit: Self.importLimit))
     try await sync()
   }

@@ -14,9 +14,9 @@ private func kubernetes(servers: Int = 3, workers: Int = 2, first: [String: Stri
 }
 
 extension ClusterHarness {
-  fileprivate mutating func runKubernetes(on id: NodeID) throws {
+  fileprivate mutating func runKubernetes(on id: NodeID, muster: String = "0.3.0") throws {
     let member = try #require(cluster.node(id))
-    let version = member.isControlPlane ? "0.3.0+kubernetes.1.34.3" : "0.3.0+kubelet.1.34.3"
+    let version = muster + (member.isControlPlane ? "+kubernetes.1.34.3" : "+kubelet.1.34.3")
     try submit(
       .refreshEndpoints(
         .init(node: id, endpoints: member.record.endpoints, apiserverReady: false, version: version)
@@ -91,6 +91,28 @@ private struct SetupDice {
       endings.insert(stage)
     }
     #expect(endings == [.finished, .aborted])
+  }
+
+  @Test("All nodes get an image at once, and all lose it again if its rollout is taken back")
+  func imageAtOnce() throws {
+    var harness = try kubernetes()
+    for member in harness.cluster.nodes {
+      try harness.runKubernetes(on: member.id, muster: "0.4.0")
+    }
+    let key = SettingKey.image + "docker.io/library/web:1"
+    func holders(in cluster: Cluster) -> Int {
+      cluster.nodes.count { cluster.setup.settings(of: .containerd, on: $0)[key] != nil }
+    }
+    let archive = StoredArchive(
+      digest: Digest(words: [1, 2, 3, 4]), size: 1, architectures: ["amd64"])
+    try harness.set(Setting(key, "\(archive)"))
+    let rollout = try #require(harness.cluster.setup.openRollout)
+    try harness.move(to: rollout.advanced(in: harness.cluster))
+    #expect(holders(in: harness.cluster) == 5)
+
+    let begun = try #require(harness.cluster.setup.openRollout)
+    try harness.move(to: begun.failed("no room", in: harness.cluster))
+    #expect(holders(in: harness.cluster) == 0)
   }
 
   @Test("An upgrade takes the API servers first and the kubelets last, and workers have two turns")

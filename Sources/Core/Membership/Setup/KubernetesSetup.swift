@@ -49,8 +49,13 @@ package struct KubernetesSetup: Hashable, Sendable {
   /// Returns the settings with which a component of a member has to run now.
   package func settings(of component: Component, on member: Member) -> [String: String] {
     var values = settings.mapValues(\.value)
-    if let rollout = openRollout, rollout.hasReached(RolloutStep(member, component)) {
-      for change in rollout.plan.changes { values[change.key] = change.value }
+    if let rollout = openRollout {
+      let hasReached = rollout.hasReached(RolloutStep(member, component))
+      for change in rollout.plan.changes {
+        // An image restarts nothing, so all nodes import it at once. Their turns only confirm that.
+        let isEarly = change.key.hasPrefix(SettingKey.image) && !rollout.isReverting
+        if hasReached || isEarly { values[change.key] = change.value }
+      }
     }
     return values.filter { SettingKey.components(of: $0.key).contains(component) }
   }
