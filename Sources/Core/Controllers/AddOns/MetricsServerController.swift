@@ -7,6 +7,8 @@ package struct MetricsServerController: Controller {
   private static let objectName = "muster-metrics-server"
   private static let image = "registry.k8s.io/metrics-server/metrics-server:v0.8.1"
   private static let apiName = "v1beta1.metrics.k8s.io"
+  /// Those with which operators keep applications off the control plane.
+  private static let serverTaints = [NodeController.controlPlaneLabel, "CriticalAddonsOnly"]
   /// Finds the APIService, which may be that of another metrics-server.
   package static let apiQuery: ObjectQuery<Manifest<Kinds.APIService>> = Manifest.named(apiName)
 
@@ -67,7 +69,8 @@ package struct MetricsServerController: Controller {
       ["data": ["ca.crt": .string(certificates)]], &pass)
     let spec: JSONValue = [
       "nodeSelector": .object([NodeController.controlPlaneLabel: ""]),
-      "tolerations": [["operator": "Exists", "effect": "NoSchedule"]],
+      // With every taint tolerated, a node that shuts down would get and reject pod after pod.
+      "tolerations": .array(Self.serverTaints.map { ["key": .string($0), "operator": "Exists"] }),
       "volumes": [
         ["name": "tmp", "emptyDir": ["medium": "Memory"]],
         ["name": "kubelets", "configMap": ["name": .string(objects.name)]],
