@@ -93,6 +93,20 @@ extension ControllerCase {
     #expect(policy == "Local")
   }
 
+  @Test("The ingress restarts at each stage of a new CA")
+  func ingressAuthority() async throws {
+    let bench = try ControllerBench(.ingress)
+    bench.start()
+    try await bench.settle()
+    let digest = Digest(words: [1, 2, 3, 4])
+    for stage in AuthorityRotation.Stage.allCases {
+      bench.host.state.rotation = .init(
+        stage: stage, certificate: digest, previous: digest, expires: .now)
+      try await bench.settle()
+    }
+    #expect(bench.api.writes.count { $0 == "update daemonsets muster-ingress" } == 3)
+  }
+
   @Test("Only a class that would compete keeps the ingress from being enabled")
   func rivals() {
     var other = Manifest<Kinds.IngressClass>(named: "nginx")

@@ -37,7 +37,10 @@ package struct IngressController: Controller {
     ]
     objects.keep(
       Kinds.Service.self, named: objects.name, in: AddOnObjects.namespace, ["spec": service], &pass)
-    let hasPod = objects.keepPods(container: Self.container, pod: [:], &pass)
+    // Traefik reads the CA only at its start, so it restarts at each stage of a rotation.
+    let authority = pass.cluster.rotation.map { "\($0.certificate) \($0.stage.name)" } ?? "first"
+    let pod: JSONValue = ["metadata": ["annotations": ["muster/authority": .string(authority)]]]
+    let hasPod = objects.keepPods(container: Self.container, pod: pod, &pass)
     let found = objects.isWanted ? finding(objects, hasPod: hasPod, &pass) : nil
     condition.note(found, &pass)
   }

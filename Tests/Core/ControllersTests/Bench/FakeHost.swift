@@ -13,6 +13,7 @@ final class FakeHost: ControllerHost {
     var departed: [DepartedNode] = []
     var settings = ["pod-range": "10.244.0.0/16"]
     var setup = KubernetesSetup()
+    var rotation: AuthorityRotation?
     var isLeading = true
     var hasMajority = true
     /// Whether this node learns from a confirmation that another one leads.
@@ -66,7 +67,7 @@ final class FakeHost: ControllerHost {
     state.setup.settings = state.settings.mapValues { .init($0, at: 1) }
     return Cluster(
       id: ClusterID(1), incarnation: 1, formed: clock.wall, nodes: state.members,
-      departed: state.departed, setup: state.setup)
+      departed: state.departed, rotation: state.rotation, setup: state.setup)
   }
 
   func confirm() -> Bool {
