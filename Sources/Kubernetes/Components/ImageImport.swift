@@ -18,7 +18,7 @@ package protocol ImageImporter: Sendable {
 
   /// Returns the names of all images.
   func names() async throws -> Set<String>
-  /// Imports the archive at a path.
+  /// Imports the archive at a path, which is not compressed.
   func load(_ path: String) async throws
   /// Removes an image. Its running containers go on.
   func remove(_ name: String) async throws
@@ -114,7 +114,8 @@ struct ImageImport: ImageImporter {
 
   func add(_ name: String, mark: String) async throws {
     let label = SettingFiles.digest(of: Array((name + mark).utf8)).description.prefix(16)
-    try await load("\(directory.images)/\(name)", labels: ["\(Self.archiveLabel)=x\(label)"])
+    try await load(
+      "\(directory.images)/\(name)", isPlain: false, labels: ["\(Self.archiveLabel)=x\(label)"])
     let filter = "labels.\"\(Self.archiveLabel)\"==x\(label)"
     let names = try await list(filter).filter { ImageName($0)?.description == $0 }
     try directory.write(
@@ -140,17 +141,17 @@ struct ImageImport: ImageImporter {
     return listing.split(separator: "\n").filter { !$0.contains(" ") }.map(String.init)
   }
 
-  func load(_ path: String) async throws { try await load(path, labels: []) }
+  func load(_ path: String) async throws { try await load(path, isPlain: true, labels: []) }
 
-  private func load(_ path: String, labels: [String]) async throws {
+  private func load(_ path: String, isPlain: Bool, labels: [String]) async throws {
     // containerd 1.6 knows neither of these options, nor the label that pins an image.
     let help = try await ChildProcess.tool(ctr + ["import", "--help"])
     var options: [String] = []
     if help.firstRange(of: "--label") != nil {
       options += ([Self.pinned] + labels).flatMap { ["--label", $0] }
     }
-    // That takes a third less time than containerd's transfer service.
-    if help.firstRange(of: "--local") != nil { options.append("--local") }
+    // That takes a third less time than containerd's transfer service, but unpacks no gzip.
+    if isPlain, help.firstRange(of: "--local") != nil { options.append("--local") }
     try await ChildProcess.run(ctr + ["import"] + options + [path], .init(limit: Self.importLimit))
     try await sync()
   }
