@@ -232,6 +232,14 @@ let layers: [Target] = [
       "PodNetwork", "Probes", "Projections", "Proxy", "Transport", "YAML", "AsyncHTTPClient",
       "Crypto", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
     ]),
+  // The folders of volumes: their trash, their way between nodes, and their backups with restic.
+  // Never knows the log or an object.
+  library(
+    "Sources/Kubernetes/Volumes",
+    [
+      "AgentAPI", "CLinux", "Components", "History", "Membership", "NodeFiles", "Platform",
+      "Projections", "Crypto", "NIOPosix",
+    ]),
   // Shows a state as objects of Kubernetes. Never knows a connection.
   library("Sources/Kubernetes/KubernetesAPI", ["History", "Membership", "Projections"]),
   // The messages of MicroK8s's client. Never knows who may join.
@@ -255,8 +263,8 @@ let layers: [Target] = [
       "DatastoreNode", "DatastoreStorage", "EtcdAPI", "EventLog", "History", "Hooks",
       "KubernetesClient", "KubernetesObjects", "Membership", "Monitoring", "NetworkPolicies",
       "NodeChanges", "NodeFiles", "NodeOptions", "Platform", "PodNetwork", "Projections", "Proxy",
-      "Raft", "Replication", "Reports", "Schema", "Transport", "WorkerProxy", "Logging", "NIOCore",
-      "NIOPosix", "NIOSSL",
+      "Raft", "Replication", "Reports", "Schema", "Transport", "Volumes", "WorkerProxy", "Logging",
+      "NIOCore", "NIOPosix", "NIOSSL",
     ]),
   // One type for each command, like `Leaving`. Never decides who should vote: it asks the rules.
   library(
@@ -266,8 +274,8 @@ let layers: [Target] = [
       "Distribution", "EventLog", "History", "Hooks", "KubernetesClient", "KubernetesObjects",
       "Membership", "MicroK8s", "Monitoring", "NetworkPolicies", "NodeChanges", "NodeFiles",
       "NodeOptions", "NodeRuntime", "Platform", "PodNetwork", "Projections", "Proxy", "Raft",
-      "Replication", "Reports", "Schema", "Transport", "WorkerProxy", "Logging", "NIOCore",
-      "NIOPosix",
+      "Replication", "Reports", "Schema", "Transport", "Volumes", "WorkerProxy", "Logging",
+      "NIOCore", "NIOPosix",
     ]),
   // The handlers of the routes, and the read-only Kubernetes API.
   library(
@@ -276,7 +284,7 @@ let layers: [Target] = [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "DatastoreNode",
       "EventLog", "History", "Hooks", "KubernetesAPI", "Membership", "MicroK8s", "Monitoring",
       "NetworkPolicies", "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "Platform",
-      "Projections", "Proxy", "Replication", "Reports", "Schema", "Transport", "Crypto",
+      "Projections", "Proxy", "Replication", "Reports", "Schema", "Transport", "Volumes", "Crypto",
       "HTTPTypes", "Hummingbird", "HummingbirdCore", "HummingbirdTLS", "Logging", "NIOCore",
       "NIOHTTP1", "NIOHTTPTypes", "NIOPosix", "NIOSSL", "ServiceLifecycle",
     ]),
@@ -288,7 +296,8 @@ let layers: [Target] = [
       "Distribution", "EtcdAPI", "Hooks", "KubernetesClient", "KubernetesObjects", "Membership",
       "NetworkPolicies", "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "Platform",
       "PodNetwork", "Probes", "Projections", "Proxy", "Replication", "Schema", "Transport",
-      "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
+      "Volumes", "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix",
+      "NIOSSL",
     ]),
   // Options, signals and wiring. Only `muster agent` imports it.
   library(
@@ -347,8 +356,8 @@ let layers: [Target] = [
     [
       "Agent", "AgentAPI", "Backup", "CLinux", "Components", "DatastoreCopy", "Distribution",
       "Doctor", "History", "Membership", "NetworkPolicies", "NodeChanges", "NodeFiles",
-      "NodeOptions", "Platform", "PodNetwork", "Projections", "Reports", "WorkerProxy", "YAML",
-      "ArgumentParser", "NIOCore", "NIOPosix",
+      "NodeOptions", "Platform", "PodNetwork", "Projections", "Reports", "Volumes", "WorkerProxy",
+      "YAML", "ArgumentParser", "NIOCore", "NIOPosix",
     ]),
   program("Sources/Programs/muster-sim", ["Raft", "Scenarios", "Simulator"]),
   // Without package access, it sees Raft as other packages do.
@@ -414,7 +423,7 @@ let laws: [Target] = [
       "AgentAPI", "Certificates", "Components", "Distribution", "FakeKubernetes",
       "KubernetesObjects", "Membership", "NetworkPolicies", "NodeCommands", "NodeFiles",
       "NodeRuntime", "NodeServices", "Platform", "PodNetwork", "Probes", "Projections", "Transport",
-      "Logging",
+      "Volumes", "Logging",
     ]),
   tests(
     "Tests/Kubernetes/KubernetesTests",
@@ -437,8 +446,8 @@ let laws: [Target] = [
     [
       "AgentAPI", "AgentServer", "Certificates", "Components", "EventLog", "History", "Hooks",
       "Membership", "NodeChanges", "NodeFiles", "NodeOptions", "NodeRuntime", "NodeServices",
-      "Platform", "Projections", "Raft", "Replication", "Reports", "Schema", "WorkerProxy",
-      "Logging",
+      "Platform", "Projections", "Raft", "Replication", "Reports", "Schema", "Volumes",
+      "WorkerProxy", "Logging",
     ]),
   tests(
     "Tests/Operations/BackupTests",

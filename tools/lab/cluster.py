@@ -92,7 +92,8 @@ class Cluster:
         """Waits until muster is healthy, and every Node, API server and pod serves."""
 
         def is_whole() -> bool:
-            items = objects(asked, "nodes,pods,endpointslices --all-namespaces")
+            # The scenes with the databases of bank.yaml leave them running, and check them themselves.
+            items = objects(asked, "nodes,pods,endpointslices --all-namespaces -l 'app notin (postgres, sqlite)'")
             slices = [item for item in items if item["kind"] == "EndpointSlice"]
             found = {
                 "Nodes and pods": sum(

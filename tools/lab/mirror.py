@@ -51,6 +51,8 @@ def locate(path: str) -> Path | None:
     """Returns the file at a path of the mirror. The companions stand in for every version."""
     if match := re.fullmatch(r"dl\.k8s\.io/release/(?:(v[\d.]+/)bin/linux/\w+/)?([\w.-]+)", path):
         return FOLDER / f"{match[1] or ''}{match[2]}"
+    if match := re.fullmatch(r"github\.com/restic/restic/releases/download/v[\d.]+/([\w.]+)", path):
+        return FOLDER / "restic" / match[1]
     if match := re.fullmatch(r"github\.com/\w+/(\w+)/releases/download/v[\d.]+/([\w.-]+)", path):
         return FOLDER / (match[1] + (".sha256" if ".sha256" in match[2] else ""))
     if match := re.fullmatch(r"get\.helm\.sh/helm-v[\d.]+-linux-\w+\.tar\.gz(\.sha256sum)?", path):

@@ -29,7 +29,8 @@ struct Routes: Sendable {
   var all: [ServedRoute] {
     let groups = [
       health, state, history, page, clusterCommands, nodeCommands, backups, membership, recovery,
-      kubernetes, componentCommands, setup, addOns, podNetwork, failover, microK8s,
+      kubernetes, componentCommands, setup, addOns, podNetwork, volumeCommands, volumeWork,
+      failover, microK8s,
     ]
     return groups.joined().filter { $0.ports != (isLocal ? .cluster : .socket) }
   }

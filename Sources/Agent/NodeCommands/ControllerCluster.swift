@@ -9,6 +9,7 @@ import NodeFiles
 import NodeOptions
 package import NodeRuntime
 package import Platform
+import Projections
 package import Replication
 
 /// Gives the controllers of a control-plane node its log, and runs their errands.
@@ -42,6 +43,8 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
     case .makeFolder(let volume, let id): return try await folder(.make, volume, on: id)
     case .findFolder(let volume, let id): return try await folder(.find, volume, on: id)
     case .trashFolder(let volume, let id): return try await folder(.trash, volume, on: id)
+    case .volumeJob(let job, let id):
+      return .jobEnded(try await VolumeCalls(agent).finish(job, on: member(id), in: cluster()))
     case .switchOff(let id, _): return try await switchOff(member(id))
     case .listPorts(let id): return .ports(try await Floating(agent).ports(of: member(id)))
     case .probe(let host):
@@ -66,7 +69,7 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
   private func folder(_ action: VolumeRequest.Action, _ volume: String, on id: NodeID) async throws
     -> ErrandResult
   {
-    let path = try await Networking(agent).volume(on: member(id), VolumeRequest(action, volume))
+    let path = try await VolumeCalls(agent).perform(VolumeRequest(action, volume), on: member(id))
     return path.isEmpty ? .noFolder : .folder(path: path)
   }
 

@@ -75,9 +75,4 @@ package struct Networking: NodeOperation {
       return nil
     }
   }
-
-  func volume(on member: Member, _ request: VolumeRequest) async throws -> String {
-    if member.id == file.nodeID { return try VolumeFolders(directory).perform(request, at: .now) }
-    return try await call(API.volume(request), at: member, timeout: .seconds(5))
-  }
 }

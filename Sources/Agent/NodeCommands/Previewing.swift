@@ -55,7 +55,8 @@ package struct Previewing: NodeOperation {
 
   /// Adds what becomes of the node's volumes and pods.
   private func warnOfPods(_ verb: String, of target: String, in preview: inout Preview) async {
-    if (Self.endingVerbs + ["fail"]).contains(verb), let volumes = await volumeWarning(for: target)
+    if (Self.endingVerbs + ["fail"]).contains(verb),
+      let volumes = await volumeWarning(for: target, offersMove: verb != "fail")
     {
       preview.text += "  \(volumes.text)\n"
       if volumes.isCertain, verb != "fail" { preview.costsAvailability = true }
@@ -78,7 +79,9 @@ package struct Previewing: NodeOperation {
   }
 
   /// Returns nil if a node is known to have no volumes.
-  private func volumeWarning(for target: String) async -> (text: String, isCertain: Bool)? {
+  private func volumeWarning(for target: String, offersMove: Bool) async -> (
+    text: String, isCertain: Bool
+  )? {
     guard case .controlPlane(let node) = mode else { return nil }
     let cluster = await node.cluster()
     guard let member = cluster.node(matching: target) else { return nil }
@@ -86,7 +89,14 @@ package struct Previewing: NodeOperation {
       let text = "WARNING: no API server has said yet whether \(member.name) has data of volumes"
       return member.runs(.kubelet) ? (text, false) : nil
     }
-    return claims.isEmpty ? nil : (WhatIf.warning(of: shortList(claims), on: member.name), true)
+    guard !claims.isEmpty else { return nil }
+    let queries = VolumeQueries(agent)
+    var lines = [WhatIf.warning(of: shortList(claims), on: member.name)]
+    if let stake = await queries.known?.stake(on: member.name) { lines.append(stake) }
+    if offersMove, let command = await queries.commandToMove(claims, off: member, in: cluster) {
+      lines.append("to keep all of it, first run on a control-plane node: \(command)")
+    }
+    return (lines.joined(separator: "\n  "), true)
   }
 
   private func simulate(_ verb: String, of target: String, force: String?) async throws -> Preview {

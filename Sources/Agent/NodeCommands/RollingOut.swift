@@ -174,6 +174,7 @@ package struct RollingOut: NodeOperation {
       }
     }
     if plan.task == .upgrade { try requireFitting(releases, in: cluster) }
+    if withFiles { try await BackingUp(agent).check(plan, in: cluster) }
     let drained = members.filter {
       turns.contains($0.id) && plan.drains($0, upgradingTo: releases.keys.first)
     }

@@ -13,6 +13,7 @@ package import Platform
 package import Projections
 package import Proxy
 import Synchronization
+package import Volumes
 
 /// What an agent's node is at this moment. Commands and routes read it; only a `NodeChange` that is
 /// passed to `apply` gives the node another role or cluster.
@@ -69,6 +70,7 @@ package final class RunningNode: Sendable {
   package let probes = ProbeBoard()
   package let startingPods = StartingPods()
   package let failover = FailoverMemory()
+  package let volumeJobs: JobTable = .init()
   /// This node's last turn in a rollout; it has no outcome while it is being taken.
   package let step = Shared<(request: StepRequest, outcome: StepOutcome?)?>(nil)
   package let succession = Shared(SuccessionState())

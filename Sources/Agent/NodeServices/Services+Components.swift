@@ -14,6 +14,7 @@ import PodNetwork
 import Projections
 import Replication
 import Schema
+import Volumes
 
 extension Services {
   /// For as long as muster runs Kubernetes on this node.

@@ -102,6 +102,9 @@ package struct Services: Sendable {
         PeerRecorder(ownID: $0, log: node, directory: agent.directory, clock: clock, logger: logger)
       },
       rolloutDriver(node),
+      RestoredVolumes(agent).areAwaited
+        ? VolumeRestorer(bringBack: RestoredVolumes(agent).bringBack, clock: clock, logger: logger)
+        : nil,
       EndpointReporter(
         announcements: agent.announcements, after: agent.announcements.version,
         report: {

@@ -1,8 +1,8 @@
-import Components
 import Logging
 import Membership
 import Platform
 import Projections
+import Volumes
 
 /// Deletes the volumes that have been in the trash for long enough. If the trash takes room that
 /// the disk lacks, its oldest volumes give way, or else an alert names it.
@@ -21,8 +21,7 @@ struct TrashKeeper: NodeService {
   private static let sweepInterval = Duration.seconds(3600)
   /// After a restore, the leader needs this long to take volumes back out of the trash.
   private static let startDelay = Duration.seconds(600)
-  /// The kubelet begins to evict pods when this percentage of its disk is free.
-  private static let evictionPercent = 15
+  private static let evictionPercent = VolumeFolders.evictionPercent
   private static let givingWayPercent = evictionPercent + 2
   /// A trash below this percentage of the disk is not worth a word, nor the loss of its volumes.
   private static let notablePercent = 1
@@ -37,7 +36,12 @@ struct TrashKeeper: NodeService {
     let start = clock.time
     var nextSweep = start + Self.sweepInterval
     var measured = Measurement()
-    do { try folders.closeToUsers() } catch { logger.warning("\(error)") }
+    do {
+      try folders.closeToUsers()
+      try await folders.removeLeftovers()
+    } catch {
+      logger.warning("\(error)")
+    }
     // What was deleted since this start belongs to no restored cluster.
     let hasOldTrash = !folders.trashContent.isEmpty
     repeat {

@@ -25,6 +25,8 @@ package let standingControllers: [any Controller] = [
   NodeController(),
   DNSController(),
   VolumeController(),
+  TransferController(),
+  BackupController(),
   NetworkPolicyController(),
   IngressController(),
   MetricsServerController(),

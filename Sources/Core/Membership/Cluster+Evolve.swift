@@ -230,7 +230,9 @@ extension Cluster {
     case .backupTaken: lastBackup = recorded.envelope.time
     case .clusterRecovered(let recovered): apply(recovered, recorded)
     case .datastoreFounded(let founded): apply(founded, recorded)
-    case .setup(let event): setup.apply(event, at: index)
+    case .setup(let event):
+      setup.apply(event, at: index)
+      if setup.volumes.saved[SavedData.cluster]?.index == index { lastBackup = time }
     }
   }
 

@@ -45,6 +45,10 @@ package enum EventType: Int, Sendable, CaseIterable {
   case nodeFenced = 39
   case nodeUp = 40
   case addressAssigned = 41
+  case volumeMoving = 42
+  case volumePlaced = 43
+  case backupBegun = 44
+  case backupEnded = 45
 
   /// The frozen name, the first event schema that has the type, and what its events may change. A
   /// reserved type has a name and a number, but no schema yet.
@@ -92,6 +96,10 @@ package enum EventType: Int, Sendable, CaseIterable {
     case .nodeFenced: ("node.fenced", 3, [])
     case .nodeUp: ("node.up", 3, [])
     case .addressAssigned: ("address.assigned", 3, [])
+    case .volumeMoving: ("volume.moving", 4, [])
+    case .volumePlaced: ("volume.placed", 4, [])
+    case .backupBegun: ("backup.begun", 4, [])
+    case .backupEnded: ("backup.ended", 4, [])
     }
   }
 
@@ -109,7 +117,7 @@ package enum EventType: Int, Sendable, CaseIterable {
   package static let formatVersion = 1
   /// The release that brought each event schema, from schema 1 on. A version of muster halts at an
   /// event that it does not know, so the first new type after a release needs a new schema.
-  package static let releases: [String] = ["0.1.0", "0.2.0", "0.3.0"]
+  package static let releases: [String] = ["0.1.0", "0.2.0", "0.3.0", "0.4.0"]
   /// The newest event schema that this version reads.
   package static var newestFormat: Int { releases.count }
 }

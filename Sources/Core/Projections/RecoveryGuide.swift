@@ -78,7 +78,8 @@ extension RecoveryFacts {
       return RecoveryGuide(
         "there is no node in \(path)", lost: sinceBackup, type: muster("restore FILE"),
         "That is for a cluster whose control-plane nodes are all gone. If one is left, run muster "
-          + "recover there.")
+          + "recover there. If the cluster had the setting backup.to, give its value in place of "
+          + "FILE: that brings the volumes back, too.")
     case .unreadable(let reason): return withoutIdentity(reason)
     case .turnedAway(let kept) where agent == .running:
       return RecoveryGuide(

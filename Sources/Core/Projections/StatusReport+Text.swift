@@ -57,6 +57,7 @@ extension StatusReport {
     }
     if let support { text += "support: \(support)\n" }
     text += backup?.line(on: screen) ?? ""
+    for stake in stakes { text += "  \(stake)\n" }
     if let pending { text += "under way: \(pending)\n" }
     let table =
       screen.isTerminal

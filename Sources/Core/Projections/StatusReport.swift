@@ -61,6 +61,8 @@ package struct StatusReport: Hashable, Sendable {
   private(set) var failover: [String] = []
   /// Nil for a replayed state.
   package var backup: BackupReport?
+  /// What the loss of a node would cost of its volumes, in a sentence for each.
+  package var stakes: [String] = []
 
   /// From this many milliseconds on, an earlier leader's clock must have been ahead.
   package static let timeAheadLimit: Int64 = 10_000

@@ -89,13 +89,7 @@ extension Event {
       self = .nodeRemoved(
         NodeRemoved(node: try nodeID(wire.node, "NodeRemoved.node"), forced: wire.forced))
     case .nodeReplaced(let wire): self = .nodeReplaced(try NodeReplaced(wire))
-    case .nodePromoted(let wire):
-      guard wire.hasEndpoints else { throw .missing("NodePromoted.endpoints") }
-      self = .nodePromoted(
-        NodePromoted(
-          node: try nodeID(wire.node, "NodePromoted.node"),
-          endpoints: try Endpoints(wire.endpoints),
-          bundle: wire.bundle.isEmpty ? nil : try digest(wire.bundle, "NodePromoted.bundle")))
+    case .nodePromoted(let wire): self = .nodePromoted(try NodePromoted(wire))
     case .nodeDemoted(let wire):
       guard wire.hasEndpoints else { throw .missing("NodeDemoted.endpoints") }
       self = .nodeDemoted(
@@ -135,6 +129,10 @@ extension Event {
     case .nodeFenced(let wire): self = .setup(.failover(FailoverEvent(wire)))
     case .nodeUp(let wire): self = .setup(.failover(FailoverEvent(wire)))
     case .addressAssigned(let wire): self = .setup(.failover(try FailoverEvent(wire)))
+    case .volumeMoving(let wire): self = .setup(.volume(try VolumeEvent(wire)))
+    case .volumePlaced(let wire): self = .setup(.volume(VolumeEvent(wire)))
+    case .backupBegun(let wire): self = .setup(.volume(try VolumeEvent(wire)))
+    case .backupEnded(let wire): self = .setup(.volume(try VolumeEvent(wire)))
     // The catalogue reserves these kinds; this version does not implement them.
     case .endpointPinned: throw MalformedData.unknown(.endpointPinned)
     case .endpointUnpinned: throw MalformedData.unknown(.endpointUnpinned)

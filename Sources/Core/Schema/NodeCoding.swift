@@ -128,3 +128,12 @@ extension WireNodeRecord {
     if joined.hasDetails { details = WireNodeDetails(from: &version) }
   }
 }
+
+extension NodePromoted {
+  init(_ wire: WireNodePromoted) throws(MalformedData) {
+    guard wire.hasEndpoints else { throw .missing("NodePromoted.endpoints") }
+    self.init(
+      node: try nodeID(wire.node, "NodePromoted.node"), endpoints: try Endpoints(wire.endpoints),
+      bundle: wire.bundle.isEmpty ? nil : try digest(wire.bundle, "NodePromoted.bundle"))
+  }
+}

@@ -50,12 +50,13 @@ extension WireEnvelope.OneOf_Event {
           $0.address = range.address
         })
     case .failover(let event): self.init(event)
+    case .volume(let event): self.init(event)
     }
   }
 }
 
 extension WireSetting {
-  fileprivate init(_ setting: Setting) {
+  init(_ setting: Setting) {
     self.init()
     key = setting.key
     if let text = setting.value { value = text }
@@ -66,7 +67,7 @@ extension [Setting] {
   init(_ wire: [WireSetting]) { self = wire.map { Setting($0.key, $0.hasValue ? $0.value : nil) } }
 }
 
-private func named<Value: RawRepresentable<String>>(_ name: String, _ field: String)
+func named<Value: RawRepresentable<String>>(_ name: String, _ field: String)
   throws(MalformedData) -> Value
 {
   guard let value = Value(rawValue: name) else { throw .invalid(field, why: "is unknown") }
@@ -139,6 +140,7 @@ extension SetupEvent {
     case .userAdded(let user): texts = [user.name]
     case .userRevoked(let name): texts = [name]
     case .rangeAssigned(let range): texts = [range.address]
+    case .volume(let event): try event.checkLimits()
     case .failover: break
     }
     guard zip(settings, settings.dropFirst()).allSatisfy({ $0.key < $1.key }) else {
@@ -172,6 +174,7 @@ extension PackedWriter {
       events.append((range.index, .rangeAssigned(range.value)))
     }
     events += setup.failover.events.map { ($0.index, .failover($0.event)) }
+    events += setup.volumes.events.map { ($0.index, .volume($0.event)) }
     put(setup.since) { $0.put($1) }
     put(setup.firstSettings.sorted { $0.key < $1.key }) { out, setting in
       out.put(setting.key)
@@ -207,6 +210,7 @@ extension PackedReader {
       case .userAdded(let user): setup.users[user.name] = .init(user, at: index)
       case .rangeAssigned(let range): setup.nodeRanges[range.number ?? 0] = .init(range, at: index)
       case .failover(let event): setup.failover.apply(event, at: index)
+      case .volume(let event): setup.volumes.apply(event, at: index)
       case .userRevoked: throw invalid("has a revocation")
       }
     }

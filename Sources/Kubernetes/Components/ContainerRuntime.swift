@@ -174,3 +174,11 @@ extension DataDirectory {
   /// The socket of muster's own containerd; nil if this node has none.
   package var runtimeSocket: String? { PodRemoval.isComplete(in: self) ? OwnRuntime.socket : nil }
 }
+
+extension DataDirectory {
+  /// The words that call runc for the containers of pods; nil if muster does not run containerd.
+  package var runc: [String]? {
+    guard exists(canonical.containers), let programFolder else { return nil }
+    return [programFolder + "/runc", "--root", OwnRuntime.runcRoot + "/k8s.io"]
+  }
+}

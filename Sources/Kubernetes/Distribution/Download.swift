@@ -69,6 +69,16 @@ package struct Download: Equatable, Sendable {
       programs: ["helm"])
   }
 
+  static let resticVersion = "0.18.1"
+
+  /// It is one program, compressed with bzip2.
+  static func restic(for architecture: String) -> Download {
+    let folder = "github.com/restic/restic/releases/download/v\(resticVersion)/"
+    return Download(
+      address: folder + "restic_\(resticVersion)_linux_\(architecture).bz2",
+      checksum: folder + "SHA256SUMS", programs: ["restic"])
+  }
+
   /// Finds its digest in a file that has one alone, or lines as sha256sum(1) prints them.
   func digest(in text: String) -> Digest? {
     text.split(whereSeparator: \.isNewline).lazy.compactMap { line -> Digest? in

@@ -8,6 +8,27 @@ import Platform
 extension ProgramStore {
   /// Where Helm is, once it has been fetched.
   package var helm: String { "\(directory.programs)/helm-\(Download.helmVersion)" }
+
+  /// Tells this release's restic for this processor from others.
+  package static var resticName: String { "restic-\(Download.resticVersion)-\(architecture)" }
+  /// Where restic is, once it has been fetched.
+  package var restic: String { "\(directory.programs)/\(Self.resticName)" }
+
+  /// Returns a part of restic for another node.
+  package func chunk(ofRestic name: String, at offset: Int64) throws -> [UInt8] {
+    guard name == Self.resticName, directory.exists(restic) else { throw Failure("it lacks it") }
+    return try ChunkedFile.chunk(of: restic, at: offset)
+  }
+
+  /// Gets restic from a control-plane node, which has verified it.
+  package func fetchRestic(from read: ArchiveStore.Reader) async throws {
+    let lock = try lock()
+    defer { close(lock) }
+    let part = restic + ".part"
+    try directory.remove(part)
+    try await ChunkedFile.receive(into: part, limit: Self.fileLimit, from: read)
+    try install(part, as: restic)
+  }
 }
 
 extension ProgramSource {
@@ -27,6 +48,31 @@ extension ProgramSource {
       try await unpack(file, at: try await verified(file, showing: progress), to: staging)
     }
     try store.install(staging + "/helm", as: store.helm)
+    try store.directory.removeTree(staging)
+  }
+
+  /// Gets restic, and verifies it.
+  package func fetchRestic(progress: FetchProgress.Handler) async throws {
+    let lock = try store.lock()
+    defer { close(lock) }
+    try store.directory.makeFolder(staging)
+    let program = staging + "/restic"
+    if isUnpacked {
+      guard Self.isFile(text + "/restic") else {
+        throw Failure(
+          "the programs came from \(text), which lacks restic. Put its release "
+            + "\(Download.resticVersion) there")
+      }
+      try await ChildProcess.tool(["install", "--", text + "/restic", staging], .patient)
+    } else {
+      guard ChildProcess.find("bzip2") != nil else {
+        throw Failure("restic is compressed with bzip2. Run: apt-get install bzip2")
+      }
+      let path = try await verified(.restic(for: ProgramStore.architecture), showing: progress)
+      try store.directory.move(path, to: program + ".bz2")
+      try await ChildProcess.tool(["bzip2", "-d", "-f", program + ".bz2"], .patient)
+    }
+    try store.install(program, as: store.restic)
     try store.directory.removeTree(staging)
   }
 

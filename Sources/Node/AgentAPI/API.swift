@@ -130,7 +130,7 @@ package enum API {
   package static let takeStep = Route<StepRequest, StepOutcome>(
     .POST, "/v1/rollout/step", .peer, on: .cluster)
 
-  // MARK: Its programs, network and volumes
+  // MARK: Its programs and network
 
   package static let program = Route<ProgramRequest, [UInt8]>(
     .POST, "/v1/programs", .anyKey, on: .cluster)
@@ -153,8 +153,33 @@ package enum API {
   package static let claims = Get<[String]>(.GET, "/v1/claims", .local)
   /// The warnings of the drain that the change `suppose` brings to the node `node`.
   package static let drainPlan = Get<[String]>(.GET, "/v1/drain-plan", .local)
+
+  // MARK: Volumes and their backups
+
   package static let volume = Route<VolumeRequest, String>(
     .POST, "/v1/volumes", .peer, on: .cluster)
+  /// With the parameter `claim`, only that volume and all of its backups.
+  package static let volumeList = Get<VolumeList>(.GET, "/v1/volumes/list", .local)
+  /// What the loss of the node of the parameter `node` costs, in a sentence; else empty.
+  package static let volumeStake = Get<String>(.GET, "/v1/volumes/stake", .local)
+  package static let changeVolumes = Route<VolumeChange, ProgressLine>(
+    .POST, "/v1/volumes/change", .local)
+  package static let backUp = Route<RoundRequest, ProgressLine>(.POST, "/v1/backup/round", .local)
+  /// Starts a job unless it has begun, and waits some seconds. The answer is nil while it runs.
+  package static let volumeJob = Route<JobRequest, VolumeJobResult?>(
+    .POST, "/v1/volumes/job", .peer, on: .cluster)
+  /// With the parameter `volume`, only that one is measured, and for longer.
+  package static let volumeInventory = Get<VolumeInventory>(
+    .GET, "/v1/volumes/inventory", .peer, on: .cluster)
+  /// What a confirmed log says about the volume of the parameter `volume`.
+  package static let volumePlace = Get<VolumePlace>(
+    .GET, "/v1/volumes/place", .member, on: .cluster)
+  /// An archive of that volume, and the digest of its folder. Only for the node that it moves to.
+  package static let volumeContent = Get<[UInt8]>(
+    .GET, "/v1/volumes/content", .anyKey, on: .cluster)
+  package static let volumeDigest = Get<String>(.GET, "/v1/volumes/digest", .anyKey, on: .cluster)
+  /// A part of restic, by the parameters `name` and `offset`.
+  package static let restic = Get<[UInt8]>(.GET, "/v1/programs/restic", .member, on: .cluster)
 
   // MARK: Dead machines and floating addresses
 

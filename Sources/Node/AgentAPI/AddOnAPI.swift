@@ -1,4 +1,4 @@
-// JSON types about the programs, the network and the volumes of Kubernetes.
+// JSON types about the programs and the network of Kubernetes.
 
 package import Membership
 package import NetworkPolicies
@@ -74,16 +74,6 @@ package struct ProgramRequest: Codable, Sendable {
   package init(token: String?, set: String, name: String, offset: Int64) {
     (self.token, self.set, self.name, self.offset) = (token, set, name, offset)
   }
-}
-
-/// The leader's request about a volume. The answer is its folder; empty if there is none.
-package struct VolumeRequest: Codable, Equatable, Sendable {
-  package enum Action: String, Codable, Sendable { case make, find, trash }
-
-  package var action: Action
-  package var name: String
-
-  package init(_ action: Action, _ name: String) { (self.action, self.name) = (action, name) }
 }
 
 /// The rules for the pods of one node.

@@ -108,14 +108,7 @@ package final class ClusterClient: NodeCaller {
   package func send(
     _ route: Route<some Any, some Any>, to address: Address, certificate: [UInt8], timeout: Duration
   ) async throws -> [UInt8] {
-    var request = HTTPClientRequest(url: "https://\(address)\(route.target)")
-    request.method = route.method
-    request.tlsConfiguration = try TLSSettings.pinnedClient(
-      identity: identity, serverCertificateDER: certificate)
-    if case let body = try route.encodedBody(), !body.isEmpty {
-      request.headers.add(name: "content-type", value: "application/json")
-      request.body = .bytes(ByteBuffer(bytes: body))
-    }
+    let request = try request(for: route, to: address, certificate: certificate)
     let response: HTTPClientResponse
     let data: ByteBuffer
     do {
@@ -128,12 +121,57 @@ package final class ClusterClient: NodeCaller {
       throw Self.failure(of: error, address)
     }
     guard (200..<300).contains(response.status.code) else {
-      if let error = try? JSONDecoder().decode(APIError.self, from: Data(buffer: data)) {
-        throw error
-      }
-      throw Failure("\(address) answered \(response.status)")
+      throw Self.refusal(response, body: data, from: address)
     }
     return Array(buffer: data)
+  }
+
+  /// Passes a large answer on as it arrives. It comes over a connection and a thread of its own, so
+  /// that it holds up no other request.
+  /// - Parameter silence: how long the node may send nothing.
+  package func stream(
+    _ route: Route<some Any, [UInt8]>, from node: NodeAddress, silence: Duration,
+    to consume: (ByteBuffer) async throws -> Void
+  ) async throws {
+    let certificate = try await certificate(of: node.address, key: node.key)
+    let request = try request(for: route, to: node.address, certificate: certificate)
+    var configuration = Self.configuration
+    configuration.timeout.read = .nanoseconds(Int64(clamping: silence.nanoseconds))
+    let own = HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
+    defer { own.shutdown { _ in } }
+    do {
+      let response = try await own.execute(request, deadline: .distantFuture)
+      guard response.status == .ok else {
+        let body = try await response.body.collect(upTo: 1 << 20)
+        throw Self.refusal(response, body: body, from: node.address)
+      }
+      for try await part in response.body { try await consume(part) }
+    } catch  where !(error is APIError || error is Failure || error is CancellationError) {
+      throw Failure("the connection to \(node.name) broke off: \(error)", .unreachable)
+    }
+  }
+
+  private func request(
+    for route: Route<some Any, some Any>, to address: Address, certificate: [UInt8]
+  ) throws -> HTTPClientRequest {
+    var request = HTTPClientRequest(url: "https://\(address)\(route.target)")
+    request.method = route.method
+    request.tlsConfiguration = try TLSSettings.pinnedClient(
+      identity: identity, serverCertificateDER: certificate)
+    if case let body = try route.encodedBody(), !body.isEmpty {
+      request.headers.add(name: "content-type", value: "application/json")
+      request.body = .bytes(ByteBuffer(bytes: body))
+    }
+    return request
+  }
+
+  private static func refusal(
+    _ response: HTTPClientResponse, body: ByteBuffer, from address: Address
+  ) -> any Error {
+    if let error = try? JSONDecoder().decode(APIError.self, from: Data(buffer: body)) {
+      return error
+    }
+    return Failure("\(address) answered \(response.status)")
   }
 
   /// Checks that the node with this key answers at the address, without sending a request.

@@ -58,13 +58,17 @@ package enum ChildProcess {
     status & 0x7f == 0 ? status >> 8 & 0xff : 128 + status & 0x7f
   }
 
-  static let searchPath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+  /// The variable that finds standard programs.
+  package static let searchPath: String =
+    "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
   /// How a program is run.
   package struct Options: Sendable {
     var input: String
     var limit: Duration
     var inheritsEnvironment: Bool
+    /// Further variables. Unlike arguments, they are hidden from other users of the machine.
+    package var variables: [String: String] = [:]
 
     package init(
       input: String = "", limit: Duration = .seconds(30), inheritsEnvironment: Bool = false
@@ -109,8 +113,9 @@ package enum ChildProcess {
       throw Failure.system("make the input of", words[0])
     }
     lseek(input, 0, SEEK_SET)
-    let variables =
+    let inherited =
       options.inheritsEnvironment ? environment().filter { !$0.hasPrefix("PATH=") } : []
+    let variables = options.variables.map { "\($0)=\($1)" } + inherited
     let child = start(
       words[0], words, environment: variables + [searchPath], input: input, output: output,
       .ownGroup(openFiles: 0))

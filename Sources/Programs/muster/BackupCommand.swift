@@ -12,11 +12,15 @@ import Platform
 struct BackupCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "backup",
-    abstract: "Write the whole cluster into one encrypted file.",
+    abstract: "Save the cluster with its volumes, or write it into one encrypted file.",
     discussion: """
-      The file has the members and their history, the objects of Kubernetes, its CA and keys, and \
-      this node's configuration. muster restore brings the cluster back from it. Run it on any \
-      control-plane node, while the cluster goes on. The file is read back before it counts.
+      Without a target, the cluster and its volumes are saved now to where the setting backup.to \
+      says.
+
+      A file has no volumes. It has the members and their history, the objects of Kubernetes, its \
+      CA and keys, and this node's configuration. muster restore brings the cluster back from it. \
+      Run it on any control-plane node, while the cluster goes on. The file is read back before it \
+      counts.
 
       If no leader confirms that this node has every change, the command saves what the node has, \
       and exits with 8.
@@ -25,6 +29,7 @@ struct BackupCommand: AsyncParsableCommand {
 
       Examples:
 
+        muster backup
         muster backup cluster.backup
         muster backup /mnt/backups --keep 12 --key-file backup.key
       """)
@@ -33,23 +38,27 @@ struct BackupCommand: AsyncParsableCommand {
   @Argument(
     file: "The file to create, or a folder to create one in; - for standard output.",
     valueName: "target")
-  var target: String
+  var target: String?
   @Option(
     help: ArgumentHelp(
       "Then delete this node's older backups in the folder, so that this many stay.",
       valueName: "count"))
   var keep: Int?
   @OptionGroup var secret: BackupSecretOptions
+  /// The agent gives this for a file that counts only once it has reached the target.
+  @Flag(help: .private) var unrecorded = false
 
   func validate() throws {
     if let keep, keep < 1 { throw ValidationError("--keep takes 1 or more") }
-    if target.isEmpty || target == "-" && isatty(STDOUT_FILENO) == 1 {
+    let isForFile = keep != nil || secret.keyFile != nil || secret.passphrase
+    if target?.isEmpty ?? isForFile || target == "-" && isatty(STDOUT_FILENO) == 1 {
       throw ValidationError("name a file or a folder for the backup")
     }
   }
 
   func run() async throws {
-    let (isFolder, disk) = try checkTarget()
+    guard let target else { return try await agent.follow(RoundRequest(isFresh: true)) }
+    let (isFolder, disk) = try check(target)
     let backup = try await ClusterBackup(
       of: agent.directory, report: { Terminal.note(escapedForDisplay($0)) }, objects: findObjects)
     let secret = try secret.read(agent.directory, isNew: true)
@@ -58,7 +67,7 @@ struct BackupCommand: AsyncParsableCommand {
       isComplete: backup.doubt == nil)
     let (notice, objects) = try await backup.write(
       to: isFolder ? folder.newPath : target, secret: secret)
-    disk?.remember()
+    if !unrecorded { disk?.remember() }
     Terminal.note(
       "backed up cluster \(notice.cluster) to \(escapedForDisplay(notice.destination)): "
         + "\(counted(Int(notice.index), "event")), "
@@ -71,13 +80,16 @@ struct BackupCommand: AsyncParsableCommand {
     }
     if let keep { try folder.prune(keeping: keep) }
     if let doubt = backup.doubt {
-      _ = try? await agent.client.call(
-        API.recordIncompleteBackup(IncompleteBackup(reason: doubt)), timeout: .seconds(20))
+      if !unrecorded {
+        _ = try? await agent.client.call(
+          API.recordIncompleteBackup(IncompleteBackup(reason: doubt)), timeout: .seconds(20))
+      }
       throw Failure(
         "the backup may lack the latest changes: \(doubt)\nIt can be restored, but does not count "
           + "as the newest one. For a node on which to take another, see: muster status",
         .incomplete)
     }
+    guard !unrecorded else { return }
     do {
       _ = try await agent.client.call(API.recordBackup(notice), timeout: .seconds(20))
     } catch {
@@ -101,7 +113,7 @@ struct BackupCommand: AsyncParsableCommand {
 
   /// Returns whether the target is a folder, and its disk. No folder is created: its disk may not
   /// be mounted.
-  private func checkTarget() throws(Failure) -> (isFolder: Bool, disk: BackupDisk?) {
+  private func check(_ target: String) throws(Failure) -> (isFolder: Bool, disk: BackupDisk?) {
     let isFolder = target != "-" && LocalAgent.exists(target + "/.")
     let folder = isFolder || keep != nil ? target : FileSystem.parent(of: target)
     guard LocalAgent.exists(folder + "/.") else {

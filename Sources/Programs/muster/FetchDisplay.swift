@@ -29,4 +29,9 @@ enum FetchDisplay {
       return value
     }
   }
+
+  /// Has Ctrl-C end the command again, after a fetch.
+  static func restoreSignals() {
+    for number in [SIGINT, SIGTERM, SIGHUP] { signal(number, SIG_DFL) }
+  }
 }

@@ -1,9 +1,11 @@
 import AgentAPI
+import Backup
 import Components
 import DatastoreCopy
 import Membership
 import NodeOptions
 import Platform
+import Volumes
 import YAML
 
 /// A change from the command line or from a file. Its errors name its line.
@@ -76,12 +78,22 @@ struct GivenSetting {
       if key.hasPrefix(SettingKey.registryCA), bytes.firstRange(of: Self.certificateStart) == nil {
         throw Failure("that file has no certificate in the PEM format", .usage)
       }
+      if key == SettingKey.backupKey {
+        bytes = try BackupSettings.key(in: BackupSecret(bytes, origin: path)).file
+      }
+      if key == SettingKey.backupCredentials {
+        bytes = try BackupSettings.credentials(in: bytes).file(salt: Random.bytes(16))
+      }
       if key == SettingKey.previousSecretsKey { _ = try SettingFiles.secretsKeys(in: bytes) }
       return (Setting(key, SettingKey.value(ofFile: SettingFiles.digest(of: bytes))), bytes)
     } catch {
       // What stands in place of the path may be the password itself.
       if key.hasPrefix(SettingKey.registryLogin), FileStatus(path) == nil {
         throw failure("\(key) takes the path of a file with the line USER:PASSWORD")
+      }
+      if [SettingKey.backupKey, SettingKey.backupCredentials].contains(key), FileStatus(path) == nil
+      {
+        throw failure("\(key) takes the path of a file, and there is none at that path")
       }
       throw failure(error.message, error.exitCode)
     }

@@ -1,6 +1,5 @@
 import ArgumentParser
 import Distribution
-import Glibc
 import Membership
 import NodeFiles
 import Platform
@@ -28,7 +27,7 @@ struct Helm: AsyncParsableCommand {
       if let path = program.find("helm") { try program.run(path, as: "helm") }
       let source = try ProgramSource(store.current?.source ?? "", into: store)
       try await FetchDisplay.run { try await source.fetchHelm(progress: $0) }
-      for number in [SIGINT, SIGTERM, SIGHUP] { signal(number, SIG_DFL) }
+      FetchDisplay.restoreSignals()
     }
     try program.run(store.helm, as: "helm")
   }

@@ -27,7 +27,8 @@ struct Muster: AsyncParsableCommand {
           Init.self, AddNode.self, Join.self, Status.self, Kubectl.self, Config.self,
           SetCommand.self, UpgradeCommand.self, BackupCommand.self, DoctorCommand.self,
         ]),
-      CommandGroup(name: "Application", subcommands: [Images.self, Helm.self, Ctr.self]),
+      CommandGroup(
+        name: "Application", subcommands: [Images.self, VolumeCommand.self, Helm.self, Ctr.self]),
       CommandGroup(
         name: "Node",
         subcommands: [
@@ -52,7 +53,7 @@ struct Muster: AsyncParsableCommand {
         name: "Recovery",
         subcommands: [
           RecoverCommand.self, RestoreCommand.self, Rejoin.self, RepairCommand.self, Fence.self,
-          Bundle.self, ExamineLog.self,
+          Bundle.self, ExamineLog.self, DigestFolder.self,
         ]),
       CommandGroup(
         name: "History",

@@ -15,18 +15,23 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
       address if the machine has it. Old kubeconfigs stay valid. Workers come back by themselves, \
       so rehearse this where they cannot be reached.
 
+      From the target of the setting backup.to, it also brings back the programs and the images. \
+      Each volume follows once a machine with the name of its node has joined.
+
       Examples:
 
         muster restore cluster.backup --key-file backup.key
         muster restore cluster.backup --dry-run
+        muster restore s3:https://s3.example/bucket --key-file backup.key --credentials s3.env
       """)
 
   static let definitions = OptionDefinition.node
 
   @OptionGroup var agent: LocalAgent
-  @Argument(file: "What muster backup wrote.")
+  @Argument(file: "What muster backup wrote, or the value of backup.to.")
   var file: String
   @OptionGroup var secret: BackupSecretOptions
+  @OptionGroup var remote: TargetOptions
   @Flag(help: "Only check the backup, and say what it has.")
   var dryRun = false
   @Flag(help: "Restore what is intact in a damaged backup.")
@@ -38,12 +43,27 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
 
   func run() async throws {
     let options = try optionsFile.options(agent, flags: node.given)
-    func report(_ line: String) { Terminal.note(escapedForDisplay(line)) }
-    let backup = try CheckedBackup(file, report: report) {
-      try secret.read(agent.directory, isNew: false)
+    guard let target = try remote.target(file) else {
+      try await restore(file, options) { try secret.read(agent.directory, isNew: false) }
+      return
     }
+    let key = try secret.read(agent.directory, isNew: false)
+    try await remote.fetch(from: target, with: key, into: agent.directory, isDryRun: dryRun) {
+      path in
+      try await restore(path, options, shownAs: target.description) { key }
+    }
+  }
+
+  private func restore(
+    _ path: String, _ options: AgentOptions, shownAs name: String? = nil,
+    secret: () throws -> BackupSecret
+  ) async throws {
+    func report(_ line: String) { Terminal.note(escapedForDisplay(line)) }
+    let backup = try CheckedBackup(path, report: report, secret: secret)
+    let summary =
+      name.map { backup.summary.replacing("\(path) is", with: "\($0) has") } ?? backup.summary
     let losses = backup.losses
-    Terminal.out(backup.summary + "\n" + losses.map { "Lost: \($0)\n" }.joined())
+    Terminal.out(summary + "\n" + losses.map { "Lost: \($0)\n" }.joined())
     guard losses.isEmpty || acceptLoss else {
       throw Failure(
         "\(file) is damaged, and nothing was changed. Use another backup, or add --accept-loss to "

@@ -109,7 +109,15 @@ struct SettingOptions: ParsableArguments {
 
   /// Sends the files that settings name, and rolls the settings out.
   private func rollOut(_ given: [GivenSetting], _ agent: LocalAgent) async throws {
-    let checked = try given.map { try $0.checked() }
+    var checked = try given.map { try $0.checked() }
+    let namesTarget = checked.contains {
+      $0.change.key == SettingKey.backupTarget && $0.change.value != nil
+    }
+    if namesTarget, !rollout.dryRun {
+      checked += try await BackupSettings.prepare(for: checked.map(\.change), agent).map {
+        try $0.checked()
+      }
+    }
     for bytes in checked.compactMap(\.file) where !rollout.dryRun {
       _ = try await agent.client.call(API.storeSettingFile(bytes))
     }
@@ -118,6 +126,7 @@ struct SettingOptions: ParsableArguments {
     } catch  where [.usage, .refused].contains(error.exitStatus) {
       throw GivenSetting.locating(error, among: given)
     }
+    if namesTarget, !rollout.dryRun { try await agent.follow(RoundRequest(isFresh: false)) }
   }
 }
 

@@ -44,7 +44,9 @@ struct WhatIfCommand: AsyncParsableCommand {
       }
     for node in finding.lostNodes where moment.at == nil {
       let claims = await reader.claims(on: node)
-      if !claims.isEmpty { finding.steps.append(WhatIf.warning(of: shortList(claims), on: node)) }
+      guard !claims.isEmpty else { continue }
+      finding.steps.append(WhatIf.warning(of: shortList(claims), on: node))
+      if let stake = await reader.stake(on: node) { finding.steps.append(stake) }
     }
     if moment.at == nil, let (verb, nodes) = change.drains {
       for node in nodes {

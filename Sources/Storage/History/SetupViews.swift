@@ -33,6 +33,7 @@ extension SetupEvent {
       return "the pods of \(cluster.name(of: range.node)) have \(cluster.setup.words(for: range)), "
         + "behind \(escapedForDisplay(range.address))"
     case .failover(let event): return event.phrase(in: cluster)
+    case .volume(let event): return event.phrase(in: cluster)
     }
   }
 
@@ -65,6 +66,7 @@ extension SetupEvent {
         ("address", .text(range.address)),
       ]
     case .failover(let event): event.fields
+    case .volume(let event): event.fields
     }
   }
 
@@ -75,7 +77,10 @@ extension SetupEvent {
     case .userRevoked(let name): (setup.users[name]?.index, "added the user")
     case .failover(.fenced(let node, _)), .failover(.up(let node, _)):
       (setup.failover.outages[node]?.index, "found the machine down")
-    case .settingsRecorded, .rolloutBegun, .flagsReported, .userAdded, .rangeAssigned, .failover:
+    case .volume(.placed(let placement)): (placement.after, "began the move")
+    case .volume(.backupEnded(let outcome)): (outcome.after, "began the backup")
+    case .settingsRecorded, .rolloutBegun, .flagsReported, .userAdded, .rangeAssigned, .failover,
+      .volume:
       (nil, "")
     }
   }
@@ -85,7 +90,7 @@ extension KubernetesSetup {
   static let factPatterns = [
     "settings.*", "rollout.task", "rollout.stage", "rollout.step", "nodes.*.ownFlags",
     "nodes.*.podRange", "nodes.*.downSince", "nodes.*.fenced", "addresses.*", "users.*.role",
-    "users.*.expires",
+    "users.*.expires", "volumes.*.node", "volumes.*.movingTo", "volumes.*.backup",
   ]
 
   fileprivate func words(for range: NodeRange) -> String {
@@ -95,7 +100,7 @@ extension KubernetesSetup {
   }
 
   func facts(in cluster: Cluster) -> [Fact] {
-    var facts = failover.facts(in: cluster)
+    var facts = failover.facts(in: cluster) + volumes.facts(in: cluster)
     func add(_ path: String, _ value: String, _ index: UInt64) {
       facts.append(Fact(path: path, value: value, origin: .index(index)))
     }

@@ -1,5 +1,6 @@
 import Foundation
 import Testing
+import Volumes
 
 @testable import AgentAPI
 @testable import Components

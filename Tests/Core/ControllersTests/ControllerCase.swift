@@ -6,7 +6,7 @@ struct ControllerCase: Sendable, CustomTestStringConvertible {
   /// Each stands in the file with the tests of its controller.
   static let all: [ControllerCase] = [
     .access, .nodes, .dns, .volumes, .networkPolicy, .failover, .loadBalancers, .drain,
-    .endedPods, .ingress, .metricsServer,
+    .endedPods, .ingress, .metricsServer, .transfers, .backups,
   ]
 
   let controller: any Controller

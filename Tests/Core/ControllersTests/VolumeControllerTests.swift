@@ -157,6 +157,44 @@ extension ControllerCase {
     }
   }
 
+  @Test(
+    "A volume's label is on its Node before the volume exists, follows the log, and ends with it")
+  func label() async throws {
+    let label = "muster.node-restriction.kubernetes.io/pvc-a"
+    func holders() throws -> [String] {
+      try bench.api.objects(Node.all).filter { $0.metadata.labels[label] != nil }.map(\.fullName)
+    }
+    let writes = bench.api.writes
+    let created = try #require(writes.firstIndex(of: "create persistentvolumes pvc-a"))
+    #expect(try holders() == ["n2"] && writes[..<created].contains("update nodes n2"))
+    #expect(bench.api[PersistentVolume.self, "pvc-a"]?.spec.nodeLabels == [label])
+
+    try bench.beginMove(of: "a")
+    try await bench.settle()
+    #expect(try holders() == [])
+    let state = bench.host.state.setup.volumes
+    let transfer = try #require(state.transfers["pvc-a"])
+    try bench.host.record(.volume(state.end(of: transfer, in: bench.host.cluster(), problem: nil)))
+    try await bench.settle()
+    #expect(try holders() == ["n3"] && bench.api[PersistentVolume.self, "pvc-a"]?.node == "n3")
+
+    try await bench.release("a", policy: "Delete")
+    try await bench.settle()
+    #expect(try holders() == [])
+    #expect(bench.host.errands.value.contains(.trashFolder(volume: "pvc-a", on: NodeID(3))))
+  }
+
+  @Test("A lost volume that has a backup is to be restored, and not given up")
+  func lostWithBackup() async throws {
+    bench.host.state.settings["backup.to"] = "/backups"
+    var outcome = RoundOutcome(after: 0, time: .now)
+    outcome.saved = [SavedData("pvc-a", at: .now)]
+    try bench.host.record(.volume(.backupEnded(outcome)))
+    bench.host.state.members.remove(at: 1)
+    try await bench.settle()
+    #expect(bench.group.alerts.map { $0.fix.hasSuffix(": muster volume restore shop/a") } == [true])
+  }
+
   @Test("A claim on a former member is scheduled anew, and one without a folder is told why")
   func obstacles() async throws {
     try bench.addClaim("c", on: "n9")

@@ -95,6 +95,13 @@ struct CheckpointTests {
     setup.failover.apply(.down(NodeID(2), since: Timestamp(milliseconds: 5)), at: 6)
     setup.failover.apply(.fenced(NodeID(2), outage: 6), at: 7)
     setup.failover.apply(.addressAssigned(Samples.holder), at: 9)
+    var earlier = RoundOutcome(after: 1, time: Samples.roundStart.regular)
+    earlier.saved = [SavedData("pvc-9", at: earlier.time)]
+    let volumeEvents: [VolumeEvent] = [
+      .backupEnded(earlier), .placed(Samples.placement), .backupEnded(Samples.roundOutcome),
+      .moving(Samples.transfer(from: .alreadyThere)), .backupBegun(Samples.roundStart),
+    ]
+    for (index, event) in zip(2..., volumeEvents) { setup.volumes.apply(event, at: UInt64(index)) }
     return setup
   }
 

@@ -18,6 +18,9 @@ import Testing
       EventType.allCases.count { $0.format == 2 } == 4,
       "Membership/Event.swift: release 0.2.0 halts at new types, so they need a later schema")
     #expect(
+      EventType.allCases.count { $0.format == 3 } == 11,
+      "Membership/Event.swift: release 0.3.0 halts at new types, so they need a later schema")
+    #expect(
       Samples.events.map(\.event.format).max() == EventType.newestFormat,
       "Membership/Event.swift: each schema needs the release that brings it")
   }
@@ -49,6 +52,8 @@ import Testing
   /// The properties whose texts may be mailed: they name things.
   private static let names: Set<String> = [
     "actor", "name", "failureDomain", "domainField", "version", "versionField", "subject", "key",
+    "volume", "claim", "from", "snapshot", "reclaimPolicy", "node", "formerNodes", "gone",
+    "retried",
   ]
 
   /// Returns all addresses and texts in a value, each with the name of its property.
@@ -56,7 +61,7 @@ import Testing
     if value is Address || value is String { return [(property, value)] }
     if value is Digest || value is NodeVersion { return [] }
     return Mirror(reflecting: value).children.flatMap { child in
-      content(of: child.value, child.label ?? property)
+      content(of: child.value, child.label == "some" ? property : child.label ?? property)
     }
   }
 

@@ -195,6 +195,11 @@ enum Samples {
     ("node.down", .failover(.down(n2, since: Timestamp(milliseconds: 1_792_811_511_000)))),
     ("node.fenced", .failover(.fenced(n2, outage: 11))), ("node.up", .failover(.up(n2, fence: 12))),
     ("address.assigned", .failover(.addressAssigned(holder))),
+    ("volume.moving", .volume(.moving(transfer(from: .node(NodeID(3)))))),
+    ("volume.moving_restore", .volume(.moving(transfer(from: .backup(snapshot: "9d8e5149"))))),
+    ("volume.placed", .volume(.placed(placement))),
+    ("backup.begun", .volume(.backupBegun(roundStart))),
+    ("backup.ended", .volume(.backupEnded(roundOutcome))),
   ]
 
   static func envelope(_ event: Event) -> Envelope {

@@ -5,6 +5,7 @@ import NodeFiles
 import Platform
 import PodNetwork
 import Testing
+import Volumes
 
 @testable import Components
 

@@ -1,5 +1,5 @@
 package import Membership
-import Platform
+package import Platform
 
 /// A clock for several tasks, which moves only while a test waits for a fact.
 package final class ManualClock: ServiceClock {
@@ -12,7 +12,9 @@ package final class ManualClock: ServiceClock {
   package init() {}
 
   package var now: UInt64 { ticks.version }
-  package var wall: Timestamp { Timestamp(milliseconds: 1_800_000_000_000) }
+  package var wall: Timestamp { timeOfDay.value }
+  /// It stands still unless a test sets it.
+  package let timeOfDay = Shared(Timestamp(milliseconds: 1_800_000_000_000))
 
   package func sleep(_ duration: Duration) async -> Bool {
     let end = now + duration.nanoseconds

@@ -26,7 +26,8 @@ extension Program {
       "user add": "ann --role view", "user revoke": "ann", "policy set": "voters 3",
       "datastore credentials": "folder", "datastore export": "file",
       "datastore import": "--empty", "datastore copy": "--from http://127.0.0.1:1",
-      "images remove": "web:1",
+      "images remove": "web:1", "volume move": "shop/data n2", "volume restore": "shop/data",
+      "digest-folder": ".",
     ]
 
     @Test("On a fresh machine every command names init and join, and creates no data directory")

@@ -9,10 +9,10 @@ READING = {
     *["status", "nodes", "health", "doctor", "version", "help", "get", "config", "config show", "what-if"],
     *["events", "show", "diff", "blame", "why", "bisect", "timeline", "ui", "provider", "replay", "verify"],
     *["export", "bundle", "examine-log", "apiserver-proxy", "token list", "user list", "policy show", "images list"],
-    *["kubernetes status", "kubernetes certificates", "kubernetes flags"],
+    *["kubernetes status", "kubernetes certificates", "kubernetes flags", "volume list", "digest-folder"],
     *["datastore status", "datastore credentials", "datastore export"],
 }
-GROUPS = {"config", "datastore", "images", "kubernetes", "maintenance", "policy", "token", "user"}
+GROUPS = {"config", "datastore", "images", "kubernetes", "maintenance", "policy", "token", "user", "volume"}
 
 # A command follows a colon or "run", and ends at punctuation or at a word of the sentence around it.
 COMMAND = re.compile(

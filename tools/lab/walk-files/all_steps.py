@@ -5,6 +5,15 @@ import change_steps
 import fault_steps
 import membership_steps
 import recovery_steps
+import volume_steps
 from deck import STEPS
 
-__all__ = ["STEPS", "application_steps", "change_steps", "fault_steps", "membership_steps", "recovery_steps"]
+__all__ = [
+    "STEPS",
+    "application_steps",
+    "change_steps",
+    "fault_steps",
+    "membership_steps",
+    "recovery_steps",
+    "volume_steps",
+]

@@ -194,6 +194,13 @@ class World:
     def has(self, add_on: str) -> bool:
         return ask(self.server(), f"muster get {add_on}").text.strip() == "on"
 
+    def has_backups(self) -> bool:
+        return ask(self.server(), "muster get backup.to").code == 0
+
+    def forget_lines(self, after: int) -> None:
+        """A restore has lost the lines from that one on. The writer is not back yet, so none comes meanwhile."""
+        del self.customer.acknowledged[after:]
+
     def _complaint_about_add_ons(self) -> str | None:
         if self.has("metrics-server"):
             top = ask(self.server(), "muster kubectl top nodes --no-headers --request-timeout 5s")
@@ -210,12 +217,15 @@ class World:
 
     def _take(self, advice: Advice) -> None:
         gives_data_up = "pvc/data" in advice.command
-        if gives_data_up and not self.may_lose_data:
+        goes_back = "volume restore" in advice.command
+        if (gives_data_up or goes_back) and not self.may_lose_data:
             if not any(re.search(LOSS_WARNING, line.text) for line in self.console.said):
                 raise Violation(f"no command said that data would be lost, but the advice is: {advice.command}")
         self.type(Machine(advice.machine), advice.command, limit=SETTLE_LIMIT)
         if gives_data_up:
             self.deploy()
+        if goes_back:
+            self.forget_lines(after=0)
         for machine in self.members():
             if advice.command.startswith(f"muster role {machine.name} "):
                 self.roles[machine] = advice.command.split()[3]

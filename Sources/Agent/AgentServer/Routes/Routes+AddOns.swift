@@ -1,4 +1,4 @@
-// Routes about programs, images, the pods' network and volumes.
+// Routes about programs, images and the pods' network.
 
 import AgentAPI
 import Components
@@ -24,12 +24,6 @@ extension Routes {
         let bytes = try NodeArchives(agent).chunk(of: digest, at: offset)
         return AgentResponse.bytes(bytes, type: "application/octet-stream")
       },
-      answer(API.claims) { call in
-        let node = try agent.controlPlane("list volumes")
-        let name = call.query.text("node") ?? ""
-        return node.kubernetes.value?.claims(on: name, in: await node.cluster()) ?? []
-      },
-      answer(API.volume) { try await VolumeFolders(agent.directory).perform($0.body, at: .now) },
     ]
   }
 

@@ -160,6 +160,7 @@ extension Routes {
       report.address(toWorker: callerID)
     }
     report.backup = await agent.backupStatus(node)?.report
+    report.stakes = await VolumeQueries(agent).known?.stakes ?? []
     let text = try Rendering.status(report, format: format, on: query.screen)
     return (outage.map { $0 + "\n" } ?? "") + text
   }

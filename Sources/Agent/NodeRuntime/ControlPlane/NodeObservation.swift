@@ -3,7 +3,7 @@ import Controllers
 import KubernetesClient
 import KubernetesObjects
 package import Membership
-import Projections
+package import Projections
 package import Proxy
 import Transport
 
@@ -30,6 +30,16 @@ package struct NodeObservation: Sendable {
   /// Returns the claims whose data was last known to be on a node; nil if none were ever read.
   package func claims(on name: String, in cluster: Cluster) -> [String]? {
     controllers.cache.lastKnown.claims(on: name, in: cluster)
+  }
+
+  /// Returns the volumes as they were last known; nil if they were never read.
+  package func volumes(in cluster: Cluster, at now: Timestamp) -> VolumeList? {
+    controllers.cache.lastKnown.volumeList(in: cluster, at: now)
+  }
+
+  /// Returns whether Kubernetes is known to show a volume on a node.
+  package func hasSettled(_ volume: String, on node: String) -> Bool {
+    controllers.cache.current.hasSettled(volume, on: node)
   }
 
   func observed(in cluster: Cluster) -> ObservedKubernetes {

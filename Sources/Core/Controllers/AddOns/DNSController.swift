@@ -85,5 +85,5 @@ struct DNSController: Controller {
 
 extension KubernetesSetup {
   /// Whether Kubernetes may have objects of add-ons. Other clusters need no watches for them.
-  var hasHadAddOns: Bool { AddOn.allCases.contains { expected($0) != nil } }
+  package var hasHadAddOns: Bool { AddOn.allCases.contains { expected($0) != nil } }
 }

@@ -193,10 +193,17 @@ struct OutageResponse: Sendable {
   }
 
   private func warnOfVolumes(_ pass: inout ControllerPass) {
-    guard let local = pass.list(PersistentVolume.allManaged)?.claims(on: member.name),
-      !local.isEmpty
+    guard let volumes = pass.list(PersistentVolume.allManaged),
+      case let local = volumes.claims(on: member.name), !local.isEmpty
     else { return }
     let text = "\(member.name) is down, and has the only copy of the data of \(shortList(local))"
-    pass.alerts.append(Alert(kind: Alert.failover, text: text, fix: "bring \(member.name) back"))
+    var fix = "bring \(member.name) back"
+    let own = volumes.filter { $0.node == member.name && !$0.isReleased }
+    if Member.isGone(member.name, in: pass.cluster),
+      let command = own.commandToRestore(in: pass.cluster, claims: nil)
+    {
+      fix += "; if it is gone for good, go back to the backup: \(command)"
+    }
+    pass.alerts.append(Alert(kind: Alert.failover, text: text, fix: fix))
   }
 }

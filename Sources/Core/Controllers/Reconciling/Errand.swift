@@ -1,10 +1,13 @@
 package import Membership
+package import Projections
 
 /// What a controller needs from a machine rather than from Kubernetes.
 package enum Errand: Hashable, Sendable {
   case makeFolder(volume: String, on: NodeID)
   case findFolder(volume: String, on: NodeID)
   case trashFolder(volume: String, on: NodeID)
+  /// Ends when the job has.
+  case volumeJob(VolumeJob, on: NodeID)
   /// Runs the operator's program that switches a machine off.
   case switchOff(NodeID, outage: UInt64)
   /// Asks for the ports that the programs of a machine use.
@@ -19,7 +22,7 @@ package enum Errand: Hashable, Sendable {
   /// Whether it changes nothing, and so needs neither leadership nor a majority.
   var isQuestion: Bool {
     switch self {
-    case .makeFolder, .trashFolder, .switchOff: false
+    case .makeFolder, .trashFolder, .volumeJob, .switchOff: false
     case .findFolder, .listPorts, .probe, .resolve, .connect, .readKubeletAuthority: true
     }
   }
@@ -29,6 +32,7 @@ package enum Errand: Hashable, Sendable {
 package enum ErrandResult: Equatable, Sendable {
   case folder(path: String)
   case noFolder
+  case jobEnded(VolumeJobResult)
   case switchedOff
   /// The problem is nil if the operator has no such program.
   case notSwitchedOff(problem: String?)

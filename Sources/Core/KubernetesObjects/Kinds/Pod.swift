@@ -91,6 +91,7 @@ package struct Pod: APIObject {
       var readOnly: Bool
     }
 
+    var name: String
     var ports: [Port]
     var volumeMounts: [Mount]
   }
@@ -131,6 +132,12 @@ package struct Pod: APIObject {
   /// The full names of the claims that it mounts.
   package var claims: [String] {
     spec.volumes.compactMap(\.persistentVolumeClaim).map { "\(metadata.namespace)/\($0.claimName)" }
+  }
+
+  /// Returns the name of the first container that mounts a claim; nil if none does.
+  package func container(mounting claim: String) -> String? {
+    let names = spec.volumes.filter { $0.persistentVolumeClaim?.claimName == claim }.map(\.name)
+    return spec.containers.first { $0.volumeMounts.contains { names.contains($0.name) } }?.name
   }
 
   /// Whether a container may write to a folder of the machine, by `hostPath`.

@@ -45,12 +45,25 @@ package struct PersistentVolume: APIObject {
 
     package init() {}
 
-    /// Makes the volume a folder on one node.
-    package mutating func place(at path: String, on node: String) {
-      let hostname = LabelCondition(key: "kubernetes.io/hostname", operator: "In", values: [node])
-      let selector = NodeSelector(nodeSelectorTerms: [.init(matchExpressions: [hostname])])
+    /// The path of its folder; nil if it is no folder.
+    package var path: String? { local?.path }
+
+    /// The labels by which it chooses its Node.
+    package var nodeLabels: [String] {
+      nodeAffinity?.required?.nodeSelectorTerms.flatMap(\.matchExpressions).map(\.key) ?? []
+    }
+
+    /// Makes the volume a folder on the Node that has a label.
+    package mutating func place(at path: String, whereLabel key: String, is value: String) {
+      let label = LabelCondition(key: key, operator: "In", values: [value])
+      let selector = NodeSelector(nodeSelectorTerms: [.init(matchExpressions: [label])])
       local = Folder(path: path)
       nodeAffinity = Affinity(required: selector)
+    }
+
+    /// Makes the volume a folder on one node, for good.
+    package mutating func place(at path: String, on node: String) {
+      place(at: path, whereLabel: "kubernetes.io/hostname", is: node)
     }
   }
 

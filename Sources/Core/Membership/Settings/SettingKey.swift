@@ -17,6 +17,9 @@ package enum SettingKey {
   package static let secretsKey: String = SettingTable.rows.secretsKey.name
   package static let nextSecretsKey: String = SettingTable.rows.nextSecretsKey.name
   package static let previousSecretsKey: String = SettingTable.rows.previousSecretsKey.name
+  package static let backupTarget: String = SettingTable.rows.backupTarget.name
+  package static let backupCredentials: String = SettingTable.rows.backupCredentials.name
+  package static let backupKey: String = SettingTable.rows.backupKey.name
   package static let release: String = SettingTable.release.name
   /// `registry.HOST` has the mirrors of that registry.
   package static let registry: String = "registry."

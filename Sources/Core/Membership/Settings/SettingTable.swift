@@ -31,7 +31,7 @@ package struct SettingTable: Sendable {
   package let trashGivesWay = SettingRow(
     "trash-gives-way", .onOff, new: "on", older: "off", needsPrograms: true, since: "0.4.0",
     help: "whether deleted volumes leave the trash early when their disk is nearly full",
-    page: "AddOns.md")
+    page: "Volumes.md")
   package let ingress = SettingRow(
     "ingress", .onOff, older: "off", since: "0.4.0", help: "whether Traefik serves Ingresses",
     page: "ReachingApplications.md")
@@ -73,6 +73,21 @@ package struct SettingTable: Sendable {
   package let previousSecretsKey = SettingRow(
     "secrets.previous-key", .secretFile, restarts: [.apiserver], since: "0.3.0",
     help: "earlier keys, with which Secrets are only read", page: "Security.md")
+
+  // MARK: Backups
+
+  package let backupTarget = SettingRow(
+    "backup.to", .backupTarget, since: "0.4.0",
+    help: "where the backups of the cluster and its volumes go", page: "Volumes.md")
+  package let backupInterval = SettingRow(
+    "backup.every", .backupInterval, older: "1h", since: "0.4.0",
+    help: "the time from one backup to the next", page: "Volumes.md")
+  package let backupCredentials = SettingRow(
+    "backup.credentials", .secretFile, since: "0.4.0", help: "the access key for that bucket",
+    page: "Volumes.md")
+  package let backupKey = SettingRow(
+    "backup.key", .secretFile, since: "0.4.0", help: "the key with which they are encrypted",
+    page: "Volumes.md")
 
   // MARK: What other commands set
 

@@ -25,6 +25,7 @@ package struct KubernetesSetup: Hashable, Sendable {
   /// By number. Those of former members stay until another node gets the number.
   package var nodeRanges: [Int: Dated<NodeRange>] = [:]
   package var failover = FailoverState()
+  package var volumes: VolumeState = .init()
 
   package init() {}
 
@@ -80,6 +81,7 @@ package struct KubernetesSetup: Hashable, Sendable {
     case .userRevoked(let name): users[name] == nil ? "there is no user \(quoted(name))" : nil
     case .rangeAssigned(let range): contradiction(range)
     case .failover(let event): failover.contradiction(event)
+    case .volume(let event): volumes.contradiction(event)
     case .flagsReported, .userAdded: nil
     }
   }
@@ -101,6 +103,7 @@ package struct KubernetesSetup: Hashable, Sendable {
     case .userRevoked(let name): users[name] = nil
     case .rangeAssigned(let range): assign(range, at: index)
     case .failover(let event): failover.apply(event, at: index)
+    case .volume(let event): volumes.apply(event, at: index)
     }
   }
 
@@ -145,6 +148,10 @@ extension KubernetesSetup {
         return context.accepted(.setup(.rangeAssigned(range)))
       }
       return cluster.already(old.index)
+    case .volume(let event):
+      if let why = event.nodes.lazy.compactMap(cluster.inactiveReason).first {
+        throw .requestInvalid(why)
+      }
     case .rolloutAdvanced, .userRevoked: break
     }
     if let why = contradiction(event) { throw .setupRefused(why) }

@@ -110,6 +110,7 @@ package enum SetupEvent: Hashable, Sendable {
   case userRevoked(name: String)
   case rangeAssigned(NodeRange)
   case failover(FailoverEvent)
+  case volume(VolumeEvent)
 
   var type: EventType {
     switch self {
@@ -121,6 +122,7 @@ package enum SetupEvent: Hashable, Sendable {
     case .userRevoked: .userRevoked
     case .rangeAssigned: .rangeAssigned
     case .failover(let event): event.type
+    case .volume(let event): event.type
     }
   }
 
@@ -130,6 +132,7 @@ package enum SetupEvent: Hashable, Sendable {
     case .flagsReported(let node, _): [node]
     case .rangeAssigned(let range): [range.node]
     case .failover(let event): event.node.map { [$0] } ?? []
+    case .volume(let event): event.nodes
     case .settingsRecorded, .rolloutBegun, .userAdded, .userRevoked: []
     }
   }
@@ -159,6 +162,7 @@ package enum SetupEvent: Hashable, Sendable {
       }
       holder.address = .ipv6(high: 0x2001_0db8_ffff_0001, low: hash >> 48)
       return .failover(.addressAssigned(holder))
+    case .volume(let event): return .volume(event.redacted)
     case .userAdded, .userRevoked, .failover: return self
     }
   }

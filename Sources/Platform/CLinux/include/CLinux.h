@@ -8,6 +8,7 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/types.h>
+#include <sys/xattr.h>
 
 // EPOLLEXCLUSIVE and EPOLLET do not fit into the type of their enumeration.
 #define CLINUX_EPOLL_EXCLUSIVE 0x10000000u

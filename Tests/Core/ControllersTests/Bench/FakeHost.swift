@@ -3,6 +3,7 @@ import Controllers
 import FakeKubernetes
 import Membership
 import Platform
+import Projections
 import Replication
 
 /// The node on which controllers run, with its log and the other machines.
@@ -13,6 +14,7 @@ final class FakeHost: ControllerHost {
     var departed: [DepartedNode] = []
     var settings = ["pod-range": "10.244.0.0/16"]
     var setup = KubernetesSetup()
+    var volumeEvents: [VolumeEvent] = []
     var rotation: AuthorityRotation?
     var isLeading = true
     var hasMajority = true
@@ -77,10 +79,25 @@ final class FakeHost: ControllerHost {
     }
   }
 
-  /// Applies an event of failover, at index 7.
+  /// Applies an event of failover at index 7, and one about volumes at the next index.
   func record(_ event: SetupEvent) throws {
-    guard case .failover(let event) = event else { throw Failure("the fake cannot apply \(event)") }
-    edit { $0.setup.failover.apply(event, at: 7) }
+    switch event {
+    case .failover(let event): edit { $0.setup.failover.apply(event, at: 7) }
+    case .volume(let event):
+      edit {
+        $0.volumeEvents.append(event)
+        $0.setup.volumes.apply(event, at: 10 + UInt64($0.volumeEvents.count))
+      }
+    default: throw Failure("the fake cannot apply \(event)")
+    }
+  }
+
+  private func saved(by job: VolumeJob) -> [SavedData] {
+    switch job {
+    case .saveVolumes(_, let volumes): volumes.map { SavedData($0.name, at: clock.wall) }
+    case .saveCluster: [SavedData(SavedData.cluster, at: clock.wall)]
+    case .receive, .retire: []
+    }
   }
 
   func run(_ errand: Errand) throws -> ErrandResult {
@@ -89,6 +106,7 @@ final class FakeHost: ControllerHost {
     return switch errand {
     case .makeFolder(let volume, _), .findFolder(let volume, _): .folder(path: "/volumes/" + volume)
     case .trashFolder: .noFolder
+    case .volumeJob(let job, _): .jobEnded(VolumeJobResult(saved: saved(by: job)))
     case .switchOff: .notSwitchedOff(problem: nil)
     case .listPorts: .ports([])
     case .probe: .addressIsFree(true)

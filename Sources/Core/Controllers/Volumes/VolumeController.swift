@@ -3,6 +3,9 @@
 //
 // A volume has the type `local`. A kubelet never makes the folder of such a volume, so a machine
 // that has lost it starts no pod on an empty one.
+//
+// Kubernetes lets nobody change which Nodes a volume chooses. So each volume chooses the Node with
+// a label of its own, and that label can move.
 
 import KubernetesObjects
 import Membership
@@ -31,45 +34,79 @@ struct VolumeController: Controller {
     }
 
     guard let volumes = pass.list(PersistentVolume.allManaged) else { return }
-    // An earlier release would never remove the finalizer.
-    let usesFinalizers = !pass.cluster.controlPlane.contains {
-      $0.record.reported.precedes("0.4.0")
-    }
-    for volume in volumes {
-      let member = member(named: volume.node, in: pass.cluster)
-      if volume.metadata.isEnding {
+    let cluster = pass.cluster
+    // An earlier release would never remove a finalizer, or put a label back.
+    let isCurrent = !cluster.controlPlane.contains { $0.record.reported.precedes("0.4.0") }
+    let resting = volumes.filter { cluster.setup.volumes.transfers[$0.fullName] == nil }
+    for volume in resting {
+      let member = Member.named(volume.node, in: cluster)
+      if volume.node != volume.node(in: cluster) {
+        pass.update(volume, to: "note the node of the volume \(volume.fullName)") {
+          $0.metadata.annotations[PersistentVolume.nodeAnnotation] = volume.node(in: cluster)
+          $0.metadata.annotations[PersistentVolume.lostAnnotation] = nil
+        }
+      } else if volume.metadata.isEnding {
         finalize(volume, on: member, &pass)
       } else if volume.isToBeDeleted {
         delete(volume, on: member, &pass)
-      } else if volume.hasFinalizer != usesFinalizers {
+      } else if volume.hasFinalizer != isCurrent {
         pass.update(volume, to: "set the finalizers of the volume \(volume.fullName)") {
-          $0.hasFinalizer = usesFinalizers
+          $0.hasFinalizer = isCurrent
         }
       } else if let member {
         verify(volume, on: member, &pass)
       }
     }
-    warnOfLost(volumes, &pass)
+    warnOfLost(resting, &pass)
     warnOfArbiters(with: volumes, &pass)
 
-    guard isOn, let claims = pass.list(PersistentVolumeClaim.all) else { return }
-    for claim in claims where claim.waitsForMuster && volumes[claim.plannedVolume] == nil {
-      provide(for: claim, &pass)
+    guard let claims = isOn ? pass.list(PersistentVolumeClaim.all) : ObjectList() else { return }
+    // A claim may be bound a moment before the cache has its volume.
+    let new = claims.filter { $0.isForMuster && volumes[$0.plannedVolume] == nil }
+    label(for: resting, and: isCurrent ? new : [], &pass)
+    for claim in new where claim.spec.volumeName == nil {
+      provide(for: claim, followsLabel: isCurrent, &pass)
     }
   }
 
-  private func member(named name: String?, in cluster: Cluster) -> Member? {
-    guard let name, let member = cluster.node(named: name), member.isActive else { return nil }
-    return member
+  /// Gives each Node the labels of its volumes. A volume that is on its way has none.
+  private func label(
+    for volumes: [PersistentVolume], and claims: [PersistentVolumeClaim],
+    _ pass: inout ControllerPass
+  ) {
+    guard let nodes = pass.list(Node.all) else { return }
+    var wanted: [String: Set<String>] = [:]
+    for volume in volumes where volume.followsLabel {
+      wanted[volume.node(in: pass.cluster), default: []].insert(volume.label)
+    }
+    let state = pass.cluster.setup.volumes
+    for claim in claims where claim.obstacle == nil {
+      let name = claim.plannedVolume
+      guard state.transfers[name] == nil, state.placements[name] == nil else { continue }
+      wanted[claim.selectedNode ?? "", default: []].insert(PersistentVolume.labelPrefix + name)
+    }
+    for node in nodes {
+      let own = wanted[node.fullName] ?? []
+      let present = node.metadata.labels.keys.filter { $0.hasPrefix(PersistentVolume.labelPrefix) }
+      let wrong = own.symmetricDifference(present)
+      guard let first = wrong.min()?.trimmingPrefix(PersistentVolume.labelPrefix) else { continue }
+      pass.update(node, to: "label the Node \(node.fullName) for the volume \(first)") {
+        for key in wrong {
+          $0.metadata.labels[key] = own.contains(key) ? PersistentVolume.labelValue : nil
+        }
+      }
+    }
   }
 
   // MARK: New volumes
 
-  private func provide(for claim: PersistentVolumeClaim, _ pass: inout ControllerPass) {
+  private func provide(
+    for claim: PersistentVolumeClaim, followsLabel: Bool, _ pass: inout ControllerPass
+  ) {
     if let obstacle = claim.obstacle {
       return warn(of: claim, "muster makes no volume: \(obstacle)", &pass)
     }
-    guard let member = member(named: claim.selectedNode, in: pass.cluster) else {
+    guard let member = Member.named(claim.selectedNode, in: pass.cluster) else {
       pass.update(claim, to: "have the claim \(claim.fullName) scheduled anew") {
         $0.metadata.annotations[PersistentVolumeClaim.nodeAnnotation] = nil
       }
@@ -78,13 +115,14 @@ struct VolumeController: Controller {
     guard member.runs(.kubelet), member.record.reported.hasSettings else {
       return warn(of: claim, "muster makes no volume: muster 0.3.0 does not run there", &pass)
     }
-    if let failure = make(for: claim, on: member, &pass) {
+    if let failure = make(for: claim, on: member, followsLabel: followsLabel, &pass) {
       warn(of: claim, "muster tries again: \(failure)", &pass)
     }
   }
 
   private func make(
-    for claim: PersistentVolumeClaim, on member: Member, _ pass: inout ControllerPass
+    for claim: PersistentVolumeClaim, on member: Member, followsLabel: Bool,
+    _ pass: inout ControllerPass
   ) -> ChangeFailure? {
     guard let classes = pass.list(StorageClass.all) else { return nil }
     let reply = pass.ask(
@@ -92,19 +130,19 @@ struct VolumeController: Controller {
       .makeFolder(volume: claim.plannedVolume, on: member.id))
     guard case .folder(let path) = reply?.result else { return reply?.failure }
 
-    var volume = PersistentVolume.managed(claim.plannedVolume)
-    volume.metadata.annotations = [
-      "pv.kubernetes.io/provisioned-by": Self.provisioner,
-      PersistentVolume.nodeAnnotation: member.name,
-      PersistentVolume.memberAnnotation: member.id.description,
-    ]
-    let className = claim.spec.storageClassName
-    volume.spec.storageClassName = className
-    volume.spec.persistentVolumeReclaimPolicy = classes[className]?.reclaimPolicy ?? "Retain"
-    volume.spec.accessModes = claim.spec.accessModes
-    volume.spec.capacity["storage"] = claim.spec.resources.requests["storage"]
-    volume.spec.claimRef = ObjectReference(to: claim)
-    volume.spec.place(at: path, on: member.name)
+    var volume = PersistentVolume.made(for: claim, named: claim.plannedVolume, on: member.name)
+    volume.metadata.annotations[PersistentVolume.memberAnnotation] = member.id.description
+    volume.spec.persistentVolumeReclaimPolicy =
+      classes[claim.spec.storageClassName]?.reclaimPolicy ?? "Retain"
+    if followsLabel {
+      // The scheduler gives a pod up for a while if its new volume fits no Node.
+      guard pass.list(Node.all)?[member.name]?.metadata.labels[volume.label] != nil else {
+        return nil
+      }
+      volume.followLabel(at: path)
+    } else {
+      volume.spec.place(at: path, on: member.name)
+    }
     return pass.change("create a volume for the claim \(claim.fullName)", .write(.create, volume))
   }
 
@@ -154,8 +192,7 @@ struct VolumeController: Controller {
   /// Has a member look for the folder, also in its trash: once for each leader, and again and again
   /// while the folder is lost or probed.
   private func verify(_ volume: PersistentVolume, on member: Member, _ pass: inout ControllerPass) {
-    let isDown = pass.cluster.setup.failover.outages[member.id] != nil
-    guard pass.situation.isLeading, !isDown else { return }
+    guard pass.situation.isLeading, !pass.cluster.setup.isDown(member) else { return }
     let isProbed = pass.cluster.setup[\.probes] && volume.status.phase == "Bound"
     let reply = pass.ask(
       "look for the volume \(volume.fullName) on \(member.name)",
@@ -169,18 +206,21 @@ struct VolumeController: Controller {
   }
 
   /// Adds an alert for each node whose volumes no pod can use.
-  private func warnOfLost(_ volumes: ObjectList<PersistentVolume>, _ pass: inout ControllerPass) {
+  private func warnOfLost(_ volumes: [PersistentVolume], _ pass: inout ControllerPass) {
     let cluster = pass.cluster
     let lost = volumes.filter {
-      !$0.isReleased && ($0.isLost || member(named: $0.node, in: cluster) == nil)
+      !$0.isReleased && ($0.isLost || Member.named($0.node, in: cluster) == nil)
     }
     for (node, volumes) in Dictionary(grouping: lost, by: \.node).sorted(by: { $0.key < $1.key }) {
-      let state = member(named: node, in: cluster) == nil ? "is no member" : "has lost it"
+      let state = Member.named(node, in: cluster) == nil ? "is no member" : "has lost it"
       let claims = volumes.map(\.claim).sorted()
       guard let first = volumes.min(by: { $0.claim < $1.claim }) else { continue }
       let text = "the data of \(shortList(claims)) was on \(node), which \(state)"
-      let fix =
-        "\(wayBack(of: node, pass)) give the data up: \(commandToGiveUp(first, &pass))"
+      let lastResort =
+        volumes.commandToRestore(in: cluster, claims: pass.listIfKnown(PersistentVolumeClaim.all))
+        .map { "go back to the backup: \($0)" }
+        ?? "give the data up: \(commandToGiveUp(first, &pass))"
+      let fix = "\(wayBack(of: node, pass)) \(lastResort)"
       pass.alerts.append(
         Alert(kind: Alert.kubernetes, text: escapedForDisplay(text), fix: escapedForDisplay(fix)))
     }
@@ -217,7 +257,7 @@ struct VolumeController: Controller {
     let pods = pass.listIfKnown(ObjectQuery<Pod>(namespace: claim.namespace)) ?? ObjectList()
     let users = pods.filter { $0.claims.contains(volume.claim) }.map { " pod/\($0.metadata.name)" }
     let hasNode = pass.listIfKnown(Node.all)?[volume.node] != nil
-    let isLeftBehind = hasNode && member(named: volume.node, in: pass.cluster) == nil
+    let isLeftBehind = hasNode && Member.named(volume.node, in: pass.cluster) == nil
     // Kubernetes or muster may delete some of them before the operator does.
     return "\(pass.kubectl) delete --ignore-not-found --namespace \(claim.namespace)"
       + " pvc/\(claim.name)\(users.joined())" + (isLeftBehind ? " node/\(volume.node)" : "")

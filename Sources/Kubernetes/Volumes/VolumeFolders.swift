@@ -1,4 +1,6 @@
 package import AgentAPI
+import CLinux
+import Components
 import Glibc
 package import Membership
 package import NodeFiles
@@ -6,46 +8,85 @@ import Platform
 
 /// The folders of this node's volumes. They outlast its cluster, and the package.
 package struct VolumeFolders: Sendable {
-  private let directory: DataDirectory
+  let directory: DataDirectory
   /// How long a deleted volume stays in the trash.
   private static let keptSeconds: Int64 = 7 * 86_400
   /// The name of a folder while it is being deleted.
   private static let doomedName = "expired"
   /// How long a program may take to go through the trash.
-  private static let limit = Duration.seconds(3600)
+  static let limit = Duration.seconds(3600)
 
   package init(_ directory: DataDirectory) { self.directory = directory.canonical }
 
   /// Has the folders of deleted volumes, each with the time of its deletion in its name.
   package var trash: String { directory.volumes + "/trash" }
 
+  /// Why a folder is in the trash. Only a deleted one comes back by itself.
+  package enum Removal: String, Sendable { case deleted, moved, replaced }
+
+  /// Returns the path of a volume's folder.
+  package func path(of volume: String) throws -> String {
+    guard volume.hasPrefix("pvc-"), (5...64).contains(volume.utf8.count),
+      volume.dropFirst(4).allSatisfy({ $0.isASCII && $0.isHexDigit || $0 == "-" })
+    else { throw Failure("\(quoted(volume)) is no name of a volume", .usage) }
+    return "\(directory.volumes)/\(volume)"
+  }
+
+  package func has(_ volume: String) throws -> Bool { directory.exists(try path(of: volume)) }
+
   /// Returns the path of the folder afterwards; an empty one if there is none.
   package func perform(_ request: VolumeRequest, at now: Timestamp) throws -> String {
-    guard request.name.hasPrefix("pvc-"), (5...64).contains(request.name.utf8.count),
-      request.name.dropFirst(4).allSatisfy({ $0.isASCII && $0.isHexDigit || $0 == "-" })
-    else { throw Failure("\(quoted(request.name)) is no name of a volume", .usage) }
-    let path = "\(directory.volumes)/\(request.name)"
+    let path = try path(of: request.name)
     switch request.action {
     case .make:
       try directory.makeFolder(path)
       try closeToUsers()
       // Any user of the pod may write. Only root passes the folder above.
       guard chmod(path, 0o777) == 0 else { throw Failure.system("open up", path) }
-    case .trash where directory.exists(path):
-      try directory.makeFolder(trash)
-      guard rename(path, "\(trash)/\(request.name).\(now.milliseconds / 1000)") == 0 else {
-        throw Failure.system("move to the trash", path)
-      }
+    case .trash: try discard(request.name, because: .deleted, at: now)
     case .find where !directory.exists(path):
       // Kubernetes knows the volume again, as after a restore.
-      let copies = entries.filter { $0.volume == request.name }
+      let copies = entries.filter { $0.volume == request.name && $0.reason == .deleted }
       guard let newest = copies.max(by: { $0.deleted < $1.deleted }) else { break }
       guard rename(newest.path, path) == 0 else {
         throw Failure.system("take out of the trash", newest.path)
       }
-    case .trash, .find: break
+    case .find: break
     }
     return directory.exists(path) ? path : ""
+  }
+
+  /// Moves the folder of a volume to the trash, if there is one.
+  package func discard(_ volume: String, because reason: Removal, at now: Timestamp) throws {
+    let path = try path(of: volume)
+    guard directory.exists(path) else { return }
+    guard rename(path, try placeInTrash(for: volume, reason, at: now)) == 0 else {
+      throw Failure.system("move to the trash", path)
+    }
+  }
+
+  /// Makes a whole folder the volume. What was there goes to the trash in the same moment.
+  func install(_ folder: String, as volume: String, at now: Timestamp) throws {
+    let path = try path(of: volume)
+    guard FileStatus(folder)?.kind == .folder else { throw Failure("the data is no folder") }
+    guard directory.exists(path) else { return try directory.move(folder, to: path) }
+    // By way of the trash, since the folder for work is deleted after a crash.
+    let place = try placeInTrash(for: volume, .replaced, at: now)
+    try directory.move(folder, to: place)
+    guard clinux_exchange(place, path) == 0 else { throw Failure.system("replace", path) }
+    if let step = FileSystem.syncFolder(directory.volumes) { throw Failure.system(step, path) }
+  }
+
+  private func placeInTrash(for volume: String, _ reason: Removal, at now: Timestamp) throws
+    -> String
+  {
+    try directory.makeFolder(trash)
+    func place(_ seconds: Int64) -> String {
+      "\(trash)/\(volume).\(seconds)" + (reason == .deleted ? "" : ".\(reason.rawValue)")
+    }
+    var seconds = now.milliseconds / 1000
+    while directory.exists(place(seconds)) { seconds += 1 }
+    return place(seconds)
   }
 
   /// Keeps other users of the machine out. A disk that is mounted there may come with any mode.
@@ -60,11 +101,13 @@ package struct VolumeFolders: Sendable {
   // MARK: The trash
 
   /// What muster has put there. The time is in seconds since 1970.
-  private var entries: [(path: String, volume: String, deleted: Int64)] {
+  var entries: [(path: String, volume: String, deleted: Int64, reason: Removal)] {
     FileSystem.names(in: trash).compactMap { name in
-      let parts = name.split(separator: ".")
-      guard parts.count == 2, let deleted = Int64(parts[1]) else { return nil }
-      return ("\(trash)/\(name)", String(parts[0]), deleted)
+      let parts = name.split(separator: ".").map(String.init)
+      guard (2...3).contains(parts.count), let deleted = Int64(parts[1]),
+        let reason = parts.count == 2 ? .deleted : Removal(rawValue: parts[2])
+      else { return nil }
+      return ("\(trash)/\(name)", parts[0], deleted, reason)
     }
   }
 
@@ -99,7 +142,7 @@ package struct VolumeFolders: Sendable {
     try await remove(doomed)
   }
 
-  private func remove(_ path: String) async throws {
+  func remove(_ path: String) async throws {
     try await ChildProcess.tool(["rm", "-rf", "--one-file-system", path], .init(limit: Self.limit))
   }
 

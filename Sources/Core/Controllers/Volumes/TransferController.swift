@@ -1,0 +1,189 @@
+// A transfer has these steps. A new leader sees from the objects how far it is.
+//
+// 1. A volume that is bound to a host name gets a new object, which is bound to its label.
+// 2. `VolumeController` takes the label away, so that no new pod gets a node.
+// 3. The pods are deleted.
+// 4. The new node gets the data, verifies it, and makes it durable.
+// 5. `volume.placed` ends the transfer, and the label goes to the node that it names.
+// 6. The old folder goes to the trash.
+
+import KubernetesObjects
+import Membership
+import Projections
+
+/// Carries out the moves and restores of volumes that the log has.
+struct TransferController: Controller {
+  private typealias Transfer = KubernetesSetup.Dated<VolumeTransfer>
+
+  /// What this leader has seen of a transfer.
+  private struct Progress {
+    /// The object that is being replaced.
+    var replaced: PersistentVolume?
+    /// The UIDs of the pods that had a node when the label was gone.
+    var users: Set<String>?
+  }
+
+  let name = "volume-transfers"
+  /// By the index of the transfer.
+  private var progress: [UInt64: Progress] = [:]
+
+  mutating func plan(_ pass: inout ControllerPass) {
+    let state = pass.cluster.setup.volumes
+    let transfers = state.transfers.values.sorted { $0.index < $1.index }
+    progress = progress.filter { index, _ in transfers.contains { $0.index == index } }
+    guard !transfers.isEmpty || !state.placements.isEmpty,
+      let volumes = pass.list(PersistentVolume.allManaged)
+    else { return }
+    for transfer in transfers {
+      advance(transfer, volumes[transfer.value.volume], &pass)
+      warn(of: transfer.value, &pass)
+    }
+    guard pass.situation.isLeading else { return }
+    for (name, placement) in state.placements.sorted(by: { $0.key < $1.key })
+    where volumes[name] != nil && state.transfers[name] == nil {
+      retireOldFolders(after: placement, &pass)
+    }
+  }
+
+  private func warn(of transfer: VolumeTransfer, _ pass: inout ControllerPass) {
+    let target = pass.cluster.name(of: transfer.to)
+    let way = transfer.isRestore ? "restored on \(target)" : "moved to \(target)"
+    pass.alerts.append(
+      Alert(
+        kind: Alert.kubernetes, text: "the pods of \(transfer.claim) wait while it is \(way)",
+        fix: "wait for that"))
+  }
+
+  private mutating func advance(
+    _ transfer: Transfer, _ volume: PersistentVolume?, _ pass: inout ControllerPass
+  ) {
+    guard let claims = pass.list(PersistentVolumeClaim.all), let nodes = pass.list(Node.all)
+    else { return }
+    guard let claim = claims[transfer.value.claim], claim.spec.volumeName == transfer.value.volume
+    else { return end(transfer, because: "its claim was deleted", &pass) }
+    guard let volume, volume.followsLabel else {
+      return replace(volume, of: claim, for: transfer, &pass)
+    }
+    if let obstacle = obstacle(to: transfer.value, in: pass.cluster) {
+      return end(transfer, because: obstacle, &pass)
+    }
+    guard !nodes.contains(where: { $0.metadata.labels[volume.label] != nil }),
+      endPods(of: claim, for: transfer, &pass), pass.situation.isLeading
+    else { return }
+    let reply = pass.ask(
+      "bring the data of \(claim.fullName) to \(pass.cluster.name(of: transfer.value.to))",
+      .volumeJob(.receive(volume: volume.fullName, transfer: transfer.index), on: transfer.value.to)
+    )
+    if case .jobEnded(let result) = reply?.result {
+      end(transfer, because: result.problem, &pass)
+    } else if let failure = reply?.failure, !transfer.value.isRestore {
+      // A restore waits for its node, which may have replaced the folder.
+      end(transfer, because: "\(failure)", &pass)
+    }
+  }
+
+  private func obstacle(to transfer: VolumeTransfer, in cluster: Cluster) -> String? {
+    var ends = [transfer.to]
+    if case .node(let source) = transfer.origin { ends.append(source) }
+    for id in ends {
+      guard let member = cluster.node(id), member.isActive, member.runs(.kubelet) else {
+        return "\(cluster.name(of: id)) has left the cluster, or runs no pods"
+      }
+      let waits = transfer.isRestore && !Member.isGone(member.name, in: cluster)
+      if cluster.setup.isDown(member), !waits { return "\(member.name) is down" }
+    }
+    return nil
+  }
+
+  private func end(_ transfer: Transfer, because problem: String?, _ pass: inout ControllerPass) {
+    let event = pass.cluster.setup.volumes.end(of: transfer, in: pass.cluster, problem: problem)
+    pass.change("record where \(transfer.value.claim) is", .record(.volume(event)))
+  }
+
+  /// Puts an object that follows the label in the place of one that does not. The claim is Lost for
+  /// a moment, which running pods do not notice.
+  private mutating func replace(
+    _ old: PersistentVolume?, of claim: PersistentVolumeClaim, for transfer: Transfer,
+    _ pass: inout ControllerPass
+  ) {
+    let name = transfer.value.volume
+    if let old {
+      progress[transfer.index, default: Progress()].replaced = old
+      if old.metadata.isEnding {
+        pass.update(old, to: "release the old object of the volume \(name)") {
+          $0.metadata.finalizers = []
+        }
+      } else {
+        pass.change("delete the old object of the volume \(name)", .write(.delete, old))
+      }
+      return
+    }
+    var new = PersistentVolume.made(for: claim, named: name, on: transfer.value.from)
+    if let replaced = progress[transfer.index]?.replaced {
+      new.spec = replaced.spec
+      new.metadata.labels = replaced.metadata.labels
+      new.metadata.annotations = replaced.metadata.annotations
+    }
+    new.spec.persistentVolumeReclaimPolicy = transfer.value.reclaimPolicy
+    new.followLabel(at: transfer.value.path)
+    pass.change("create the new object of the volume \(name)", .write(.create, new))
+  }
+
+  /// Deletes the pods of a claim that have a node.
+  /// - Returns: whether those are gone that may have mounted the volume. A pod that names its node
+  ///   itself comes back at once, but cannot mount it without the label.
+  private mutating func endPods(
+    of claim: PersistentVolumeClaim, for transfer: Transfer, _ pass: inout ControllerPass
+  ) -> Bool {
+    guard let all = pass.list(ObjectQuery<Pod>(namespace: claim.metadata.namespace)) else {
+      return false
+    }
+    let pods = all.filter { $0.uses(claim.fullName) }
+    for pod in pods {
+      let action = "delete the pod \(pod.fullName), whose volume moves"
+      if Member.isGone(pod.spec.nodeName, in: pass.cluster) {
+        pass.change(action, .write(.deleteByForce, pod))
+      } else if !pod.metadata.isEnding {
+        pass.change(action, .write(.delete, pod))
+      }
+    }
+    let present = Set(pods.map(\.metadata.uid))
+    let first = progress[transfer.index]?.users ?? present
+    progress[transfer.index, default: Progress()].users = first
+    return first.isDisjoint(with: present)
+  }
+
+  /// Once for each leader, so that a machine which was off then is asked when it is back.
+  private func retireOldFolders(
+    after placement: KubernetesSetup.Dated<VolumePlacement>, _ pass: inout ControllerPass
+  ) {
+    let cluster = pass.cluster
+    let volume = placement.value.volume
+    let former = placement.value.formerNodes.compactMap { Member.named($0, in: cluster) }
+      .filter { !cluster.setup.isDown($0) && $0.hasVolumeJobs }
+    guard !former.isEmpty, let home = Member.named(placement.value.node, in: cluster),
+      !cluster.setup.isDown(home)
+    else { return }
+    // A restored log may name a node that lacks the volume. Then the old folder is the only one.
+    let search = pass.ask(
+      "look for the volume \(volume) on \(home.name)", .findFolder(volume: volume, on: home.id))
+    guard case .folder = search?.result else { return }
+    for member in former {
+      _ = pass.ask(
+        "move the old folder of the volume \(volume) on \(member.name) to the trash",
+        .volumeJob(.retire(volume: volume, placement: placement.index), on: member.id))
+    }
+  }
+}
+
+extension Pod {
+  /// Returns whether it has a node, and may have mounted a claim there.
+  func uses(_ claim: String) -> Bool {
+    !spec.nodeName.isEmpty && !hasFinished && claims.contains(claim)
+  }
+}
+
+extension Member {
+  /// Whether its release moves and saves volumes.
+  package var hasVolumeJobs: Bool { !record.isKeyless && !record.reported.precedes("0.4.0") }
+}

@@ -1,0 +1,185 @@
+// Where volumes are, and what the backups have of them. The log knows a volume from its first move
+// or backup on, so a cluster that uses neither stays readable for release 0.3.0.
+//
+// Nodes are named, since a restored cluster gives the same machines new ids.
+
+/// A volume's way to a node. No pod uses the volume meanwhile.
+package struct VolumeTransfer: Hashable, Sendable {
+  /// Where the data comes from.
+  package enum Origin: Hashable, Sendable {
+    case node(NodeID)
+    case backup(snapshot: String)
+    /// The node has the folder, as after the restore of a backup from before a move.
+    case alreadyThere
+  }
+
+  package var volume: String
+  /// The full name of its claim.
+  package var claim: String
+  /// The node that has it so far.
+  package var from: String
+  package var to: NodeID
+  package var origin: Origin
+  /// With these two, a new leader can finish replacing the volume's object.
+  package var path: String = ""
+  package var reclaimPolicy: String = ""
+
+  package init(volume: String, claim: String, from: String, to: NodeID, origin: Origin) {
+    self.volume = volume
+    self.claim = claim
+    self.from = from
+    self.to = to
+    self.origin = origin
+  }
+
+  package var isRestore: Bool { if case .backup = origin { true } else { false } }
+}
+
+/// Where a volume is after a transfer.
+package struct VolumePlacement: Hashable, Sendable {
+  package var volume: String
+  package var node: String
+  /// The index of the transfer.
+  package var after: UInt64
+  /// The nodes that may still have an outdated folder.
+  package var formerNodes: [String]
+  /// Why the transfer has not happened; empty if it has.
+  package var problem: String
+
+  package init(volume: String, node: String, after: UInt64, formerNodes: [String], problem: String)
+  {
+    self.volume = volume
+    self.node = node
+    self.after = after
+    self.formerNodes = formerNodes
+    self.problem = problem
+  }
+}
+
+/// An event about volumes, or about a round of backups.
+package enum VolumeEvent: Hashable, Sendable {
+  case moving(VolumeTransfer)
+  case placed(VolumePlacement)
+  case backupBegun(RoundStart)
+  case backupEnded(RoundOutcome)
+
+  var type: EventType {
+    switch self {
+    case .moving: .volumeMoving
+    case .placed: .volumePlaced
+    case .backupBegun: .backupBegun
+    case .backupEnded: .backupEnded
+    }
+  }
+
+  var nodes: [NodeID] {
+    guard case .moving(let transfer) = self else { return [] }
+    if case .node(let source) = transfer.origin { return [transfer.to, source] }
+    return [transfer.to]
+  }
+
+  var redacted: VolumeEvent {
+    switch self {
+    case .moving(var transfer):
+      transfer.path = Envelope.redactedText
+      return .moving(transfer)
+    case .placed(var placement):
+      if !placement.problem.isEmpty { placement.problem = Envelope.redactedText }
+      return .placed(placement)
+    case .backupBegun: return self
+    case .backupEnded(var outcome):
+      outcome.problems = outcome.problems.mapValues { _ in Envelope.redactedText }
+      for place in outcome.saved.indices where !outcome.saved[place].reason.isEmpty {
+        outcome.saved[place].reason = Envelope.redactedText
+      }
+      return .backupEnded(outcome)
+    }
+  }
+
+  /// Returns a text as short and as plain as the log needs it.
+  package static func recordable(_ problem: String) -> String {
+    escapedForDisplay(String(problem.unicodeScalars.prefix(400)))
+  }
+}
+
+/// What the log says about volumes and rounds of backups.
+package struct VolumeState: Hashable, Sendable {
+  /// The transfers that are under way, by their volumes.
+  package private(set) var transfers: [String: KubernetesSetup.Dated<VolumeTransfer>] = [:]
+  package private(set) var placements: [String: KubernetesSetup.Dated<VolumePlacement>] = [:]
+  /// The newest backup of each volume, and that of the cluster.
+  package private(set) var saved: [String: KubernetesSetup.Dated<SavedData>] = [:]
+  package private(set) var lastStart: KubernetesSetup.Dated<RoundStart>?
+  package private(set) var lastOutcome: KubernetesSetup.Dated<RoundOutcome>?
+
+  package init() {}
+
+  /// The index of the newest event about a round; 0 if there is none.
+  package var roundIndex: UInt64 { max(lastStart?.index ?? 0, lastOutcome?.index ?? 0) }
+
+  /// The round that is under way.
+  package var openRound: KubernetesSetup.Dated<RoundStart>? {
+    lastStart?.index == roundIndex ? lastStart : nil
+  }
+
+  func contradiction(_ event: VolumeEvent) -> String? {
+    switch event {
+    case .moving(let transfer):
+      transfers[transfer.volume].map { _ in
+        "\(transfer.claim) is being moved or restored. Wait for that, or end it: muster volume "
+          + "move --cancel \(transfer.claim)"
+      }
+    case .placed(let placement):
+      transfers[placement.volume]?.index == placement.after ? nil : "that move has ended already"
+    case .backupBegun(let start):
+      openRound == nil && start.after == roundIndex ? nil : "another backup has begun meanwhile"
+    case .backupEnded(let outcome):
+      openRound?.index == outcome.after ? nil : "that backup has ended already"
+    }
+  }
+
+  package mutating func apply(_ event: VolumeEvent, at index: UInt64) {
+    switch event {
+    case .moving(let transfer): transfers[transfer.volume] = .init(transfer, at: index)
+    case .placed(let placement):
+      transfers[placement.volume] = nil
+      placements[placement.volume] = .init(placement, at: index)
+    case .backupBegun(let start): lastStart = .init(start, at: index)
+    case .backupEnded(let outcome):
+      lastOutcome = .init(outcome, at: index)
+      for name in outcome.gone { saved[name] = nil }
+      for data in outcome.saved { saved[data.name] = .init(data, at: index) }
+    }
+  }
+
+  /// Returns the event that ends a transfer.
+  /// - Parameter problem: why the volume stays where it was; nil if it has arrived.
+  package func end(
+    of transfer: KubernetesSetup.Dated<VolumeTransfer>, in cluster: Cluster, problem: String?
+  ) -> VolumeEvent {
+    let volume = transfer.value.volume
+    let target = cluster.name(of: transfer.value.to)
+    let node = problem == nil ? target : transfer.value.from
+    let earlier = placements[volume]?.value.formerNodes ?? []
+    let former = Set(earlier + [transfer.value.from, target]).subtracting([node])
+    return .placed(
+      VolumePlacement(
+        volume: volume, node: node, after: transfer.index, formerNodes: former.sorted(),
+        problem: VolumeEvent.recordable(problem ?? "")))
+  }
+
+  /// Events that lead to this state, each with its index.
+  package var events: [(index: UInt64, event: VolumeEvent)] {
+    var events: [(index: UInt64, event: VolumeEvent)] = []
+    events += placements.sorted { $0.key < $1.key }.map { ($1.index, .placed($1.value)) }
+    events += transfers.sorted { $0.key < $1.key }.map { ($1.index, .moving($1.value)) }
+    for (_, data) in saved.sorted(by: { $0.key < $1.key }) {
+      var outcome = RoundOutcome(after: 0, time: data.value.time)
+      outcome.saved = [data.value]
+      events.append((data.index, .backupEnded(outcome)))
+    }
+    if let lastOutcome { events.append((lastOutcome.index, .backupEnded(lastOutcome.value))) }
+    if let lastStart { events.append((lastStart.index, .backupBegun(lastStart.value))) }
+    return events
+  }
+}

@@ -1,0 +1,72 @@
+package import Membership
+package import NodeFiles
+import Platform
+
+/// The cluster's own backup at the target: the file of `muster backup`, the programs of Kubernetes
+/// and the imported images. With these, a restore needs no other server than the target.
+package struct ClusterSnapshot: Sendable {
+  private static let file = DataDirectory.transitFolder + "/cluster.backup"
+  private static let images = "images/cluster"
+
+  private let repository: ResticRepository
+  private let directory: DataDirectory
+
+  package init(in repository: ResticRepository, of directory: DataDirectory) {
+    self.repository = repository
+    self.directory = DataDirectory(DataDirectory.absolute(directory.path))
+  }
+
+  /// Takes a backup on this control-plane node, and saves it.
+  package func save(of cluster: String, key: String) async throws -> SavedData {
+    try repository.requireSharedFolder()
+    try await repository.prepare()
+    let data = SavedData(SavedData.cluster, at: .now)
+    try directory.removeTree(directory.backupInTransit)
+    try directory.makeFolder(directory.backupInTransit)
+    let backup = [Workshop.muster, "backup", Self.file, "--unrecorded", "--key-file", "-"]
+    let output = try await Workshop.run(
+      backup + ["--data-dir", directory.path], in: directory.path, limit: .seconds(3600), input: key
+    )
+    guard output.code == 0 else {
+      let error = output.lines.first { $0.hasPrefix("error: ") }?.dropFirst(7)
+      throw Failure(error.map(String.init) ?? output.lastWords)
+    }
+    let set = directory.managedPrograms?.split(separator: "/").last.map { "programs/\($0)" }
+    let paths = [Self.file, set, Self.images].compactMap(\.self).filter {
+      directory.exists("\(directory.path)/\($0)")
+    }
+    try await repository.save(
+      paths, in: directory.path, as: data, of: cluster,
+      options: ["--ignore-inode", "--exclude=*.part", "--exclude=incoming-*"])
+    try directory.removeTree(directory.backupInTransit)
+    return data
+  }
+
+  package func thinOut(of cluster: String) async throws {
+    do { try await repository.thinOut(of: cluster, at: .now) } catch {
+      throw Failure("old backups are not deleted: \(error)")
+    }
+  }
+
+  // MARK: Back from the target
+
+  /// Gets a backup.
+  /// - Parameter isWhole: whether the programs and images come, too.
+  /// - Returns: the path of the file for `muster restore`.
+  package func fetch(_ snapshot: String, isWhole: Bool, to folder: String) async throws -> String {
+    try await repository.restore(snapshot, only: isWhole ? nil : Self.file, to: folder)
+    if isWhole { try await Workshop.sync(folder) }
+    return "\(folder)/\(Self.file)"
+  }
+
+  /// Moves the fetched programs and images to where the agent looks for them.
+  package func install(from folder: String) throws {
+    for kind in ["programs", Self.images] {
+      for name in FileSystem.names(in: "\(folder)/\(kind)") {
+        let place = "\(directory.path)/\(kind)/\(name)"
+        try directory.removeTree(place)
+        try directory.move("\(folder)/\(kind)/\(name)", to: place)
+      }
+    }
+  }
+}

@@ -1,0 +1,49 @@
+import Components
+import Membership
+import NodeFiles
+import Platform
+import Projections
+
+/// Runs a pod's dump command in its container, as `kubectl exec` would.
+struct PodCommand {
+  private struct Container: Decodable {
+    var id: String
+    var status: String
+    var annotations: [String: String]?
+  }
+
+  private static let limit = Duration.seconds(3600)
+
+  private let dump: VolumeToSave.Dump
+  private let runc: [String]
+
+  init(_ dump: VolumeToSave.Dump, in directory: DataDirectory) throws {
+    guard let runc = directory.runc else {
+      throw Failure("a dump command needs muster's own containerd")
+    }
+    self.dump = dump
+    self.runc = runc
+  }
+
+  func run() async throws {
+    let listed = try await ChildProcess.tool(runc + ["list", "--format=json"])
+    let line = listed.split(separator: "\n").last { $0.hasPrefix("[") } ?? "[]"
+    let container = try JSON.decode([Container].self, Array(line.utf8)).first { container in
+      let names = ["sandbox-namespace", "sandbox-name", "container-name"].compactMap {
+        container.annotations?["io.kubernetes.cri.\($0)"]
+      }
+      return container.status == "running"
+        && names.joined(separator: "/") == "\(dump.pod)/\(dump.container)"
+    }
+    guard let container else {
+      throw Failure("the container for the dump command of \(dump.pod) does not run")
+    }
+    // The command may have a password, so it is no argument. What it prints is not recorded either.
+    let output = try await Workshop.run(
+      runc + ["exec", container.id, "sh"], limit: Self.limit,
+      input: "{\n\(dump.command)\n} </dev/null >/dev/null 2>&1\n")
+    guard output.code != 0 else { return }
+    let end = output.hasTimedOut ? "took more than an hour" : "ended with exit code \(output.code)"
+    throw Failure("the dump command of \(dump.pod) \(end); try it with muster kubectl exec")
+  }
+}

@@ -1,0 +1,137 @@
+// A paused pod leaves its files as a power cut would, with all that it has written. A database
+// recovers from that, but not from a copy whose parts are of different moments.
+
+import Glibc
+import Membership
+import Platform
+
+/// Pauses the pods that use volumes, through their cgroups. It needs no runtime and no API server.
+package struct PodPause: Sendable {
+  /// The cgroup of one pod, in version 1 or 2.
+  private struct Freezer {
+    let folder: String
+    let isVersion2: Bool
+
+    var control: String { folder + (isVersion2 ? "/cgroup.freeze" : "/freezer.state") }
+    var thawWord: String { isVersion2 ? "0" : "THAWED" }
+
+    var isFrozen: Bool {
+      let state = ProcFiles.text(isVersion2 ? folder + "/cgroup.events" : control) ?? ""
+      return state.split(separator: "\n").contains(isVersion2 ? "frozen 1" : "FROZEN")
+    }
+
+    func freeze() throws { try write(isVersion2 ? "1" : "FROZEN") }
+    func thaw() throws { try write(thawWord) }
+
+    private func write(_ word: String) throws {
+      let descriptor = open(control, O_WRONLY | O_TRUNC | O_CLOEXEC)
+      // The pod has ended.
+      if descriptor < 0, errno == ENOENT { return }
+      defer { if descriptor >= 0 { close(descriptor) } }
+      guard descriptor >= 0, FileSystem.write(Array((word + "\n").utf8), to: descriptor) else {
+        throw Failure.system("write", control)
+      }
+    }
+  }
+
+  /// No pod is paused for longer.
+  static let limit = Duration.seconds(10)
+
+  var mountTable = "/proc/self/mounts"
+  var cgroups = "/sys/fs/cgroup"
+  var limit = Self.limit
+
+  package init() {}
+
+  /// Returns the UIDs of the pods that have mounted a volume.
+  package func users(of volume: String) -> Set<String> {
+    let lines = (ProcFiles.text(mountTable) ?? "").split(separator: "\n")
+    let points = lines.compactMap { $0.split(separator: " ").dropFirst().first }
+    return points.reduce(into: []) { pods, point in
+      let parts = point.split(separator: "/").suffix(4).map(String.init)
+      guard parts.dropFirst() == ["volumes", "kubernetes.io~local-volume", volume] else { return }
+      pods.insert(parts[0])
+    }
+  }
+
+  /// Runs `body` while some pods are paused.
+  /// - Parameter body: gets the time that is left.
+  /// - Throws: also if a pod has run meanwhile.
+  func whilePaused(_ pods: Set<String>, _ body: (Duration) async throws -> Void) async throws {
+    let freezers = try freezers(of: pods)
+    guard !freezers.isEmpty else { return try await body(Workshop.longest) }
+    // The watchdog is only for the case that this process does not get to thaw them.
+    let deadline = Deadline(after: limit - limit / 20)
+    let stopWatchdog = try await startWatchdog(for: freezers)
+    var failure: (any Error)?
+    do {
+      try await freeze(freezers, until: deadline)
+      try await body(deadline.remaining)
+      guard freezers.allSatisfy(\.isFrozen) else { throw Failure("a pod went on during the copy") }
+    } catch {
+      failure = error
+    }
+    // If this fails, the watchdog stays.
+    for freezer in freezers { try freezer.thaw() }
+    try await uncancelled(stopWatchdog)
+    if let failure { throw failure }
+  }
+
+  private func freeze(_ freezers: [Freezer], until deadline: Deadline) async throws {
+    while case let running = freezers.filter({ !$0.isFrozen }), !running.isEmpty {
+      guard deadline.remaining > limit / 2 else { throw Failure("a pod cannot be paused") }
+      for freezer in running { try freezer.freeze() }
+      try await Task.sleep(for: .milliseconds(2))
+    }
+  }
+
+  /// A pod without a cgroup has no processes.
+  private func freezers(of pods: Set<String>) throws -> [Freezer] {
+    guard !pods.isEmpty else { return [] }
+    let isVersion2 = FileStatus(cgroups + "/cgroup.controllers") != nil
+    func groups(in folder: String) -> [String] {
+      FileSystem.names(in: folder).map { "\(folder)/\($0)" }.filter {
+        FileStatus($0)?.kind == .folder
+      }
+    }
+    func name(_ path: String) -> String { String(path.split(separator: "/").last ?? "") }
+    // The kubelet's option cgroup-root puts them one level deeper.
+    let top = groups(in: isVersion2 ? cgroups : cgroups + "/freezer")
+    let roots = (top + top.flatMap(groups)).filter {
+      name($0) == "kubepods" || name($0).hasSuffix("kubepods.slice")
+    }
+    guard !roots.isEmpty else { throw Failure("the pods have no cgroups of their own") }
+    let classes = roots.flatMap(groups)
+    return (classes + classes.flatMap(groups)).filter { path in
+      // systemd's names have underscores in place of hyphens.
+      let plain = name(path).replacing("_", with: "-").replacing(".slice", with: "")
+      return pods.contains { plain.hasSuffix("pod\($0)") }
+    }.map { Freezer(folder: $0, isVersion2: isVersion2) }
+  }
+
+  /// Starts a process that thaws the pods at the limit. It has a unit of its own, which outlasts
+  /// whatever ends the agent's.
+  /// - Returns: what ends it.
+  private func startWatchdog(for freezers: [Freezer]) async throws
+    -> @Sendable () async throws -> Void
+  {
+    let thaws = freezers.map { "echo \($0.thawWord) >\(shellQuoted($0.control))" }
+    let seconds = Double(limit.nanoseconds) / 1e9
+    let shell = ["/bin/sh", "-c", (["sleep \(seconds)"] + thaws).joined(separator: "; ")]
+    guard ServiceNotification.isRunBySystemd else {
+      let child = try ChildProcess.spawn(shell, output: STDERR_FILENO)
+      return {
+        kill(-child, SIGKILL)
+        _ = ChildProcess.wait(for: child)
+      }
+    }
+    let unit = "muster-thaw-\(hex(Random.bytes(4)))"
+    try await ChildProcess.tool(
+      [
+        "systemd-run", "--quiet", "--collect", "--unit", unit, "--property=Type=exec",
+        "--property=OOMScoreAdjust=-1000", "--description=thaws pods after a backup's copy",
+      ] + shell)
+    // That fails if the unit has ended by itself.
+    return { _ = try await ChildProcess.output(of: ["/usr/bin/env", "systemctl", "stop", unit]) }
+  }
+}

@@ -1,0 +1,228 @@
+package import AgentAPI
+import FoundationEssentials
+import Glibc
+import History
+package import Membership
+package import NodeFiles
+import Platform
+
+/// One repository of restic at the target: that of a volume, or that of the cluster.
+package struct ResticRepository: Sendable {
+  /// A backup, as restic lists it.
+  package struct Snapshot: Sendable {
+    package var id: String
+    package var time: Timestamp
+    /// The id of the cluster that took it.
+    package var cluster: String
+    package var kind: SavedData.Kind
+    /// The bytes that its folder took on the disk; nil if that is not known.
+    package var size: Int64?
+    /// The volumes that share a pod with it, and were saved as of the same moment.
+    package var companions: [String]
+  }
+
+  private struct Listed: Decodable {
+    var id: String
+    var time: String
+    var hostname: String?
+    var tags: [String]?
+  }
+
+  private struct Message: Decodable {
+    var message: String
+  }
+
+  /// restic's exit codes.
+  private enum Code {
+    static let someFilesMissing: Int32 = 3
+    static let noRepository: Int32 = 10
+    static let locked: Int32 = 11
+    static let wrongPassword: Int32 = 12
+  }
+
+  /// restic itself goes on asking for a quarter of an hour.
+  private static let answerLimit = Duration.seconds(30)
+  private static let listLimit = Duration.seconds(60)
+  /// Which backups of one cluster stay.
+  static let keepingRule = ["--keep-last=24", "--keep-daily=7", "--keep-weekly=8"]
+  private static let thinningInterval: Int64 = 86_400
+
+  private let program: String
+  private let target: BackupTarget
+  private let name: String
+  private let variables: [String: String]
+  private let directory: DataDirectory
+  /// Whether it keeps copies of the repository's index on this machine.
+  package var hasCache: Bool = true
+
+  package init(
+    _ name: String, with access: TargetAccess, program: String, in directory: DataDirectory
+  )
+    throws
+  {
+    guard let target = BackupTarget(access.target), let password = access.passwords[name] else {
+      throw Failure("the request has no password for \(quoted(name))")
+    }
+    // Without them, restic would ask a cloud's metadata service.
+    guard !target.isBucket || !access.credentials.isEmpty else {
+      throw Failure("a bucket needs credentials: \(BucketCredentials.form)", .usage)
+    }
+    self.program = program
+    self.target = target
+    self.name = name
+    self.directory = directory
+    var variables = access.credentials
+    let proxies = ["https_proxy", "http_proxy", "no_proxy"].flatMap { [$0, $0.uppercased()] }
+    for name in proxies + ["SSL_CERT_FILE", "SSH_AUTH_SOCK"] {
+      variables[name] = ProcessInfo.processInfo.environment[name]
+    }
+    variables["RESTIC_REPOSITORY"] = target.repository(of: name)
+    variables["RESTIC_PASSWORD"] = password
+    self.variables = variables
+  }
+
+  // MARK: Reading
+
+  /// Returns whether it exists.
+  /// - Throws: if the target does not answer, or the key is wrong.
+  package func exists() async throws -> Bool {
+    let output = try await run(["cat", "config", "--no-lock"], limit: Self.answerLimit)
+    if output.code == Code.noRepository { return false }
+    try check(output)
+    return true
+  }
+
+  /// Returns its backups, the newest first.
+  package func snapshots() async throws -> [Snapshot] {
+    let output = try await run(["snapshots", "--no-lock"], limit: Self.listLimit)
+    if output.code == Code.noRepository { return [] }
+    try check(output)
+    let line = output.lines.last { $0.hasPrefix("[") } ?? "[]"
+    let all = try JSON.decode([Listed].self, Array(line.utf8)).compactMap { listed -> Snapshot? in
+      guard let time = Timestamp(rfc3339: listed.time) else { return nil }
+      let tags = listed.tags ?? []
+      return Snapshot(
+        id: listed.id, time: time, cluster: listed.hostname ?? "",
+        kind: tags.lazy.compactMap(SavedData.Kind.init).first ?? .live,
+        size: tags.lazy.compactMap { Int64($0.trimmingPrefix("bytes=")) }.first,
+        companions: tags.filter { $0.hasPrefix("with=") }.map { String($0.dropFirst(5)) })
+    }
+    return all.sorted { $0.time > $1.time }
+  }
+
+  /// Writes a backup into a folder. It takes no lock, so the target may be full or read-only.
+  /// - Parameter only: the one path to restore; nil for all.
+  package func restore(_ snapshot: String, only: String? = nil, to folder: String) async throws {
+    var words = ["restore", "--no-lock", "--sparse", "--target", folder]
+    if let only { words += ["--include", "/" + only] }
+    try check(try await run(words + ["--", snapshot], limit: Workshop.longest))
+  }
+
+  // MARK: Writing
+
+  /// Creates it unless it exists.
+  package func prepare() async throws {
+    guard try await !exists() else { return }
+    try check(try await run(["init"], limit: Self.listLimit))
+  }
+
+  /// Throws if the target is a folder that lacks the cluster's repository. Then its disk is not
+  /// mounted, and a backup would land on this machine's own.
+  package func requireSharedFolder() throws {
+    guard target.isFolder, !directory.exists(target.repository(of: SavedData.cluster) + "/config")
+    else { return }
+    throw Failure(
+      "\(target) lacks the cluster's backups. Mount the same shared folder there on every node")
+  }
+
+  /// Saves some paths of a folder as one backup.
+  /// - Parameter wrapper: words that come before restic's.
+  func save(
+    _ paths: [String], in folder: String, as data: SavedData, of cluster: String,
+    tags: [String] = [],
+    options: [String] = [], wrapper: [String] = []
+  ) async throws {
+    let time = data.time.rfc3339.dropLast().replacing("T", with: " ")
+    let words =
+      ["backup", "--host", cluster, "--group-by=host", "--time", String(time), "--one-file-system"]
+      + ([data.kind.rawValue] + tags).flatMap { ["--tag", $0] } + options + ["--"] + paths
+    let output = try await unlocking {
+      try await run(words, in: folder, limit: Workshop.longest, wrapper: wrapper)
+    }
+    // Files come and go in a volume that is in use.
+    if output.code == Code.someFilesMissing, data.kind != .consistent { return }
+    try check(output)
+  }
+
+  /// Once a day, deletes the backups that the rule does not keep. Those of other clusters stay, so
+  /// a rehearsal or a new cluster never pushes out the backups that an operator still needs.
+  func thinOut(of cluster: String, at now: Timestamp) async throws {
+    let mark = "\(directory.resticCache)/thinned-\(name)"
+    if let last = FileStatus(mark)?.seconds,
+      (0..<Self.thinningInterval).contains(now.milliseconds / 1000 - last)
+    {
+      return
+    }
+    let words = ["forget", "--prune", "--host", cluster, "--group-by=host"] + Self.keepingRule
+    try check(try await unlocking { try await run(words, limit: Workshop.longest) })
+    try directory.write([], to: mark)
+  }
+
+  /// Repeats a command after removing the locks that restic itself finds stale: those of a process
+  /// of this machine that has ended, and others after half an hour.
+  private func unlocking(_ command: () async throws -> Workshop.Output) async throws
+    -> Workshop.Output
+  {
+    let first = try await command()
+    guard first.code == Code.locked else { return first }
+    try check(try await run(["unlock"], limit: Self.listLimit))
+    return try await command()
+  }
+
+  // MARK: The program
+
+  private var usesSSH: Bool { !target.isBucket && !target.isFolder }
+
+  private func run(
+    _ words: [String], in folder: String = "/", limit: Duration, wrapper: [String] = []
+  ) async throws -> Workshop.Output {
+    var options = ["--json", "--quiet"]
+    options +=
+      hasCache ? ["--cleanup-cache", "--cache-dir", directory.resticCache] : ["--no-cache"]
+    if usesSSH {
+      guard ChildProcess.find("ssh") != nil else {
+        throw Failure("ssh is not installed. Run: apt-get install openssh-client")
+      }
+      options += ["--option", "sftp.args=-oBatchMode=yes"]
+    }
+    return try await Workshop.run(
+      wrapper + [program] + options + words, in: folder, limit: limit, variables: variables)
+  }
+
+  private func check(_ output: Workshop.Output) throws {
+    guard output.code != 0 else { return }
+    let shown = escapedForDisplay(target.description)
+    if output.hasTimedOut {
+      let retry = output.lines.first { !$0.hasPrefix("{") }?.split(separator: ": ").last
+      let reason = retry.map { " (\(escapedForDisplay(String($0.prefix(200)))))" } ?? ""
+      throw Failure("\(shown) gives no useful answer in time\(reason)", .unreachable)
+    }
+    switch output.code {
+    case Code.wrongPassword:
+      throw Failure("the backups at \(shown) are encrypted with another key", .identity)
+    case Code.locked:
+      throw Failure(
+        "another restic has locked \(escapedForDisplay(target.repository(of: name))); a stale lock "
+          + "ends after half an hour", .timedOut)
+    default:
+      let message = output.lines.last.flatMap { try? JSON.decode(Message.self, Array($0.utf8)) }
+      let first = message?.message.split(whereSeparator: \.isNewline).first
+      let reason = first.map { escapedForDisplay(String($0.trimmingPrefix("Fatal: ").prefix(300))) }
+      // ssh says why it has failed, and restic only that it has.
+      let ofSSH = output.lines.first { $0.hasPrefix("subprocess ssh: ") }?.dropFirst(11)
+      let words = ofSSH.map { escapedForDisplay(String($0)) } ?? reason ?? output.lastWords
+      let hint = usesSSH ? ". See whether root reaches that server with ssh" : ""
+      throw Failure("restic: \(words)\(hint)")
+    }
+  }
+}

@@ -1,0 +1,135 @@
+// JSON types about volumes and their backups.
+
+package import Membership
+package import Projections
+
+/// The leader's request about a volume. The answer is its folder; empty if there is none.
+package struct VolumeRequest: Codable, Equatable, Sendable {
+  package enum Action: String, Codable, Sendable { case make, find, trash }
+
+  package var action: Action
+  package var name: String
+
+  package init(_ action: Action, _ name: String) { (self.action, self.name) = (action, name) }
+}
+
+/// What `muster volume move` and `restore` ask for.
+package struct VolumeChange: Codable, Sendable {
+  package enum Action: String, Codable, Sendable { case move, restore, cancel }
+
+  package var action: Action
+  /// Their full names.
+  package var claims: [String]
+  /// Nil if muster chooses it.
+  package var node: String?
+  /// The backup is the newest one up to this time, in milliseconds since 1970.
+  package var latest: Int64?
+  package var isDryRun: Bool = false
+  package var isForced: Bool = false
+  package var reason: String = ""
+
+  package init(_ action: Action, claims: [String]) {
+    self.action = action
+    self.claims = claims
+  }
+}
+
+/// Asks for a round of backups.
+package struct RoundRequest: Codable, Sendable {
+  /// Whether it has to begin after this request. Otherwise the first one to the target will do.
+  package var isFresh: Bool
+
+  package init(isFresh: Bool) { self.isFresh = isFresh }
+}
+
+/// All that restic needs to open some repositories of the target.
+package struct TargetAccess: Codable, Sendable {
+  package var target: String
+  /// Variables for restic.
+  package var credentials: [String: String]
+  /// By the names of the volumes. A node gets only those that its job needs.
+  package var passwords: [String: String]
+
+  package init(target: BackupTarget, credentials: [String: String], passwords: [String: String]) {
+    self.target = target.description
+    self.credentials = credentials
+    self.passwords = passwords
+  }
+}
+
+/// A job, with the secrets for it.
+package struct JobRequest: Codable, Sendable {
+  /// The largest request, in bytes.
+  package static let sizeLimit: Int = 4 << 20
+
+  package var job: VolumeJob
+  /// Nil if the job does not need the target.
+  package var access: TargetAccess?
+
+  package init(_ job: VolumeJob, access: TargetAccess?) {
+    self.job = job
+    self.access = access
+  }
+}
+
+/// What a node has of volumes.
+package struct VolumeInventory: Codable, Sendable {
+  /// The folder of its volumes.
+  package var folder: String
+  /// The bytes that it can take without an eviction of pods; nil if that is not known.
+  package var room: Int64?
+  /// The bytes that volumes take. Those that were not measured in time are missing.
+  package var sizes: [String: Int64] = [:]
+  package var trash: [VolumeList.Trashed] = []
+
+  package init(folder: String, room: Int64?) {
+    self.folder = folder
+    self.room = room
+  }
+}
+
+/// Where the log has a volume, and where it is going.
+package struct VolumePlace: Codable, Sendable {
+  /// A transfer that is under way.
+  package struct Way: Codable, Sendable {
+    package var index: UInt64
+    /// The key of the node that gets the volume.
+    package var receiver: String
+    /// The node that sends it, or else the backup that has it.
+    package var source: Source?
+    package var snapshot: String?
+  }
+
+  /// The node that sends a volume.
+  package struct Source: Codable, Sendable {
+    var name: String
+    var address: String
+    var key: String
+
+    package var node: NodeAddress? {
+      guard let address = Address(address), let key = Digest(key) else { return nil }
+      return NodeAddress(name, at: address, key: key)
+    }
+  }
+
+  /// Nil if it has never moved.
+  package var node: String?
+  package var way: Way?
+
+  package init(of volume: String, in cluster: Cluster) {
+    let state = cluster.setup.volumes
+    node = state.placements[volume]?.value.node
+    guard let transfer = state.transfers[volume] else { return }
+    let receiver = cluster.node(transfer.value.to).flatMap { $0.isActive ? $0.record.key : nil }
+    var way = Way(index: transfer.index, receiver: receiver?.description ?? "")
+    switch transfer.value.origin {
+    case .node(let id):
+      way.source = cluster.node(id).map(NodeAddress.init).map {
+        Source(name: $0.name, address: "\($0.address)", key: "\($0.key)")
+      }
+    case .backup(let snapshot): way.snapshot = snapshot
+    case .alreadyThere: break
+    }
+    self.way = way
+  }
+}

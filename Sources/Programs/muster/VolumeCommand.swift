@@ -1,0 +1,184 @@
+// The volumes of the storage class hostpath. The leader takes the steps of a move or a restore, so
+// they outlive the command.
+
+import AgentAPI
+import ArgumentParser
+import Glibc
+import History
+import Membership
+import Platform
+import Projections
+import Reports
+
+struct VolumeCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "volume", abstract: "List, move and restore the volumes of applications.",
+    discussion: """
+      A claim is named as NAMESPACE/NAME. To have volumes saved: muster set backup.to=TARGET.
+
+      Examples:
+
+        muster volume list
+        muster volume move shop/data n2
+        muster volume restore shop/data --at 3h
+      """, subcommands: [ListVolumes.self, MoveVolumes.self, RestoreVolumes.self],
+    defaultSubcommand: ListVolumes.self)
+
+  /// Returns the full name of a claim. As with kubectl, the namespace `default` may be left out.
+  fileprivate static func fullName(_ claim: String) -> String {
+    claim.contains("/") ? claim : "default/\(claim)"
+  }
+
+  struct ListVolumes: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "list", abstract: "List the volumes with their newest backups, and the trash.",
+      discussion: """
+        With a claim, it lists all backups that the target has of its volume.
+
+        Examples:
+
+          muster volume list
+          muster volume list shop/data
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @OptionGroup var output: OutputOptions
+    @Argument(help: "One claim, like shop/data.")
+    var claim: String?
+
+    func run() async throws {
+      var route = API.volumeList
+      if let claim { route = route.query("claim=\(percentEncoded(fullName(claim)))") }
+      let list = try await agent.client.call(route, timeout: .seconds(120))
+      Terminal.out(try Rendering.text(list, pretty: list.pretty, format: output.format.rawValue))
+    }
+  }
+
+  struct MoveVolumes: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "move", abstract: "Move volumes to another node.",
+      usage: "muster volume move <claim> ... <node>",
+      discussion: """
+        Their pods are deleted, and start on that node once it has a verified copy. The old folder \
+        goes to the trash. Name all claims of a pod together.
+
+        Examples:
+
+          muster volume move shop/data n2
+          muster volume move --cancel shop/data
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @Argument(help: ArgumentHelp("The claims, and then the node.", valueName: "claim"))
+    var words: [String]
+    @Flag(help: "End a move or a restore that is under way. The volume stays as it is.")
+    var cancel = false
+    @OptionGroup var options: TransferOptions
+
+    func validate() throws {
+      if cancel, options.dryRun {
+        throw ValidationError("--cancel and --dry-run exclude one another")
+      }
+      guard cancel || words.count > 1 && words.last?.contains("/") == false else {
+        throw ValidationError("name a claim and a node, like: muster volume move shop/data n2")
+      }
+    }
+
+    func run() async throws {
+      var change = options.change(cancel ? .cancel : .move, of: cancel ? words : words.dropLast())
+      change.node = cancel ? nil : words.last
+      try await agent.follow(change)
+    }
+  }
+
+  struct RestoreVolumes: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+      commandName: "restore", abstract: "Take volumes back to a backup.",
+      discussion: """
+        Later writes are lost. The pods are deleted, and start again with the restored data. The \
+        folder that it replaces goes to the trash. A volume whose node is fenced or removed comes \
+        back on another one.
+
+        Examples:
+
+          muster volume restore shop/data
+          muster volume restore shop/data --at 3h
+        """)
+
+    @OptionGroup var agent: LocalAgent
+    @Argument(help: ArgumentHelp("Their claims, like shop/data.", valueName: "claim"))
+    var claims: [String]
+    @OptionGroup var moment: BackupMoment
+    @Option(
+      help: ArgumentHelp("The node for them, if their own is gone.", valueName: "node"),
+      completion: .nodes)
+    var node: String?
+    @Flag(name: [.long, .customShort("y")], help: "Skip the countdown.")
+    var yes = false
+    @OptionGroup var options: TransferOptions
+
+    func run() async throws {
+      var change = options.change(.restore, of: claims)
+      change.node = node
+      change.latest = moment.latest?.milliseconds
+      if !yes, !change.isDryRun, isatty(STDERR_FILENO) == 1 {
+        var preview = change
+        preview.isDryRun = true
+        try await agent.follow(preview)
+        try await ConfirmationOptions.countDown("This loses writes. Ctrl-C keeps them")
+      }
+      try await agent.follow(change)
+    }
+  }
+}
+
+/// What `volume move` and `volume restore` share.
+struct TransferOptions: ParsableArguments {
+  @Flag(help: "Only check it, and say what would happen.")
+  var dryRun = false
+  @Flag(help: "Go on although a pod would not come back, or the node seems to lack room.")
+  var force = false
+  @Option(help: .reason)
+  var reason = ""
+
+  func change(_ action: VolumeChange.Action, of claims: [String]) -> VolumeChange {
+    var change = VolumeChange(action, claims: claims.map(VolumeCommand.fullName))
+    change.isDryRun = dryRun
+    change.isForced = force
+    change.reason = reason
+    return change
+  }
+}
+
+/// Chooses one of the backups at a target.
+struct BackupMoment: ParsableArguments {
+  @Option(
+    name: .customLong("at"), parsing: .unconditional,
+    help: ArgumentHelp(
+      "Take the newest backup up to that time, like 3h, 02:30Z or 2026-10-24T03:12Z.",
+      valueName: "time"), transform: BackupMoment.time)
+  var latest: Timestamp?
+
+  private static func time(_ text: String) throws -> Timestamp {
+    var hint = ""
+    do {
+      if let time = try Selector(typed: text).moment(now: .now), time.milliseconds >= 0 {
+        return time
+      }
+    } catch {
+      // It says which zone to add.
+      if "\(error)".firstRange(of: "is ambiguous") != nil { hint = ". \(error)" }
+    }
+    throw ValidationError("that is no time like 3h, 02:30Z or 2026-10-24T03:12Z" + hint)
+  }
+}
+
+extension LocalAgent {
+  fileprivate func follow(_ change: VolumeChange) async throws {
+    try await ProgressStream.follow(
+      API.changeVolumes(change), of: client, timeout: 7 * 86_400,
+      lost: "the agent here ended. What has begun goes on; see: muster volume list",
+      interrupted: "what has begun goes on. To end it: muster volume move --cancel "
+        + change.claims.map(shellQuoted).joined(separator: " "))
+  }
+}

@@ -1,0 +1,76 @@
+// How volumes and rounds of backups look as events and as facts.
+
+import Membership
+
+extension VolumeEvent {
+  func phrase(in cluster: Cluster) -> String {
+    switch self {
+    case .moving(let transfer):
+      let target = cluster.name(of: transfer.to)
+      return transfer.isRestore
+        ? "\(transfer.claim) is being restored on \(target)"
+        : "\(transfer.claim) is being moved from \(transfer.from) to \(target)"
+    case .placed(let placement):
+      return placement.problem.isEmpty
+        ? "\(placement.volume) is on \(placement.node)"
+        : "\(placement.volume) stays on \(placement.node) (\(placement.problem))"
+    case .backupBegun(let start):
+      return start.retried == nil ? "a backup of everything begins" : "a backup is tried again"
+    case .backupEnded(let outcome):
+      let live = outcome.saved.count { $0.kind != .consistent }
+      let problems = outcome.problems.sorted { $0.key < $1.key }.map { key, problem in
+        "; not \(RoundOutcome.part(key)): \(problem)"
+      }
+      return "saved \(outcome.content)" + (live > 0 ? " (\(live) taken live)" : "")
+        + problems.joined()
+    }
+  }
+
+  var fields: [(String, Document)] {
+    switch self {
+    case .moving(let transfer):
+      var snapshot: String?
+      if case .backup(let id) = transfer.origin { snapshot = id }
+      return [
+        ("volume", .text(transfer.volume)), ("claim", .text(transfer.claim)),
+        ("from", .text(transfer.from)), ("node", .text(transfer.to.description)),
+        ("snapshot", .text(snapshot)),
+      ]
+    case .placed(let placement):
+      return [
+        ("volume", .text(placement.volume)), ("name", .text(placement.node)),
+        ("after", .number(placement.after)), ("problem", .text(placement.problem)),
+      ]
+    case .backupBegun(let start):
+      return [
+        ("after", .number(start.after)), ("retry", .bool(start.retried != nil)),
+        ("retried", .texts(start.retried ?? [])),
+      ]
+    case .backupEnded(let outcome):
+      let saved = outcome.saved.map { data -> (String, Document) in
+        (
+          data.name,
+          .object([("time", .text(data.time.rfc3339)), ("kind", .text(data.kind.rawValue))])
+        )
+      }
+      return [
+        ("after", .number(outcome.after)), ("saved", .object(saved)),
+        ("problems", .object(Setting.list(outcome.problems).map { ($0.key, .text($0.value)) })),
+      ]
+    }
+  }
+}
+
+extension VolumeState {
+  func facts(in cluster: Cluster) -> [Fact] {
+    func fact(_ volume: String, _ key: String, _ value: String, _ index: UInt64) -> Fact {
+      Fact(path: "volumes.\(volume).\(key)", value: value, origin: .index(index))
+    }
+    let places = placements.map { fact($0, "node", $1.value.node, $1.index) }
+    let ways = transfers.map { fact($0, "movingTo", cluster.name(of: $1.value.to), $1.index) }
+    let backups = saved.filter { $0.key != SavedData.cluster }.map {
+      fact($0, "backup", $1.value.time.rfc3339 + $1.value.kind.mark, $1.index)
+    }
+    return places + ways + backups
+  }
+}

@@ -1,0 +1,171 @@
+import ControllerLoop
+import FakeKubernetes
+import KubernetesObjects
+import Membership
+import Platform
+import Projections
+import Testing
+
+@testable import Controllers
+
+extension ControllerBench {
+  /// Adds the claim `shop/NAME` with the volume `pvc-NAME`.
+  func addVolume(_ name: String, on node: String = "n2", followsLabel: Bool = true) throws {
+    var claim = PersistentVolumeClaim(named: name, in: "shop")
+    claim.spec.volumeName = "pvc-" + name
+    var volume = PersistentVolume.made(for: claim, named: "pvc-" + name, on: node)
+    volume.metadata.labels["kept"] = "yes"
+    volume.spec.place(at: "/volumes/pvc-" + name, on: node)
+    if followsLabel { volume.followLabel(at: "/volumes/pvc-" + name) }
+    try api.put(claim)
+    try api.put(volume)
+  }
+
+  func addUser(_ pod: String, of claims: String...) throws {
+    try addPod(pod, of: "StatefulSet")
+    try api.edit(Pod.self, "shop/" + pod) { for claim in claims { $0.spec.mount(claim: claim) } }
+  }
+
+  /// Records that a volume goes from n2 to n3.
+  func beginMove(of name: String, from origin: VolumeTransfer.Origin = .node(NodeID(2))) throws {
+    var transfer = VolumeTransfer(
+      volume: "pvc-" + name, claim: "shop/" + name, from: "n2", to: NodeID(3), origin: origin)
+    transfer.path = "/volumes/pvc-" + name
+    transfer.reclaimPolicy = "Retain"
+    try host.record(.volume(.moving(transfer)))
+  }
+
+  var jobs: [VolumeJob] {
+    host.errands.value.compactMap { if case .volumeJob(let job, _) = $0 { job } else { nil } }
+  }
+
+  fileprivate func placement(of name: String) -> VolumePlacement? {
+    host.state.setup.volumes.placements["pvc-" + name]?.value
+  }
+}
+
+extension ControllerCase {
+  static let transfers = ControllerCase(
+    controller: TransferController(), request: "delete persistentvolumes pvc-a",
+    prepare: { bench in
+      try bench.addVolume("a", followsLabel: false)
+      try bench.addVolume("b")
+      try bench.beginMove(of: "a")
+      try bench.beginMove(of: "b")
+    },
+    isDone: { $0.placement(of: "a")?.node == "n3" },
+    isRestDone: { $0.placement(of: "b")?.node == "n3" })
+}
+
+@Suite struct TransferControllerTests {
+  private let bench: ControllerBench
+  private let receive = VolumeJob.receive(volume: "pvc-c", transfer: 15)
+
+  init() async throws {
+    bench = try ControllerBench(.transfers)
+    try bench.addVolume("c")
+    bench.start()
+    try await bench.settle()
+  }
+
+  @Test("A volume of 0.3.0 gets an object that follows its label, and keeps all else")
+  func conversion() throws {
+    let volume = try #require(bench.api[PersistentVolume.self, "pvc-a"])
+    #expect(volume.followsLabel && volume.spec.path == "/volumes/pvc-a" && volume.claim == "shop/a")
+    #expect(volume.metadata.labels["kept"] == "yes")
+  }
+
+  @Test("A new leader that finds no object makes it from the log")
+  func halfConverted() async throws {
+    bench.api.remove(PersistentVolume.self, "pvc-c")
+    try await bench.settle()
+    try bench.beginMove(of: "c")
+    try await bench.settle()
+    let volume = try #require(bench.api[PersistentVolume.self, "pvc-c"])
+    #expect(volume.spec.persistentVolumeReclaimPolicy == "Retain" && volume.followsLabel)
+  }
+
+  @Test("No data is fetched while a Node has the label, or a pod may have the volume")
+  func order() async throws {
+    let label = PersistentVolume.labelPrefix + "pvc-c"
+    try bench.api.edit(Node.self, "n2") { $0.metadata.labels[label] = "here" }
+    try bench.addUser("db", of: "c")
+    try await bench.settle()
+    try bench.beginMove(of: "c")
+    try await bench.settle()
+    #expect(
+      !bench.isEnding("db") && bench.alerts == ["the pods of shop/c wait while it is moved to n3"])
+    try bench.api.edit(Node.self, "n2") { $0.metadata.labels[label] = nil }
+    try await bench.settle()
+    #expect(bench.isEnding("db") && !bench.jobs.contains(receive))
+    bench.api.remove(Pod.self, "shop/db")
+    try await bench.settle()
+    #expect(bench.jobs.suffix(2) == [receive, .retire(volume: "pvc-c", placement: 16)])
+    #expect(bench.placement(of: "c")?.formerNodes == ["n2"] && bench.alerts.isEmpty)
+  }
+
+  @Test(
+    "A move that fails leaves the volume where it was, and only the other folder is retired",
+    arguments: [.success(.jobEnded(.init(problem: "no room"))), .failure(Failure("no room"))]
+      as [Result<ErrandResult, Failure>])
+  func failure(result: Result<ErrandResult, Failure>) async throws {
+    bench.host.state.results[.volumeJob(receive, on: NodeID(3))] = result
+    try bench.beginMove(of: "c")
+    try await bench.settle()
+    #expect(
+      bench.placement(of: "c")?.node == "n2" && bench.placement(of: "c")?.problem == "no room")
+    #expect(
+      bench.host.errands.value.last
+        == .volumeJob(.retire(volume: "pvc-c", placement: 16), on: NodeID(3)))
+  }
+
+  @Test("The old folder stays while the new node lacks the volume")
+  func onlyCopy() async throws {
+    bench.host.state.results[.findFolder(volume: "pvc-c", on: NodeID(3))] = .success(.noFolder)
+    try bench.beginMove(of: "c")
+    try await bench.settle()
+    #expect(bench.placement(of: "c")?.node == "n3" && bench.jobs.last == receive)
+  }
+
+  @Test("A machine that is down ends a move, and a restore does not wait for its fenced pods")
+  func deadMachine() async throws {
+    try bench.addUser("db", of: "c")
+    try bench.host.record(.failover(.down(NodeID(2), since: .now)))
+    try bench.beginMove(of: "c")
+    try await bench.settle()
+    #expect(bench.placement(of: "c")?.problem == "n2 is down" && !bench.isEnding("db"))
+    try bench.host.record(.failover(.fenced(NodeID(2), outage: 7)))
+    try bench.beginMove(of: "c", from: .backup(snapshot: "1"))
+    try await bench.settle()
+    #expect(bench.placement(of: "c")?.node == "n3" && bench.api[Pod.self, "shop/db"] == nil)
+  }
+
+  @Test("A transfer is refused if its pods would not come back, or its old node may still write")
+  func checks() throws {
+    func obstacle(_ claims: [String], _ ask: (TransferCheck) throws -> Void) throws -> String {
+      do {
+        try ask(
+          TransferCheck(
+            claims: claims, in: bench.host.cluster(),
+            volumes: bench.api.objects(PersistentVolume.all),
+            nodes: bench.api.objects(Node.all), pods: bench.api.objects(Pod.all)))
+        return ""
+      } catch let obstacle as TransferCheck.Obstacle { return obstacle.description }
+    }
+    func toN1(_ check: TransferCheck) throws { _ = try check.target(named: "n1", isForced: false) }
+    func abandon(_ check: TransferCheck) throws { try check.requireAbandoned(check.volumes[0]) }
+    try bench.addVolume("d")
+    try bench.addUser("db", of: "c", "d")
+    #expect(try obstacle(["shop/x"], toN1).hasPrefix("no claim"))
+    #expect(try obstacle(["shop/c"], toN1).contains("also needs shop/d"))
+    #expect(try obstacle(["shop/c", "shop/d"], toN1) == "")
+    try bench.api.edit(Pod.self, "shop/db") { $0.metadata.ownerReferences = [] }
+    #expect(try obstacle(["shop/c", "shop/d"], toN1).contains("no controller"))
+
+    #expect(try obstacle(["shop/c"], abandon).contains("restore it there"))
+    try bench.host.record(.failover(.down(NodeID(2), since: .now)))
+    #expect(try obstacle(["shop/c"], abandon).hasSuffix("muster fence n2"))
+    try bench.host.record(.failover(.fenced(NodeID(2), outage: 7)))
+    #expect(try obstacle(["shop/c"], abandon) == "")
+  }
+}

@@ -1,0 +1,197 @@
+import AgentAPI
+import Foundation
+import Membership
+import NodeFiles
+import Platform
+import Projections
+import Testing
+
+@testable import Volumes
+
+@Suite final class VolumeTests: Sendable {
+  private let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
+  private var folders: VolumeFolders { VolumeFolders(DataDirectory(base + "/data")) }
+
+  init() throws { try DataDirectory(base).makeFolder(base + "/data") }
+  deinit { try? FileManager.default.removeItem(atPath: base) }
+
+  private func shell(_ script: String) async throws {
+    try await ChildProcess.tool(["sh", "-ec", "cd \(base); \(script)"])
+  }
+
+  /// Makes the pods 1 and 2, of which the first has the volumes a and b, and the second c.
+  private func makePods() async throws -> PodPause {
+    let mounts = [(1, "a"), (1, "b"), (2, "c")].map {
+      "/dev/x /var/lib/kubelet/pods/0-\($0)/volumes/kubernetes.io~local-volume/pvc-\($1) ext4 rw"
+    }
+    try await shell(
+      """
+      echo '\(mounts.joined(separator: "\n"))' >mounts
+      for n in 1 2; do
+        class=kubepods-burstable
+        group=groups/freezer/kubepods.slice/$class.slice/$class-pod0_$n.slice
+        mkdir -p $group; echo THAWED >$group/freezer.state; ln -s $group/freezer.state state$n
+      done
+      """)
+    var pause = PodPause()
+    pause.mountTable = base + "/mounts"
+    pause.cgroups = base + "/groups"
+    return pause
+  }
+
+  private var states: [String] { (1...2).map { FileSystem.text(of: "\(base)/state\($0)") } }
+
+  @Test("Only the pods of a volume are paused, and they go on whatever becomes of the copy")
+  func pausing() async throws {
+    let pause = try await makePods()
+    await #expect(throws: CancellationError.self) {
+      try await pause.whilePaused(pause.users(of: "pvc-a")) { _ in
+        #expect(states == ["FROZEN\n", "THAWED\n"])
+        throw CancellationError()
+      }
+    }
+    #expect(states == ["THAWED\n", "THAWED\n"])
+
+    var saver = VolumeSaver(folders, of: "1") { _ in throw CancellationError() }
+    saver.pause = pause
+    let groups = saver.groups(of: ["a", "c", "d", "b"].map { .init(name: "pvc-\($0)", claim: $0) })
+    #expect(Set(groups.map { $0.map(\.claim) }) == [["a", "b"], ["c"], ["d"]])
+  }
+
+  @Test("Another process thaws pods whose copy hangs, and that copy does not count")
+  func watchdog() async throws {
+    var pause = try await makePods()
+    pause.limit = .seconds(4)
+    let failure = await #expect(throws: Failure.self) {
+      try await pause.whilePaused(["0-2"]) { _ in
+        while states[1] != "THAWED\n" { try await Task.sleep(for: .milliseconds(50)) }
+      }
+    }
+    #expect(failure != nil && states[1] == "THAWED\n")
+  }
+
+  @Test(
+    "The digest of a folder outlasts tar, and changes with all that a move keeps",
+    arguments: [
+      "printf x | dd of=holes bs=1 seek=5 conv=notrunc 2>/dev/null; touch -d @7 holes",
+      "chmod 600 file", "mv file renamed", "ln -sfn /usr link", "mkdir empty", "touch -d @8 file",
+      "python3 -c 'import os; os.setxattr(\"file\", \"user.a\", b\"c\")' || chmod 600 file",
+    ])
+  func digest(change: String) async throws {
+    let base = self.base + "/" + UUID().uuidString
+    try await shell(
+      #"""
+      mkdir -p \#(base)/from/pvc-1 \#(base)/to; cd \#(base)/from/pvc-1
+      echo a >file; echo b >"$(printf '\377\n.')"; ln -s /etc link
+      truncate -s 9M holes; echo c >>holes
+      python3 -c 'import os; os.setxattr("file", "user.a", b"b")' || true
+      touch -d @7 file holes
+      """#)
+    try await TarPipe.packing(base + "/from/pvc-1") { source in
+      try await TarPipe.unpacking(into: base + "/to") { target in
+        while let part = try await source.next() { try await target.write(part) }
+      }
+    }
+    let original = try FolderDigest.of(base + "/from/pvc-1")
+    #expect(try FolderDigest.of(base + "/to/pvc-1") == original)
+    try await shell("cd \(base)/to/pvc-1; cp --sparse=never -p holes full; mv full holes")
+    #expect(try FolderDigest.of(base + "/to/pvc-1") == original)
+    try await shell("cd \(base)/to/pvc-1; \(change)")
+    #expect(try FolderDigest.of(base + "/to/pvc-1") != original)
+  }
+
+  @Test("An archive that is cut off is refused")
+  func cutArchive() async throws {
+    try await shell("mkdir from to; head -c 3000000 /dev/urandom >from/file")
+    await #expect(throws: Failure.self) {
+      try await TarPipe.packing(base + "/from") { source in
+        try await TarPipe.unpacking(into: base + "/to") { try await $0.write(source.next() ?? []) }
+      }
+    }
+  }
+
+  @Test(
+    "What a restore replaces, and what has moved away, stays in the trash and does not come back")
+  func replacing() async throws {
+    let path = try folders.perform(.init(.make, "pvc-1"), at: .now)
+    try await shell("touch \(path)/old; mkdir new; touch new/new; ln -s /etc link")
+    #expect(throws: Failure.self) { try folders.install(base + "/link", as: "pvc-1", at: .now) }
+    try folders.install(base + "/new", as: "pvc-1", at: .now)
+    #expect(FileSystem.names(in: path) == ["new"])
+    try folders.discard("pvc-1", because: .moved, at: .now)
+    #expect(try folders.perform(.init(.find, "pvc-1"), at: .now) == "")
+    let trash = try await folders.inventory(of: nil, at: .now).trash
+    let found = trash.map { "\($0.reason) \(FileSystem.names(in: $0.path).joined())" }
+    #expect(found.sorted() == ["moved new", "replaced old"])
+  }
+
+  @Test("A node gets only the passwords of its volumes, as the manual derives them")
+  func passwords() async throws {
+    let digits = String(repeating: "0f", count: 32)
+    let key = try #require(BackupKey(Array(" \(digits)\r\n".utf8)))
+    let access = key.access(to: try #require(BackupTarget("/b")), credentials: nil, for: ["pvc-1"])
+    let derived = try await ChildProcess.tool(
+      ["sh", "-c", "printf \(digits)pvc-1 | sha256sum | cut -c1-64 | tr -d '\n'"])
+    #expect(access.passwords == ["pvc-1": derived])
+    #expect(BackupKey(Array("a long passphrase".utf8)) == nil)
+  }
+
+  @Test("Credentials are read as people have them, and no message quotes them")
+  func credentials() throws {
+    let wanted = ["AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "a=b/secret"]
+    let files = [
+      "export AWS_ACCESS_KEY_ID='id'\r\nexport AWS_SECRET_ACCESS_KEY=\"a=b/secret\"\r\n",
+      "[default]\n# mine\naws_access_key_id = id\n\naws_secret_access_key = a=b/secret",
+    ]
+    for text in files {
+      let stored = try BucketCredentials(parsing: text).file(salt: [1])
+      #expect(
+        try BucketCredentials(parsing: String(decoding: stored, as: UTF8.self)).variables == wanted)
+    }
+    for text in [
+      "secret", "AWS_ACCESS_KEY_ID=secret", files[0] + "LD_PRELOAD=secret", files[0] + files[1],
+    ] {
+      let failure = #expect(throws: Failure.self) { try BucketCredentials(parsing: text) }
+      #expect(failure?.message.contains("secret") == false)
+    }
+    for target in ["s3:https://id:secret@host/b", "sftp://me:secret@host/b", "s3:host", "backups"] {
+      #expect(SettingKey.problem(Setting("backup.to", target))?.contains("secret") == false)
+    }
+  }
+
+  @Test("The volumes of one pod go back to one moment")
+  func choice() {
+    func snapshot(_ time: Int64, with other: String) -> ResticRepository.Snapshot {
+      .init(
+        id: "\(time)", time: Timestamp(milliseconds: time), cluster: "", kind: .consistent,
+        companions: [other])
+    }
+    let data = [3, 2, 1].map { snapshot($0, with: "wal") }
+    let all = ["data": data, "wal": [2, 1].map { snapshot($0, with: "data") }]
+    func choice(_ all: [String: [ResticRepository.Snapshot]], _ latest: Int64?) -> String? {
+      ResticRepository.Snapshot.choose(
+        for: "data", among: all, upTo: latest.map { Timestamp(milliseconds: $0) })?.id
+    }
+    #expect([nil, 1, 0].map { choice(all, $0) } == ["2", "1", nil])
+    #expect(choice(["data": data], nil) == "3")
+  }
+
+  @Test("A job is done once however often it is asked for, and a later one ends it first")
+  func jobs() async throws {
+    let table = JobTable()
+    let tasks = OwnedTasks()
+    let steps = Shared<[String]>([])
+    func ask(_ index: UInt64, waiting limit: Duration) async throws -> VolumeJobResult? {
+      try await table.result(of: .saveCluster(round: index), in: "1", among: tasks, waiting: limit)
+      {
+        while index == 2, !Task.isCancelled { await Task.yield() }
+        steps.withLock { $0.append("end \(index)") }
+        return VolumeJobResult(problem: "\(index)")
+      }
+    }
+    #expect(try await ask(2, waiting: .zero) == nil)
+    await #expect(throws: Failure.self) { try await ask(1, waiting: .zero) }
+    for _ in 0..<2 { #expect(try await ask(3, waiting: .seconds(600))?.problem == "3") }
+    #expect(steps.value == ["end 2", "end 3"])
+  }
+}

@@ -1,0 +1,237 @@
+"""The backups of running databases: they are right, fail with a sentence, and outlast machines."""
+
+import os
+import re
+import shutil
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import bank
+import mirror
+from bucket import BUCKET, CREDENTIALS, PROGRAMS, SECRET, SERVER, SET, TARGET, offer_restic, restic_script
+from cluster import Cluster
+from machines import ROOT, LabError, Machine, wait_until, write
+from page import INVITATION, Command, steps
+from truth import expect
+
+KEY = "/var/lib/muster/backup.key"
+FROZEN = "find /sys/fs/cgroup -name freezer.state -o -name cgroup.freeze | xargs grep -lx -e FROZEN -e 1 || true"
+
+
+def refused(what: str, machine: Machine, command: str, *parts: str) -> None:
+    """The command fails at its first run, and says these things."""
+    output = machine.shell(f'if {command} 2>&1; then echo "It succeeded."; fi')
+    if "It succeeded." in output or not all(part in output for part in parts):
+        raise LabError(f"{machine.name}$ {command}\n{output}It had to fail with: {parts}")
+    print(f"holds: {what}\n    {output.partition('error: ')[2].splitlines()[0]}")
+
+
+def begin(cluster: Cluster) -> Machine:
+    """Has the databases run, with backups to the bucket. Returns the server on which to type."""
+    server = cluster.machines[0]
+    bank.deploy(server)
+    BUCKET.offer(server)
+    if TARGET not in server.shell("muster get"):
+        cluster.type(server, SET)
+    return server
+
+
+def backups(cluster: Cluster) -> None:
+    """Twenty backups of PostgreSQL and SQLite under transfers all restore with the right sum."""
+    server, count = begin(cluster), int(os.environ.get("BACKUPS", 20))
+    times = []
+    for number in range(count):
+        bank.mark(server, number)
+        if "warning" in (said := cluster.type(server, "muster backup")):
+            raise LabError(f"a backup was not taken in a pause: {said}")
+        times.append(time.strftime("%FT%TZ", time.gmtime()))
+    for number, moment in enumerate(times):
+        cluster.type(server, f"muster volume restore {bank.CLAIMS} --at {moment}")
+        bank.require(server, number)
+    print(f"holds: {count} of {count} backups restore with the right sum, in both databases")
+    expect("what a restore replaces is in the trash", server, "muster volume list", "TRASH", "replaced")
+    node, _ = bank.folder(server, bank.SQLITE)
+    stake = f"losing {node.name} loses ", f"s of {bank.SQLITE}"
+    expect("status says what is at stake", server, "muster status", *stake)
+    expect("so does what-if", server, f"muster what-if fail {node.name}", *stake)
+
+    key, desk, rows = server.shell(f"cat {KEY}").strip(), Machine("desk"), bank.volumes(server)
+    volume, restic = rows[bank.SQLITE]["volume"], str(PROGRAMS / "restic")
+    listed = desk.shell(restic_script(key, volume, "ls latest", restic) + "\n")
+    desk.shell(restic_script(key, volume, "check --read-data", restic))
+    if f"/{volume}/bank.db" not in listed:
+        raise LabError(f"restic alone does not find the database: {listed}")
+    print("holds: restic alone reads a volume, and finds no fault")
+    for machine in cluster.machines:
+        logs = machine.shell("journalctl; muster events 2>/dev/null || true")
+        if SECRET in logs or key in logs:
+            raise LabError(f"a secret is in a log of {machine.name}")
+    worker = cluster.machines[3]
+    if worker.shell(f"grep -rlF -e {key} -e {SECRET} /var/lib/muster /run/systemd/transient || true"):
+        raise LabError("the worker stores a secret")
+    print("holds: no log has a secret, and the worker stores none")
+    cluster.wait_until_whole(server)
+
+
+def backup_trouble(cluster: Cluster) -> None:
+    """A target that is away or full, a wrong key, a stale lock, no room and a kill each end in a sentence."""
+    server = begin(cluster)
+    write(server.path("/root/other.key"), "ab" * 32)
+    write(server.path("/root/wrong.env"), CREDENTIALS.replace(SECRET, "wrong"))
+    refused("a wrong key is refused", server, "muster set backup.key=/root/other.key", "another key")
+    refused("so are wrong credentials", server, "muster set backup.credentials=/root/wrong.env", "nothing was changed")
+    refused("and a folder that is missing", server, "muster set backup.to=/mnt/none", "no folder")
+
+    BUCKET.stop()
+    refused("a target that is away fails a backup", server, "muster backup", "no useful answer")
+    expect("and health", server, "muster health", "NOT HEALTHY", "the backup of")
+    refused("and a restore, before it ends a pod", server, f"muster volume restore {bank.SQLITE}", "nothing was")
+    BUCKET.start()
+    stale_lock(cluster, server)
+    full_target(cluster, server)
+    no_room(cluster, server)
+    killed_in_pause(cluster, server)
+    cluster.wait_until_whole(server)
+
+
+def stale_lock(cluster: Cluster, server: Machine) -> None:
+    node, path = bank.folder(server, bank.SQLITE)
+    volume, key = path.rpartition("/")[2], server.shell(f"cat {KEY}").strip()
+    locks = BUCKET.folder / "bucket/volumes" / volume / "locks"
+    # A check takes the exclusive lock, and this one is slow.
+    check = "--limit-download 100 check --read-data >/dev/null 2>&1 & echo $!"
+    pid = node.shell(restic_script(key, volume, check, "/var/lib/muster/programs/restic-*")).strip()
+    wait_until("the lock", lambda: list(locks.glob("*")))
+    refused("a lock that is in use stays", server, "muster backup", "another restic has locked")
+    node.shell(f"kill -9 {pid}")
+    cluster.type(server, "muster backup")
+    print("holds: a stale lock is removed")
+
+
+def full_target(cluster: Cluster, server: Machine) -> None:
+    small = "/shared/small"
+    # Each machine has its own mounts, so only the server that is asked has this folder.
+    server.shell(f"mkdir -p {small}; mount -t tmpfs -o size=2M small {small}")
+    output = server.shell(f"muster set backup.to={small} 2>&1 || true; umount {small}")
+    # Another leader lacks the folder, too.
+    is_named = "no space left" in output or f"the cluster: {small} lacks" in output
+    if "Mount the same shared folder" not in output or not is_named:
+        raise LabError(f"a full folder that is not shared gave: {output}")
+    print(f"holds: a folder that is full, or that a node lacks, fails the backup\n{output}")
+    cluster.type(server, f"muster set backup.to={TARGET}")
+
+
+def no_room(cluster: Cluster, server: Machine) -> None:
+    node, path = bank.folder(server, bank.SQLITE)
+    free, size = map(int, node.shell("df --block-size 1 --output=avail,size /var/lib | tail -n 1").split())
+    dump = "muster/backup-command=sqlite3 -cmd \".timeout 20000\" /data/bank.db \"vacuum into '\\''/data/dump.db'\\''\""
+    # The disk's file takes no room for what is only reserved.
+    node.shell(f"fallocate --length {free - size * 157 // 1000} /var/filler")
+    try:
+        said = cluster.type(server, "muster backup")
+        if "no room for a copy" not in said:
+            raise LabError(f"a backup without room gave: {said}")
+        for command in "muster volume list", "muster status", f"muster volume restore {bank.SQLITE} --dry-run --force":
+            expect(f"a live backup is marked in: {command}", server, command, "(taken live)")
+        refused("a move there is refused", server, f"muster volume move {' '.join(bank.POSTGRES)} {node.name}", "room")
+        server.shell(f"muster kubectl annotate pod --selector app=sqlite '{dump}'")
+        expect("the pod's dump command runs", server, "muster backup", "(taken live, with a dump)")
+    finally:
+        node.shell("rm /var/filler")
+    node.shell(f"rm {path}/dump.db")
+    server.shell("muster kubectl annotate pvc sqlite muster/backup=off")
+    expect("a claim opts out", server, "muster backup; muster volume list", "and 2 volumes")
+    server.shell("muster kubectl annotate pvc sqlite muster/backup-")
+    server.shell("muster kubectl annotate pod --selector app=sqlite muster/backup-command-")
+
+
+def killed_in_pause(cluster: Cluster, server: Machine) -> None:
+    """A cp that never ends stands for a slow disk."""
+    node, _ = bank.folder(server, bank.SQLITE)
+    write(slow := node.path("/usr/local/bin/cp"), "#!/bin/sh\nexec sleep 100\n")
+    slow.chmod(0o755)
+    with ThreadPoolExecutor(1) as threads:
+        backup = threads.submit(server.shell, "muster backup 2>&1")
+        wait_until("the pause", lambda: node.shell(FROZEN))
+        began = time.monotonic()
+        node.shell("systemctl kill --signal KILL muster")
+        wait_until("the end of the pause", lambda: not node.shell(FROZEN), seconds=12)
+        print(f"holds: a pod goes on {time.monotonic() - began:.1f} s after its agent was killed in a pause")
+        if "a copy takes more than 10 s" not in (said := backup.result()):
+            raise LabError(f"a slow copy gave: {said}")
+    print("holds: the backup goes on, and a slow copy makes it a live one")
+    slow.unlink()
+    node.shell("rm /var/lib/muster/restic-cache/slow-*")
+    cluster.type(server, "muster backup")
+
+
+def lost_volume(cluster: Cluster) -> None:
+    """A machine dies, its database is restored on another, and its old folder goes to the trash later."""
+    server = begin(cluster)
+    node, path = bank.folder(server, bank.SQLITE)
+    server = cluster.witness(node)
+    bank.mark(server, 100)
+    cluster.type(server, "muster backup")
+    node.power_off()
+    expect("the machine is down", server, "muster status", f"{node.name} is down")
+    restore = f"muster volume restore {bank.SQLITE}"
+    refused("a restore waits for the fence", server, restore, f"muster fence {node.name}")
+    wait_until("the fence", lambda: cluster.type(server, f"muster fence {node.name}"), pause=2)
+    expect("status names the volume", server, "muster status", f"{node.name} is down", "only copy")
+    cluster.type(server, restore)
+    node.boot()
+    bank.require(server, 100)
+    wait_until("the old folder's end", lambda: not node.path(path).exists(), pause=1)
+    expect("the old folder is in the trash", server, "muster volume list", f"{path.rpartition('/')[2]}.", "moved")
+    cluster.wait_until_whole(server)
+
+
+def total_loss(cluster: Cluster) -> None:
+    """All machines are scrapped, and the steps of the page Volumes bring the application back."""
+    server = begin(cluster)
+    bank.mark(server, 200)
+    cluster.type(server, "muster backup")
+    key = server.shell(f"cat {KEY}")
+    for machine in cluster.machines:
+        machine.scrap()
+    for machine in cluster.machines:
+        machine.make(has_own_disk=True)
+        machine.boot()
+        machine.install()
+    offer_restic(server)
+    write(server.path("/root/backup.key"), key)
+    write(server.path("/root/s3.env"), CREDENTIALS)
+    # Kubernetes has to come from the backup.
+    hidden = [folder.rename(folder.with_name("hidden-" + folder.name)) for folder in mirror.FOLDER.glob("v1.*")]
+    try:
+        play_page(cluster)
+    finally:
+        for folder in hidden:
+            shutil.move(folder, folder.with_name(folder.name.removeprefix("hidden-")))
+    bank.require(server, 200)
+    print("holds: the application is back, with the right sums")
+    cluster.type(server, "muster backup")
+    cluster.wait_until_whole(server)
+
+
+def play_page(cluster: Cluster) -> None:
+    """Only the invitation, the bucket's address and the source of restic differ from the page."""
+    page = (ROOT / "Sources/Manual/Volumes.md").read_text()
+    section = re.split(r"^## ", page.partition("## All machines are gone")[2], flags=re.MULTILINE)[0]
+    invitation = ""
+    for command in steps(section):
+        assert isinstance(command, Command)
+        text = INVITATION.sub(invitation, command.text).replace("https://s3.example", SERVER)
+        if text.startswith("muster restore"):
+            text += f" --from {mirror.ADDRESS}"
+        output = Machine(command.machine).shell('cd; eval "$(cat)" 2>&1', stdin=text)
+        cluster.show(f"{command.machine}$ {command.text}\n{INVITATION.sub('...', output)}")
+        if line := command.missing_line(output):
+            raise LabError(f"{output}This output lacks the page's line: {line}")
+        if printed := INVITATION.search(output):
+            invitation = printed[0]
+    if not invitation:
+        raise LabError("the page joins no machine")
+
+
+BACKUPS = {"backups": backups, "backup-trouble": backup_trouble, "lost-volume": lost_volume, "total-loss": total_loss}
