@@ -81,9 +81,14 @@ def moves(cluster: Cluster) -> None:
     bind_to_host_name(server, volume, source.name)
     identity = "--cert /var/lib/muster/identity/node.crt --key /var/lib/muster/identity/node.key"
     key = server.shell("muster get backup.key").strip().removeprefix("sha256:")
-    for route in f"volumes/content?volume={volume}", f"volumes/digest?volume={volume}", f"settings/files/{key}":
+    routes = {
+        "another node's volume": f"volumes/content?volume={volume}",
+        "its digest": f"volumes/digest?volume={volume}",
+        "the key": f"settings/files/{key}",
+    }
+    for what, route in routes.items():
         ask = f"curl --silent --insecure {identity} 'https://{source.address}:25000/v1/{route}'"
-        expect(f"the worker gets no {route[:14]} of another node", cluster.machines[3], ask, "not allowed")
+        expect(f"the worker is refused {what}", cluster.machines[3], ask, "not allowed")
     expect("leave offers the move", source, "muster leave --dry-run", "muster volume move", bank.SQLITE)
     cluster.type(server, f"muster volume move {bank.SQLITE} {target.name}")
     bank.require(server, 300)
