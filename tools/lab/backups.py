@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import bank
 import mirror
-from bucket import BUCKET, CREDENTIALS, PROGRAMS, SECRET, SERVER, SET, TARGET, offer_restic, restic_script
+from bucket import BUCKET, CREDENTIALS, PROGRAMS, SECRET, SERVER, SET, TARGET, restic_script
 from cluster import Cluster
 from machines import ROOT, LabError, Machine, wait_until, write
 from page import INVITATION, Command, steps
@@ -198,7 +198,6 @@ def total_loss(cluster: Cluster) -> None:
         machine.make(has_own_disk=True)
         machine.boot()
         machine.install()
-    offer_restic(server)
     write(server.path("/root/backup.key"), key)
     write(server.path("/root/s3.env"), CREDENTIALS)
     # Kubernetes has to come from the backup.

@@ -2,7 +2,6 @@
 
 import atexit
 import hashlib
-import shutil
 import subprocess
 
 import mirror
@@ -17,8 +16,8 @@ CREDENTIALS = f"AWS_ACCESS_KEY_ID={KEY_ID}\nAWS_SECRET_ACCESS_KEY={SECRET}\n"
 SET = f"muster set backup.to={TARGET} backup.credentials=/root/s3.env"
 
 
-def offer_restic(machine: Machine) -> None:
-    """Publishes restic as its makers do. The machine gets the bzip2 that a usual Debian has."""
+def offer_restic() -> None:
+    """Publishes restic as its makers do."""
     version = run(PROGRAMS / "restic", "version").split()[1]
     packed = mirror.FOLDER / "restic" / f"restic_{version}_linux_{ARCHITECTURE}.bz2"
     sums = packed.with_name("SHA256SUMS")
@@ -26,7 +25,6 @@ def offer_restic(machine: Machine) -> None:
         packed.parent.mkdir(parents=True, exist_ok=True)
         run("sh", "-c", 'bzip2 -1 <"$0" >"$1"', PROGRAMS / "restic", packed)
         sums.write_text(f"{hashlib.sha256(packed.read_bytes()).hexdigest()}  {packed.name}\n")
-    shutil.copy("/bin/busybox", machine.path("/usr/local/bin/bzip2"))
 
 
 class Bucket:
@@ -58,7 +56,7 @@ class Bucket:
     def offer(self, machine: Machine) -> None:
         """Starts the server, and gives a machine all that `SET` needs."""
         self.start()
-        offer_restic(machine)
+        offer_restic()
         write(machine.path("/root/s3.env"), CREDENTIALS)
 
 

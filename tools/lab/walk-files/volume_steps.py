@@ -33,7 +33,7 @@ def back_up(world: World) -> None:
         return
     shutil.rmtree(LAB / TARGET[1:], ignore_errors=True)
     (LAB / TARGET[1:]).mkdir()
-    offer_restic(server)
+    offer_restic()
     server.shell("umask 077; head -c 32 /dev/urandom | sha256sum | cut -c1-64 >/root/target.key")
     world.type(server, f"muster set backup.to={TARGET} backup.key=/root/target.key backup.every=5m")
 
