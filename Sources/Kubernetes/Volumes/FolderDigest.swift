@@ -97,11 +97,19 @@ package struct FolderDigest {
       guard count >= 0 else { throw Self.failure(of: path) }
       if memcmp(block, zeros, count) != 0 {
         hash.update(data: Array("\(offset)\0".utf8))
-        hash.update(data: block[..<count])
+        hash.update(data: try Self.checksum(of: block[..<count]))
       }
       if count < Self.blockSize { return }
       offset += off_t(count)
     }
+  }
+
+  /// Poly1305 with a known key finds accidental damage. It is several times as fast as SHA-256 on a
+  /// processor that has no instructions for that.
+  private static func checksum(of bytes: ArraySlice<UInt8>) throws -> Data {
+    let key = SymmetricKey(data: Data(count: 32))
+    let nonce = try ChaChaPoly.Nonce(data: Data(count: 12))
+    return try ChaChaPoly.seal(Data(), using: key, nonce: nonce, authenticating: bytes).tag
   }
 
   private static func failure(of path: [CChar]) -> Failure {
