@@ -97,6 +97,8 @@ let layers: [Target] = [
   .target(name: "CLinux", path: "Sources/Platform/CLinux"),
   .systemLibrary(name: "CLMDB", path: "Sources/Platform/CLMDB", providers: [.apt(["liblmdb-dev"])]),
   .systemLibrary(name: "CYAML", path: "Sources/Platform/CYAML", providers: [.apt(["libyaml-dev"])]),
+  .systemLibrary(name: "CZlib", path: "Sources/Platform/CZlib", providers: [.apt(["zlib1g-dev"])]),
+  library("Sources/Platform/Zlib", ["CZlib"]),
   // Never knows what the bytes mean.
   library("Sources/Platform/LMDB", ["CLMDB"]),
   // Files that people edit. Yams would bring 45 MB of ICU.
@@ -148,6 +150,10 @@ let layers: [Target] = [
       "CLinux", "Certificates", "DatastoreStorage", "EventLog", "Membership", "Platform", "Raft",
       "Transport", "HummingbirdTLS", "NIOCore",
     ]),
+  // The files with the changes of Kubernetes's objects. Never knows a schema, a clock or a peer.
+  library(
+    "Sources/Node/ObjectArchive",
+    ["Datastore", "History", "Membership", "NodeFiles", "Platform", "Zlib"]),
   // Flags, environment and agent.yaml, as `Settings`.
   library(
     "Sources/Node/NodeOptions",
@@ -160,15 +166,15 @@ let layers: [Target] = [
     "Sources/Node/AgentAPI",
     [
       "Certificates", "EventLog", "History", "Membership", "NetworkPolicies", "NodeFiles",
-      "NodeOptions", "Platform", "Projections", "Schema", "Transport", "YAML", "AsyncHTTPClient",
-      "Crypto", "NIOCore", "NIOFoundationEssentialsCompat", "NIOHTTP1",
+      "NodeOptions", "ObjectArchive", "Platform", "Projections", "Schema", "Transport", "YAML",
+      "AsyncHTTPClient", "Crypto", "NIOCore", "NIOFoundationEssentialsCompat", "NIOHTTP1",
     ]),
   // What commands print, from a live state or from history.
   library(
     "Sources/Node/Reports",
     [
-      "AgentAPI", "EventLog", "History", "Membership", "NodeFiles", "Platform", "Projections",
-      "Schema",
+      "AgentAPI", "EventLog", "History", "Membership", "NodeFiles", "ObjectArchive", "Platform",
+      "Projections", "Schema",
     ]),
   // Runs a `DatastoreReplica` with its threads and files. Never knows the membership, only a
   // `DatastoreHost`.
@@ -262,20 +268,20 @@ let layers: [Target] = [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "Datastore",
       "DatastoreNode", "DatastoreStorage", "EtcdAPI", "EventLog", "History", "Hooks",
       "KubernetesClient", "KubernetesObjects", "Membership", "Monitoring", "NetworkPolicies",
-      "NodeChanges", "NodeFiles", "NodeOptions", "Platform", "PodNetwork", "Projections", "Proxy",
-      "Raft", "Replication", "Reports", "Schema", "Transport", "Volumes", "WorkerProxy", "Logging",
-      "NIOCore", "NIOPosix", "NIOSSL",
+      "NodeChanges", "NodeFiles", "NodeOptions", "ObjectArchive", "Platform", "PodNetwork",
+      "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema", "Transport", "Volumes",
+      "WorkerProxy", "Logging", "NIOCore", "NIOPosix", "NIOSSL",
     ]),
   // One type for each command, like `Leaving`. Never decides who should vote: it asks the rules.
   library(
     "Sources/Agent/NodeCommands",
     [
-      "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "DatastoreNode",
-      "Distribution", "EventLog", "History", "Hooks", "KubernetesClient", "KubernetesObjects",
-      "Membership", "MicroK8s", "Monitoring", "NetworkPolicies", "NodeChanges", "NodeFiles",
-      "NodeOptions", "NodeRuntime", "Platform", "PodNetwork", "Projections", "Proxy", "Raft",
-      "Replication", "Reports", "Schema", "Transport", "Volumes", "WorkerProxy", "Logging",
-      "NIOCore", "NIOPosix",
+      "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "Datastore",
+      "DatastoreNode", "Distribution", "EventLog", "History", "Hooks", "KubernetesClient",
+      "KubernetesObjects", "Membership", "MicroK8s", "Monitoring", "NetworkPolicies", "NodeChanges",
+      "NodeFiles", "NodeOptions", "NodeRuntime", "ObjectArchive", "Platform", "PodNetwork",
+      "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema", "Transport", "Volumes",
+      "WorkerProxy", "Logging", "NIOCore", "NIOPosix",
     ]),
   // The handlers of the routes, and the read-only Kubernetes API.
   library(
@@ -283,10 +289,10 @@ let layers: [Target] = [
     [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "DatastoreNode",
       "EventLog", "History", "Hooks", "KubernetesAPI", "Membership", "MicroK8s", "Monitoring",
-      "NetworkPolicies", "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "Platform",
-      "Projections", "Proxy", "Replication", "Reports", "Schema", "Transport", "Volumes", "Crypto",
-      "HTTPTypes", "Hummingbird", "HummingbirdCore", "HummingbirdTLS", "Logging", "NIOCore",
-      "NIOHTTP1", "NIOHTTPTypes", "NIOPosix", "NIOSSL", "ServiceLifecycle",
+      "NetworkPolicies", "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "ObjectArchive",
+      "Platform", "Projections", "Proxy", "Replication", "Reports", "Schema", "Transport",
+      "Volumes", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore", "HummingbirdTLS",
+      "Logging", "NIOCore", "NIOHTTP1", "NIOHTTPTypes", "NIOPosix", "NIOSSL", "ServiceLifecycle",
     ]),
   // The jobs in the background, and `Services`, which lists them.
   library(
@@ -294,10 +300,10 @@ let layers: [Target] = [
     [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "Datastore",
       "Distribution", "EtcdAPI", "Hooks", "KubernetesClient", "KubernetesObjects", "Membership",
-      "NetworkPolicies", "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "Platform",
-      "PodNetwork", "Probes", "Projections", "Proxy", "Replication", "Schema", "Transport",
-      "Volumes", "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix",
-      "NIOSSL",
+      "NetworkPolicies", "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "ObjectArchive",
+      "Platform", "PodNetwork", "Probes", "Projections", "Proxy", "Replication", "Schema",
+      "Transport", "Volumes", "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1",
+      "NIOPosix", "NIOSSL",
     ]),
   // Options, signals and wiring. Only `muster agent` imports it.
   library(
@@ -323,6 +329,13 @@ let layers: [Target] = [
     [
       "AgentAPI", "Certificates", "DatastoreCopy", "EventLog", "History", "Membership",
       "NodeChanges", "NodeFiles", "NodeOptions", "Platform", "Reports", "Crypto", "CryptoExtras",
+    ]),
+  // Shows objects as they were, and plans an undo. Never runs in the agent.
+  library(
+    "Sources/Operations/PastObjects",
+    [
+      "CLinux", "Certificates", "Components", "Datastore", "EtcdAPI", "KubernetesObjects",
+      "Membership", "NodeFiles", "ObjectArchive", "Platform", "Projections", "NIOCore", "NIOPosix",
     ]),
   // Gathers facts, changes nothing, and evaluates pure checks.
   library(
@@ -355,9 +368,10 @@ let layers: [Target] = [
     "Sources/Programs/muster",
     [
       "Agent", "AgentAPI", "Backup", "CLinux", "Components", "DatastoreCopy", "Distribution",
-      "Doctor", "History", "Membership", "NetworkPolicies", "NodeChanges", "NodeFiles",
-      "NodeOptions", "Platform", "PodNetwork", "Projections", "Reports", "Volumes", "WorkerProxy",
-      "YAML", "ArgumentParser", "NIOCore", "NIOPosix",
+      "Doctor", "History", "KubernetesObjects", "Membership", "NetworkPolicies", "NodeChanges",
+      "NodeFiles", "NodeOptions", "ObjectArchive", "PastObjects", "Platform", "PodNetwork",
+      "Projections", "Reports", "Volumes", "WorkerProxy", "YAML", "ArgumentParser", "NIOCore",
+      "NIOPosix",
     ]),
   program("Sources/Programs/muster-sim", ["Raft", "Scenarios", "Simulator"]),
   // Without package access, it sees Raft as other packages do.
@@ -444,10 +458,10 @@ let laws: [Target] = [
   tests(
     "Tests/Agent/AgentTests",
     [
-      "AgentAPI", "AgentServer", "Certificates", "Components", "EventLog", "History", "Hooks",
-      "Membership", "NodeChanges", "NodeFiles", "NodeOptions", "NodeRuntime", "NodeServices",
-      "Platform", "Projections", "Raft", "Replication", "Reports", "Schema", "Volumes",
-      "WorkerProxy", "Logging",
+      "AgentAPI", "AgentServer", "Certificates", "Components", "Datastore", "EventLog", "History",
+      "Hooks", "Membership", "NodeChanges", "NodeCommands", "NodeFiles", "NodeOptions",
+      "NodeRuntime", "NodeServices", "ObjectArchive", "Platform", "Projections", "Raft",
+      "Replication", "Reports", "Schema", "Volumes", "WorkerProxy", "Logging",
     ]),
   tests(
     "Tests/Operations/BackupTests",
@@ -455,6 +469,12 @@ let laws: [Target] = [
       "AgentAPI", "Backup", "Certificates", "Datastore", "DatastoreCopy", "Membership",
       "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "Platform", "Projections", "Raft",
       "Crypto",
+    ]),
+  tests(
+    "Tests/Operations/PastObjectsTests",
+    [
+      "Datastore", "KubernetesObjects", "Membership", "ObjectArchive", "PastObjects", "Platform",
+      "Raft",
     ]),
   tests(
     "Tests/Operations/DoctorTests",

@@ -23,7 +23,7 @@ def refused(what: str, machine: Machine, command: str, *parts: str) -> None:
     output = machine.shell(f'if {command} 2>&1; then echo "It succeeded."; fi')
     if "It succeeded." in output or not all(part in output for part in parts):
         raise LabError(f"{machine.name}$ {command}\n{output}It had to fail with: {parts}")
-    print(f"holds: {what}\n    {output.partition('error: ')[2].splitlines()[0]}")
+    print(f"holds: {what}\n    {(output.partition('error: ')[2] or output).splitlines()[0]}")
 
 
 def begin(cluster: Cluster) -> Machine:
@@ -123,6 +123,8 @@ def full_target(cluster: Cluster, server: Machine) -> None:
 
 def no_room(cluster: Cluster, server: Machine) -> None:
     node, path = bank.folder(server, bank.SQLITE)
+    # Otherwise the trash of earlier scenes would give way, and make room.
+    node.shell("rm -rf /var/lib/muster-volumes/trash/*; sync --file-system /var")
     free, size = map(int, node.shell("df --block-size 1 --output=avail,size /var/lib | tail -n 1").split())
     dump = "muster/backup-command=sqlite3 -cmd \".timeout 20000\" /data/bank.db \"vacuum into '\\''/data/dump.db'\\''\""
     # The disk's file takes no room for what is only reserved.

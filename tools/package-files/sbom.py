@@ -28,7 +28,7 @@ components = [
               "swift/" + re.sub(r"^https://|\.git$", "", pin["location"]))
     for pin in pins
 ]
-for package in ["liblmdb-dev", "libyaml-dev"]:
+for package in ["liblmdb-dev", "libyaml-dev", "zlib1g-dev"]:
     source, release = output(
         "dpkg-query", "--show", "--showformat=${source:Package} ${Version}", package).split()
     system = platform.freedesktop_os_release()["ID"]

@@ -21,11 +21,14 @@ struct Call<Body: Decodable>: Sendable {
   }
 
   var body: Body {
-    get async throws {
-      let data = Data(try await bytes)
-      do { return try JSONDecoder().decode(Body.self, from: data) } catch {
-        throw Failure("the body is not a \(Body.self): \(error)", .usage)
-      }
+    get async throws { try await body(upTo: context.maxUploadSize) }
+  }
+
+  /// Returns a body that may be larger than usual.
+  func body(upTo limit: Int) async throws -> Body {
+    let data = Data(Array(buffer: try await request.body.collect(upTo: limit)))
+    do { return try JSONDecoder().decode(Body.self, from: data) } catch {
+      throw Failure("the body is not a \(Body.self): \(error)", .usage)
     }
   }
 

@@ -30,7 +30,7 @@ struct Routes: Sendable {
     let groups = [
       health, state, history, page, clusterCommands, nodeCommands, backups, membership, recovery,
       kubernetes, componentCommands, setup, addOns, podNetwork, volumeCommands, volumeWork,
-      failover, microK8s,
+      objectArchive, failover, microK8s,
     ]
     return groups.joined().filter { $0.ports != (isLocal ? .cluster : .socket) }
   }
@@ -96,11 +96,13 @@ struct Routes: Sendable {
   /// if the client goes away.
   /// - Parameter work: gets the body, the actor, and where to report.
   func progress<Body>(
-    _ route: Route<Body, ProgressLine>, requiring check: @escaping @Sendable () throws -> Void = {},
+    _ route: Route<Body, ProgressLine>, bodyLimit: Int? = nil,
+    requiring check: @escaping @Sendable () throws -> Void = {},
     _ work: @escaping @Sendable (Body, String, @escaping ProgressHandler) async throws -> Void
   ) -> ServedRoute {
     serve(route) { call in
-      let (body, actor) = (try await call.body, try call.actor)
+      let body = try await call.body(upTo: bodyLimit ?? call.context.maxUploadSize)
+      let actor = try call.actor
       try check()
       let content = ResponseBody { writer in
         let (lines, feed) = AsyncStream<ProgressLine>.makeStream(

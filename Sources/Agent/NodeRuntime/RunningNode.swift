@@ -71,6 +71,7 @@ package final class RunningNode: Sendable {
   package let startingPods = StartingPods()
   package let failover = FailoverMemory()
   package let volumeJobs: JobTable = .init()
+  package let archive: ArchiveDesk = .init()
   /// This node's last turn in a rollout; it has no outcome while it is being taken.
   package let step = Shared<(request: StepRequest, outcome: StepOutcome?)?>(nil)
   package let succession = Shared(SuccessionState())

@@ -102,6 +102,12 @@ package struct Services: Sendable {
         PeerRecorder(ownID: $0, log: node, directory: agent.directory, clock: clock, logger: logger)
       },
       rolloutDriver(node),
+      file.nodeID.map { objectArchiver(node, as: $0) },
+      UndoDriver(
+        log: node, isLeading: { await node.driver.withReplica(\.isLeader) },
+        carryOut: Undoing(agent).carryOut,
+        append: { try await Configuring(agent).append(.archive($0), actor: settings.name) },
+        clock: clock, logger: logger),
       RestoredVolumes(agent).areAwaited
         ? VolumeRestorer(bringBack: RestoredVolumes(agent).bringBack, clock: clock, logger: logger)
         : nil,
@@ -120,6 +126,7 @@ package struct Services: Sendable {
   /// For as long as a worker runs.
   package func ofWorker(_ worker: WorkerNode) -> [(any NodeService)?] {
     [
+      ArchiveRemover(directory: agent.directory, logger: logger),
       WorkerAuthorityFollower(
         notice: { worker.endpoints.rotation }, listChanges: worker.listChanges,
         fetch: { try await worker.ask(API.authority).certificate },
@@ -176,6 +183,14 @@ package struct Services: Sendable {
       DeferredServices(services: [controllers], log: node, clock: clock) { $0.runsKubernetes },
       failover(node, observation),
     ]
+  }
+
+  private func objectArchiver(_ node: ControlPlane, as id: NodeID) -> ObjectArchiver {
+    let directory = agent.directory
+    return ObjectArchiver(
+      node: id, directory: directory, folderName: agent.file.cluster, desk: agent.archive,
+      log: node, host: Archiving(agent), space: { DiskSpace(at: directory.path) }, clock: clock,
+      logger: logger)
   }
 
   private func rolloutDriver(_ node: ControlPlane) -> RolloutDriver {

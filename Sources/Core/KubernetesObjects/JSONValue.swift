@@ -1,8 +1,9 @@
-/// Any JSON document whose numbers are whole.
+/// Any JSON document.
 package enum JSONValue: Equatable, Sendable {
   case null
   case bool(Bool)
   case number(Int)
+  case fraction(Double)
   case string(String)
   case array([JSONValue])
   case object([String: JSONValue])
@@ -37,6 +38,7 @@ package enum JSONValue: Equatable, Sendable {
     case .null: "null"
     case .bool(let bool): "\(bool)"
     case .number(let number): "\(number)"
+    case .fraction(let number): "\(number)"
     case .string(let text): "'\(text)'"
     case .array(let elements): "[\(elements.map(\.canonical).joined(separator: ","))]"
     case .object(let fields): "{\(fields.map { "\($0):\($1.canonical)" }.sorted().joined())}"
@@ -78,8 +80,10 @@ extension JSONValue: Codable {
       self = .array(elements)
     } else if let bool = try? value.decode(Bool.self) {
       self = .bool(bool)
+    } else if let number = try? value.decode(Int.self) {
+      self = .number(number)
     } else {
-      self = .number(try value.decode(Int.self))
+      self = .fraction(try value.decode(Double.self))
     }
   }
 
@@ -89,6 +93,7 @@ extension JSONValue: Codable {
     case .null: try value.encodeNil()
     case .bool(let bool): try value.encode(bool)
     case .number(let number): try value.encode(number)
+    case .fraction(let number): try value.encode(number)
     case .string(let string): try value.encode(string)
     case .array(let elements): try value.encode(elements)
     case .object(let fields): try value.encode(fields)

@@ -49,6 +49,9 @@ package enum EventType: Int, Sendable, CaseIterable {
   case volumePlaced = 43
   case backupBegun = 44
   case backupEnded = 45
+  case undoBegun = 46
+  case undoEnded = 47
+  case historyForgotten = 48
 
   /// The frozen name, the first event schema that has the type, and what its events may change. A
   /// reserved type has a name and a number, but no schema yet.
@@ -100,6 +103,9 @@ package enum EventType: Int, Sendable, CaseIterable {
     case .volumePlaced: ("volume.placed", 4, [])
     case .backupBegun: ("backup.begun", 4, [])
     case .backupEnded: ("backup.ended", 4, [])
+    case .undoBegun: ("undo.begun", 4, [])
+    case .undoEnded: ("undo.ended", 4, [])
+    case .historyForgotten: ("history.forgotten", 4, [])
     }
   }
 

@@ -263,7 +263,12 @@ extension RecoveryFacts {
           + "datastore export saved-objects --data-dir outvoted",
         "That saves them in a file. Delete both folders once you miss nothing.")
     }
-    guard let problem else { return RecoveryGuide("the cluster has a quorum and works", type: nil) }
+    guard let problem else {
+      return RecoveryGuide(
+        "the cluster has a quorum and works", type: nil,
+        "If an object was deleted or changed by mistake, muster undo takes that back. To find it: "
+          + muster("history"))
+    }
     guard let node = problem.node, node != name else {
       return RecoveryGuide(problem.text, type: muster("datastore status"))
     }

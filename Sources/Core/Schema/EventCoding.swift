@@ -133,6 +133,9 @@ extension Event {
     case .volumePlaced(let wire): self = .setup(.volume(VolumeEvent(wire)))
     case .backupBegun(let wire): self = .setup(.volume(try VolumeEvent(wire)))
     case .backupEnded(let wire): self = .setup(.volume(try VolumeEvent(wire)))
+    case .undoBegun(let wire): self = .setup(.archive(ArchiveEvent(wire)))
+    case .undoEnded(let wire): self = .setup(.archive(ArchiveEvent(wire)))
+    case .historyForgotten(let wire): self = .setup(.archive(ArchiveEvent(wire)))
     // The catalogue reserves these kinds; this version does not implement them.
     case .endpointPinned: throw MalformedData.unknown(.endpointPinned)
     case .endpointUnpinned: throw MalformedData.unknown(.endpointUnpinned)

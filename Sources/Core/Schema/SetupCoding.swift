@@ -51,6 +51,7 @@ extension WireEnvelope.OneOf_Event {
         })
     case .failover(let event): self.init(event)
     case .volume(let event): self.init(event)
+    case .archive(let event): self.init(event)
     }
   }
 }
@@ -141,6 +142,7 @@ extension SetupEvent {
     case .userRevoked(let name): texts = [name]
     case .rangeAssigned(let range): texts = [range.address]
     case .volume(let event): try event.checkLimits()
+    case .archive(let event): try event.checkLimits()
     case .failover: break
     }
     guard zip(settings, settings.dropFirst()).allSatisfy({ $0.key < $1.key }) else {
@@ -175,6 +177,7 @@ extension PackedWriter {
     }
     events += setup.failover.events.map { ($0.index, .failover($0.event)) }
     events += setup.volumes.events.map { ($0.index, .volume($0.event)) }
+    events += setup.archive.events.map { ($0.index, .archive($0.event)) }
     put(setup.since) { $0.put($1) }
     put(setup.firstSettings.sorted { $0.key < $1.key }) { out, setting in
       out.put(setting.key)
@@ -211,6 +214,7 @@ extension PackedReader {
       case .rangeAssigned(let range): setup.nodeRanges[range.number ?? 0] = .init(range, at: index)
       case .failover(let event): setup.failover.apply(event, at: index)
       case .volume(let event): setup.volumes.apply(event, at: index)
+      case .archive(let event): setup.archive.apply(event, at: index)
       case .userRevoked: throw invalid("has a revocation")
       }
     }

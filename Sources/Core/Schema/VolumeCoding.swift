@@ -128,3 +128,20 @@ extension VolumeEvent {
     try checkText(texts.joined(separator: " "), upTo: 256 << 10, "Command.set_up")
   }
 }
+
+extension VolumeState {
+  /// Events that lead to this state, each with its index.
+  var events: [(index: UInt64, event: VolumeEvent)] {
+    var events: [(index: UInt64, event: VolumeEvent)] = []
+    events += placements.sorted { $0.key < $1.key }.map { ($1.index, .placed($1.value)) }
+    events += transfers.sorted { $0.key < $1.key }.map { ($1.index, .moving($1.value)) }
+    for (_, data) in saved.sorted(by: { $0.key < $1.key }) {
+      var outcome = RoundOutcome(after: 0, time: data.value.time)
+      outcome.saved = [data.value]
+      events.append((data.index, .backupEnded(outcome)))
+    }
+    if let lastOutcome { events.append((lastOutcome.index, .backupEnded(lastOutcome.value))) }
+    if let lastStart { events.append((lastStart.index, .backupBegun(lastStart.value))) }
+    return events
+  }
+}

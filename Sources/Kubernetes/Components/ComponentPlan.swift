@@ -90,7 +90,7 @@ struct ComponentPlan: Sendable {
       "authentication-config": !isOwn && hasPaths ? use(.authentication) : nil,
       "anonymous-auth": isOwn || hasPaths ? nil : "false",
       "audit-policy-file": use(.auditPolicy),
-      "audit-log-path": node.directory.components + "/audit/audit.log",
+      "audit-log-path": node.directory.auditLog,
       "audit-log-maxage": "30", "audit-log-maxbackup": "10", "audit-log-maxsize": "100",
       "audit-log-compress": "true",
       "service-account-extend-token-expiration": "false",

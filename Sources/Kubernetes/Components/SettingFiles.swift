@@ -90,9 +90,7 @@ package struct SettingFiles: Sendable {
       guard let bytes = read(digest) else {
         throw Failure("\(path(digest)) is missing or damaged; restart the agent to fetch it again")
       }
-      return try Self.secretsKeys(in: bytes).map {
-        "secretbox: {keys: [{name: \($0.name), secret: \(quoted($0.secret))}]}"
-      }
+      return try Self.secretsKeys(in: bytes).map(Self.provider)
     }
     let writer = try provider(SettingKey.secretsKey)
     let readers = try provider(SettingKey.nextSecretsKey) + provider(SettingKey.previousSecretsKey)
@@ -100,14 +98,22 @@ package struct SettingFiles: Sendable {
     let plain = ["identity: {}"]
     let providers =
       writer.isEmpty ? plain + readers : writer + readers.filter { !writer.contains($0) } + plain
-    return """
-      apiVersion: apiserver.config.k8s.io/v1
-      kind: EncryptionConfiguration
-      resources:
-      - resources: [secrets]
-        providers:
-      \(providers.map { "  - \($0)\n" }.joined())
-      """
+    return Self.encryptionConfiguration(of: providers)
+  }
+
+  static func provider(_ name: String, _ secret: String) -> String {
+    "secretbox: {keys: [{name: \(name), secret: \(quoted(secret))}]}"
+  }
+
+  static func encryptionConfiguration(of providers: [String]) -> String {
+    """
+    apiVersion: apiserver.config.k8s.io/v1
+    kind: EncryptionConfiguration
+    resources:
+    - resources: [secrets]
+      providers:
+    \(providers.map { "  - \($0)\n" }.joined())
+    """
   }
 }
 

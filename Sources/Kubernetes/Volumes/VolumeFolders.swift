@@ -46,14 +46,19 @@ package struct VolumeFolders: Sendable {
     case .trash: try discard(request.name, because: .deleted, at: now)
     case .find where !directory.exists(path):
       // Kubernetes knows the volume again, as after a restore.
-      let copies = entries.filter { $0.volume == request.name && $0.reason == .deleted }
-      guard let newest = copies.max(by: { $0.deleted < $1.deleted }) else { break }
-      guard rename(newest.path, path) == 0 else {
-        throw Failure.system("take out of the trash", newest.path)
+      guard let newest = deletedFolder(of: request.name) else { break }
+      guard rename(newest, path) == 0 else {
+        throw Failure.system("take out of the trash", newest)
       }
-    case .find: break
+    case .look where !directory.exists(path): return deletedFolder(of: request.name) ?? ""
+    case .find, .look: break
     }
     return directory.exists(path) ? path : ""
+  }
+
+  private func deletedFolder(of volume: String) -> String? {
+    entries.filter { $0.volume == volume && $0.reason == .deleted }.max { $0.deleted < $1.deleted }?
+      .path
   }
 
   /// Moves the folder of a volume to the trash, if there is one.

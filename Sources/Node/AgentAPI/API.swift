@@ -5,6 +5,7 @@ package import Membership
 import NIOHTTP1
 package import NetworkPolicies
 package import NodeOptions
+package import ObjectArchive
 package import Projections
 
 /// The routes of the admin socket and the cluster port.
@@ -180,6 +181,24 @@ package enum API {
   package static let volumeDigest = Get<String>(.GET, "/v1/volumes/digest", .anyKey, on: .cluster)
   /// A part of restic, by the parameters `name` and `offset`.
   package static let restic = Get<[UInt8]>(.GET, "/v1/programs/restic", .member, on: .cluster)
+
+  // MARK: The archive of objects
+
+  /// Has the node archive all that has happened. The parameter `damaged` names a file to verify.
+  package static let updateArchive = Get<ArchiveReport>(.POST, "/v1/objects/update", .controlPlane)
+  /// The files that reach beyond the parameter `after`.
+  package static let archiveFiles = Get<[Segment]>(
+    .GET, "/v1/objects/files", .controlPlane, on: .cluster)
+  package static let archiveBlocks = Route<BlockRequest, [UInt8]>(
+    .POST, "/v1/objects/blocks", .controlPlane, on: .cluster)
+  package static let testify = Route<[Inquiry], [Testimony]>(
+    .POST, "/v1/objects/testimony", .controlPlane, on: .cluster)
+  /// The node that has the folder of the parameter `volume`, if only in its trash; else empty. The
+  /// parameter `node` says where the volume's object had it.
+  package static let volumeTrace = Get<String>(.GET, "/v1/volumes/trace", .local)
+  package static let undo = Route<UndoRequest, ProgressLine>(.POST, "/v1/objects/undo", .local)
+  /// The body is a key of the datastore.
+  package static let forget = Route<String, ProgressLine>(.POST, "/v1/objects/forget", .local)
 
   // MARK: Dead machines and floating addresses
 

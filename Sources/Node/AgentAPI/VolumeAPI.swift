@@ -5,7 +5,8 @@ package import Projections
 
 /// The leader's request about a volume. The answer is its folder; empty if there is none.
 package struct VolumeRequest: Codable, Equatable, Sendable {
-  package enum Action: String, Codable, Sendable { case make, find, trash }
+  /// `find` takes a folder out of the trash, and `look` leaves it there.
+  package enum Action: String, Codable, Sendable { case make, find, look, trash }
 
   package var action: Action
   package var name: String

@@ -4,7 +4,7 @@
 // its way to the replica and back. Two more threads write: one the log, whose syncs clients wait
 // for, and one the records, which keep no client waiting. A third copies and removes whole files.
 
-import Datastore
+package import Datastore
 import DatastoreStorage
 package import EtcdAPI
 import Logging
@@ -35,6 +35,7 @@ package final class DatastoreNode {
   var lastCaller: Caller = 0
   var latency = DatastoreLatency()
   var meter: DatastoreMeter
+  package private(set) var appliedTimes: AppliedTimes = .init()
   private var willRun = false
   private var timer: Scheduled<Void>?
   private var timerDue = UInt64.max
@@ -149,6 +150,8 @@ package final class DatastoreNode {
     if isDoubtStored, !replica.raft.abstains, unfinishedJobs == 0, blockedJobs == nil {
       storeDoubt(false)
     }
+    appliedTimes.note(replica.store.revision, at: now)
+    if effects.reads.contains(where: \.1) { appliedTimes.begin(at: replica.store.revision) }
     service?.publishChanges()
     for (caller, answer) in effects.answers { answers.removeValue(forKey: caller)?(answer) }
     for (caller, isCurrent) in effects.reads { reads.removeValue(forKey: caller)?(isCurrent) }

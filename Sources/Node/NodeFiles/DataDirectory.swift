@@ -43,6 +43,9 @@ package struct DataDirectory: Sendable {
   package var socket: String { path + "/agent.sock" }
   package var lock: String { path + "/agent.lock" }
   package var archive: String { path + "/archive" }
+  /// Has the archive of Kubernetes's objects, in a folder that is named after the cluster.
+  package var objectHistory: String { path + "/history" }
+  package var auditLog: String { components + "/audit/audit.log" }
   package var kubeconfig: String { path + "/kubeconfig" }
   package var provider: String { path + "/args/traefik/provider.yaml" }
   package var proxyArguments: String { path + "/args/apiserver-proxy" }

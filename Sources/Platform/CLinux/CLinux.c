@@ -3,12 +3,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <net/if.h>
+#include <netinet/in.h>
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -45,6 +48,23 @@ int clinux_socket_in(const char *path, int domain, int type, int protocol) {
   close(space);
   errno = code != 0 ? code : order.error;
   return order.descriptor;
+}
+
+int clinux_isolate(uint16_t port) {
+  if (unshare(CLONE_NEWNET) != 0) return -1;
+  int descriptor = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (descriptor < 0) return -1;
+  struct ifreq device = {.ifr_name = "lo", .ifr_flags = IFF_UP | IFF_LOOPBACK};
+  struct sockaddr_in address = {
+      .sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+  if (ioctl(descriptor, SIOCSIFFLAGS, &device) == 0 &&
+      bind(descriptor, (struct sockaddr *)&address, sizeof address) == 0) {
+    return descriptor;
+  }
+  int code = errno;
+  close(descriptor);
+  errno = code;
+  return -1;
 }
 
 static int copy_status(int result, const struct stat *info, struct clinux_file *out) {

@@ -8,32 +8,30 @@ import Platform
 /// The command line of a program that muster only starts, like kubectl.
 struct ClientProgram {
   let directory: DataDirectory
-  /// All arguments except `--data-dir`.
-  let words: [String]
+  /// The values of the options that are muster's own.
+  private(set) var options: [String: String] = [:]
+  /// All other arguments.
+  private(set) var words: [String] = []
 
   /// Everything after `--` is passed on.
-  init(_ arguments: [String]) throws {
-    var folder = LocalAgent.defaultPath
-    var words: [String] = []
+  /// - Parameter own: muster's options beside `--data-dir`.
+  init(_ arguments: [String], taking own: [String] = []) throws {
     var rest = arguments[...]
     while let word = rest.popFirst() {
       if word == "--" {
         words += [word] + rest
         break
       }
-      if word == "--data-dir" {
-        guard let value = rest.popFirst() else {
-          throw ValidationError("Missing value for '--data-dir <dir>'")
-        }
-        folder = value
-      } else if word.hasPrefix("--data-dir=") {
-        folder = String(word.dropFirst("--data-dir=".count))
-      } else {
+      let name = String(word.prefix { $0 != "=" })
+      guard name == "--data-dir" || own.contains(name) else {
         words.append(word)
+        continue
       }
+      guard let value = word == name ? rest.popFirst() : String(word.dropFirst(name.count + 1))
+      else { throw ValidationError("Missing value for '\(name)'") }
+      options[name] = value
     }
-    self.words = words
-    directory = DataDirectory(folder)
+    directory = DataDirectory(options["--data-dir"] ?? LocalAgent.defaultPath)
     try directory.requireReadable()
   }
 

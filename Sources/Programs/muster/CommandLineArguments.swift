@@ -71,7 +71,7 @@ enum CommandLineArguments {
 
   /// Names that people know from other programs.
   private static let synonyms = [
-    "log": "events", "logs": "events", "history": "events", "get": "nodes", "list": "nodes",
+    "log": "events", "logs": "events", "get": "nodes", "list": "nodes",
     "add": "add-node", "invite": "add-node", "remove": "remove-node",
     "delete": "remove-node", "rm": "remove-node",
   ]

@@ -1,6 +1,9 @@
 import AgentAPI
 import ArgumentParser
+import Membership
 import NodeFiles
+import ObjectArchive
+import PastObjects
 import Platform
 
 struct Kubectl: AsyncParsableCommand {
@@ -12,17 +15,23 @@ struct Kubectl: AsyncParsableCommand {
       kubectl in the folder of the agent's --kubernetes, or else the one in PATH. \
       If kubectl is not installed, get nodes works all the same.
 
+      With --at, a reading command gets the objects as they were at \(ObjectMoment.forms).
+
       Examples:
 
         muster kubectl get nodes
+        muster kubectl --at 02:30Z get pods -A
       """)
 
   @Argument(parsing: .captureForPassthrough, help: "Arguments for kubectl.")
   var arguments: [String] = []
 
   func run() async throws {
-    let program = try ClientProgram(arguments)
+    let program = try ClientProgram(arguments, taking: ["--at"])
     let directory = program.directory
+    if let moment = program.options["--at"] {
+      return try await Self.runInPast(program, at: try ObjectMoment(typed: moment))
+    }
     if let path = program.find("kubectl") {
       // `kubectl config` shows and edits the file itself.
       try await program.passKubeconfig(mayUseProxy: !program.words.contains("config"))
@@ -38,6 +47,25 @@ struct Kubectl: AsyncParsableCommand {
           + "muster kubectl get nodes [-o wide]")
     }
     Terminal.out(try await LocalClient(directory).call(API.nodes.query("format=\(format)")))
+  }
+
+  private static func runInPast(_ program: ClientProgram, at moment: ObjectMoment) async throws {
+    let (position, objects) = try await NodeArchive.read(program.directory) { archive in
+      let position = try archive.position(at: moment)
+      return (position, try archive.reader.objects(at: position).loaded())
+    }
+    let decoder = try ObjectDecoder(program.directory)
+    let unreadable = objects.filter { !decoder.canRead($0) }.map(\.key.description)
+    if !unreadable.isEmpty {
+      Terminal.note(
+        "warning: \(escapedForDisplay(shortList(unreadable))) cannot be shown: forgotten, stored "
+          + "without encryption, or under a key that this node lacks")
+    }
+    let code = try await PastServer.with(
+      objects.filter(decoder.canRead), at: position.revision, programs: decoder.programs,
+      decoder.settings
+    ) { [words = program.words] in try $0.kubectl(words) }
+    if code != 0 { throw ExitCode(code) }
   }
 
   /// Returns the format of the node table that these arguments request; nil for any other request.

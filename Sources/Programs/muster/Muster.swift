@@ -28,7 +28,11 @@ struct Muster: AsyncParsableCommand {
           SetCommand.self, UpgradeCommand.self, BackupCommand.self, DoctorCommand.self,
         ]),
       CommandGroup(
-        name: "Application", subcommands: [Images.self, VolumeCommand.self, Helm.self, Ctr.self]),
+        name: "Application",
+        subcommands: [
+          HistoryCommand.self, UndoCommand.self, Images.self, VolumeCommand.self, Helm.self,
+          Ctr.self,
+        ]),
       CommandGroup(
         name: "Node",
         subcommands: [

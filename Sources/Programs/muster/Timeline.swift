@@ -2,6 +2,7 @@ import ArgumentParser
 import History
 import Membership
 import NodeFiles
+import ObjectArchive
 import Platform
 import Projections
 import Reports
@@ -37,8 +38,20 @@ struct Timeline: AsyncParsableCommand {
     let reader = try await origin.open()
     let indexes = try reader.occupiedIndexes(range)
     let file = try NewFile(target ?? "-")
-    let page = try TimelinePage(reader.history, indexes, option: origin.optionText)
+    let page = try TimelinePage(
+      reader.history, indexes, option: origin.optionText, objects: objects())
     try file.write(Array(page.html.utf8))
     try file.finish()
+  }
+
+  /// Only a node has the changes of objects. The page is of use without them, too.
+  private func objects() -> Document {
+    guard origin.file == nil else { return .null }
+    do {
+      return try ArchiveReader.of(origin.agent.directory)?.timeline() ?? .null
+    } catch {
+      Terminal.note("warning: the page lacks the changes of objects: \(error)")
+      return .null
+    }
   }
 }

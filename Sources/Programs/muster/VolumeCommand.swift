@@ -4,7 +4,6 @@
 import AgentAPI
 import ArgumentParser
 import Glibc
-import History
 import Membership
 import Platform
 import Projections
@@ -156,21 +155,8 @@ struct BackupMoment: ParsableArguments {
     name: .customLong("at"), parsing: .unconditional,
     help: ArgumentHelp(
       "Take the newest backup up to that time, like 3h, 02:30Z or 2026-10-24T03:12Z.",
-      valueName: "time"), transform: BackupMoment.time)
+      valueName: "time"), transform: { try Timestamp(typed: $0) })
   var latest: Timestamp?
-
-  private static func time(_ text: String) throws -> Timestamp {
-    var hint = ""
-    do {
-      if let time = try Selector(typed: text).moment(now: .now), time.milliseconds >= 0 {
-        return time
-      }
-    } catch {
-      // It says which zone to add.
-      if "\(error)".firstRange(of: "is ambiguous") != nil { hint = ". \(error)" }
-    }
-    throw ValidationError("that is no time like 3h, 02:30Z or 2026-10-24T03:12Z" + hint)
-  }
 }
 
 extension LocalAgent {

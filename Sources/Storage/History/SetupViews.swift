@@ -34,6 +34,7 @@ extension SetupEvent {
         + "behind \(escapedForDisplay(range.address))"
     case .failover(let event): return event.phrase(in: cluster)
     case .volume(let event): return event.phrase(in: cluster)
+    case .archive(let event): return event.phrase
     }
   }
 
@@ -67,6 +68,7 @@ extension SetupEvent {
       ]
     case .failover(let event): event.fields
     case .volume(let event): event.fields
+    case .archive(let event): event.fields
     }
   }
 
@@ -79,8 +81,9 @@ extension SetupEvent {
       (setup.failover.outages[node]?.index, "found the machine down")
     case .volume(.placed(let placement)): (placement.after, "began the move")
     case .volume(.backupEnded(let outcome)): (outcome.after, "began the backup")
+    case .archive(.undoEnded(let after, _)): (after, "began the undo")
     case .settingsRecorded, .rolloutBegun, .flagsReported, .userAdded, .rangeAssigned, .failover,
-      .volume:
+      .volume, .archive:
       (nil, "")
     }
   }

@@ -28,9 +28,10 @@ package struct TimelinePage: Sendable {
   ///   - range: the events to draw; the newest `limit` of all if nil.
   ///   - option: the option with which commands find this history, like `--data-dir x`.
   ///   - live: the path from which the page streams later events; nil for a file.
+  ///   - objects: the changes of Kubernetes's objects to draw beside the events.
   package init(
     _ history: History, _ range: ClosedRange<UInt64>? = nil, option: String = "",
-    live: String? = nil
+    live: String? = nil, objects: Document = .null
   ) throws {
     let all = range ?? history.first...max(history.first, history.head)
     let low = Self.first(of: all)
@@ -46,15 +47,16 @@ package struct TimelinePage: Sendable {
       ("first", .number(history.first)), ("head", .number(history.head)),
       ("limit", .number(Self.limit)), ("live", .text(live)),
       ("from", .number(all.lowerBound)), ("to", .number(all.upperBound)),
+      ("objects", objects),
     ])
     policy = Self.policy(connects: live != nil)
-    html = Self.markup
-      .replacing("@POLICY@", with: policy)
-      .replacing("@STYLE@", with: Self.style)
-      .replacing("@SCRIPT@", with: Self.script)
-      .replacing("@CLUSTER@", with: Self.escaped(history.source.cluster.description))
-      .replacing("@ABOUT@", with: Self.escapedForScript(about))
-      .replacing("@RECORDS@", with: Self.escapedForScript(.list(records)))
+    let texts = [
+      "POLICY": policy, "STYLE": Self.style, "SCRIPT": Self.script,
+      "CLUSTER": Self.escaped(history.source.cluster.description),
+      "ABOUT": Self.escapedForScript(about), "RECORDS": Self.escapedForScript(.list(records)),
+    ]
+    // In one pass, so that no text is taken for the name of another.
+    html = Self.markup.split(separator: "@").map { texts[String($0)] ?? String($0) }.joined()
   }
 
   /// Returns the first of the newest `limit` indexes of a range.

@@ -1,6 +1,7 @@
 // How volumes and rounds of backups look as events and as facts.
 
 import Membership
+import Projections
 
 extension VolumeEvent {
   func phrase(in cluster: Cluster) -> String {

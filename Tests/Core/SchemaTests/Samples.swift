@@ -200,7 +200,16 @@ enum Samples {
     ("volume.placed", .volume(.placed(placement))),
     ("backup.begun", .volume(.backupBegun(roundStart))),
     ("backup.ended", .volume(.backupEnded(roundOutcome))),
+    ("undo.begun", .archive(.undoBegun(undo))),
+    ("undo.ended", .archive(.undoEnded(after: 9, problem: "a port was given away"))),
+    ("history.forgotten", .archive(.forgotten(key: "/registry/secrets/shop/key", through: 77))),
   ]
+  static let undo = {
+    var undo = Undo(of: "namespaces/shop", incarnation: 1, revision: 1042)
+    undo.keys = ["/registry/namespaces/shop", "/registry/persistentvolumes/pvc-1"]
+    undo.volumes = ["pvc-1": "n3"]
+    return undo
+  }()
 
   static func envelope(_ event: Event) -> Envelope {
     Envelope(

@@ -134,6 +134,39 @@ extension Program {
       #expect(try browser.evaluate("by('events').rows.length") == "\(last)")
     }
 
+    @Test("Changes of objects stand among the events, as text, and Secrets are in no page")
+    func objects() async throws {
+      try await withSandbox { sandbox in
+        let node = try await sandbox.startNode("n1", running: "1.34.0")
+        try await node.readyComponents()
+        try await node.putObject("/first", "1")
+        _ = try await node.changes()
+        let evil = "<img src=x onerror=alert(1)>@RECORDS@<!--<script>"
+        try await node.putConfigMap(evil)
+        try await node.putConfigMap("swordfish", of: "secrets")
+        try await node.succeed("set", "probes=off", "history=1d,1GiB")
+        let link = try await node.succeed("ui").trimmingCharacters(in: .whitespacesAndNewlines)
+        let file = sandbox.folder.appendingPathComponent("page.html").path
+        try await withBrowser(sandbox) { browser in
+          func hasRows() throws -> Bool {
+            let kinds = try browser.evaluate(
+              "[...by('events').rows].map(r => r.cells[3].textContent)")
+            return kinds.contains(/settings.recorded.*object created,rollout.begun.*object changed/)
+          }
+          try await browser.open(link)
+          try await node.putConfigMap(evil, 1)
+          try await eventually("the live page has both changes") { try hasRows() }
+          try await node.succeed("timeline", file)
+          #expect(try !String(contentsOfFile: file, encoding: .utf8).contains("swordfish"))
+          try await browser.open("file://\(file)")
+          #expect(try hasRows())
+          #expect(try browser.evaluate("by('events').textContent").contains(evil))
+          #expect(try browser.evaluate("document.images.length") == "0")
+          #expect(try browser.evaluate("clock.querySelectorAll('.change').length") == "1")
+        }
+      }
+    }
+
     @Test("Two nodes with one name are told apart, and each is shown only while it is a member")
     func namesakes() async throws {
       try await withSandbox { sandbox in

@@ -27,7 +27,7 @@ extension Program {
       "datastore credentials": "folder", "datastore export": "file",
       "datastore import": "--empty", "datastore copy": "--from http://127.0.0.1:1",
       "images remove": "web:1", "volume move": "shop/data n2", "volume restore": "shop/data",
-      "digest-folder": ".",
+      "digest-folder": ".", "undo": "namespace/shop", "history forget": "secret/token",
     ]
 
     @Test("On a fresh machine every command names init and join, and creates no data directory")

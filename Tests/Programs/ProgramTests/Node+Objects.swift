@@ -19,6 +19,14 @@ extension Node {
     try await withDatastore { try await $0.put(key, value) }
   }
 
+  func compactObjects() async throws {
+    try await withDatastore { datastore in
+      var request = ProtobufWriter()
+      request.add(1, try await datastore.contents().1)
+      _ = try await datastore.client.call("/etcdserverpb.KV/Compact", request.bytes)
+    }
+  }
+
   /// Returns all objects in the order of their keys, and the revision.
   func objects() async throws -> (objects: [StoredObject], revision: UInt64) {
     let (records, revision) = try await withDatastore { try await $0.contents() }

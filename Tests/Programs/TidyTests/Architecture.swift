@@ -70,7 +70,7 @@ enum Architecture {
   static let libraries: Set<String> = ["Raft"]
 
   /// The targets that wrap C libraries, and the modules that they wrap.
-  static let wrappers: [String: String] = ["LMDB": "CLMDB", "YAML": "CYAML"]
+  static let wrappers: [String: String] = ["LMDB": "CLMDB", "YAML": "CYAML", "Zlib": "CZlib"]
 
   /// The other files that may use pointers, and why they must.
   static let pointerFiles: [String: String] = [

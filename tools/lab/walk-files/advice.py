@@ -10,9 +10,9 @@ READING = {
     *["events", "show", "diff", "blame", "why", "bisect", "timeline", "ui", "provider", "replay", "verify"],
     *["export", "bundle", "examine-log", "apiserver-proxy", "token list", "user list", "policy show", "images list"],
     *["kubernetes status", "kubernetes certificates", "kubernetes flags", "volume list", "digest-folder"],
-    *["datastore status", "datastore credentials", "datastore export"],
+    *["datastore status", "datastore credentials", "datastore export", "history list"],
 }
-GROUPS = {"config", "datastore", "images", "kubernetes", "maintenance", "policy", "token", "user", "volume"}
+GROUPS = {"config", "datastore", "history", "images", "kubernetes", "maintenance", "policy", "token", "user", "volume"}
 
 # A command follows a colon or "run", and ends at punctuation or at a word of the sentence around it.
 COMMAND = re.compile(

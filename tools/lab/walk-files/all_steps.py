@@ -3,6 +3,7 @@
 import application_steps
 import change_steps
 import fault_steps
+import history_steps
 import membership_steps
 import recovery_steps
 import volume_steps
@@ -13,6 +14,7 @@ __all__ = [
     "application_steps",
     "change_steps",
     "fault_steps",
+    "history_steps",
     "membership_steps",
     "recovery_steps",
     "volume_steps",

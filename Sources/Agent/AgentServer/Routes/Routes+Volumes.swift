@@ -37,9 +37,8 @@ extension Routes {
       answer(API.volumeInventory) {
         try await folders.inventory(of: $0.query.text("volume"), at: .now)
       },
-      answer(API.volumeJob) { call in
-        let body = try await call.request.body.collect(upTo: JobRequest.sizeLimit)
-        return try await VolumeWork(agent).take(JSON.decode(JobRequest.self, Array(buffer: body)))
+      answer(API.volumeJob) {
+        try await VolumeWork(agent).take($0.body(upTo: JobRequest.sizeLimit))
       },
       answer(API.volumePlace) {
         try await VolumeWork(agent).place(of: $0.query.text("volume") ?? "")

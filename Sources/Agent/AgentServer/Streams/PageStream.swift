@@ -12,8 +12,10 @@ import NodeCommands
 import NodeFiles
 import NodeOptions
 import NodeRuntime
+import ObjectArchive
 import Platform
 import Projections
+import Reports
 
 struct PageStream: Sendable {
   let agent: RunningNode
@@ -89,6 +91,7 @@ struct PageStream: Sendable {
   private func write(to writer: inout any ResponseBodyWriter) async throws {
     var recorder = TimelineRecorder()
     var last = after
+    var archived: ArchivePosition?
     var (datastore, due) = (DatastoreCondition(), ContinuousClock.now)
     while !Task.isCancelled, isCurrent, (try? await checkPermission()) != nil {
       // Each event causes a pulse, but not a question to all other nodes.
@@ -107,7 +110,23 @@ struct PageStream: Sendable {
         last = batch.last
         try await send(batch.text, to: &writer)
       }
+      try await sendObjects(after: &archived, to: &writer)
       await node.appliedState.applied.wait(above: last, timeout: .seconds(2))
+    }
+  }
+
+  private func sendObjects(
+    after known: inout ArchivePosition?, to writer: inout any ResponseBodyWriter
+  ) async throws {
+    guard let archive = agent.archive.reader.value, let end = archive.catalog.runs.last?.end,
+      end != known
+    else { return }
+    do {
+      let changes = try archive.timeline(after: known)
+      try await send("event: objects\ndata: \(changes.line)\n", to: &writer)
+      known = end
+    } catch let damage as DamagedArchive {
+      agent.archive.suspects.withLock { _ = $0.insert(damage.name) }
     }
   }
 

@@ -73,6 +73,9 @@ package struct SettingTable: Sendable {
   package let previousSecretsKey = SettingRow(
     "secrets.previous-key", .secretFile, restarts: [.apiserver], since: "0.3.0",
     help: "earlier keys, with which Secrets are only read", page: "Security.md")
+  package let history = SettingRow(
+    "history", .archiveLimit, new: SettingType.usualArchiveLimit, older: "off", since: "0.4.0",
+    help: "how long and how much of the changes of objects is kept", page: "Undo.md")
 
   // MARK: Backups
 

@@ -27,15 +27,6 @@ package struct SavedData: Hashable, Sendable {
     case live
     /// Like `live`, after the pod's dump command has run.
     case dumped
-
-    /// What follows the time of such a backup wherever that is shown.
-    package var mark: String {
-      switch self {
-      case .consistent: ""
-      case .live: " (taken live)"
-      case .dumped: " (taken live, with a dump)"
-      }
-    }
   }
 
   /// Stands for the cluster in place of a volume's name, and of a node's.
@@ -75,17 +66,6 @@ package struct RoundOutcome: Hashable, Sendable {
   package init(after: UInt64, time: Timestamp) {
     self.after = after
     self.time = time
-  }
-
-  /// What it has saved, like `the cluster and 3 volumes`.
-  package var content: String {
-    let volumes = saved.count { $0.name != SavedData.cluster }
-    return (volumes < saved.count ? "the cluster and " : "") + counted(volumes, "volume")
-  }
-
-  /// Returns the part of a round that a key in `problems` stands for.
-  package static func part(_ key: String) -> String {
-    key == ofCluster ? "the cluster" : "the volumes on \(key)"
   }
 }
 

@@ -26,6 +26,7 @@ package struct KubernetesSetup: Hashable, Sendable {
   package var nodeRanges: [Int: Dated<NodeRange>] = [:]
   package var failover = FailoverState()
   package var volumes: VolumeState = .init()
+  package var archive: ArchiveState = .init()
 
   package init() {}
 
@@ -82,6 +83,7 @@ package struct KubernetesSetup: Hashable, Sendable {
     case .rangeAssigned(let range): contradiction(range)
     case .failover(let event): failover.contradiction(event)
     case .volume(let event): volumes.contradiction(event)
+    case .archive(let event): archive.contradiction(event)
     case .flagsReported, .userAdded: nil
     }
   }
@@ -104,6 +106,7 @@ package struct KubernetesSetup: Hashable, Sendable {
     case .rangeAssigned(let range): assign(range, at: index)
     case .failover(let event): failover.apply(event, at: index)
     case .volume(let event): volumes.apply(event, at: index)
+    case .archive(let event): archive.apply(event, at: index)
     }
   }
 
@@ -152,7 +155,7 @@ extension KubernetesSetup {
       if let why = event.nodes.lazy.compactMap(cluster.inactiveReason).first {
         throw .requestInvalid(why)
       }
-    case .rolloutAdvanced, .userRevoked: break
+    case .rolloutAdvanced, .userRevoked, .archive: break
     }
     if let why = contradiction(event) { throw .setupRefused(why) }
     return context.accepted(.setup(event))

@@ -111,6 +111,7 @@ package enum SetupEvent: Hashable, Sendable {
   case rangeAssigned(NodeRange)
   case failover(FailoverEvent)
   case volume(VolumeEvent)
+  case archive(ArchiveEvent)
 
   var type: EventType {
     switch self {
@@ -123,6 +124,7 @@ package enum SetupEvent: Hashable, Sendable {
     case .rangeAssigned: .rangeAssigned
     case .failover(let event): event.type
     case .volume(let event): event.type
+    case .archive(let event): event.type
     }
   }
 
@@ -133,7 +135,7 @@ package enum SetupEvent: Hashable, Sendable {
     case .rangeAssigned(let range): [range.node]
     case .failover(let event): event.node.map { [$0] } ?? []
     case .volume(let event): event.nodes
-    case .settingsRecorded, .rolloutBegun, .userAdded, .userRevoked: []
+    case .settingsRecorded, .rolloutBegun, .userAdded, .userRevoked, .archive: []
     }
   }
 
@@ -163,6 +165,7 @@ package enum SetupEvent: Hashable, Sendable {
       holder.address = .ipv6(high: 0x2001_0db8_ffff_0001, low: hash >> 48)
       return .failover(.addressAssigned(holder))
     case .volume(let event): return .volume(event.redacted)
+    case .archive(let event): return .archive(event.redacted)
     case .userAdded, .userRevoked, .failover: return self
     }
   }

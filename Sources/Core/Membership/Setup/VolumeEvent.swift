@@ -151,35 +151,4 @@ package struct VolumeState: Hashable, Sendable {
       for data in outcome.saved { saved[data.name] = .init(data, at: index) }
     }
   }
-
-  /// Returns the event that ends a transfer.
-  /// - Parameter problem: why the volume stays where it was; nil if it has arrived.
-  package func end(
-    of transfer: KubernetesSetup.Dated<VolumeTransfer>, in cluster: Cluster, problem: String?
-  ) -> VolumeEvent {
-    let volume = transfer.value.volume
-    let target = cluster.name(of: transfer.value.to)
-    let node = problem == nil ? target : transfer.value.from
-    let earlier = placements[volume]?.value.formerNodes ?? []
-    let former = Set(earlier + [transfer.value.from, target]).subtracting([node])
-    return .placed(
-      VolumePlacement(
-        volume: volume, node: node, after: transfer.index, formerNodes: former.sorted(),
-        problem: VolumeEvent.recordable(problem ?? "")))
-  }
-
-  /// Events that lead to this state, each with its index.
-  package var events: [(index: UInt64, event: VolumeEvent)] {
-    var events: [(index: UInt64, event: VolumeEvent)] = []
-    events += placements.sorted { $0.key < $1.key }.map { ($1.index, .placed($1.value)) }
-    events += transfers.sorted { $0.key < $1.key }.map { ($1.index, .moving($1.value)) }
-    for (_, data) in saved.sorted(by: { $0.key < $1.key }) {
-      var outcome = RoundOutcome(after: 0, time: data.value.time)
-      outcome.saved = [data.value]
-      events.append((data.index, .backupEnded(outcome)))
-    }
-    if let lastOutcome { events.append((lastOutcome.index, .backupEnded(lastOutcome.value))) }
-    if let lastStart { events.append((lastStart.index, .backupBegun(lastStart.value))) }
-    return events
-  }
 }

@@ -519,6 +519,30 @@ nonisolated struct WireEnvelope: @unchecked Sendable {
     set {_uniqueStorage()._event = .backupEnded(newValue)}
   }
 
+  var undoBegun: WireUndoBegun {
+    get {
+      if case .undoBegun(let v)? = _storage._event {return v}
+      return WireUndoBegun()
+    }
+    set {_uniqueStorage()._event = .undoBegun(newValue)}
+  }
+
+  var undoEnded: WireUndoEnded {
+    get {
+      if case .undoEnded(let v)? = _storage._event {return v}
+      return WireUndoEnded()
+    }
+    set {_uniqueStorage()._event = .undoEnded(newValue)}
+  }
+
+  var historyForgotten: WireHistoryForgotten {
+    get {
+      if case .historyForgotten(let v)? = _storage._event {return v}
+      return WireHistoryForgotten()
+    }
+    set {_uniqueStorage()._event = .historyForgotten(newValue)}
+  }
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   nonisolated enum OneOf_Event: Equatable, Sendable {
@@ -567,6 +591,9 @@ nonisolated struct WireEnvelope: @unchecked Sendable {
     case volumePlaced(WireVolumePlaced)
     case backupBegun(WireBackupBegun)
     case backupEnded(WireBackupEnded)
+    case undoBegun(WireUndoBegun)
+    case undoEnded(WireUndoEnded)
+    case historyForgotten(WireHistoryForgotten)
 
   }
 
@@ -1920,6 +1947,59 @@ nonisolated struct WireSavedData: Sendable {
   init() {}
 }
 
+nonisolated struct WireUndoBegun: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  var subject: String = String()
+
+  /// The moment whose values come back.
+  var incarnation: UInt64 = 0
+
+  var revision: UInt64 = 0
+
+  /// Keys of the datastore, in the order in which they are written.
+  var keys: [String] = []
+
+  /// The names of volumes, each with that of its node.
+  var volumes: [WireSetting] = []
+
+  var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  init() {}
+}
+
+nonisolated struct WireUndoEnded: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The index of the UndoBegun.
+  var after: UInt64 = 0
+
+  var problem: String = String()
+
+  var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  init() {}
+}
+
+nonisolated struct WireHistoryForgotten: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  var key: String = String()
+
+  /// The last revision whose value is forgotten.
+  var through: UInt64 = 0
+
+  var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  init() {}
+}
+
 // MARK: - Code below here is support for the SwiftProtobuf runtime.
 
 fileprivate nonisolated let _protobuf_package = "muster.v1"
@@ -1934,7 +2014,7 @@ nonisolated extension WireDatastoreRole: SwiftProtobuf._ProtoNameProviding {
 
 nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".Envelope"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}time\0\u{3}command_high\0\u{3}command_low\0\u{1}fingerprint\0\u{1}actor\0\u{1}reason\0\u{4}\u{b}cluster_formed\0\u{3}cluster_imported\0\u{3}leader_elected\0\u{3}token_issued\0\u{3}token_revoked\0\u{3}node_joined\0\u{3}node_left\0\u{3}node_removed\0\u{3}node_replaced\0\u{3}node_promoted\0\u{3}node_demoted\0\u{3}endpoint_refreshed\0\u{3}endpoint_pinned\0\u{3}endpoint_unpinned\0\u{3}role_assigned\0\u{3}roles_settled\0\u{3}node_suspected\0\u{3}node_recovered\0\u{3}replica_lost\0\u{3}replica_refetched\0\u{3}maintenance_entered\0\u{3}maintenance_exited\0\u{3}policy_changed\0\u{3}certificate_issued\0\u{3}kubernetes_ca_rotated\0\u{3}note_attached\0\u{3}backup_taken\0\u{3}cluster_recovered\0\u{3}format_raised\0\u{3}datastore_founded\0\u{3}settings_recorded\0\u{3}rollout_begun\0\u{3}rollout_advanced\0\u{3}flags_reported\0\u{3}user_added\0\u{3}user_revoked\0\u{3}range_assigned\0\u{3}node_down\0\u{3}node_fenced\0\u{3}node_up\0\u{3}address_assigned\0\u{3}volume_moving\0\u{3}volume_placed\0\u{3}backup_begun\0\u{3}backup_ended\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}time\0\u{3}command_high\0\u{3}command_low\0\u{1}fingerprint\0\u{1}actor\0\u{1}reason\0\u{4}\u{b}cluster_formed\0\u{3}cluster_imported\0\u{3}leader_elected\0\u{3}token_issued\0\u{3}token_revoked\0\u{3}node_joined\0\u{3}node_left\0\u{3}node_removed\0\u{3}node_replaced\0\u{3}node_promoted\0\u{3}node_demoted\0\u{3}endpoint_refreshed\0\u{3}endpoint_pinned\0\u{3}endpoint_unpinned\0\u{3}role_assigned\0\u{3}roles_settled\0\u{3}node_suspected\0\u{3}node_recovered\0\u{3}replica_lost\0\u{3}replica_refetched\0\u{3}maintenance_entered\0\u{3}maintenance_exited\0\u{3}policy_changed\0\u{3}certificate_issued\0\u{3}kubernetes_ca_rotated\0\u{3}note_attached\0\u{3}backup_taken\0\u{3}cluster_recovered\0\u{3}format_raised\0\u{3}datastore_founded\0\u{3}settings_recorded\0\u{3}rollout_begun\0\u{3}rollout_advanced\0\u{3}flags_reported\0\u{3}user_added\0\u{3}user_revoked\0\u{3}range_assigned\0\u{3}node_down\0\u{3}node_fenced\0\u{3}node_up\0\u{3}address_assigned\0\u{3}volume_moving\0\u{3}volume_placed\0\u{3}backup_begun\0\u{3}backup_ended\0\u{3}undo_begun\0\u{3}undo_ended\0\u{3}history_forgotten\0")
 
   fileprivate class _StorageClass {
     var _time: Int64 = 0
@@ -2570,6 +2650,45 @@ nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._Messag
             _storage._event = .backupEnded(v)
           }
         }()
+        case 62: try {
+          var v: WireUndoBegun?
+          var hadOneofValue = false
+          if let current = _storage._event {
+            hadOneofValue = true
+            if case .undoBegun(let m) = current {v = m}
+          }
+          try decoder.decodeSingularMessageField(value: &v)
+          if let v = v {
+            if hadOneofValue {try decoder.handleConflictingOneOf()}
+            _storage._event = .undoBegun(v)
+          }
+        }()
+        case 63: try {
+          var v: WireUndoEnded?
+          var hadOneofValue = false
+          if let current = _storage._event {
+            hadOneofValue = true
+            if case .undoEnded(let m) = current {v = m}
+          }
+          try decoder.decodeSingularMessageField(value: &v)
+          if let v = v {
+            if hadOneofValue {try decoder.handleConflictingOneOf()}
+            _storage._event = .undoEnded(v)
+          }
+        }()
+        case 64: try {
+          var v: WireHistoryForgotten?
+          var hadOneofValue = false
+          if let current = _storage._event {
+            hadOneofValue = true
+            if case .historyForgotten(let m) = current {v = m}
+          }
+          try decoder.decodeSingularMessageField(value: &v)
+          if let v = v {
+            if hadOneofValue {try decoder.handleConflictingOneOf()}
+            _storage._event = .historyForgotten(v)
+          }
+        }()
         default: break
         }
       }
@@ -2780,6 +2899,18 @@ nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._Messag
       case .backupEnded?: try {
         guard case .backupEnded(let v)? = _storage._event else { preconditionFailure() }
         try visitor.visitSingularMessageField(value: v, fieldNumber: 61)
+      }()
+      case .undoBegun?: try {
+        guard case .undoBegun(let v)? = _storage._event else { preconditionFailure() }
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 62)
+      }()
+      case .undoEnded?: try {
+        guard case .undoEnded(let v)? = _storage._event else { preconditionFailure() }
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 63)
+      }()
+      case .historyForgotten?: try {
+        guard case .historyForgotten(let v)? = _storage._event else { preconditionFailure() }
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 64)
       }()
       case nil: break
       }
@@ -5209,6 +5340,126 @@ nonisolated extension WireSavedData: SwiftProtobuf.Message, SwiftProtobuf._Messa
     if lhs.time != rhs.time {return false}
     if lhs.kind != rhs.kind {return false}
     if lhs.reason != rhs.reason {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension WireUndoBegun: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  static let protoMessageName: String = _protobuf_package + ".UndoBegun"
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}subject\0\u{1}incarnation\0\u{1}revision\0\u{1}keys\0\u{1}volumes\0")
+
+  mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.subject) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.incarnation) }()
+      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.revision) }()
+      case 4: try { try decoder.decodeRepeatedStringField(value: &self.keys) }()
+      case 5: try { try decoder.decodeRepeatedMessageField(value: &self.volumes) }()
+      default: break
+      }
+    }
+  }
+
+  func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.subject.isEmpty {
+      try visitor.visitSingularStringField(value: self.subject, fieldNumber: 1)
+    }
+    if self.incarnation != 0 {
+      try visitor.visitSingularUInt64Field(value: self.incarnation, fieldNumber: 2)
+    }
+    if self.revision != 0 {
+      try visitor.visitSingularUInt64Field(value: self.revision, fieldNumber: 3)
+    }
+    if !self.keys.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.keys, fieldNumber: 4)
+    }
+    if !self.volumes.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.volumes, fieldNumber: 5)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  static func ==(lhs: WireUndoBegun, rhs: WireUndoBegun) -> Bool {
+    if lhs.subject != rhs.subject {return false}
+    if lhs.incarnation != rhs.incarnation {return false}
+    if lhs.revision != rhs.revision {return false}
+    if lhs.keys != rhs.keys {return false}
+    if lhs.volumes != rhs.volumes {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension WireUndoEnded: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  static let protoMessageName: String = _protobuf_package + ".UndoEnded"
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}after\0\u{1}problem\0")
+
+  mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularUInt64Field(value: &self.after) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.problem) }()
+      default: break
+      }
+    }
+  }
+
+  func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.after != 0 {
+      try visitor.visitSingularUInt64Field(value: self.after, fieldNumber: 1)
+    }
+    if !self.problem.isEmpty {
+      try visitor.visitSingularStringField(value: self.problem, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  static func ==(lhs: WireUndoEnded, rhs: WireUndoEnded) -> Bool {
+    if lhs.after != rhs.after {return false}
+    if lhs.problem != rhs.problem {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension WireHistoryForgotten: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  static let protoMessageName: String = _protobuf_package + ".HistoryForgotten"
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}key\0\u{1}through\0")
+
+  mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.key) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.through) }()
+      default: break
+      }
+    }
+  }
+
+  func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.key.isEmpty {
+      try visitor.visitSingularStringField(value: self.key, fieldNumber: 1)
+    }
+    if self.through != 0 {
+      try visitor.visitSingularUInt64Field(value: self.through, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  static func ==(lhs: WireHistoryForgotten, rhs: WireHistoryForgotten) -> Bool {
+    if lhs.key != rhs.key {return false}
+    if lhs.through != rhs.through {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -49,6 +49,14 @@ function take(record) {
   }
   return true;
 }
+// The changes of Kubernetes's objects have a time and no index. `cut` says that there are older ones.
+const objects = { changes: [], gaps: [], cut: false, limit: 1000 };
+function takeObjects(update) {
+  const changes = [...update.whole ? [] : objects.changes, ...update.changes];
+  objects.cut = update.cut || changes.length > objects.limit || !update.whole && objects.cut;
+  objects.changes = changes.slice(-objects.limit);
+  objects.gaps = update.gaps;
+}
 const stamp = ms => new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
 const local = ms => new Date(ms).toLocaleString(undefined, { timeZoneName: "short" });
 // The digits of the id that distinguish nodes with the same name.
@@ -220,6 +228,10 @@ function legend() {
   entry("lost", "quorum lost", icon => band(icon, [0, 0, false], 1, 13, 15));
   entry("gap", "nothing recorded until an election: no leader for some or all of this time",
     icon => draw(icon, "rect", { class: "gap", x: 1, y: 3, width: 24, height: 12 }));
+  entry("change", "an object is made or changed", icon => draw(icon, "path", { class: "change", d: "M13 4v10" }));
+  entry("deletion", "an object is deleted", icon => draw(icon, "path", { class: "deletion", d: "M13 4v10" }));
+  entry("unrecorded", "changes of objects are missing",
+    icon => draw(icon, "rect", { class: "unrecorded", x: 1, y: 3, width: 24, height: 12 }));
 }
 
 // The same on an axis of time. Only nodes that were suspected have a lane here.
@@ -234,7 +246,8 @@ const xOfTime = ms => scale.left
   + scale.width * Math.max(0, Math.min(1, (ms - period.from) / (period.to - period.from)));
 const timeOf = index => story.events[index - story.low]?.t ?? Infinity;
 function choosePeriod() {
-  const first = timeOf(story.low), newest = timeOf(last()), span = by("span").value * 1000;
+  const lastChange = about.live || last() === about.head ? objects.changes.at(-1)?.t ?? 0 : 0;
+  const first = timeOf(story.low), newest = Math.max(timeOf(last()), lastChange), span = by("span").value * 1000;
   // A margin shows the state after the last event.
   const end = Math.max(period.present, newest + Math.min(newest - first, span) * .02, first + 1000);
   const centre = current === last() ? end : timeOf(current);
@@ -268,7 +281,8 @@ function paintClock() {
   const nodes = lanes().filter(node => node.runs.some(isSuspected));
   const gaps = story.events.filter(e => e.g), hasOutages = gaps.length || period.leaderless;
   const top = hasOutages ? 56 : 34;
-  const bottom = top + 18 + 20 * nodes.length, place = index => xOfTime(timeOf(index));
+  const hasObjects = objects.changes.length + objects.gaps.length > 0;
+  const bottom = top + 18 + 20 * (nodes.length + hasObjects), place = index => xOfTime(timeOf(index));
   clock.replaceChildren();
   clock.setAttribute("viewBox", `0 0 ${scale.left + scale.width + 2} ${bottom + 22}`);
   timeAxis(bottom);
@@ -283,8 +297,20 @@ function paintClock() {
   });
   label(clock, "events", bottom - 3);
   const isShown = time => time >= period.from && time <= period.to;
-  const pixels = new Set(story.events.filter(e => isShown(e.t)).map(e => Math.round(xOfTime(e.t))));
-  draw(clock, "path", { class: "event", d: [...pixels].map(at => `M${at} ${bottom - 12}v10`).join("") });
+  const strokes = (name, items, y) => {
+    const pixels = new Set(items.filter(e => isShown(e.t)).map(e => Math.round(xOfTime(e.t))));
+    if (pixels.size) draw(clock, "path", { class: name, d: [...pixels].map(at => `M${at} ${y}v10`).join("") });
+  };
+  strokes("event", story.events, bottom - 12);
+  if (hasObjects) {
+    label(clock, "objects", bottom - 23);
+    for (const [from, to] of objects.gaps.filter(([from, to]) => to >= period.from && from <= period.to)) {
+      const box = { x: xOfTime(from), width: Math.max(1, xOfTime(to) - xOfTime(from)), y: bottom - 34, height: 14 };
+      draw(draw(clock, "rect", { ...box, class: "unrecorded" }), "title", {}, "changes are missing");
+    }
+    strokes("change", objects.changes.filter(change => change.c !== "deleted"), bottom - 32);
+    strokes("deletion", objects.changes.filter(change => change.c === "deleted"), bottom - 32);
+  }
   if (isShown(timeOf(current))) draw(clock, "line",
     { class: "cursor", x1: place(current), x2: place(current), y1: 2, y2: bottom + 4 });
   legend();
@@ -391,6 +417,25 @@ function eventRow(index) {
   for (const text of [e.a, e.y, effect(e)]) line.insertCell().textContent = text;
   return line;
 }
+function objectRow(change) {
+  const line = document.createElement("tr");
+  line.className = "object";
+  for (const text of ["", stamp(change.t), change.a, `object ${change.c}`, change.o]) {
+    line.insertCell().textContent = text;
+  }
+  line.cells[1].title = local(change.t);
+  return line;
+}
+// Puts the changes of objects that match the filter between the rows of events, by their times.
+function withObjects(rows, isFirst, isLast) {
+  const part = by("filter").value.trim().toLowerCase();
+  const time = row => timeOf(+row.dataset.index);
+  const from = isFirst ? (story.low > about.first ? timeOf(story.low) : 0) : time(rows[0]);
+  const to = isLast ? (about.live || last() === about.head ? Infinity : timeOf(last())) : time(rows.at(-1));
+  const fits = c => c.t >= from && c.t <= to && `${stamp(c.t)} ${c.a} object ${c.c} ${c.o}`.toLowerCase().includes(part);
+  const all = [...rows.map(row => [time(row), row]), ...objects.changes.filter(fits).map(c => [c.t, objectRow(c)])];
+  return all.sort((left, right) => left[0] - right[0]).map(([, row]) => row);
+}
 // Lists all events if they are few, else those around the selected one. The filter searches
 // all.
 function list() {
@@ -409,12 +454,13 @@ function list() {
   if (!fits) {
     const rows = [];
     for (let k = from; k < to; k++) rows.push(eventRow(at(k)));
-    by("events").replaceChildren(...rows);
+    by("events").replaceChildren(...withObjects(rows, from === 0, to === count));
     shown = { count, matches, from, to, low: story.low,
       rows: new Map(rows.map(r => [+r.dataset.index, r])) };
     by("table").setAttribute("aria-rowcount", count + 1);
     by("count").textContent = (matches ? `${count} of ${story.events.length}` : `${count}`)
-      + (few ? "" : `, of which those around the chosen one are listed`);
+      + (few ? "" : `, of which those around the chosen one are listed`)
+      + (objects.cut ? `; for changes of objects before ${stamp(objects.changes[0].t)}: muster history` : "");
   }
   by("events").querySelector("[aria-current]")?.removeAttribute("aria-current");
   const row = shown.rows.get(current), box = by("list");
@@ -496,7 +542,7 @@ by("slider").addEventListener("input", event => soon(+event.target.value));
 by("filter").addEventListener("input", event => filter(event.target.value));
 by("events").addEventListener("click", event => {
   const row = event.target.closest("tr");
-  if (row && getSelection().isCollapsed) show(+row.dataset.index);
+  if (row?.dataset.index && getSelection().isCollapsed) show(+row.dataset.index);
 });
 by("span").addEventListener("change", paintClock);
 clock.addEventListener("click", event => {
@@ -564,6 +610,7 @@ function retell() {
     + "To see them: muster timeline --range FROM..TO file.html, or muster events FROM..TO";
 }
 for (const record of JSON.parse(by("records").textContent)) take(record);
+if (about.objects) takeObjects(about.objects);
 recordedVerdict();
 retell();
 paint();
@@ -630,6 +677,14 @@ if (about.live) {
         requestAnimationFrame(grown);
       }
       tell();
+    });
+    source.addEventListener("objects", event => {
+      const update = JSON.parse(event.data);
+      takeObjects(update);
+      if (update.changes.length && !painting) {
+        painting = true;
+        requestAnimationFrame(grown);
+      }
     });
     source.addEventListener("pulse", event => {
       heard = now();

@@ -1,0 +1,269 @@
+// New blocks are appended to the newest file. When that is large or old, it is written again as
+// one block, which compresses better and is searched faster. All other files appear by a rename.
+
+package import Datastore
+import Glibc
+import Membership
+import NodeFiles
+import Platform
+
+/// Changes an archive. Only the agent has one.
+package struct ArchiveWriter: Sendable {
+  private static let openBlockLimit = 1000
+  /// In milliseconds.
+  private static let openTimeLimit: Int64 = 6 * 3_600_000
+
+  private let files: DataDirectory
+  package private(set) var catalog: Catalog
+  /// The file to which blocks are appended, with their number and their expanded size.
+  private var open: (segment: Segment, blocks: Int, size: Int)?
+  /// For each key, the revision up to which no value may be stored.
+  private var forgotten: [ObjectKey: Revision] = [:]
+
+  package var reader: ArchiveReader { ArchiveReader(folder: files.path, catalog) }
+
+  /// Opens an archive, and removes what a crash has left.
+  package init(folder: String) throws {
+    files = DataDirectory(folder)
+    try files.makeFolder(folder)
+    catalog = try ArchiveReader(folder: folder).catalog
+    let names = Set(catalog.segments.map(\.name))
+    for name in FileSystem.names(in: folder) where !names.contains(name) {
+      try files.removeTree("\(folder)/\(name)")
+    }
+    // After a power cut, the last block may have its header and lack the rest.
+    if let newest = catalog.segments.last(where: { !$0.isBase }) {
+      try dropDamage(in: newest)
+      if let rest = catalog.segments.last(where: { $0.name == newest.name }) { try seal(rest) }
+    }
+  }
+
+  // MARK: Changes
+
+  /// Adds the changes that follow the newest ones.
+  package mutating func append(_ block: Block) throws {
+    try append(encoded: withheld(block).encoded())
+  }
+
+  /// Adds blocks of a peer as far as they follow the newest changes.
+  package mutating func append(received bytes: [UInt8]) throws {
+    for block in try BlockSource(received: bytes).blocks() {
+      guard let head = catalog.runs.last?.end, block.extent.has(head), block.extent.end > head
+      else { continue }
+      try append(encoded: try allowedBytes(of: block))
+    }
+  }
+
+  private mutating func append(encoded bytes: [UInt8]) throws {
+    guard let header = try BlockSource(received: bytes).blocks().first?.header else {
+      throw Failure("a revision has more changes than the archive takes")
+    }
+    var (segment, blocks, size) = open ?? (Segment(header.extent, size: 0), 0, 0)
+    let path = reader.path(segment)
+    open = nil
+    if blocks == 0 {
+      try files.write(bytes, to: path)
+    } else {
+      try Self.write(bytes, to: path, at: segment.size)
+    }
+    segment.extent.extend(by: header.extent)
+    segment.size += bytes.count
+    blocks += 1
+    size += header.parts.reduce(0) { $0 + $1.expandedSize }
+    catalog.add(segment)
+    if size < Block.usualSize, blocks < Self.openBlockLimit,
+      segment.extent.until - segment.extent.from < Self.openTimeLimit
+    {
+      open = (segment, blocks, size)
+    } else {
+      try seal(segment)
+    }
+  }
+
+  private static func write(_ bytes: [UInt8], to path: String, at offset: Int) throws {
+    let descriptor = Glibc.open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_CREAT, 0o600)
+    guard descriptor >= 0 else { throw Failure.system("write", path) }
+    defer { close(descriptor) }
+    guard lseek(descriptor, off_t(offset), SEEK_SET) >= 0, FileSystem.write(bytes, to: descriptor),
+      fdatasync(descriptor) == 0
+    else { throw Failure.system("write", path) }
+  }
+
+  private mutating func seal(_ segment: Segment) throws {
+    if open?.segment.name == segment.name { open = nil }
+    let blocks = try reader.blocks(of: segment)
+    guard blocks.count > 1 else { return }
+    var whole = Block(segment.extent, [])
+    var seen = segment.extent.after
+    for block in blocks {
+      whole.changes += try block.decoded().changes.filter { $0.revision > seen }
+      seen = max(seen, block.extent.through)
+    }
+    try store(whole.encoded())
+  }
+
+  /// Writes a whole file.
+  private mutating func store(_ bytes: [UInt8]) throws {
+    let source = BlockSource(received: bytes)
+    guard let segment = Segment(try source.blocks()) else { throw source.damage }
+    if open?.segment.name == segment.name { open = nil }
+    try files.write(bytes, to: reader.path(segment))
+    catalog.add(segment)
+  }
+
+  /// Adds a whole file of changes from a peer.
+  package mutating func add(received bytes: [UInt8]) throws {
+    try store(try BlockSource(received: bytes).blocks().flatMap(allowedBytes))
+  }
+
+  // MARK: Bases
+
+  /// A base that is being written.
+  package struct Draft: Sendable {
+    fileprivate var size = 0
+    package fileprivate(set) var blocks: Int = 0
+    package fileprivate(set) var isWhole: Bool = false
+
+    package init() {}
+  }
+
+  private var draftPath: String { files.path + "/draft" }
+
+  private func add(_ bytes: [UInt8], to draft: inout Draft) throws {
+    if draft.blocks == 0 { try files.remove(draftPath) }
+    try Self.write(bytes, to: draftPath, at: draft.size)
+    draft.size += bytes.count
+    draft.blocks += 1
+  }
+
+  private mutating func finish(_ draft: inout Draft) throws {
+    guard let segment = Segment(try BlockSource(path: draftPath)?.blocks() ?? []) else {
+      throw DamagedArchive(path: draftPath)
+    }
+    try files.move(draftPath, to: reader.path(segment))
+    catalog.add(segment)
+    draft.isWhole = true
+  }
+
+  /// Adds the next blocks of a peer's base.
+  package mutating func add(received bytes: [UInt8], to draft: inout Draft) throws {
+    let source = BlockSource(received: bytes)
+    let blocks = try source.blocks()
+    guard let last = blocks.last else { throw source.damage }
+    for block in blocks { try add(try allowedBytes(of: block), to: &draft) }
+    if last.header.endsBase { try finish(&draft) }
+  }
+
+  /// Writes all objects of a datastore, at a revision that is not compacted.
+  /// - Returns: false if they take more than `limit` bytes.
+  package mutating func addBase(_ extent: Extent, of store: Store, limit: Int) throws -> Bool {
+    if let open { try seal(open.segment) }
+    var request = RangeRequest(keys: .prefix(Array(ObjectKey.prefix.utf8)))
+    request.revision = extent.through
+    var draft = Draft()
+    var block = Block(extent, [])
+    var size = 0
+    _ = try store.range(request) { fields, key, value in
+      guard draft.size <= limit, let key = ObjectKey(archiving: key.array) else { return }
+      var object = ObjectChange(.created, of: key, at: fields.id.revision)
+      object.keep(value.array[...])
+      block.changes.append(object)
+      size += value.count
+      guard size >= Block.usualSize else { return }
+      try add(withheld(block).encoded(), to: &draft)
+      block.changes = []
+      size = 0
+    }
+    block.endsBase = true
+    try add(withheld(block).encoded(), to: &draft)
+    guard draft.size <= limit else {
+      try files.remove(draftPath)
+      return false
+    }
+    try finish(&draft)
+    return true
+  }
+
+  // MARK: Removing
+
+  /// Deletes the files that another catalog lacks, the oldest first.
+  package mutating func keep(only kept: Catalog) throws {
+    guard kept != catalog else { return }
+    let names = Set(kept.segments.map(\.name))
+    for segment in catalog.segments where !names.contains(segment.name) { try remove(segment) }
+  }
+
+  private mutating func remove(_ segment: Segment) throws {
+    if open?.segment.name == segment.name { open = nil }
+    try files.remove(reader.path(segment))
+    catalog.remove(segment)
+  }
+
+  /// Verifies a file, and keeps only the changes before its first damage.
+  /// - Returns: whether it was damaged.
+  @discardableResult
+  package mutating func dropDamage(in segment: Segment) throws -> Bool {
+    var intact: [StoredBlock] = []
+    do {
+      for block in try BlockSource(path: reader.path(segment))?.blocks() ?? [] {
+        _ = try block.verifiedBytes()
+        intact.append(block)
+      }
+    } catch is DamagedArchive {
+      // What is missing shows below.
+    }
+    let rest = Segment(intact)
+    if rest == segment { return false }
+    if rest?.name == segment.name {
+      try store(try intact.flatMap { try $0.verifiedBytes() })
+    } else {
+      try remove(segment)
+    }
+    return true
+  }
+
+  /// Removes the values that keys had up to some revisions, and stores none of them from now on.
+  package mutating func forget(_ revisions: [String: Revision]) throws {
+    let all = Dictionary(uniqueKeysWithValues: revisions.map { (ObjectKey($0), $1) })
+    guard all != forgotten else { return }
+    let earlier = forgotten
+    forgotten = all
+    do {
+      for segment in catalog.segments { try withholdValues(in: segment) }
+    } catch {
+      forgotten = earlier
+      throw error
+    }
+  }
+
+  private mutating func withholdValues(in segment: Segment) throws {
+    let blocks = try reader.blocks(of: segment)
+    guard try blocks.contains(where: hasForgottenValue) else { return }
+    guard segment.isBase else { return try store(try blocks.flatMap(allowedBytes)) }
+    var draft = Draft()
+    for block in blocks { try add(try allowedBytes(of: block), to: &draft) }
+    try finish(&draft)
+  }
+
+  private func isForgotten(_ change: ObjectChange) -> Bool {
+    change.action != .deleted && change.revision <= forgotten[change.key] ?? 0
+  }
+
+  private func hasForgottenValue(_ block: StoredBlock) throws -> Bool {
+    let words = forgotten.keys.map { SearchWord.object($0.parts.resource, $0.parts.name) }
+    guard try words.contains(where: { try block.mayHave([$0]) }) else { return false }
+    return try block.table().contains { isForgotten($0.change) && !$0.change.isWithheld }
+  }
+
+  private func withheld(_ block: Block) -> Block {
+    var block = block
+    for place in block.changes.indices where isForgotten(block.changes[place]) {
+      block.changes[place].withhold()
+    }
+    return block
+  }
+
+  private func allowedBytes(of block: StoredBlock) throws -> [UInt8] {
+    try hasForgottenValue(block) ? withheld(block.decoded()).encoded() : block.verifiedBytes()
+  }
+}

@@ -1,0 +1,106 @@
+import FoundationEssentials
+import History
+package import Membership
+
+/// The writing requests at the end of an API server's audit log.
+package struct AuditTrail: Sendable {
+  private struct Line: Decodable {
+    struct User: Decodable { var username: String }
+    struct Status: Decodable { var code: Int }
+    struct Subject: Decodable {
+      var resource: String
+      var apiGroup: String?
+      var namespace: String?
+      var name: String?
+      var subresource: String?
+    }
+
+    var verb: String
+    var requestURI: String
+    var user: User
+    var impersonatedUser: User?
+    var objectRef: Subject
+    var responseStatus: Status
+    var requestReceivedTimestamp: String
+    var stageTimestamp: String
+  }
+
+  private struct Request {
+    var user: String
+    var verb: String
+    var times: ClosedRange<Int64>
+  }
+
+  private static let verbs = ["create", "update", "patch", "delete"].map {
+    Array(#""verb":"\#($0)"#.utf8)
+  }
+  private static let verbField = Array(#""verb":""#.utf8)
+  /// These change no object.
+  private static let idleSubresources: Set = ["exec", "attach", "portforward", "proxy", "token"]
+  /// The milliseconds by which the clocks of agent and API server may be read apart.
+  private static let slack: Int64 = 3
+  private static let chunkSize = 64 << 10
+  private static let readLimit = 16 << 20
+
+  /// By the keys that they name. Those of `generateName` and `deletecollection` lack the name.
+  private var requests: [ObjectKey: [Request]] = [:]
+
+  /// Reads the requests that ended after a time. There are none without a log.
+  package init(file: String, since: Timestamp) throws {
+    guard let source = try BlockSource(path: file) else { return }
+    var start = source.size
+    var rest: [UInt8] = []
+    while start > 0, source.size - start < Self.readLimit {
+      let count = min(start, Self.chunkSize)
+      start -= count
+      var lines = (source.read(count, at: start) + rest)
+        .split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)[...]
+      rest = start > 0 ? Array(lines.popFirst() ?? []) : []
+      for line in lines where Self.mayWrite(line) { add(line) }
+      let oldest = lines.lazy.compactMap(Self.decode).first
+      if let end = oldest.flatMap({ Timestamp(rfc3339: $0.stageTimestamp) }), end < since { break }
+    }
+  }
+
+  private static func mayWrite(_ line: ArraySlice<UInt8>) -> Bool {
+    guard let field = line.firstRange(of: verbField) else { return false }
+    return verbs.contains(where: line[field.lowerBound...].starts)
+  }
+
+  /// Returns nil for a line that is incomplete, or about no object.
+  private static func decode(_ line: ArraySlice<UInt8>) -> Line? {
+    try? JSONDecoder().decode(Line.self, from: Data(line))
+  }
+
+  private mutating func add(_ text: ArraySlice<UInt8>) {
+    guard let line = Self.decode(text), (200..<300).contains(line.responseStatus.code),
+      line.requestURI.firstRange(of: "dryRun=") == nil,
+      !Self.idleSubresources.contains(line.objectRef.subresource ?? ""),
+      let start = Timestamp(rfc3339: line.requestReceivedTimestamp),
+      let end = Timestamp(rfc3339: line.stageTimestamp), start <= end
+    else { return }
+    let subject = line.objectRef
+    let request = Request(
+      user: String((line.impersonatedUser ?? line.user).username.prefix(200)), verb: line.verb,
+      times: start.milliseconds - Self.slack...end.milliseconds + Self.slack)
+    let group = subject.apiGroup ?? ""
+    // The keys of most built-in kinds lack their group.
+    var resources = group.contains(".") ? ["\(subject.resource).\(group)"] : []
+    if !group.contains(".") || group.hasSuffix(".k8s.io") { resources.append(subject.resource) }
+    for resource in resources {
+      let namespace = resource == "namespaces" ? "" : subject.namespace ?? ""
+      requests[ObjectKey(resource, in: namespace, named: subject.name ?? ""), default: []]
+        .append(request)
+    }
+  }
+
+  /// Returns the users whose requests could have made a change at that time.
+  package func users(behind inquiry: Inquiry, at time: Timestamp) -> [String] {
+    let key = ObjectKey(inquiry.key)
+    let parts = key.parts
+    let nameless = requests[ObjectKey(parts.resource, in: parts.namespace, named: "")] ?? []
+    let fitting = nameless.filter { ($0.verb == "create") == (inquiry.action == .created) }
+    let all = (requests[key] ?? []) + fitting
+    return Set(all.filter { $0.times.contains(time.milliseconds) }.map(\.user)).sorted()
+  }
+}

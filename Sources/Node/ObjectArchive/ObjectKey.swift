@@ -1,0 +1,75 @@
+import Platform
+
+/// The key under which an API server stores an object, like `/registry/deployments/shop/web`.
+package struct ObjectKey: Hashable, Comparable, Sendable, CustomStringConvertible {
+  /// What a key is made of.
+  package struct Parts: Sendable {
+    /// In the plural. The API group follows unless it is built in: `widgets.example.com`.
+    package var resource: String
+    /// Empty for an object of the whole cluster.
+    package var namespace: String
+    package var name: String
+  }
+
+  package static let prefix: String = "/registry/"
+  package static let definitions: String = "customresourcedefinitions.apiextensions.k8s.io"
+
+  /// Leases change all day and explain nothing. The others are the API servers' own notes.
+  private static let leftOut = ["leases/", "masterleases/", "peerserverleases/", "ranges/"]
+    .map { Array((prefix + $0).utf8) }
+  /// The resources whose folders have other names.
+  private static let renamed = [
+    "minions": "nodes", "controllers": "replicationcontrollers", "ingress": "ingresses",
+    "services/specs": "services", "services/endpoints": "endpoints",
+  ]
+
+  package let text: String
+
+  package init(_ text: String) { self.text = text }
+
+  /// Returns nil for a key that the archive leaves out.
+  package init?(archiving bytes: [UInt8]) {
+    guard bytes.starts(with: Self.prefix.utf8), !Self.leftOut.contains(where: bytes.starts),
+      bytes.count(where: { $0 == UInt8(ascii: "/") }) > 2,
+      let text = String(validating: bytes, as: UTF8.self)
+    else { return nil }
+    self.text = text
+  }
+
+  package init(_ resource: String, in namespace: String = "", named name: String) {
+    let words = resource.split(separator: ".", maxSplits: 1)
+    let folder =
+      Self.renamed.first { $0.value == resource }?.key ?? words.reversed().joined(separator: "/")
+    text = Self.prefix + [folder, namespace, name].filter { !$0.isEmpty }.joined(separator: "/")
+  }
+
+  package var parts: Parts {
+    var words = text.utf8.split(separator: UInt8(ascii: "/")).dropFirst().map {
+      String(Substring($0))
+    }[...]
+    var resource = words.popFirst() ?? ""
+    if resource == "services" {
+      resource += "/" + (words.popFirst() ?? "")
+    } else if resource.utf8.contains(UInt8(ascii: ".")) {
+      resource = (words.popFirst() ?? "") + "." + resource
+    }
+    let name = words.popLast() ?? ""
+    return Parts(
+      resource: Self.renamed[resource] ?? resource, namespace: words.first ?? "", name: name)
+  }
+
+  package var bytes: [UInt8] { Array(text.utf8) }
+  package var isSecret: Bool { text.hasPrefix("/registry/secrets/") }
+  package var isEvent: Bool { text.hasPrefix("/registry/events/") }
+
+  /// As kubectl takes it, without the namespace: `deployments/web`.
+  package var description: String { "\(parts.resource)/\(parts.name)" }
+
+  /// The arguments that name it in a command.
+  package var arguments: String {
+    shellQuoted(description)
+      + (parts.namespace.isEmpty ? "" : " -n \(shellQuoted(parts.namespace))")
+  }
+
+  package static func < (left: ObjectKey, right: ObjectKey) -> Bool { left.text < right.text }
+}

@@ -1,0 +1,36 @@
+package import History
+import Membership
+package import NodeFiles
+package import ObjectArchive
+
+extension ArchiveReader {
+  /// Opens the archive of a node's cluster; nil if it has none.
+  package static func of(_ directory: DataDirectory) throws -> ArchiveReader? {
+    guard let cluster = try NodeFile.load(directory)?.cluster else { return nil }
+    let folder = "\(directory.objectHistory)/\(cluster)"
+    return directory.exists(folder) ? try ArchiveReader(folder: folder) : nil
+  }
+
+  /// Returns the newest changes for the history page, without values and without Secrets.
+  /// - Parameter known: the position up to which the page has them.
+  package func timeline(after known: ArchivePosition? = nil) throws -> Document {
+    var query = ChangeQuery()
+    query.after = known
+    query.hidesSecrets = true
+    query.limit = 1000
+    let found = try query.run(on: self)
+    let changes = found.changes.map(\.change).map { change -> Document in
+      .object([
+        ("t", .integer(change.time.milliseconds)), ("a", .text(change.author ?? "unknown")),
+        ("c", .text(change.action.rawValue)), ("o", .text(change.key.arguments)),
+      ])
+    }
+    let gaps = found.gaps.map {
+      Document.list([.integer($0.from.milliseconds), .integer($0.until.milliseconds)])
+    }
+    return .object([
+      ("changes", .list(changes)), ("gaps", .list(gaps)), ("whole", .bool(known == nil)),
+      ("cut", .bool(found.isCut)),
+    ])
+  }
+}

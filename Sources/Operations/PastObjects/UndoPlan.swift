@@ -1,0 +1,247 @@
+// A pure function of the objects then and now. It only ever adds keys that are absent.
+
+import Membership
+package import ObjectArchive
+import Platform
+
+/// The objects that come back, and those that cannot.
+package struct UndoPlan: Sendable {
+  /// What the plan follows from.
+  package struct Facts: Sendable {
+    /// Nil for a value that cannot be read.
+    package var then: [ObjectKey: StoredObject?] = [:]
+    package var now: [ObjectKey: StoredObject?] = [:]
+    /// Why some values cannot be written back.
+    package var unusable: [ObjectKey: String] = [:]
+    /// Like `apps/v1`.
+    package var servedVersions: Set<String> = []
+    /// The volumes whose folders no node has.
+    package var lostVolumes: Set<String> = []
+    /// The addresses that only one Service can have.
+    package var floatingAddresses: Set<String> = []
+
+    package init() {}
+  }
+
+  /// In the order in which they are written: owners before their dependents.
+  package private(set) var keys: [ObjectKey] = []
+  /// What stays deleted, and why.
+  package private(set) var missing: [ObjectKey: String] = [:]
+  /// Those that were made anew, and stay as they are.
+  package private(set) var replaced: [ObjectKey] = []
+  /// muster's volumes among `keys`, each with the node that its object names.
+  package var volumes: [String: String] = [:]
+
+  private let root: ObjectKey
+  private let facts: Facts
+  /// The UIDs of what exists, or is planned.
+  private var alive: Set<String>
+  private var planned: Set<ObjectKey> = []
+  private var usedAddresses: [String: ObjectKey] = [:]
+
+  /// - Throws: `Failure` if the object itself cannot come back, or not yet.
+  package init(for root: ObjectKey, _ facts: Facts) throws {
+    self.root = root
+    self.facts = facts
+    alive = Set(facts.now.values.compactMap { $0?.isEnding == false ? $0?.uid : nil })
+    for case (let key, let service?) in facts.now where key.parts.resource == "services" {
+      for address in addresses(of: service) { usedAddresses[address] = key }
+    }
+    var waiting = Self.scope(of: root, in: facts).filter { $0 == root || !isRemade($0) }
+    try requireEnded(waiting)
+    replaced = waiting.filter { key in
+      guard let now = facts.now[key] ?? nil, let old = facts.then[key] ?? nil else { return false }
+      return now.uid != old.uid
+    }
+    waiting.removeAll { facts.now[$0] != nil }
+    while case let ready = waiting.filter(canFollow), !ready.isEmpty {
+      for key in ready.sorted(by: { (Self.rank($0), $0) < (Self.rank($1), $1) }) { add(key) }
+      waiting.removeAll { planned.contains($0) || missing[$0] != nil }
+    }
+    for key in waiting { missing[key] = lack(of: key) }
+    if let reason = missing[root] {
+      throw Failure("\(root.arguments) cannot come back: \(reason)", .refused)
+    }
+  }
+
+  /// Returns the object, and all that Kubernetes deletes with it.
+  package static func scope(of root: ObjectKey, in facts: Facts) -> [ObjectKey] {
+    var dependents: [String: [ObjectKey]] = [:]
+    var contents: [ObjectKey: [ObjectKey]] = [:]
+    for (key, object) in facts.then where object?.isEnding != true {
+      for owner in object?.owners ?? [] { dependents[owner.uid, default: []].append(key) }
+      for holder in holders(of: key) { contents[holder, default: []].append(key) }
+    }
+    var found: Set = [root]
+    var open = [root]
+    while let key = open.popLast() {
+      let uid = facts.then[key]??.uid ?? ""
+      // What an object lost while it stayed has not gone with it.
+      if key != root, facts.now[key] != nil { continue }
+      open += ((dependents[uid] ?? []) + (contents[key] ?? [])).filter { found.insert($0).inserted }
+    }
+    return found.sorted()
+  }
+
+  /// The namespace and the definition that an object cannot be without.
+  private static func holders(of key: ObjectKey) -> [ObjectKey] {
+    let parts = key.parts
+    let isCustom =
+      parts.resource.contains(".") && parts.resource != ObjectKey.definitions
+      && parts.resource != "apiservices.apiregistration.k8s.io"
+    return (parts.namespace.isEmpty ? [] : [ObjectKey("namespaces", named: parts.namespace)])
+      + (isCustom ? [ObjectKey(ObjectKey.definitions, named: parts.resource)] : [])
+  }
+
+  /// What pods and operators look for comes before them. Otherwise they might make it anew.
+  private static func rank(_ key: ObjectKey) -> Int {
+    ["serviceaccounts", "configmaps", "secrets", "services", "persistentvolumeclaims"]
+      .firstIndex(of: key.parts.resource) ?? .max
+  }
+
+  /// Whether Kubernetes or muster makes it again, if it is still needed.
+  private func isRemade(_ key: ObjectKey) -> Bool {
+    let object = facts.then[key] ?? nil
+    switch key.parts.resource {
+    case "events", "nodes", "csinodes", "ipaddresses", "volumeattachments": return true
+    case "pods", "endpointslices": return object?.hasController == true
+    case "clusterrolebindings": return key.parts.name.hasPrefix("muster:")
+    case "endpoints":
+      let service = ObjectKey("services", in: key.parts.namespace, named: key.parts.name)
+      return facts.then[service]??.message[2].all(2).isEmpty == false
+    default: return false
+    }
+  }
+
+  private func requireEnded(_ keys: [ObjectKey]) throws {
+    let volumes = keys.filter { facts.now[$0] == nil }.compactMap(volume)
+    let around = keys + volumes + Self.holders(of: root)
+    guard let key = around.first(where: { isEnding($0, isVolume: volumes.contains($0)) }) else {
+      return
+    }
+    var holders = (facts.now[key]??.metadata.finalizers ?? []).map { "the finalizer \($0)" }
+    holders += facts.now.keys.filter { Self.holders(of: $0).contains(key) }.sorted()
+      .map(\.description)
+    throw Failure(
+      "\(key.arguments) is still being deleted"
+        + (holders.isEmpty ? "" : ", and waits for \(shortList(holders))")
+        + ". Nothing was changed. Repeat the command once it is gone", .timedOut)
+  }
+
+  private func isEnding(_ key: ObjectKey, isVolume: Bool) -> Bool {
+    guard let object = facts.now[key] ?? nil else { return false }
+    return object.isEnding || isVolume && object.message[2].text(5) == "Delete"
+  }
+
+  // MARK: One object
+
+  private func exists(_ key: ObjectKey) -> Bool { facts.now[key] != nil || planned.contains(key) }
+
+  /// The garbage collector deletes an object of which no owner is left.
+  private func canFollow(_ key: ObjectKey) -> Bool {
+    let owners = facts.then[key]??.owners ?? []
+    return Self.holders(of: key).allSatisfy(exists)
+      && (owners.isEmpty || owners.contains { alive.contains($0.uid) })
+  }
+
+  private func lack(of key: ObjectKey) -> String {
+    if let holder = Self.holders(of: key).first(where: { !exists($0) }) {
+      return "\(holder) is deleted. To bring that back: muster undo \(holder.arguments)"
+    }
+    let owners = (facts.then[key]??.owners ?? []).map { "\($0.kind.lowercased())/\($0.name)" }
+    return "it belongs to \(joinedList(owners, "and")), which is gone or was made anew"
+  }
+
+  private func volume(of claim: ObjectKey) -> ObjectKey? {
+    guard claim.parts.resource == "persistentvolumeclaims",
+      let name = facts.then[claim]??.volumeName,
+      !name.isEmpty
+    else { return nil }
+    return ObjectKey("persistentvolumes", named: name)
+  }
+
+  private func addresses(of service: StoredObject) -> [String] {
+    (service.clusterIPs + service.loadBalancerIPs.filter(facts.floatingAddresses.contains))
+      .map { "address \($0)" } + service.nodePorts.sorted().map { "node port \($0)" }
+  }
+
+  private mutating func add(_ key: ObjectKey) {
+    guard let object = facts.then[key] ?? nil, facts.unusable[key] == nil else {
+      missing[key] = facts.unusable[key] ?? "its value cannot be read"
+      return
+    }
+    if let reason = obstacle(to: key, object) {
+      missing[key] = reason
+      return
+    }
+    var group = [key]
+    if key.parts.resource == "services" {
+      group += object.clusterIPs.map { ObjectKey("ipaddresses", named: $0) }
+        .filter { facts.then[$0] != nil && facts.now[$0] == nil }
+    }
+    if let volume = volume(of: key), facts.now[volume] == nil {
+      group.append(volume)
+      volumes[volume.parts.name] = facts.then[volume]??.metadata.annotations?["muster/node"]
+    }
+    keys += group
+    planned.formUnion(group)
+    alive.insert(object.uid)
+  }
+
+  private func obstacle(to key: ObjectKey, _ object: StoredObject) -> String? {
+    if isRemade(key) { return "Kubernetes or muster makes such an object, if it is needed" }
+    if object.isEnding { return "it was being deleted then. Choose an earlier moment with --at" }
+    let hasNewDefinition = Self.holders(of: key).contains {
+      $0.parts.resource == ObjectKey.definitions && planned.contains($0)
+    }
+    guard hasNewDefinition || facts.servedVersions.contains(object.apiVersion) else {
+      return "the API servers no longer serve \(object.apiVersion)"
+    }
+    if key.parts.resource == "services",
+      let address = addresses(of: object).first(where: { usedAddresses[$0] != nil })
+    {
+      return "its \(address) now belongs to \(usedAddresses[address]?.arguments ?? "")"
+    }
+    if key.parts.resource == "persistentvolumes", !object.claimUID.isEmpty {
+      return "a volume comes back with its claim, pvc/\(object.message[2][4].text(3))"
+    }
+    return volume(of: key).flatMap { obstacle(toVolume: $0, of: object) }
+  }
+
+  /// A claim never comes back without its data.
+  private func obstacle(toVolume key: ObjectKey, of claim: StoredObject) -> String? {
+    if let present = facts.now[key] {
+      return [claim.uid, ""].contains(present?.claimUID) ? nil : "another claim has its volume"
+    }
+    guard let volume = facts.then[key] ?? nil, !volume.isEnding else {
+      return "its volume was being deleted before it. Choose an earlier moment with --at"
+    }
+    guard volume.metadata.annotations?["muster/node"] != nil else {
+      return "its volume is deleted, and only those of the class hostpath go to a trash"
+    }
+    return facts.lostVolumes.contains(key.parts.name)
+      ? "no node has its data in the trash any more" : nil
+  }
+}
+
+extension UndoPlan {
+  /// What it does, and what it cannot do.
+  package var lines: [String] {
+    var lines: [String] = []
+    let shown = keys.filter { $0.parts.resource != "ipaddresses" }
+    let names = Dictionary(grouping: shown, by: \.parts.resource)
+    if !shown.isEmpty { lines.append("These come back as they were:") }
+    for (resource, keys) in names.sorted(by: { $0.key < $1.key }) {
+      lines.append("  \(resource): \(shortList(keys.map(\.parts.name)))")
+    }
+    for (volume, node) in volumes.sorted(by: { $0.key < $1.key }) {
+      lines.append("The data of \(volume) leaves the trash on \(node), as it was at its deletion.")
+    }
+    if !replaced.isEmpty {
+      lines.append("These were made anew, and stay: \(shortList(replaced.map(\.description))).")
+    }
+    if !missing.isEmpty { lines.append("These cannot come back:") }
+    lines += missing.sorted { $0.key < $1.key }.map { "  \($0.key): \($0.value)" }
+    return lines.map { escapedForDisplay($0) }
+  }
+}

@@ -1,0 +1,30 @@
+import KubernetesObjects
+import Membership
+import NodeFiles
+import Platform
+
+/// kubectl on the cluster as it is now.
+struct LiveKubectl {
+  private let program: String
+
+  init(_ directory: DataDirectory, programs: String) async throws {
+    program = "\(programs)/kubectl"
+    try await ClientProgram(["--data-dir", directory.path]).passKubeconfig(mayUseProxy: true)
+  }
+
+  /// Returns its output.
+  func run(_ words: [String], input: String = "") async throws -> String {
+    let (status, text) = try await ChildProcess.output(
+      of: [program] + words, .init(input: input, inheritsEnvironment: true))
+    guard status == 0 else {
+      throw Failure("nothing was changed: \(TypedValue.trimmed(text.suffix(600)))", .refused)
+    }
+    return text
+  }
+
+  /// Returns the answer to `get --raw`, which is the last line.
+  func json(_ words: [String]) async throws -> JSONValue {
+    let line = try await run(words).split(separator: "\n").last ?? ""
+    return try JSON.decode(JSONValue.self, Array(line.utf8))
+  }
+}

@@ -1,0 +1,152 @@
+import AgentAPI
+import ArgumentParser
+import KubernetesObjects
+import Membership
+import NodeFiles
+import ObjectArchive
+import PastObjects
+import Platform
+
+struct UndoCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "undo", abstract: "Take back the deletion or the last edit of an object.",
+    discussion: """
+      It shows its plan, and asks. A deleted object comes back with all that went with it, and \
+      with the data of its volumes. Nothing that was made since is overwritten. With --at, a \
+      namespace gets back all that was deleted from it since.
+
+      Examples:
+
+        muster undo namespace/shop
+        muster undo deployment/web -n shop --at 02:30Z
+      """)
+
+  @OptionGroup var agent: LocalAgent
+  @Argument(help: ArgumentHelp("The object, like deployment/web.", valueName: "object"))
+  var words: [String]
+  @OptionGroup var scope: NamespaceOption
+  @Option(
+    parsing: .unconditional,
+    help: ArgumentHelp("Go back to \(ObjectMoment.forms).", valueName: "moment"),
+    transform: { try ObjectMoment(typed: $0) })
+  var at: ObjectMoment?
+  @Flag(name: [.long, .customShort("y")], help: "Do not ask.")
+  var yes = false
+  @Flag(help: "Only show the plan.")
+  var dryRun = false
+  @Option(help: .reason)
+  var reason = ""
+
+  /// So that the plan fits into one event.
+  private static let sizeLimit = 240 << 10
+
+  func run() async throws {
+    let (typed, name) = try ObjectName.single(words)
+    let directory = agent.directory
+    let (target, plan) = try await NodeArchive.read(directory) { archive in
+      guard archive.wholeUntil != nil else {
+        throw Failure("nothing was changed: an undo needs the newest changes", .timedOut)
+      }
+      let reader = archive.reader
+      let key = try reader.key(
+        of: try typed.resource(in: reader), named: name, in: scope.namespace ?? "default")
+      let target = try UndoTarget(
+        key, at: try at.map(archive.position), of: reader, option: directory.option)
+      let isEdit =
+        target.present != nil && target.change?.action != .deleting
+        && (at == nil || key.parts.resource != "namespaces")
+      let survey = try UndoSurvey(agent, reader, target)
+      return (target, isEdit ? nil : try await survey.plan())
+    }
+    if let plan { return try await bringBack(target, plan) }
+    try await revert(target)
+  }
+
+  /// Shows a plan, and returns whether to carry it out.
+  private func confirm(_ target: UndoTarget, _ lines: [String]) throws -> Bool {
+    let name = target.key.arguments
+    var title = "\(name) goes back to revision \(target.then.revision)."
+    if let change = target.change {
+      title =
+        "\(name) was \(change.action == .changed ? "edited" : "deleted") at \(change.time.rfc3339)"
+        + (change.author.map { " by \($0)" } ?? "") + "."
+    }
+    Terminal.out(([escapedForDisplay(title)] + lines).map { $0 + "\n" }.joined())
+    if dryRun || yes { return !dryRun }
+    Terminal.note("\nType yes to undo:")
+    guard ["yes", "y"].contains(readLine()?.lowercased().filter { !$0.isWhitespace }) else {
+      throw Failure("nothing was changed. To undo without the question, add --yes")
+    }
+    return true
+  }
+
+  private func bringBack(_ target: UndoTarget, _ plan: UndoPlan) async throws {
+    guard !plan.keys.isEmpty else {
+      Terminal.out(plan.lines.map { $0 + "\n" }.joined())
+      guard plan.missing.isEmpty else { throw Failure("nothing can come back", .refused) }
+      return Terminal.out("Nothing of that moment is missing.\n")
+    }
+    var undo = Undo(
+      of: target.key.arguments, incarnation: target.then.incarnation,
+      revision: target.then.revision)
+    undo.keys = plan.keys.map(\.text)
+    undo.volumes = plan.volumes
+    guard undo.keys.reduce(100 * undo.volumes.count, { $0 + $1.utf8.count + 1 }) < Self.sizeLimit
+    else {
+      throw Failure(
+        "nothing was changed: the names of \(plan.keys.count) objects are too many for one undo. "
+          + "Read them with: muster kubectl --at revision:\(target.then.revision)", .refused)
+    }
+    guard try confirm(target, plan.lines) else { return }
+    try await ProgressStream.follow(
+      API.undo(UndoRequest(undo, reason: reason)), of: agent.client, timeout: 600,
+      lost: "the agent here ended. An undo that has begun goes on; see: muster events --type undo",
+      interrupted: "an undo that has begun goes on; see: muster events --type undo")
+    let count = plan.keys.count { $0.parts.resource != "ipaddresses" }
+    Terminal.out("\(counted(count, "object")) came back. Controllers make their pods anew.\n")
+    if !plan.missing.isEmpty {
+      throw Failure(
+        "\(shortList(plan.missing.keys.sorted().map(\.description))) did not", .incomplete)
+    }
+  }
+
+  private func revert(_ target: UndoTarget) async throws {
+    let name = target.key.arguments
+    let decoder = try ObjectDecoder(agent.directory)
+    guard let past = try await decoder.decode([target.past]).first ?? nil else {
+      throw Failure("\(name) cannot go back: \(UndoSurvey.whyUnreadable(target.past))", .refused)
+    }
+    let kubectl = try await LiveKubectl(agent.directory, programs: decoder.programs)
+    let path = EditUndo.path(of: target.key, like: past)
+    let present = try await kubectl.json(["get", "--raw", path])
+    guard present["metadata"]["uid"] == past["metadata"]["uid"] else {
+      throw Failure(
+        "\(name) was made anew since, and undo never overwrites that. To get the earlier one, "
+          + "delete this one, and repeat the command", .refused)
+    }
+    let edit = EditUndo(from: present, to: past)
+    guard !edit.changes.isEmpty else {
+      return Terminal.out("\(escapedForDisplay(name)) is as it was then.\n")
+    }
+    let text = String(decoding: try JSON.encode(edit.object), as: UTF8.self)
+    _ = try await kubectl.run(["replace", "--raw", path + "?dryRun=All", "-f", "-"], input: text)
+    let lines = ["This changes:"] + edit.changes.flatMap(\.lines).map { "  " + $0 }
+    guard try confirm(target, lines) else { return }
+    try await replace(at: path, with: past, as: edit, kubectl)
+    Terminal.out("\(escapedForDisplay(name)) is as it was at revision \(target.then.revision).\n")
+  }
+
+  /// A controller may have written the status while the question was open.
+  private func replace(
+    at path: String, with past: JSONValue, as shown: EditUndo, _ kubectl: LiveKubectl
+  ) async throws {
+    let edit = EditUndo(from: try await kubectl.json(["get", "--raw", path]), to: past)
+    guard edit.changes == shown.changes,
+      edit.object["metadata"]["uid"] == past["metadata"]["uid"]
+    else {
+      throw Failure("nothing was changed: it was edited meanwhile. Repeat the command", .refused)
+    }
+    let text = String(decoding: try JSON.encode(edit.object), as: UTF8.self)
+    _ = try await kubectl.run(["replace", "--raw", path, "-f", "-"], input: text)
+  }
+}

@@ -1,0 +1,82 @@
+import AgentAPI
+import Components
+import History
+import KubernetesObjects
+import Membership
+import NodeFiles
+import ObjectArchive
+import PastObjects
+import Platform
+import Reports
+
+/// Gathers the facts from which the plan of an undo follows.
+struct UndoSurvey {
+  private let agent: LocalAgent
+  private let archive: ArchiveReader
+  private let target: UndoTarget
+  private let decoder: ObjectDecoder
+
+  init(_ agent: LocalAgent, _ archive: ArchiveReader, _ target: UndoTarget) throws {
+    self.agent = agent
+    self.archive = archive
+    self.target = target
+    decoder = try ObjectDecoder(agent.directory)
+  }
+
+  static func whyUnreadable(_ object: ObjectChange) -> String {
+    object.isWithheld
+      ? "its value is forgotten, or was stored without encryption"
+      : "this node lacks the key with which it is encrypted. Try an older control-plane node"
+  }
+
+  func plan() async throws -> UndoPlan {
+    let then = try archive.objects(at: target.then, where: target.concerns).loaded()
+    let now = try archive.objects(at: target.now, where: target.concerns).loaded()
+    var facts = UndoPlan.Facts()
+    for object in then { facts.then.updateValue(StoredObject(object.value), forKey: object.key) }
+    for object in now { facts.now.updateValue(StoredObject(object.value), forKey: object.key) }
+    let encryptions = Set(now.compactMap { StoredObject.encryption(of: $0.value) })
+    try await addEncrypted(then.filter { facts.now[$0.key] == nil }, encryptions, to: &facts)
+    let kubectl = try await LiveKubectl(agent.directory, programs: decoder.programs)
+    let groups = try await kubectl.json(["get", "--raw", "/apis"])["groups"].elements
+    facts.servedVersions = Set(
+      ["v1"] + groups.flatMap { $0["versions"].elements.map { $0["groupVersion"].text } })
+    let log = try await HistoryReader.open(agent.directory, file: nil, precheck: .none).history
+    let pool = try log.state(at: log.head).setup[\.pool]
+    facts.floatingAddresses = Set(pool?.hosts.map(\.description) ?? [])
+    var plan = try UndoPlan(for: target.key, facts)
+    var places: [String: String] = [:]
+    for (volume, node) in plan.volumes {
+      let query = "volume=\(percentEncoded(volume))&node=\(percentEncoded(node))"
+      places[volume] = try await agent.client.call(API.volumeTrace.query(query))
+    }
+    facts.lostVolumes = Set(places.filter(\.value.isEmpty).keys)
+    plan = try UndoPlan(for: target.key, facts)
+    plan.volumes = places.filter { plan.volumes[$0.key] != nil }
+    return plan
+  }
+
+  /// Reads the owners of deleted Secrets, and finds those that API servers could not read any more.
+  /// - Parameter inUse: the providers and keys with which objects are encrypted now.
+  private func addEncrypted(
+    _ deleted: [ObjectChange], _ inUse: Set<String>, to facts: inout UndoPlan.Facts
+  ) async throws {
+    let opaque = deleted.filter { facts.then[$0.key]??.uid == nil }
+    let current = decoder.settings.currentEncryption.map { [$0] } ?? inUse
+    for (object, decoded) in zip(opaque, try await decoder.decode(opaque)) {
+      guard let decoded else {
+        facts.unusable[object.key] = Self.whyUnreadable(object)
+        continue
+      }
+      facts.then[object.key] = StoredObject(try JSON.encode(decoded)[...])
+      guard StoredObject.encryption(of: object.value).map(current.contains) == false else {
+        continue
+      }
+      let kubectl = "muster kubectl\(agent.directory.option)"
+      facts.unusable[object.key] =
+        "it is encrypted with a retired key. To make it anew: \(kubectl) --at "
+        + "revision:\(target.then.revision) get \(object.key.arguments) -o yaml"
+        + " | \(kubectl) create -f -"
+    }
+  }
+}

@@ -1,0 +1,69 @@
+import Foundation
+import Testing
+
+@testable import Datastore
+@testable import Membership
+@testable import ObjectArchive
+
+@Suite("When a change happened, and who made it")
+struct TestimonyTests {
+  private func stamped(by testimonies: [Testimony?]) throws -> ObjectChange {
+    var store = try Store()
+    try store.set("pods/a/x", object("x"))
+    let witnesses = testimonies.map { Witness($0.map { [$0, $0] }, at: time(100)) }
+    return try ChangeBatch(of: store, after: 1, upTo: 2)
+      .block(after: Extent(baseAt: .init(1, 1), time: time(5)), by: witnesses, at: time(100))
+      .changes[0]
+  }
+
+  @Test("The first node that applied it gives the time, and an author is never a guess")
+  func witnesses() throws {
+    let ann = Testimony(age: 2_000_000, users: ["ann"])
+    let early = Testimony(age: 9_000_000)
+    #expect(try stamped(by: [ann, early]).time == time(91))
+    #expect(try stamped(by: [ann, early]).author == "ann")
+    #expect(try stamped(by: [ann, Testimony(age: 1, users: ["bob"])]).author == nil)
+    #expect(try stamped(by: [ann, nil]).author == nil)
+    let unseen = try stamped(by: [Testimony(age: nil)])
+    #expect(unseen.time == time(5) && !unseen.isTimeExact)
+  }
+
+  @Test("A node knows no time for what it caught up with, and remembers a bounded past")
+  func appliedTimes() {
+    var times = AppliedTimes()
+    times.note(5, at: 1_000_000_000)
+    times.begin(at: 5)
+    for second: UInt64 in 2...2000 { times.note(second * 3, at: second * 1_000_000_000) }
+    #expect([5, 7, 5999, 6001].map(times.time) == [nil, nil, 2_000_000_000_000, nil])
+    #expect(times.revision(at: 1_999_500_000_000) == 5997)
+  }
+
+  @Test("Only a request that could have made the change counts")
+  func audit() throws {
+    func line(
+      _ user: String, _ verb: String = "patch", name: String = "web", group: String = "apps",
+      code: Int = 200, query: String = "", at second: Int = 10
+    ) -> String {
+      let (start, end) = (time(second - 1).rfc3339, time(second + 1).rfc3339)
+      return #"{"requestURI":"/x\#(query)","verb":"\#(verb)","user":{"username":"\#(user)"},"#
+        + #""objectRef":{"resource":"deployments","namespace":"a","name":"\#(name)","#
+        + #""apiGroup":"\#(group)"},"responseStatus":{"code":\#(code)},"#
+        + #""requestReceivedTimestamp":"\#(start)","stageTimestamp":"\#(end)"}"#
+    }
+    let lines =
+      [line("early", at: 3), line("ann"), line("all", "deletecollection", name: "")] + [
+        line("maker", "create", name: ""), line("other", name: "db"), line("denied", code: 403),
+        line("dry", query: "?dryRun=All"), line("custom", group: "lab.example"),
+        "{\"verb\":\"patch",
+      ] + Array(repeating: line("reader", "get"), count: 400)
+    let file = NSTemporaryDirectory() + "audit-\(UUID())"
+    try lines.joined(separator: "\n").write(toFile: file, atomically: false, encoding: .utf8)
+    defer { try? FileManager.default.removeItem(atPath: file) }
+    let trail = try AuditTrail(file: file, since: time(10))
+    let users = [ObjectChange.Action.changed, .created].map {
+      trail.users(
+        behind: Inquiry(revision: 1, key: key("deployments/a/web").text, action: $0), at: time(10))
+    }
+    #expect(users == [["all", "ann"], ["ann", "maker"]])
+  }
+}

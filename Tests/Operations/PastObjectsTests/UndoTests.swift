@@ -1,0 +1,194 @@
+import Foundation
+import Testing
+
+@testable import Datastore
+@testable import KubernetesObjects
+@testable import ObjectArchive
+@testable import PastObjects
+@testable import Platform
+
+@Suite("Undo")
+struct UndoTests {
+  private static let shop: [String: ArraySlice<UInt8>] = [
+    "namespaces/shop": object("shop"), "deployments/shop/web": object("web"),
+    "replicasets/shop/a": object("set", owner: "web"), "pods/shop/a": object("pod", owner: "set"),
+    "configmaps/shop/owned": object("owned", owner: "set"), "events/shop/e": object("e"),
+    "services/specs/shop/web": service("service", ip: "10.96.0.5", port: 30009),
+    "ipaddresses/10.96.0.5": object("ip"),
+    "persistentvolumeclaims/shop/data": object("claim") { $0.add(3, "pvc-1") },
+    "persistentvolumes/pvc-1": object("volume", annotations: ["muster/node": "n2"]),
+  ]
+
+  private func plan(
+    _ root: String = "namespaces/shop", now: [String: ArraySlice<UInt8>] = [:],
+    _ edit: (inout UndoPlan.Facts) -> Void = { _ in }
+  ) throws -> UndoPlan {
+    var facts = UndoPlan.Facts()
+    for (path, value) in Self.shop { facts.then[key(path)] = StoredObject(value) }
+    for (path, value) in now { facts.now[key(path)] = StoredObject(value) }
+    facts.servedVersions = ["v1"]
+    edit(&facts)
+    return try UndoPlan(for: key(root), facts)
+  }
+
+  private func refusal(_ body: () throws -> some Any) -> String {
+    #expect(throws: Failure.self) { try body() }?.message ?? ""
+  }
+
+  @Test("A namespace brings all that went with it, owners first, and no pod of a controller")
+  func namespace() throws {
+    #expect(
+      try plan().keys.map(\.description) == [
+        "namespaces/shop", "services/web", "ipaddresses/10.96.0.5", "persistentvolumeclaims/data",
+        "persistentvolumes/pvc-1", "deployments/web", "replicasets/a", "configmaps/owned",
+      ])
+    #expect(try plan().volumes == ["pvc-1": "n2"])
+    let alone = try plan("deployments/shop/web", now: ["namespaces/shop": object("shop")])
+    #expect(alone.keys.map(\.parts.name) == ["web", "a", "owned"])
+  }
+
+  @Test("What was made since stays, and what cannot come back is named beforehand")
+  func obstacles() throws {
+    let now = [
+      "namespaces/shop": object("new"), "deployments/shop/web": object("another"),
+      "services/specs/other/thief": service("thief", ip: "10.96.0.9", port: 30009),
+    ]
+    let later = try plan(now: now) { $0.lostVolumes = ["pvc-1"] }
+    #expect(later.keys.isEmpty && later.volumes.isEmpty)
+    #expect(later.replaced.map(\.parts.name) == ["web", "shop"])
+    let text = later.lines.joined(separator: "\n")
+    for words in [
+      "30009 now belongs to services/thief -n other", "no node has its data", "owner/web",
+    ] {
+      #expect(text.contains(words))
+    }
+    #expect(refusal { try plan { $0.servedVersions = [] } }.contains("no longer serve v1"))
+    #expect(refusal { try plan("deployments/shop/web") }.contains("muster undo namespaces/shop"))
+    let ending = ["namespaces/shop": object("shop", isEnding: true), "pods/shop/a": object("pod")]
+    #expect(refusal { try plan(now: ending) }.contains("waits for pods/a"))
+  }
+
+  @Test("It returns to before the deletion began, and to before the last edit")
+  func targets() throws {
+    var store = try Store()
+    let node = try Recorder()
+    try node.addBase(of: store)
+    func revision(after values: ArraySlice<UInt8>?...) throws -> Revision {
+      for value in values { try store.set("deployments/a/web", value) }
+      try node.record(store)
+      return try UndoTarget(key("deployments/a/web"), at: nil, of: node.reader).then.revision
+    }
+    #expect(
+      refusal { try revision(after: object("a", generation: 1)) }.contains("since it was made"))
+    #expect(
+      try revision(after: object("a", generation: 2), object("a", generation: 2, status: "x")) == 2)
+    #expect(
+      try revision(
+        after: object("a", isEnding: true), object("a", isEnding: true, status: "x"), nil) == 4)
+    #expect(refusal { try revision(after: object("b")) }.contains("--at revision:4"))
+  }
+
+  private func writing(large: Bool = false) throws -> UndoWriting {
+    UndoWriting(
+      try plan().keys.map { key in
+        var change = ObjectChange(.created, of: key, at: 1)
+        change.value = Self.shop[String(key.text.trimmingPrefix("/registry/"))] ?? []
+        // Zeros end a message.
+        if large { change.value += [UInt8](repeating: 0, count: 300_000) }
+        return change
+      })
+  }
+
+  private func cluster(usedPorts: [UInt8]) throws -> Store {
+    var allocation = ProtobufWriter()
+    allocation.addMessage(2) {
+      $0.add(2, "30000-32767")
+      $0.addMessage(3, encoded: usedPorts[...])
+    }
+    var store = try Store()
+    try store.set("ranges/servicenodeports", (Array("k8s\0".utf8) + allocation.bytes)[...])
+    return store
+  }
+
+  private func step(_ writing: inout UndoWriting, _ store: inout Store) throws -> Bool {
+    guard let request = try writing.next(in: store) else { return false }
+    let result = try store.apply(try StoreRequest(.transaction, request[...]))
+    if case .operation(.transaction(true, _)) = result { writing.advance() }
+    return true
+  }
+
+  @Test("A new leader finishes after any transaction, and the node port is in use again")
+  func newLeader() throws {
+    var store = try cluster(usedPorts: [1])
+    var transactions = 0
+    while case var next = try writing(large: true), try step(&next, &store) { transactions += 1 }
+    #expect(transactions == 3)
+    #expect(try writing().missing(in: store).isEmpty)
+    var bits: [UInt8] = []
+    _ = try store.range(RangeRequest(keys: KeyRange(key("ranges/servicenodeports").bytes))) {
+      bits = Array(ProtobufMessage($2.array.dropFirst(4))[2][3].bytes)
+    }
+    #expect(bits == [2, 1])
+  }
+
+  @Test("What happens after the plan is never overwritten, and leaves nothing half done")
+  func races() throws {
+    var next = try writing(large: true)
+    #expect(refusal { try next.next(in: cluster(usedPorts: [2, 0])) }.contains("port 30009"))
+    for path in ["configmaps/shop/owned", "ipaddresses/10.96.0.5"] {
+      var store = try cluster(usedPorts: [])
+      var whole = try writing()
+      let request = try #require(try whole.next(in: store))
+      try store.set(path, object("new"))
+      let before = try store.content()
+      _ = try store.apply(try StoreRequest(.transaction, request[...]))
+      #expect(try store.content() == before)
+      #expect(refusal { try next.next(in: store) }.contains("meanwhile"))
+    }
+  }
+
+  @Test("Differences name their fields, mask Secrets, and are safe for a terminal")
+  func differences() {
+    let old: JSONValue = [
+      "metadata": ["resourceVersion": "1", "annotations": ["copy": "one"]],
+      "spec": ["containers": [["name": "web", "image": "a"]]], "data": ["file": "x\none\ny"],
+    ]
+    let new: JSONValue = [
+      "metadata": ["resourceVersion": "2", "annotations": ["copy": "two"]],
+      "spec": ["containers": [["name": "web", "image": "\u{1b}[2J"]]],
+      "data": ["file": "x\ntwo\ny"],
+    ]
+    let lines = FieldChange.between(old, new).flatMap(\.lines)
+    #expect(lines.prefix(3) == ["  data.file:", "-   one", "+   two"])
+    #expect(lines.contains("- spec.containers[web].image: a") && !lines.joined().contains("\u{1b}"))
+    #expect(lines.count == 7)
+    let masked = FieldChange.between(
+      old.merged(with: ["kind": "Secret"]), new.merged(with: ["kind": "Secret"]))
+    #expect(
+      masked.count == 3 && masked.allSatisfy { $0.before == "(hidden)" && $0.after == "(hidden)" })
+    let edit = EditUndo(from: new.merged(with: ["status": 1]), to: old)
+    #expect(edit.object == old.merged(with: ["status": 1, "metadata": ["resourceVersion": "2"]]))
+  }
+
+  @Test("Kinds are named as with kubectl, also deleted ones")
+  func names() throws {
+    var store = try Store()
+    let node = try Recorder()
+    let path = "apiextensions.k8s.io/customresourcedefinitions/mice.lab.example"
+    try store.set(path, Array(#"{"spec":{"names":{"kind":"Mouse","shortNames":["m"]}}}"#.utf8)[...])
+    try node.addBase(of: store)
+    try store.set(path, nil)
+    try node.record(store)
+    for (typed, resource) in [
+      ("Deployment", "deployments"), ("deploy.v1.apps/web", "deployments"),
+      ("ingress", "ingresses"),
+      ("networkpolicy.networking.k8s.io", "networkpolicies"), ("crd", ObjectKey.definitions),
+      ("mouse", "mice.lab.example"), ("m.lab", "mice.lab.example"),
+    ] { #expect(try ObjectName([typed]).resource(in: node.reader) == resource) }
+    #expect(
+      refusal { try ObjectName(["deploymnt"]).resource(in: node.reader) }.contains("deployments"))
+    for words in [["a/b/c"], ["/x"], ["a,b"], ["."], ["a", "b", "c"]] {
+      #expect(refusal { try ObjectName(words) }.contains("is not one kind"))
+    }
+  }
+}

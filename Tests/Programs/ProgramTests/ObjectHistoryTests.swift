@@ -1,0 +1,83 @@
+// The archive of objects on real agents. Stand-ins are the components, and the test is the API
+// server. What needs a real one is in the lab's group `history`.
+
+import Foundation
+import Testing
+
+extension Node {
+  func putConfigMap(_ name: String, _ number: Int = 0, of resource: String = "configmaps")
+    async throws
+  {
+    try await putObject(
+      "/registry/\(resource)/shop/\(name)",
+      #"{"apiVersion":"v1","metadata":{"uid":"1","generation":\#(number)}}"#)
+  }
+
+  /// Returns the lines of `muster history`, once the archive has begun.
+  func changes() async throws -> [String] {
+    try await waitUntil("history", "-o", "json", says: "archiveBegins")
+    return try await succeed("history").split(separator: "\n").dropFirst().map(String.init)
+  }
+}
+
+extension Program {
+  @Suite("The history of objects")
+  struct ObjectHistoryTests {
+    @Test("Returning and new members have the same history, and a gap is shown")
+    func members() async throws {
+      try await withSandbox { sandbox in
+        var nodes = [try await sandbox.startNode("n1", running: "1.34.0")]
+        try await nodes[0].readyComponents()
+        try await nodes[0].putObject("/first", "1")
+        #expect(try await nodes[0].changes().isEmpty)
+        try await nodes[0].putConfigMap("a")
+        for name in ["n2", "n3"] {
+          nodes.append(try await sandbox.startNode(name, running: "1.34.0"))
+          try await nodes[0].admit(nodes[nodes.count - 1])
+        }
+        try await nodes[0].succeed("status", "--wait-available", "--timeout", "2m")
+        nodes[2].kill()
+        try await nodes[1].putConfigMap("a", 1)
+        let expected = try await nodes[0].changes()
+        #expect(try await nodes[1].changes() == expected)
+        #expect(expected.count == 2 && expected[1].contains("configmaps/a   changed   unknown"))
+        try await nodes[0].compactObjects()
+        try await nodes[2].start()
+        for node in nodes {
+          try await eventually("\(node.name) has the history") {
+            try await node.changes() == expected
+          }
+        }
+
+        #expect(try await nodes[0].run("history", "forget", "cm/a", "-n", "shop").code == 0)
+        try await nodes[0].succeed("set", "history=off")
+        for node in nodes {
+          try await eventually("\(node.name) keeps none") {
+            try await node.run("history").err.contains("muster set history=on")
+          }
+          #expect(!FileManager.default.fileExists(atPath: node.data + "/history"))
+        }
+      }
+    }
+
+    @Test("An import leaves a gap, and the archive is read without an agent")
+    func gap() async throws {
+      try await withSandbox { sandbox in
+        let node = try await sandbox.startNode("n1", running: "1.34.0")
+        try await node.readyComponents()
+        try await node.putObject("/first", "1")
+        _ = try await node.changes()
+        try await node.putConfigMap("a\u{1b}[2J")
+        let first = try await node.changes()
+        #expect(first.count == 1 && !first[0].contains("\u{1b}"))
+        let file = sandbox.folder.path + "/objects"
+        try await node.succeed("datastore", "export", file)
+        try await node.succeed("datastore", "import", file, "--force")
+        try await node.waitUntil("history", says: "are missing ---")
+        node.kill()
+        let result = try await node.run("history")
+        #expect(result.out.contains(first[0]) && result.err.contains("the agent does not run"))
+      }
+    }
+  }
+}
