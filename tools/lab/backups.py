@@ -102,6 +102,7 @@ def stale_lock(cluster: Cluster, server: Machine) -> None:
     check = "--limit-download 100 check --read-data >/dev/null 2>&1 & echo $!"
     pid = node.shell(restic_script(key, volume, check, "/var/lib/muster/programs/restic-*")).strip()
     wait_until("the lock", lambda: list(locks.glob("*")))
+    node.shell(f"kill -STOP {pid}")
     refused("a lock that is in use stays", server, "muster backup", "another restic has locked")
     node.shell(f"kill -9 {pid}")
     cluster.type(server, "muster backup")
