@@ -171,6 +171,9 @@ def obstacles(cluster: Cluster) -> None:
     port = objects(server, "services -n store")[0]["spec"]["ports"][0]["nodePort"]
     thief = f"muster kubectl create service nodeport thief --tcp 80 --node-port {port}"
     refused("a node port that came back is not given out again", server, thief, "already allocated")
+    address = objects(server, "services -n store")[0]["spec"]["clusterIP"]
+    twin = f"muster kubectl create service clusterip twin --tcp 80 --clusterip {address}"
+    refused("nor is an address", server, twin, "already allocated")
     server.shell(f"{KUBECTL} delete service page; {thief}")
     refused("a port that was given away", server, "muster undo svc/page -n store --yes", f"{port}", "services/thief")
     server.shell("muster kubectl delete service thief")

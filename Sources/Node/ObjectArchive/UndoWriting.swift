@@ -72,12 +72,18 @@ package struct UndoWriting: Sendable {
 
   /// Returns the objects that are not there with their old UIDs.
   package func missing(in store: Store) throws -> [ObjectKey] {
-    try groups.joined().filter { try !isBack($0, in: store) }.map(\.key)
+    try groups.joined().filter { try !Self.isAddress($0) && !isBack($0, in: store) }.map(\.key)
   }
 
   private func isBack(_ object: ObjectChange, in store: Store) throws -> Bool {
     guard let now = try store[object.key.bytes] else { return false }
     return StoredObject(now.value)?.uid == StoredObject(object.value)?.uid
+  }
+
+  /// It only has to be free. API servers make it at once for a Service that lacks it, and would
+  /// delete an old one that they see before its Service.
+  private static func isAddress(_ object: ObjectChange) -> Bool {
+    object.key.parts.resource == "ipaddresses"
   }
 
   private static func obstacle(_ text: String) -> Failure { Failure(text, .refused) }
@@ -98,7 +104,7 @@ package struct UndoWriting: Sendable {
         throw Self.obstacle("\(object.key.arguments) was given away meanwhile")
       }
       writer.require(object.key.bytes, hasRevision: 0)
-      writer.put(object.value, at: object.key.bytes)
+      if !Self.isAddress(object) { writer.put(object.value, at: object.key.bytes) }
     }
     let services = objects.filter { $0.key.parts.resource == "services" }
     let ports = Set(services.flatMap { StoredObject($0.value)?.nodePorts ?? [] })
