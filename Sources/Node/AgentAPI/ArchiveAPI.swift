@@ -7,6 +7,8 @@ package import ObjectArchive
 package struct ArchiveReport: Codable, Equatable, Sendable {
   /// Why it may lack the newest changes, in sentences; nil if it has all.
   package var problem: String?
+  /// The files that the agent knows of. A reader that misses one of them has found damage.
+  package var segments: [Segment]?
   /// Whether the node keeps an archive at all.
   package var isKept: Bool = true
   /// Whether it has dropped files for lack of room, and not for their age.

@@ -5,9 +5,13 @@ package import ObjectArchive
 
 extension ArchiveReader {
   /// Opens the archive of a node's cluster; nil if it has none.
-  package static func of(_ directory: DataDirectory) throws -> ArchiveReader? {
+  /// - Parameter files: those that it should have; nil for those that are there.
+  package static func of(_ directory: DataDirectory, files: [Segment]? = nil) throws
+    -> ArchiveReader?
+  {
     guard let cluster = try NodeFile.load(directory)?.cluster else { return nil }
     let folder = "\(directory.objectHistory)/\(cluster)"
+    if let files { return ArchiveReader(folder: folder, Catalog(files)) }
     return directory.exists(folder) ? try ArchiveReader(folder: folder) : nil
   }
 

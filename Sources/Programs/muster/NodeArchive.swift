@@ -30,7 +30,7 @@ struct NodeArchive {
         }
         return try await body(archive)
       } catch let damage as DamagedArchive {
-        guard damaged.count < 8, damaged.count(where: { $0.path == damage.path }) < 2 else {
+        guard damaged.count < 100, damaged.count(where: { $0.path == damage.path }) < 2 else {
           throw Failure(
             "\(damage). A running agent replaces such a file; without one, delete it", .damaged)
         }
@@ -50,7 +50,9 @@ struct NodeArchive {
       report.problem = "the agent does not run"
     }
     guard report.isKept else { throw Failure(report.problem ?? "", .refused) }
-    guard let reader = try ArchiveReader.of(directory), !reader.catalog.segments.isEmpty else {
+    guard let reader = try ArchiveReader.of(directory, files: report.segments),
+      !reader.catalog.segments.isEmpty
+    else {
       throw Failure(
         "this node has no history of objects: \(report.problem ?? "it has only just begun")",
         .refused)

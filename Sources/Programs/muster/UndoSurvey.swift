@@ -41,6 +41,11 @@ struct UndoSurvey {
     let groups = try await kubectl.json(["get", "--raw", "/apis"])["groups"].elements
     facts.servedVersions = Set(
       ["v1"] + groups.flatMap { $0["versions"].elements.map { $0["groupVersion"].text } })
+    // Kubernetes stores some kinds in a version that it does not serve.
+    facts.servedVersions.formUnion(facts.now.values.compactMap { $0?.apiVersion })
+    facts.servedVersions.formUnion([
+      "apiextensions.k8s.io/v1beta1", "apiregistration.k8s.io/v1beta1",
+    ])
     let log = try await HistoryReader.open(agent.directory, file: nil, precheck: .none).history
     let pool = try log.state(at: log.head).setup[\.pool]
     facts.floatingAddresses = Set(pool?.hosts.map(\.description) ?? [])

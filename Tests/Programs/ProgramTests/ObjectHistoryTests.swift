@@ -23,7 +23,7 @@ extension Node {
 extension Program {
   @Suite("The history of objects")
   struct ObjectHistoryTests {
-    @Test("Returning and new members have the same history, and a gap is shown")
+    @Test("New, returning and damaged members have the same history")
     func members() async throws {
       try await withSandbox { sandbox in
         var nodes = [try await sandbox.startNode("n1", running: "1.34.0")]
@@ -48,6 +48,15 @@ extension Program {
             try await node.changes() == expected
           }
         }
+
+        let files = try FileManager.default.subpathsOfDirectory(atPath: nodes[1].data + "/history")
+        for file in files where file.hasSuffix(".changes") {
+          let handle = try #require(
+            FileHandle(forWritingAtPath: "\(nodes[1].data)/history/\(file)"))
+          try handle.write(contentsOf: Data("damage".utf8))
+        }
+        try await eventually("n2 has its files back") { try await nodes[1].changes() == expected }
+        #expect(nodes[1].log.contains("was damaged"))
 
         #expect(try await nodes[0].run("history", "forget", "cm/a", "-n", "shop").code == 0)
         try await nodes[0].succeed("set", "history=off")

@@ -122,9 +122,11 @@ package struct Archiving: NodeOperation, ArchiveHost {
     let isServed = try await desk.served.wait(until: Deadline(after: .seconds(8))) {
       desk.served.version >= request
     }
-    guard !isServed else { return desk.report.value }
-    var report = ArchiveReport()
-    report.problem = "the archive is busy, or the cluster has no leader. See: muster status"
+    var report = isServed ? desk.report.value : ArchiveReport()
+    report.segments = desk.reader.value?.catalog.segments
+    if !isServed {
+      report.problem = "the archive is busy, or the cluster has no leader. See: muster status"
+    }
     return report
   }
 
