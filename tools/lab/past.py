@@ -95,10 +95,11 @@ def past(cluster: Cluster) -> None:
     wait_until("a compaction", lambda: "too old" in server.shell(f"{old} 2>&1 || true"), seconds=300, pause=2)
     cluster.type(server, "muster unset kube-apiserver.etcd-compaction-interval")
 
-    def compare(machine: Machine, chosen: list[Moment]) -> None:
+    def compare(machine: Machine, chosen: list[Moment]) -> bool:
         for moment in chosen:
             if (found := items(machine, f"--at {moment.at} {moment.command}")) != moment.items:
                 raise LabError(f"{machine.name} has at {moment.at}:\n{found}\nkubectl had:\n{moment.items}")
+        return True
 
     with ThreadPoolExecutor(3) as threads:
         list(threads.map(lambda machine: compare(machine, moments), cluster.servers))
@@ -112,7 +113,7 @@ def past(cluster: Cluster) -> None:
 
     newcomer = cluster.machines[3]
     cluster.type(server, f"muster role {newcomer.name} control-plane")
-    wait_until("the newcomer's archive", lambda: compare(newcomer, moments[:2] + moments[-2:]) is None, pause=2)
+    wait_until("the newcomer's archive", lambda: compare(newcomer, moments[:2] + moments[-2:]), pause=2)
     cluster.type(server, f"muster role {newcomer.name} worker")
     wait_until("the end of its archive", lambda: not newcomer.path(FOLDER).exists())
     print("holds: a new member fetches the archive, and a worker has none")
@@ -120,7 +121,7 @@ def past(cluster: Cluster) -> None:
         content = bytearray(file.read_bytes())
         content[-20] ^= 1
         file.write_bytes(content)
-    wait_until("the repair", lambda: compare(server, moments[:2] + moments[-2:]) is None, pause=2)
+    wait_until("the repair", lambda: compare(server, moments[:2] + moments[-2:]), pause=2)
     print("holds: damaged files come back from the other nodes")
     refusals(cluster, moments[-2])
     delete_namespace(server, "past")

@@ -84,12 +84,16 @@ def require_served(server: Machine, greeting: str, rows: int) -> None:
 
 def delete_namespace(server: Machine, name: str) -> None:
     server.shell(f"muster kubectl delete namespace {name} --timeout 4m")
-    claimed = lambda: [each for each in objects(server, "pv") if each["spec"]["claimRef"]["namespace"] == name]  # noqa: E731
-    wait_until("the end of its volumes", lambda: not claimed(), pause=0.5)
+
+    def are_gone() -> bool:
+        return all(each["spec"]["claimRef"]["namespace"] != name for each in objects(server, "pv"))
+
+    wait_until("the end of its volumes", are_gone, pause=0.5)
 
 
 def leader(cluster: Cluster) -> Machine:
-    return Machine(wait_until("a leader", lambda: json.loads(cluster.machines[0].shell("muster status -o json"))["leader"]))
+    asked = cluster.machines[0]
+    return Machine(wait_until("a leader", lambda: json.loads(asked.shell("muster status -o json"))["leader"]))
 
 
 def undo(cluster: Cluster) -> None:
