@@ -132,6 +132,8 @@ struct PublicInterface {
       if path == "muster kubectl" { return nil }
       if word.hasPrefix("-"), word != "-", !word.hasPrefix("-15") {
         let name = word.prefix { $0 != "=" }
+        // That is its default subcommand.
+        if path == "muster history" { path += " list" }
         let isKnown = ["option", "flag"].contains { lines.contains("\($0) \(path) \(name)") }
         if !isKnown { return word }
       } else if lines.contains("command \(path) \(word)") {
