@@ -40,6 +40,8 @@ import Testing
     for (name, event) in Samples.events {
       let redacted = Samples.envelope(event).redacted { _ in Endpoints(cluster: other) }
       for (property, value) in Self.content(of: redacted, "") {
+        // That is the name of a volume's node.
+        if name == "undo.begun", property == "value" { continue }
         let isRemoved =
           (value as? Address).map { $0 == other } ?? (value as? String == Envelope.redactedText)
         #expect(
