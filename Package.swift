@@ -204,7 +204,9 @@ let layers: [Target] = [
       "NIOHTTP1", "NIOPosix", "NIOSSL", "UnixSignals",
     ]),
   // Fetches and keeps the programs of Kubernetes. Never knows a node or a log.
-  library("Sources/Kubernetes/Distribution", ["Membership", "NodeFiles", "Platform", "Crypto"]),
+  library(
+    "Sources/Kubernetes/Distribution",
+    ["Membership", "NodeFiles", "Platform", "Crypto", "NIOPosix"]),
   // Routes, tunnel and firewall for the pods of one node. Never knows the log, only a `RangeTable`.
   library(
     "Sources/Kubernetes/PodNetwork",

@@ -126,7 +126,8 @@ package struct Provisioning: NodeOperation {
   }
 
   private func fetch(
-    _ set: ProgramSet, from servers: [NodeAddress], token: String?, progress: FetchProgress.Handler
+    _ set: ProgramSet, from servers: [NodeAddress], token: String?,
+    progress: @escaping FetchProgress.Handler
   ) async throws -> String {
     guard set.architecture == ProgramStore.architecture else {
       if let own = store.all.first(where: { $0.release == set.release }) {

@@ -1,6 +1,7 @@
 import Crypto
 import Glibc
 import Membership
+import NIOPosix
 import Platform
 
 /// A large file on its way from one node to another.
@@ -37,6 +38,11 @@ enum ChunkedFile {
       if bytes.count < chunkSize { return }
       progress(size + Int64(bytes.count))
     }
+  }
+
+  /// Computes the digest on a thread that may wait for the disk.
+  static func digestAside(of path: String) async throws -> Membership.Digest? {
+    try await NIOThreadPool.singleton.runIfActive { try digest(of: path) }
   }
 
   /// Returns nil if there is no such file.

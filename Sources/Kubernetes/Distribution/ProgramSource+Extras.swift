@@ -100,6 +100,6 @@ extension ProgramSource {
   {
     try await verified(file) {
       progress(FetchProgress(name: file.name, done: 0, total: 1, bytes: $0))
-    }
+    }.path
   }
 }

@@ -16,7 +16,7 @@ package struct ProgramSource: Sendable {
   package var warn: @Sendable (String) -> Void = { _ in }
 
   var staging: String { store.directory.programs + "/incoming" }
-  private var isFolder: Bool { text.hasPrefix("/") }
+  var isFolder: Bool { text.hasPrefix("/") }
   /// Whether it is a folder with the programs themselves.
   var isUnpacked: Bool { isFolder && Self.isFile(text + "/kubelet") }
 
@@ -45,7 +45,7 @@ package struct ProgramSource: Sendable {
   ///   - isCopy: whether to look for the model's own programs, in place of current ones.
   package func fetch(
     _ version: String?, after model: ProgramSet?, isCopy: Bool = false,
-    progress: FetchProgress.Handler
+    progress: @escaping FetchProgress.Handler
   ) async throws -> ProgramSet {
     guard choices.isEmpty || !isUnpacked else {
       throw Failure("--with is for downloads; put those programs into \(text) instead", .usage)
@@ -65,19 +65,19 @@ package struct ProgramSource: Sendable {
     let ready = staging + "/programs"
     try store.directory.removeTree(ready)
     try store.directory.makeFolder(ready)
+    var digests: [String: Digest] = [:]
     if isUnpacked {
       try await copy(wanted, after: model, to: ready, progress)
+      for name in FileSystem.names(in: ready) {
+        digests[name] = try await ChunkedFile.digestAside(of: "\(ready)/\(name)")
+      }
     } else {
       let original = isCopy && model?.architecture == ProgramStore.architecture ? model : nil
-      for (place, candidates) in files.enumerated() {
-        try await get(oneOf: candidates, like: original, to: ready) { file, bytes in
-          progress(FetchProgress(name: file.name, done: place, total: files.count, bytes: bytes))
-        }
-      }
+      digests = try await get(files, like: original, to: ready, progress)
     }
     let found = try await Self.release(in: ready)
     guard found == release else { throw Failure("that kubelet is \(found), not \(release)") }
-    let set = try keep(release, in: ready)
+    let set = try keep(release, digests, in: ready)
     if !isUnpacked { try store.note(request: request, of: set) }
     return set
   }
@@ -99,32 +99,9 @@ package struct ProgramSource: Sendable {
     return files.filter { wanted.contains($0[0].programs[0]) }
   }
 
-  /// Gets the first download that the source has, and that has the programs of `original`.
-  private func get(
-    oneOf candidates: [Download], like original: ProgramSet?, to ready: String,
-    progress: (Download, Int64) -> Void
-  ) async throws {
-    for file in candidates {
-      let isLast = file == candidates.last
-      if !isLast, try await lacks(file.checksum) { continue }
-      for name in file.programs { try store.directory.remove("\(ready)/\(name)") }
-      try await unpack(file, at: try await verified(file) { progress(file, $0) }, to: ready)
-      guard let original else {
-        if file != candidates[0] {
-          warn("the source lacks \(candidates[0].address), so an older version is taken")
-        }
-        return
-      }
-      let name = file.programs[0]
-      if try ChunkedFile.digest(of: "\(ready)/\(name)") == original.digests[name] { return }
-    }
-  }
-
-  private func keep(_ release: KubernetesRelease, in ready: String) throws -> ProgramSet {
-    var digests: [String: Digest] = [:]
-    for name in FileSystem.names(in: ready) {
-      digests[name] = try ChunkedFile.digest(of: "\(ready)/\(name)")
-    }
+  private func keep(_ release: KubernetesRelease, _ digests: [String: Digest], in ready: String)
+    throws -> ProgramSet
+  {
     let set = ProgramSet(release, for: ProgramStore.architecture, from: text, digests: digests)
     let folder = store.folder(of: set)
     try store.directory.write(Array(set.description.utf8), to: folder + "/list")
@@ -205,121 +182,6 @@ package struct ProgramSource: Sendable {
       progress(FetchProgress(name: name, done: place, total: paths.count, bytes: 0))
       try store.requireRoom()
       try await ChildProcess.tool(["install", "--", path, ready], .init(limit: .seconds(3600)))
-    }
-  }
-
-  // MARK: Published files
-
-  private func url(_ address: String) -> String {
-    let folder = text.split(separator: "/").map { "/" + percentEncoded(String($0)) }.joined()
-    return (isFolder ? "file://\(folder)/" : text.isEmpty ? "https://" : text + "/") + address
-  }
-
-  /// Runs curl, and again after each of the `pauses` while the server is busy.
-  private func curl(_ address: String, _ words: [String]) async throws -> Transfer {
-    for pause in Transfer.pauses {
-      let transfer = try await curlOnce(address, words)
-      guard transfer.metBusyServer else { return transfer }
-      try await Task.sleep(for: pause)
-    }
-    return try await curlOnce(address, words)
-  }
-
-  private func curlOnce(_ address: String, _ words: [String]) async throws -> Transfer {
-    guard let program = ChildProcess.find("curl") else {
-      throw Failure("curl is not installed; run: apt-get install curl ca-certificates")
-    }
-    let (status, output) = try await ChildProcess.output(
-      of: [
-        program, "--silent", "--show-error", "--fail", "--globoff", "--netrc-optional",
-        "--location", "--proto-redir", text.hasPrefix("http:") ? "=http,https" : "=https",
-        "--connect-timeout", "15", "--speed-limit", "100", "--speed-time", "30",
-      ] + words + ["--url", url(address)], .init(limit: .seconds(86_400), inheritsEnvironment: true)
-    )
-    return Transfer(code: ChildProcess.exitCode(of: status), output: output)
-  }
-
-  private static let smallFile = ["--max-filesize", "65536", "--max-time", "60"]
-
-  func lacks(_ address: String) async throws -> Bool {
-    try await curl(address, Self.smallFile).metNoFile
-  }
-
-  private func content(of address: String) async throws -> String {
-    let transfer = try await curl(address, Self.smallFile)
-    guard transfer.code == 0 else { throw transfer.failure(at: url(address)) }
-    return transfer.output
-  }
-
-  /// Returns the path of a file that has its published digest.
-  func verified(_ file: Download, progress: (Int64) -> Void) async throws -> String {
-    progress(0)
-    guard let digest = file.digest(in: try await content(of: file.checksum)) else {
-      throw Failure("\(url(file.checksum)) has no SHA-256 of \(file.name)", .damaged)
-    }
-    let path = "\(staging)/\(digest)"
-    var mayBeStale = store.directory.exists(path)
-    if mayBeStale, try ChunkedFile.digest(of: path) == digest { return path }
-    for attempt in 1... {
-      try store.requireRoom()
-      let before = FileStatus(path)?.size ?? 0
-      let transfer = try await download(file.address, to: path, progress)
-      let code = transfer.code
-      if code == 0, try ChunkedFile.digest(of: path) == digest { break }
-      // 33 and 36: the server cannot resume.
-      if [0, 23, 33, 36].contains(code) { unlink(path) }
-      if code == 0, !mayBeStale {
-        throw Failure(
-          "\(url(file.address)) does not have the SHA-256 that is published beside it, and was "
-            + "deleted. Repeat the command; if that stays, mend the mirror", .damaged)
-      }
-      let goesOn = [0, 33, 36].contains(code) || FileStatus(path)?.size ?? 0 > before
-      guard goesOn, attempt < 10 else { throw transfer.failure(at: url(file.address)) }
-      mayBeStale = store.directory.exists(path)
-    }
-    return path
-  }
-
-  private func download(_ address: String, to path: String, _ progress: (Int64) -> Void)
-    async throws -> Transfer
-  {
-    let words = ["--continue-at", "-", "--max-filesize", "\(ProgramStore.fileLimit)", "-o", path]
-    return try await withThrowingTaskGroup(of: Transfer?.self) { tasks in
-      defer { tasks.cancelAll() }
-      tasks.addTask { try await curl(address, words) }
-      while true {
-        tasks.addTask {
-          try await Task.sleep(for: .milliseconds(200))
-          return nil
-        }
-        if let result = try await tasks.next() ?? nil { return result }
-        if let size = FileStatus(path)?.size, size > 0 { progress(size) }
-      }
-    }
-  }
-
-  /// Takes only the expected names from an archive, and only as plain files.
-  func unpack(_ file: Download, at path: String, to ready: String) async throws {
-    guard !file.members.isEmpty else {
-      guard chmod(path, 0o700) == 0, link(path, "\(ready)/\(file.programs[0])") == 0 else {
-        throw Failure.system("store", file.name)
-      }
-      return
-    }
-    let folder = staging + "/unpacked"
-    try store.directory.removeTree(folder)
-    try store.directory.makeFolder(folder)
-    let words = ["tar", "-xzf", path, "-C", folder, "--no-same-owner", "--no-recursion"]
-    do {
-      try await ChildProcess.tool(words + file.members, .init(limit: .seconds(3600)))
-    } catch let failure as Failure {
-      throw Failure("cannot unpack \(file.name): \(failure). Take the official archive", .damaged)
-    }
-    for (member, name) in zip(file.members, file.programs) {
-      guard FileStatus("\(folder)/\(member)")?.kind == .file else {
-        throw Failure("\(member) in \(file.name) is no file. Take the official archive", .damaged)
-      }
-      try store.directory.move("\(folder)/\(member)", to: "\(ready)/\(name)")
     }
   }
 }

@@ -1,0 +1,180 @@
+// Published files: downloaded with curl, verified, and unpacked with tar.
+
+import Glibc
+import Membership
+import NodeFiles
+import Platform
+
+extension ProgramSource {
+  /// One file is verified or unpacked while others arrive. Together they fit into the room that
+  /// `requireRoom` keeps.
+  private static let filesAtOnce = 3
+
+  /// Gets one download for each list of candidates, and returns the digests of their programs.
+  func get(
+    _ files: [[Download]], like original: ProgramSet?, to ready: String,
+    _ progress: @escaping FetchProgress.Handler
+  ) async throws -> [String: Digest] {
+    let running = Shared<Set<Int>>([])
+    return try await withThrowingTaskGroup(of: [String: Digest].self) { tasks in
+      var digests: [String: Digest] = [:]
+      for (place, candidates) in files.enumerated() {
+        if place >= Self.filesAtOnce, let done = try await tasks.next() {
+          digests.merge(done) { $1 }
+        }
+        running.withLock { _ = $0.insert(place) }
+        tasks.addTask {
+          defer { running.withLock { _ = $0.remove(place) } }
+          return try await get(oneOf: candidates, like: original, to: ready) { file, bytes in
+            guard bytes == 0 || running.value.min() == place else { return }
+            progress(FetchProgress(name: file.name, done: place, total: files.count, bytes: bytes))
+          }
+        }
+      }
+      for try await done in tasks { digests.merge(done) { $1 } }
+      return digests
+    }
+  }
+
+  /// Gets the first download that the source has, and that has the programs of `original`.
+  private func get(
+    oneOf candidates: [Download], like original: ProgramSet?, to ready: String,
+    progress: (Download, Int64) -> Void
+  ) async throws -> [String: Digest] {
+    var digests: [String: Digest] = [:]
+    for file in candidates {
+      let isLast = file == candidates.last
+      if !isLast, try await lacks(file.checksum) { continue }
+      for name in file.programs { try store.directory.remove("\(ready)/\(name)") }
+      let (path, digest) = try await verified(file) { progress(file, $0) }
+      try await unpack(file, at: path, to: ready)
+      for name in file.programs {
+        digests[name] =
+          file.members.isEmpty ? digest : try await ChunkedFile.digestAside(of: "\(ready)/\(name)")
+      }
+      guard let original else {
+        if file != candidates[0] {
+          warn("the source lacks \(candidates[0].address), so an older version is taken")
+        }
+        break
+      }
+      if digests[file.programs[0]] == original.digests[file.programs[0]] { break }
+    }
+    return digests
+  }
+
+  private func url(_ address: String) -> String {
+    let folder = text.split(separator: "/").map { "/" + percentEncoded(String($0)) }.joined()
+    return (isFolder ? "file://\(folder)/" : text.isEmpty ? "https://" : text + "/") + address
+  }
+
+  /// Runs curl, and again after each of the `pauses` while the server is busy.
+  private func curl(_ address: String, _ words: [String]) async throws -> Transfer {
+    for pause in Transfer.pauses {
+      let transfer = try await curlOnce(address, words)
+      guard transfer.metBusyServer else { return transfer }
+      try await Task.sleep(for: pause)
+    }
+    return try await curlOnce(address, words)
+  }
+
+  private func curlOnce(_ address: String, _ words: [String]) async throws -> Transfer {
+    guard let program = ChildProcess.find("curl") else {
+      throw Failure("curl is not installed; run: apt-get install curl ca-certificates")
+    }
+    let (status, output) = try await ChildProcess.output(
+      of: [
+        program, "--silent", "--show-error", "--fail", "--globoff", "--netrc-optional",
+        "--location", "--proto-redir", text.hasPrefix("http:") ? "=http,https" : "=https",
+        "--connect-timeout", "15", "--speed-limit", "100", "--speed-time", "30",
+      ] + words + ["--url", url(address)], .init(limit: .seconds(86_400), inheritsEnvironment: true)
+    )
+    return Transfer(code: ChildProcess.exitCode(of: status), output: output)
+  }
+
+  private static let smallFile = ["--max-filesize", "65536", "--max-time", "60"]
+
+  func lacks(_ address: String) async throws -> Bool {
+    try await curl(address, Self.smallFile).metNoFile
+  }
+
+  func content(of address: String) async throws -> String {
+    let transfer = try await curl(address, Self.smallFile)
+    guard transfer.code == 0 else { throw transfer.failure(at: url(address)) }
+    return transfer.output
+  }
+
+  /// Returns a file that has its published digest.
+  func verified(_ file: Download, progress: (Int64) -> Void) async throws -> (
+    path: String, digest: Digest
+  ) {
+    progress(0)
+    guard let digest = file.digest(in: try await content(of: file.checksum)) else {
+      throw Failure("\(url(file.checksum)) has no SHA-256 of \(file.name)", .damaged)
+    }
+    let path = "\(staging)/\(digest)-\(file.programs[0])"
+    var mayBeStale = store.directory.exists(path)
+    if mayBeStale, try await ChunkedFile.digestAside(of: path) == digest { return (path, digest) }
+    for attempt in 1... {
+      try store.requireRoom()
+      let before = FileStatus(path)?.size ?? 0
+      let transfer = try await download(file.address, to: path, progress)
+      let code = transfer.code
+      if code == 0, try await ChunkedFile.digestAside(of: path) == digest { break }
+      // 33 and 36: the server cannot resume.
+      if [0, 23, 33, 36].contains(code) { unlink(path) }
+      if code == 0, !mayBeStale {
+        throw Failure(
+          "\(url(file.address)) does not have the SHA-256 that is published beside it, and was "
+            + "deleted. Repeat the command; if that stays, mend the mirror", .damaged)
+      }
+      let goesOn = [0, 33, 36].contains(code) || FileStatus(path)?.size ?? 0 > before
+      guard goesOn, attempt < 10 else { throw transfer.failure(at: url(file.address)) }
+      mayBeStale = store.directory.exists(path)
+    }
+    return (path, digest)
+  }
+
+  private func download(_ address: String, to path: String, _ progress: (Int64) -> Void)
+    async throws -> Transfer
+  {
+    let words = ["--continue-at", "-", "--max-filesize", "\(ProgramStore.fileLimit)", "-o", path]
+    return try await withThrowingTaskGroup(of: Transfer?.self) { tasks in
+      defer { tasks.cancelAll() }
+      tasks.addTask { try await curl(address, words) }
+      while true {
+        tasks.addTask {
+          try await Task.sleep(for: .milliseconds(200))
+          return nil
+        }
+        if let result = try await tasks.next() ?? nil { return result }
+        if let size = FileStatus(path)?.size, size > 0 { progress(size) }
+      }
+    }
+  }
+
+  /// Takes only the expected names from an archive, and only as plain files.
+  func unpack(_ file: Download, at path: String, to ready: String) async throws {
+    guard !file.members.isEmpty else {
+      guard chmod(path, 0o700) == 0, link(path, "\(ready)/\(file.programs[0])") == 0 else {
+        throw Failure.system("store", file.name)
+      }
+      return
+    }
+    let folder = path + ".unpacked"
+    try store.directory.removeTree(folder)
+    try store.directory.makeFolder(folder)
+    let words = ["tar", "-xzf", path, "-C", folder, "--no-same-owner", "--no-recursion"]
+    do {
+      try await ChildProcess.tool(words + file.members, .init(limit: .seconds(3600)))
+    } catch let failure as Failure {
+      throw Failure("cannot unpack \(file.name): \(failure). Take the official archive", .damaged)
+    }
+    for (member, name) in zip(file.members, file.programs) {
+      guard FileStatus("\(folder)/\(member)")?.kind == .file else {
+        throw Failure("\(member) in \(file.name) is no file. Take the official archive", .damaged)
+      }
+      try store.directory.move("\(folder)/\(member)", to: "\(ready)/\(name)")
+    }
+  }
+}
