@@ -10,6 +10,8 @@ import Platform
 /// Changes an archive. Only the agent has one.
 package struct ArchiveWriter: Sendable {
   private static let openBlockLimit = 1000
+  /// A file of so few blocks would gain too little from being written again.
+  private static let fewBlocks = 4
   /// In milliseconds.
   private static let openTimeLimit: Int64 = 6 * 3_600_000
 
@@ -92,7 +94,7 @@ package struct ArchiveWriter: Sendable {
   private mutating func seal(_ segment: Segment) throws {
     if open?.segment.name == segment.name { open = nil }
     let blocks = try reader.blocks(of: segment)
-    guard blocks.count > 1 else { return }
+    guard blocks.count > Self.fewBlocks else { return }
     var whole = Block(segment.extent, [])
     var seen = segment.extent.after
     for block in blocks {

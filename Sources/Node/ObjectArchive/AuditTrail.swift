@@ -1,4 +1,5 @@
 import FoundationEssentials
+import Glibc
 import History
 package import Membership
 
@@ -31,10 +32,8 @@ package struct AuditTrail: Sendable {
     var times: ClosedRange<Int64>
   }
 
-  private static let verbs = ["create", "update", "patch", "delete"].map {
-    Array(#""verb":"\#($0)"#.utf8)
-  }
-  private static let verbField = Array(#""verb":""#.utf8)
+  /// Only the lines of these are decoded, which costs far more than to look for a field.
+  private static let verbs = ["create", "update", "patch", "delete"]
   /// These change no object.
   private static let idleSubresources: Set = ["exec", "attach", "portforward", "proxy", "token"]
   /// The milliseconds by which the clocks of agent and API server may be read apart.
@@ -45,26 +44,47 @@ package struct AuditTrail: Sendable {
   /// By the keys that they name. Those of `generateName` and `deletecollection` lack the name.
   private var requests: [ObjectKey: [Request]] = [:]
 
-  /// Reads the requests that ended after a time. There are none without a log.
-  package init(file: String, since: Timestamp) throws {
+  /// Reads the requests that were being served in a span of time. There are none without a log.
+  package init(file: String, during span: ClosedRange<Timestamp>) throws {
     guard let source = try BlockSource(path: file) else { return }
     var start = source.size
     var rest: [UInt8] = []
     while start > 0, source.size - start < Self.readLimit {
       let count = min(start, Self.chunkSize)
       start -= count
-      var lines = (source.read(count, at: start) + rest)
-        .split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)[...]
+      var lines = Self.lines(of: source.read(count, at: start) + rest)[...]
       rest = start > 0 ? Array(lines.popFirst() ?? []) : []
-      for line in lines where Self.mayWrite(line) { add(line) }
+      for line in lines where Self.mayWrite(line, by: span.upperBound) { add(line) }
       let oldest = lines.lazy.compactMap(Self.decode).first
-      if let end = oldest.flatMap({ Timestamp(rfc3339: $0.stageTimestamp) }), end < since { break }
+      let end = oldest.flatMap { Timestamp(rfc3339: $0.stageTimestamp) }
+      if let end, end < span.lowerBound { break }
     }
   }
 
-  private static func mayWrite(_ line: ArraySlice<UInt8>) -> Bool {
-    guard let field = line.firstRange(of: verbField) else { return false }
-    return verbs.contains(where: line[field.lowerBound...].starts)
+  private static func mayWrite(_ line: ArraySlice<UInt8>, by time: Timestamp) -> Bool {
+    guard let verb = text(after: #"verb":""#, in: line), verbs.contains(where: verb.hasPrefix)
+    else { return false }
+    let start = text(after: #"ReceivedTimestamp":""#, in: line)
+    return start.flatMap(Timestamp.init(rfc3339:)).map {
+      $0.milliseconds - slack <= time.milliseconds
+    } ?? false
+  }
+
+  private static func lines(of bytes: [UInt8]) -> [ArraySlice<UInt8>] {
+    var lines: [ArraySlice<UInt8>] = []
+    var rest = bytes[...]
+    while let end = rest.place(of: "\n") {
+      lines.append(rest[..<end])
+      rest = rest[(end + 1)...]
+    }
+    return lines + [rest]
+  }
+
+  /// Returns what follows the first `start`, up to a quotation mark.
+  private static func text(after start: StaticString, in line: ArraySlice<UInt8>) -> String? {
+    guard let place = line.place(of: start) else { return nil }
+    let rest = line[(place + start.utf8CodeUnitCount)...]
+    return rest.place(of: "\"").map { String(decoding: rest[..<$0], as: UTF8.self) }
   }
 
   /// Returns nil for a line that is incomplete, or about no object.
@@ -102,5 +122,25 @@ package struct AuditTrail: Sendable {
     let fitting = nameless.filter { ($0.verb == "create") == (inquiry.action == .created) }
     let all = (requests[key] ?? []) + fitting
     return Set(all.filter { $0.times.contains(time.milliseconds) }.map(\.user)).sorted()
+  }
+}
+
+extension ArraySlice<UInt8> {
+  /// `firstRange(of:)` is far slower.
+  fileprivate func place(of text: StaticString) -> Int? {
+    withUnsafeBytes { bytes in
+      let length = text.utf8CodeUnitCount
+      guard let start = bytes.baseAddress else { return nil }
+      var offset = 0
+      while offset + length <= bytes.count,
+        let found = memchr(
+          start + offset, Int32(text.utf8Start[0]), bytes.count - length + 1 - offset)
+      {
+        offset = start.distance(to: found)
+        if memcmp(found, text.utf8Start, length) == 0 { return startIndex + offset }
+        offset += 1
+      }
+      return nil
+    }
   }
 }

@@ -59,7 +59,7 @@ struct TestimonyTests {
     let file = NSTemporaryDirectory() + "audit-\(UUID())"
     try lines.joined(separator: "\n").write(toFile: file, atomically: false, encoding: .utf8)
     defer { try? FileManager.default.removeItem(atPath: file) }
-    let trail = try AuditTrail(file: file, since: time(10))
+    let trail = try AuditTrail(file: file, during: time(10)...time(10))
     let users = [ObjectChange.Action.changed, .created].map {
       trail.users(
         behind: Inquiry(revision: 1, key: key("deployments/a/web").text, action: $0), at: time(10))

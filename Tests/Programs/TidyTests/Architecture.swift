@@ -85,6 +85,7 @@ enum Architecture {
     "Sources/Platform/Platform/ServiceNotification.swift": "sockaddr_un has no other initialiser",
     "Sources/Network/Certificates/KubernetesAuthority+Derived.swift":
       "a key's bytes are only lent through a pointer",
+    "Sources/Node/ObjectArchive/AuditTrail.swift": "searches megabytes with memchr(3)",
     "Sources/Platform/Platform/RouteNotices.swift": "bind(2) takes a pointer",
     "Sources/Platform/Platform/DatagramSocket.swift": "bind(2) takes a pointer",
     "Sources/Kubernetes/PodNetwork/FloatingAddress.swift": "passes structures to the kernel",

@@ -79,10 +79,10 @@ package struct Archiving: NodeOperation, ArchiveHost {
       Timestamp(milliseconds: wall.milliseconds - Int64(start - min(start, time)) / 1_000_000)
     }
     let log = directory.auditLog
-    let first = zip(inquiries, applied).filter { !$0.0.key.isEmpty }.compactMap(\.1).min()
-    let since = first.map(moment)
-    let trail = try await NIOThreadPool.singleton.runIfActive {
-      try since.map { try AuditTrail(file: log, since: $0) }
+    let moments = zip(inquiries, applied).filter { !$0.0.key.isEmpty }.compactMap(\.1).map(moment)
+    let trail = try await NIOThreadPool.singleton.runIfActive { () -> AuditTrail? in
+      guard let first = moments.min(), let last = moments.max() else { return nil }
+      return try AuditTrail(file: log, during: first...last)
     }
     let undone = agent.archive.undone.value
     let users = zip(inquiries, applied).map { inquiry, time -> [String] in
