@@ -1,6 +1,7 @@
 package import AgentAPI
 package import ObjectArchive
 package import Platform
+package import Projections
 
 /// Where the service that keeps the archive of objects meets those who ask about it.
 package final class ArchiveDesk: Sendable {
@@ -11,6 +12,8 @@ package final class ArchiveDesk: Sendable {
   package let served: VersionSignal = .init()
   /// How the last request ended.
   package let report: Shared<ArchiveReport> = .init(ArchiveReport())
+  /// Why the archive has failed for two rounds.
+  package let alert: Shared<Alert?> = .init(nil)
   /// The names of files in which a reader has met damage.
   package let suspects: Shared<Set<String>> = .init([])
   /// The revisions that the last undo wrote on this node, with who asked for it.

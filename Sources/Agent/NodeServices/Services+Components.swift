@@ -126,7 +126,8 @@ extension Services {
     let ofComponents = await agent.supervisor.value?.answer.alerts(on: agent.settings.name) ?? []
     let own = ofComponents + agent.probes.summary.failures
     guard case .controlPlane(let node) = agent.mode else { return own }
-    return own + (node.kubernetes.value?.controllers.leaderAlerts ?? [])
+    let ofArchive = agent.archive.alert.value.map { [$0] } ?? []
+    return own + ofArchive + (node.kubernetes.value?.controllers.leaderAlerts ?? [])
   }
 
   /// Follows the settings of Kubernetes. A control-plane node without components keeps their files,

@@ -188,7 +188,8 @@ package struct Services: Sendable {
   private func objectArchiver(_ node: ControlPlane, as id: NodeID) -> ObjectArchiver {
     let directory = agent.directory
     return ObjectArchiver(
-      node: id, directory: directory, folderName: agent.file.cluster, desk: agent.archive,
+      node: id, name: agent.settings.name, directory: directory, folderName: agent.file.cluster,
+      desk: agent.archive,
       log: node, host: Archiving(agent), space: { DiskSpace(at: directory.path) }, clock: clock,
       logger: logger)
   }

@@ -69,6 +69,28 @@ extension Program {
       }
     }
 
+    @Test("An archive that is too small shows in the status, and goes on as that advises")
+    func tooSmall() async throws {
+      try await withSandbox { sandbox in
+        let node = try await sandbox.startNode("n1", running: "1.34.0")
+        try await node.readyComponents()
+        try await node.succeed("set", "history=off")
+        for number in 0..<100 {
+          let noise = Data((0..<70_000).map { _ in UInt8.random(in: 0...255) })
+          try await node.putObject(
+            "/registry/configmaps/shop/\(number)", noise.base64EncodedString())
+        }
+        try await node.succeed("set", "history=2d,16MiB")
+        try await node.waitUntil("status", says: "n1 keeps no new changes of objects")
+        #expect(try await node.run("status").out.contains("muster set history=2d,1GiB"))
+        try await node.succeed("set", "history=2d,1GiB")
+        _ = try await node.changes()
+        try await eventually("the alert ends") {
+          try await !node.run("status").out.contains("keeps no new changes")
+        }
+      }
+    }
+
     @Test("An import leaves a gap, and the archive is read without an agent")
     func gap() async throws {
       try await withSandbox { sandbox in

@@ -12,6 +12,7 @@ import NodeFiles
 import NodeRuntime
 import ObjectArchive
 import Platform
+import Projections
 import Volumes
 
 /// Keeps this node's archive of the changes of objects.
@@ -25,6 +26,7 @@ struct ObjectArchiver: NodeService {
   private static let pause = Duration.seconds(300)
 
   let node: NodeID
+  let name: String
   let directory: DataDirectory
   /// The folder in `history` that belongs to this cluster.
   let folderName: String
@@ -42,12 +44,16 @@ struct ObjectArchiver: NodeService {
     /// No object has changed between the archive's end and this revision.
     var quietThrough: Revision = 0
     var nextBackfill = Duration.zero
-    var pausedUntil = Duration.zero
+    /// Until when there is no use in another base, unless the limit grows beyond those bytes.
+    var pause: (end: Duration, bytes: Int)?
   }
 
   func run() async {
     var memory = Memory()
-    defer { desk.reader.replace(by: nil) }
+    defer {
+      desk.reader.replace(by: nil)
+      desk.alert.replace(by: nil)
+    }
     while !Task.isCancelled {
       let version = log.applied.version
       let request = desk.requests.version
@@ -70,6 +76,7 @@ struct ObjectArchiver: NodeService {
   func serve(_ memory: inout Memory, isUrgent: Bool) async {
     let earlier = memory.report.problem
     memory.report.problem = nil
+    var alert: Alert?
     do {
       try await round(&memory, isUrgent: isUrgent)
     } catch {
@@ -77,12 +84,26 @@ struct ObjectArchiver: NodeService {
         desk.suspects.withLock { _ = $0.insert(damage.name) }
       }
       memory.report.problem = "\(error)"
-      if earlier != "\(error)", !error.exitStatus.mayPass, !Task.isCancelled {
-        logger.warning("the history of objects: \(error)")
+      if !error.exitStatus.mayPass, !Task.isCancelled {
+        if earlier == "\(error)" {
+          alert = self.alert(about: error)
+        } else {
+          logger.warning("the history of objects: \(error)")
+        }
       }
     }
+    desk.alert.replace(by: alert)
     desk.reader.replace(by: memory.writer?.reader)
     if isUrgent { desk.report.replace(by: memory.report) }
+  }
+
+  private func alert(about error: any Error) -> Alert {
+    let lack = error as? LackOfRoom
+    return Alert(
+      kind: Alert.kubernetes,
+      text:
+        "\(name) keeps no new changes of objects: \(lack == nil ? "\(error)" : LackOfRoom.cause)",
+      fix: lack?.remedy ?? "on \(name): muster doctor\(directory.option)")
   }
 
   private func round(_ memory: inout Memory, isUrgent: Bool) async throws {
@@ -109,7 +130,9 @@ struct ObjectArchiver: NodeService {
     memory.report.isKept = true
     let limit = try await tidy(&memory, within: setting, cluster.setup.archive)
     memory.report.hasForgotten = isConfirmed
-    guard clock.time >= memory.pausedUntil else { throw lackOfRoom(limit, setting) }
+    if let pause = memory.pause, clock.time < pause.end, limit.bytes <= pause.bytes {
+      throw lackOfRoom(limit, setting)
+    }
     guard !isUrgent || isConfirmed else {
       throw Failure("the cluster has no leader. See: muster status\(directory.option)", .timedOut)
     }
@@ -160,7 +183,7 @@ struct ObjectArchiver: NodeService {
   // MARK: What has to go
 
   private func discard(_ memory: inout Memory) throws {
-    memory.writer = nil
+    memory = Memory()
     desk.reader.replace(by: nil)
     try directory.removeTree(directory.objectHistory)
   }
@@ -207,12 +230,20 @@ struct ObjectArchiver: NodeService {
 
   // MARK: What is added
 
-  private func lackOfRoom(_ limit: ArchiveLimit, _ setting: ArchiveLimit) -> Failure {
-    Failure(
-      "the archive pauses, since it needs three times the size of the compressed objects. "
-        + (limit == setting
-          ? "Allow it more, like: muster set history=7d,\(min(16, (setting.bytes >> 29) + 1))GiB"
-          : "Make room on the disk of \(directory.path)"))
+  private struct LackOfRoom: Error, CustomStringConvertible {
+    static let cause = "the archive needs three times the size of the compressed objects"
+    let remedy: String
+
+    var description: String { "\(Self.cause), and pauses. To go on: \(remedy)" }
+  }
+
+  private func lackOfRoom(_ limit: ArchiveLimit, _ setting: ArchiveLimit) -> LackOfRoom {
+    guard limit == setting else {
+      return LackOfRoom(remedy: "make room on \(name)'s disk with \(directory.path)")
+    }
+    let size = min(16, (setting.bytes >> 29) + 1)
+    let age = setting.seconds % 86_400 == 0 ? "\(setting.seconds / 86_400)d" : "\(setting.seconds)s"
+    return LackOfRoom(remedy: "muster set history=\(age),\(size)GiB\(directory.option)")
   }
 
   private func addBase(
@@ -222,7 +253,7 @@ struct ObjectArchiver: NodeService {
     if try await edit(&memory, { try $0.addBase(extent, of: store, limit: limit.largestBase) }) {
       return
     }
-    memory.pausedUntil = clock.time + Self.pause
+    memory.pause = (clock.time + Self.pause, limit.bytes + limit.bytes / 16)
     throw lackOfRoom(limit, setting)
   }
 
