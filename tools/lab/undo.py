@@ -205,7 +205,7 @@ def obstacles(cluster: Cluster) -> None:
     delete_namespace(server, "store")
     home.shell("rm -r /var/lib/muster-volumes/trash")
     expect("it says beforehand what is lost", server, "muster undo ns/store --dry-run", "no node has its data")
-    refused("and brings the rest", server, "muster undo ns/store --yes", "came back", "data-database-0")
+    refused("and brings the rest", server, "muster undo ns/store --yes", "came back", "would start with an empty")
 
 
 UNDO = {"undo": undo}

@@ -58,6 +58,10 @@ extension ObjectChange {
     "services", "nodes", "namespaces", "pods", "persistentvolumes", "persistentvolumeclaims",
     "horizontalpodautoscalers", "resourcequotas", "certificatesigningrequests", "volumeattachments",
   ]
+  /// Kubernetes writes those that begin with one of these while it finds a volume for a claim.
+  private static let bindingAnnotations = [
+    "pv.kubernetes.io/", "volume.kubernetes.io/", "volume.beta.kubernetes.io/",
+  ]
   /// A controller writes it after each edit.
   package static let rolloutAnnotation: String = "deployment.kubernetes.io/revision"
 
@@ -82,8 +86,13 @@ extension ObjectChange {
     -> Action
   {
     if new.isEnding { return old.isEnding ? .status : .deleting }
+    let isClaim = resource == "persistentvolumeclaims"
+    if isClaim, old.volumeName.isEmpty, !new.volumeName.isEmpty { return .status }
     func annotations(_ object: StoredObject) -> [String: String] {
-      (object.metadata.annotations ?? [:]).filter { $0.key != rolloutAnnotation }
+      (object.metadata.annotations ?? [:]).filter { name, _ in
+        name != rolloutAnnotation
+          && !(isClaim && bindingAnnotations.contains(where: name.hasPrefix))
+      }
     }
     guard old.metadata.labels == new.metadata.labels, annotations(old) == annotations(new) else {
       return .changed

@@ -61,6 +61,9 @@ package struct ObjectName: Sendable {
     let known = Self.builtIn.first { names in
       names.dropFirst().contains(kind) || plurals.contains(String(names[0].prefix { $0 != "." }))
     }?[0]
+    if kind == "all", group.isEmpty {
+      throw Failure("name one kind. Without a kind, muster history shows all", .usage)
+    }
     if known == "leases" {
       throw Failure("the archive leaves out Leases, which change every few seconds", .usage)
     }

@@ -15,8 +15,8 @@ package struct UndoPlan: Sendable {
     package var unusable: [ObjectKey: String] = [:]
     /// Like `apps/v1`.
     package var servedVersions: Set<String> = []
-    /// The volumes whose folders no node has.
-    package var lostVolumes: Set<String> = []
+    /// The volumes whose folders no member has, each with a sentence about that.
+    package var lostVolumes: [String: String] = [:]
     /// The addresses that only one Service can have.
     package var floatingAddresses: Set<String> = []
 
@@ -64,7 +64,7 @@ package struct UndoPlan: Sendable {
     }
   }
 
-  /// Returns the object, and all that Kubernetes deletes with it.
+  /// Returns the object, all that Kubernetes deletes with it, and the claims of StatefulSets.
   package static func scope(of root: ObjectKey, in facts: Facts) -> [ObjectKey] {
     var dependents: [String: [ObjectKey]] = [:]
     var contents: [ObjectKey: [ObjectKey]] = [:]
@@ -78,9 +78,25 @@ package struct UndoPlan: Sendable {
       let uid = facts.then[key]??.uid ?? ""
       // What an object lost while it stayed has not gone with it.
       if key != root, facts.now[key] != nil { continue }
-      open += ((dependents[uid] ?? []) + (contents[key] ?? [])).filter { found.insert($0).inserted }
+      let next = (dependents[uid] ?? []) + (contents[key] ?? []) + deletedClaims(of: key, in: facts)
+      open += next.filter { found.insert($0).inserted }
     }
     return found.sorted()
+  }
+
+  /// A StatefulSet that came back without these would make empty ones.
+  private static func deletedClaims(of key: ObjectKey, in facts: Facts) -> [ObjectKey] {
+    guard key.parts.resource == "statefulsets", let set = facts.then[key] ?? nil else { return [] }
+    let prefixes = set.message[2].all(4).map { "\($0[1].text(1))-\(key.parts.name)-" }
+    return facts.then.keys.filter { (claim: ObjectKey) -> Bool in
+      let parts = claim.parts
+      guard parts.resource == "persistentvolumeclaims", parts.namespace == key.parts.namespace,
+        facts.then[claim]??.isEnding != true, facts.now[claim]??.isEnding != false
+      else { return false }
+      return prefixes.contains {
+        parts.name.hasPrefix($0) && UInt(parts.name.dropFirst($0.count)) != nil
+      }
+    }.sorted()
   }
 
   /// The namespace and the definition that an object cannot be without.
@@ -122,6 +138,12 @@ package struct UndoPlan: Sendable {
     var holders = (facts.now[key]??.metadata.finalizers ?? []).map { "the finalizer \($0)" }
     holders += facts.now.keys.filter { Self.holders(of: $0).contains(key) }.sorted()
       .map(\.description)
+    if holders.isEmpty, key.parts.resource == "namespaces" {
+      let conditions = facts.now[key]??.message[3].all(2).filter { $0.text(2) == "True" } ?? []
+      holders = conditions.prefix(1).map {
+        "the end of this: \(escapedForDisplay(String($0.text(6).prefix(400))))"
+      }
+    }
     throw Failure(
       "\(key.arguments) is still being deleted"
         + (holders.isEmpty ? "" : ", and waits for \(shortList(holders))")
@@ -205,6 +227,13 @@ package struct UndoPlan: Sendable {
     if key.parts.resource == "persistentvolumes", !object.claimUID.isEmpty {
       return "a volume comes back with its claim, pvc/\(object.message[2][4].text(3))"
     }
+    for claim in Self.deletedClaims(of: key, in: facts) {
+      guard let old = facts.then[claim] ?? nil, let reason = obstacle(to: claim, old) else {
+        continue
+      }
+      return "it would start with an empty volume in place of \(claim) (\(reason)). If you want "
+        + "that, create a claim of that name first"
+    }
     return volume(of: key).flatMap { obstacle(toVolume: $0, of: object) }
   }
 
@@ -219,8 +248,7 @@ package struct UndoPlan: Sendable {
     guard volume.metadata.annotations?["muster/node"] != nil else {
       return "its volume is deleted, and only those of the class hostpath go to a trash"
     }
-    return facts.lostVolumes.contains(key.parts.name)
-      ? "no node has its data in the trash any more" : nil
+    return facts.lostVolumes[key.parts.name]
   }
 }
 

@@ -52,8 +52,14 @@ package struct UndoTarget: Sendable {
     _ archive: ArchiveReader, _ option: String
   ) throws -> ArchivedChange {
     let name = key.arguments
+    let isNamespace = key.parts.resource == "namespaces"
+    let wayToContent =
+      "To bring back what was deleted from it, find a time before that with `muster history -n "
+      + "\(key.parts.name)\(option)`, and add --at TIME"
     guard let last = changes.last else {
-      throw Failure("\(name) has not changed in the archive's time. \(archive.reach)", .refused)
+      throw Failure(
+        "\(name) has not changed in the archive's time. "
+          + (isNamespace ? wayToContent : archive.reach), .refused)
     }
     let isDeletion = [.deleting, .deleted].contains(last.change.action)
     if present == nil, !isDeletion {
@@ -66,15 +72,24 @@ package struct UndoTarget: Sendable {
     let earlier = changes.dropLast()
     guard earlier.last?.change.action == .deleted else {
       throw Failure(
-        "\(name) has not changed since it was made, at \(last.change.time.rfc3339). To remove it: "
-          + "muster kubectl delete \(name)\(option)", .refused)
+        "\(name) has not changed since it was made, at \(last.change.time.rfc3339). "
+          + (isNamespace ? wayToContent : "To remove it: muster kubectl delete \(name)\(option)"),
+        .refused)
     }
     let before = beginning(ofDeletionIn: earlier).position.previous
     let command = "muster undo \(name) --at revision:\(before.revision)\(option)"
+    let old = try archive.object(key, at: before)?.value
+    let uids = [old, present?.value].map { $0.flatMap(StoredObject.init)?.uid }
+    // The UID of a Secret is encrypted.
+    if !isNamespace, old == present?.value || uids[0] != nil && uids[0] == uids[1] {
+      throw Failure(
+        "\(name) came back at \(last.change.time.rfc3339), and has not changed since", .refused)
+    }
+    let others = key.parts.resource == "persistentvolumeclaims" ? " with all that uses it" : ""
     let way =
-      key.parts.resource == "namespaces"
+      isNamespace
       ? "To bring back what it lacks of the earlier one: \(command)"
-      : "To get the earlier one, delete this one, and then type: \(command)"
+      : "To get the earlier one, delete this one\(others), and then type: \(command)"
     throw Failure(
       "\(name) was deleted, and exists again since \(last.change.time.rfc3339). undo never "
         + "overwrites that. \(way)", .refused)

@@ -122,15 +122,20 @@ struct HistoryCommand: AsyncParsableCommand {
 
     func run() async throws {
       let (typed, name) = try ObjectName.single(words)
-      let key = try await NodeArchive.read(agent.directory) { archive in
-        try archive.reader.key(
-          of: try typed.resource(in: archive.reader), named: name, in: scope.namespace ?? "default")
+      let (key, exists) = try await NodeArchive.read(agent.directory) { archive in
+        let reader = archive.reader
+        let key = try reader.key(
+          of: try typed.resource(in: reader), named: name, in: scope.namespace ?? "default")
+        let end = reader.catalog.runs.last?.end
+        return (key, try end.flatMap { try reader.object(key, at: $0) } != nil)
       }
       try await ProgressStream.follow(
         API.forget(key.text), of: agent.client, timeout: 120,
         lost: "the agent here ended. Repeat the command",
         interrupted: "to be sure that the values are gone, repeat the command")
       Terminal.out("No archive has a value of \(escapedForDisplay(key.arguments)) any more.\n")
+      guard exists else { return }
+      Terminal.note("It still exists. Until it is next written, undo could not bring it back.")
     }
   }
 }

@@ -6,9 +6,11 @@ import Platform
 /// kubectl on the cluster as it is now.
 struct LiveKubectl {
   private let program: String
+  private let option: String
 
   init(_ directory: DataDirectory, programs: String) async throws {
     program = "\(programs)/kubectl"
+    option = directory.option
     try await ClientProgram(["--data-dir", directory.path]).passKubeconfig(mayUseProxy: true)
   }
 
@@ -17,7 +19,11 @@ struct LiveKubectl {
     let (status, text) = try await ChildProcess.output(
       of: [program] + words, .init(input: input, inheritsEnvironment: true))
     guard status == 0 else {
-      throw Failure("nothing was changed: \(TypedValue.trimmed(text.suffix(600)))", .refused)
+      let words = TypedValue.trimmed(text.suffix(600))
+      let isAway = words.hasPrefix("Unable to connect") || words.hasPrefix("The connection to")
+      throw Failure(
+        "nothing was changed: \(words)" + (isAway ? "\nnext: muster status\(option)" : ""), .refused
+      )
     }
     return text
   }

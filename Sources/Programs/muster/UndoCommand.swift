@@ -106,7 +106,8 @@ struct UndoCommand: AsyncParsableCommand {
     Terminal.out("\(counted(count, "object")) came back. Controllers make their pods anew.\n")
     if !plan.missing.isEmpty {
       throw Failure(
-        "\(shortList(plan.missing.keys.sorted().map(\.description))) did not", .incomplete)
+        "\(shortList(plan.missing.keys.sorted().map(\.description))) did not come back", .incomplete
+      )
     }
   }
 

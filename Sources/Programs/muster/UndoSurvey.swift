@@ -29,6 +29,13 @@ struct UndoSurvey {
       : "this node lacks the key with which it is encrypted. Try an older control-plane node"
   }
 
+  private func wayToContent(of key: ObjectKey) -> String {
+    guard key.parts.resource == "namespaces" else { return "" }
+    let option = agent.directory.option
+    return ". To bring back its content: muster kubectl\(option) create namespace \(key.parts.name)"
+      + " && muster undo \(key.arguments) --at revision:\(target.then.revision)\(option)"
+  }
+
   func plan() async throws -> UndoPlan {
     let then = try archive.objects(at: target.then, where: target.concerns).loaded()
     let now = try archive.objects(at: target.now, where: target.concerns).loaded()
@@ -47,15 +54,20 @@ struct UndoSurvey {
       "apiextensions.k8s.io/v1beta1", "apiregistration.k8s.io/v1beta1",
     ])
     let log = try await HistoryReader.open(agent.directory, file: nil, precheck: .none).history
-    let pool = try log.state(at: log.head).setup[\.pool]
-    facts.floatingAddresses = Set(pool?.hosts.map(\.description) ?? [])
+    let cluster = try log.state(at: log.head)
+    facts.floatingAddresses = Set(cluster.setup[\.pool]?.hosts.map(\.description) ?? [])
     var plan = try UndoPlan(for: target.key, facts)
     var places: [String: String] = [:]
     for (volume, node) in plan.volumes {
       let query = "volume=\(percentEncoded(volume))&node=\(percentEncoded(node))"
       places[volume] = try await agent.client.call(API.volumeTrace.query(query))
+      guard places[volume] == "" else { continue }
+      let home = cluster.setup.volumes.placements[volume]?.value.node ?? node
+      facts.lostVolumes[volume] =
+        cluster.node(named: home)?.isActive == true
+        ? "no node has its data in the trash any more"
+        : "its data may be in the trash on \(home), which has to join the cluster again first"
     }
-    facts.lostVolumes = Set(places.filter(\.value.isEmpty).keys)
     plan = try UndoPlan(for: target.key, facts)
     plan.volumes = places.filter { plan.volumes[$0.key] != nil }
     return plan
@@ -70,7 +82,7 @@ struct UndoSurvey {
     let current = decoder.settings.currentEncryption.map { [$0] } ?? inUse
     for (object, decoded) in zip(opaque, try await decoder.decode(opaque)) {
       guard let decoded else {
-        facts.unusable[object.key] = Self.whyUnreadable(object)
+        facts.unusable[object.key] = Self.whyUnreadable(object) + wayToContent(of: object.key)
         continue
       }
       facts.then[object.key] = StoredObject(try JSON.encode(decoded)[...])

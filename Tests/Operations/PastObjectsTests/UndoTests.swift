@@ -53,7 +53,7 @@ struct UndoTests {
       "namespaces/shop": object("new"), "deployments/shop/web": object("another"),
       "services/specs/other/thief": service("thief", ip: "10.96.0.9", port: 30009),
     ]
-    let later = try plan(now: now) { $0.lostVolumes = ["pvc-1"] }
+    let later = try plan(now: now) { $0.lostVolumes = ["pvc-1": "no node has its data"] }
     #expect(later.keys.isEmpty && later.volumes.isEmpty)
     #expect(later.replaced.map(\.parts.name) == ["web", "shop"])
     let text = later.lines.joined(separator: "\n")
@@ -66,6 +66,50 @@ struct UndoTests {
     #expect(refusal { try plan("deployments/shop/web") }.contains("muster undo namespaces/shop"))
     let ending = ["namespaces/shop": object("shop", isEnding: true), "pods/shop/a": object("pod")]
     #expect(refusal { try plan(now: ending) }.contains("waits for pods/a"))
+  }
+
+  @Test("A StatefulSet comes back with its claims, and never to an empty volume")
+  func statefulSet() throws {
+    func add(to facts: inout UndoPlan.Facts) {
+      let set = object("db") { $0.addMessage(4) { $0.addMessage(1) { $0.add(1, "data") } } }
+      facts.then[key("statefulsets/shop/db")] = StoredObject(set)
+      for name in ["data-db-0", "data-db-other-0"] {
+        facts.then[key("persistentvolumeclaims/shop/" + name)] = StoredObject(
+          object(name) { $0.add(3, "pvc-1") })
+      }
+    }
+    var now = ["namespaces/shop": object("shop")]
+    let names = try plan("statefulsets/shop/db", now: now, add).keys.map(\.parts.name)
+    #expect(names == ["data-db-0", "pvc-1", "db"])
+    func withoutData() throws -> UndoPlan {
+      try plan("statefulsets/shop/db", now: now) {
+        add(to: &$0)
+        $0.lostVolumes = ["pvc-1": "it is on n2"]
+      }
+    }
+    #expect(refusal(withoutData).contains("in place of persistentvolumeclaims/data-db-0 (it is on"))
+    now["persistentvolumeclaims/shop/data-db-0"] = object("new")
+    #expect(try withoutData().keys.map(\.parts.name) == ["db"])
+  }
+
+  @Test("The binding of a new claim is no edit, and a namespace is never to be deleted")
+  func advice() throws {
+    var store = try Store()
+    let node = try Recorder()
+    try node.addBase(of: store)
+    func advice(_ path: String, after values: ArraySlice<UInt8>?...) throws -> String {
+      for value in values { try store.set(path, value) }
+      try node.record(store)
+      return refusal { try UndoTarget(key(path), at: nil, of: node.reader) }
+    }
+    let placed = object("b", annotations: ["volume.kubernetes.io/selected-node": "n1"])
+    let bound = object("b") { $0.add(3, "pvc-2") }
+    let claim = "persistentvolumeclaims/a/data"
+    #expect(
+      try advice(claim, after: object("a"), nil, object("b"), placed, bound)
+        .contains("--at revision:2"))
+    #expect(try advice(claim, after: nil, bound).contains("came back"))
+    #expect(try advice("namespaces/a", after: object("a")).hasSuffix("add --at TIME"))
   }
 
   @Test("It returns to before the deletion began, and to before the last edit")
