@@ -26,7 +26,9 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
     self.node = node
   }
 
-  package var signals: [VersionSignal] { [node.applied, node.appliedState.contactChanges] }
+  package var signals: [VersionSignal] {
+    [node.applied, node.appliedState.contactChanges, agent.failover.newlyMissing]
+  }
   package var isLeading: Bool { node.hasLeader && node.appliedState.leader == file.nodeID }
   package var signs: SignsOfLife { agent.failover.signs.value }
 

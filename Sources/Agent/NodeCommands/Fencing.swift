@@ -25,7 +25,7 @@ package struct Fencing: NodeOperation {
     let members = ids.compactMap(NodeID.init).compactMap(cluster.node)
     let signs = agent.failover.signs
     await withDiscardingTaskGroup { probes in
-      for member in members where !signs.withLock({ $0.hearsAgent(member.id, at: now) }) {
+      for member in members where !signs.withLock({ $0.hasFreshHeartbeat(member.id, at: now) }) {
         let address = NodeAddress(member).preferring(settings.peers).address
         for port in [address.port, ComponentNode.kubeletPort] {
           probes.addTask {
@@ -73,7 +73,8 @@ package struct Fencing: NodeOperation {
   /// Has all control-plane nodes look for machines.
   package func survey(_ suspects: [NodeID], in cluster: Cluster) async -> OutageWatch.Answers {
     let ids = suspects.map(\.description)
-    let peers = OutageWatch.witnesses(in: cluster, agent.failover.signs.value, at: now)
+    let (start, signs) = (now, agent.failover.signs)
+    let peers = OutageWatch.witnesses(in: cluster, signs.value, at: start)
     return await withTaskGroup(of: (NodeID, [NodeID: Duration]?).self) { calls in
       for peer in peers {
         calls.addTask {
@@ -88,7 +89,16 @@ package struct Fencing: NodeOperation {
           return (peer.id, times)
         }
       }
-      return await calls.reduce(into: [:]) { $0[$1.0] = $1.1 }
+      var answers: OutageWatch.Answers = [:]
+      var awaited = Set(peers.map(\.id))
+      for await (peer, times) in calls {
+        answers[peer] = times
+        awaited.remove(peer)
+        if !OutageWatch.waits(for: awaited, suspects: suspects, signs.value, from: start, to: now) {
+          calls.cancelAll()
+        }
+      }
+      return answers
     }
   }
 

@@ -5,6 +5,8 @@ package import Replication
 /// What a running node knows of dead machines and floating addresses beside the log.
 package final class FailoverMemory: Sendable {
   package let signs = Shared(SignsOfLife(at: .nanoseconds(MonotonicClock.now())))
+  /// Grows when a machine is found missing.
+  package let newlyMissing: VersionSignal = .init()
   /// About floating addresses that no node can hold.
   package let addressAlerts = Shared<[Alert]>([])
   package let addresses = HeldAddresses()

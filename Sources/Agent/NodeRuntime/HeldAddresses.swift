@@ -58,7 +58,7 @@ package actor HeldAddresses {
     let start = now
     let confirmed = try await confirm()
     await adopt(context)
-    let lost = leases.renew(confirmed.grants, ended: ended, at: now)
+    let lost = leases.renew(confirmed.grants, ended: ended, api: confirmed.apiHost, at: now)
     let foreign = Set(holdings.keys).subtracting(confirmed.grants.map(\.address))
     for host in foreign.union(lost) { await drop(host, context) }
     defer { note(context) }

@@ -49,4 +49,22 @@ import Testing
     #expect(try down(silent: [5], witnesses: 2) == [])
     #expect(try down(silent: [5], isReachable: false) == [])
   }
+
+  @Test("Each false alarm doubles the silence that makes a machine missing, for ten minutes")
+  func flapping() {
+    let node = NodeID(5)
+    var signs = SignsOfLife(at: .zero)
+    /// Returns the seconds of silence until it is missing. Then it is heard again.
+    func patience(from start: Int) -> Int? {
+      let seconds = (1...8).first { silence in
+        let now = Duration.seconds(start + silence)
+        signs.missing.miss(node, since: .seconds(start + 1), silence: .seconds(silence), at: now)
+        return signs.missing.all(at: now) == [node]
+      }
+      signs.hear(node, at: .seconds(start + 8))
+      #expect(signs.missing.all(at: .seconds(start + 8)).isEmpty)
+      return seconds
+    }
+    #expect([0, 60, 120, 180, 800].map(patience) == [2, 4, 8, nil, 2])
+  }
 }

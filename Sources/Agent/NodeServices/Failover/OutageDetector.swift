@@ -4,13 +4,14 @@ import NodeRuntime
 import Platform
 import Replication
 
-/// While this node leads, records which machines are down.
+/// While this node leads, finds out which machines are missing, and records which are down.
 struct OutageDetector: NodeService {
   let log: any ClusterLog
   let isLeading: @Sendable () -> Bool
   let signs: Shared<SignsOfLife>
   let isUnready: @Sendable (String) -> Bool
   let survey: @Sendable ([NodeID], Cluster) async -> OutageWatch.Answers
+  let foundMissing: @Sendable (String) -> Void
   /// Returns whether the log has taken the event.
   let record: @Sendable (FailoverEvent) async -> Bool
   let clock: any ServiceClock
@@ -37,9 +38,13 @@ struct OutageDetector: NodeService {
       let cluster = await log.cluster()
       let answers = await survey(suspects, cluster)
       let unready = Set(suspects.filter { isUnready(cluster.name(of: $0)) })
+      let known = signs.withLock { $0.missing.all(at: clock.time) }
       let down = signs.withLock {
         watch.judge(
           suspects, answers, &$0, in: cluster, unready: unready, from: start, to: clock.time)
+      }
+      for node in signs.withLock({ $0.missing.all(at: clock.time) }).subtracting(known) {
+        foundMissing(cluster.name(of: node))
       }
       for node in down {
         let silence = signs.withLock { $0.knownSilence(of: node, at: clock.time) }

@@ -24,7 +24,11 @@ extension Services {
       KubeletFinder(log: node, signs: memory.signs, reaches: fencing.reachesKubelet, clock: clock),
       OutageDetector(
         log: node, isLeading: isLeading, signs: memory.signs, isUnready: observation.isUnready,
-        survey: fencing.survey, record: recorder(of: "that a node is down"), clock: clock),
+        survey: fencing.survey,
+        foundMissing: { name in
+          logger.notice("\(name) is missing: no control-plane node reaches it")
+          memory.newlyMissing.raise()
+        }, record: recorder(of: "that a node is down"), clock: clock),
       AddressKeeper(
         log: node, isLeading: isLeading, memory: memory,
         candidates: { observation.controllers.controller(LoadBalancerController.self)?.candidates },

@@ -1,8 +1,9 @@
 import KubernetesObjects
 import Membership
 
-/// Moves traffic and pods off the machines that the log has as down, as Kubernetes's own
-/// controllers would much later. It also runs the fence hook, and records which machines are back.
+/// Moves traffic off the machines that are missing, and pods off those that the log has as down, as
+/// Kubernetes's own controllers would much later. It also runs the fence hook, and records which
+/// machines are back.
 package struct FailoverController: Controller {
   /// Signs of life cause no pass, so the leader looks at them this often during an outage.
   private static let lookInterval = Duration.milliseconds(250)
@@ -10,11 +11,13 @@ package struct FailoverController: Controller {
   package let name: String = "failover"
   /// By the index of the outage.
   private var responses: [UInt64: OutageResponse] = [:]
+  private var diversion = TrafficDiversion()
   private var deletedNodes = DeletedNodes()
 
   package init() {}
 
   package mutating func plan(_ pass: inout ControllerPass) {
+    diversion.plan(&pass)
     let outages = pass.cluster.setup.failover.outages.sorted { $0.key < $1.key }
     let earlier = exchange(&responses, with: [:])
     for (id, outage) in outages {

@@ -61,9 +61,9 @@ package struct EndpointSlice: APIObject {
     package var nodeName: String?
     /// A missing `ready` or `serving` counts as true.
     package var conditions: [String: Bool] = [:]
-    var hostname: String?
+    package var hostname: String?
     var zone: String?
-    var targetRef: [String: String] = [:]
+    package var targetRef: [String: String] = [:]
     var deprecatedTopology: [String: String] = [:]
     var hints: [String: [[String: String]]] = [:]
 

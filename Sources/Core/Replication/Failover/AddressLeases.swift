@@ -59,16 +59,19 @@ package struct AddressLeases: Sendable {
 
   /// Takes the grants that a majority has just confirmed.
   /// - Parameter ended: the indexes of grants that their holders have given up.
+  /// - Parameter api: the address of the API. All others are those of Services.
   /// - Returns: the addresses to remove before `released` is told to anyone.
-  package mutating func renew(_ grants: [AddressGrant], ended: [UInt64], at now: Duration) -> [Host]
-  {
+  package mutating func renew(
+    _ grants: [AddressGrant], ended: [UInt64], api: Host?, at now: Duration
+  ) -> [Host] {
     learnt = Dictionary(grants.map { ($0.index, learnt[$0.index] ?? now) }) { $1 }
     let lost = held.values.filter { !grants.contains($0) }.sorted { $0.index < $1.index }
     for grant in lost { held[grant.address] = nil }
     released = (released + lost.map(\.index)).suffix(2 * AddressPool.limit)
     for grant in grants {
       let isFree = ended.contains(grant.after) || released.contains(grant.after)
-      guard isFree || now - learnt[grant.index, default: now] >= succession else { continue }
+      let wait = grant.address == api ? succession : ServiceAddressHold.lapse
+      guard isFree || now - learnt[grant.index, default: now] >= wait else { continue }
       held[grant.address] = grant
     }
     return lost.map(\.address)

@@ -1,62 +1,11 @@
 // Every agent sends a heartbeat to every control-plane node each second. If the leader misses those
 // of a node, it has all control-plane nodes connect to that node's agent and kubelet, again and
-// again. Only if none of them gets any sign of life for 8 s is the node down.
+// again. After one such survey without a sign of life the node is missing. Only if none of them
+// gets any sign for 8 s is it down.
 //
 // All times are those of one node's monotonic clock. Between nodes only durations travel.
 
 package import Membership
-
-/// When a control-plane node last knew each machine to be alive.
-package struct SignsOfLife: Sendable {
-  /// The time between two heartbeats.
-  package static let interval: Duration = .seconds(1)
-  private static let patience = Duration.seconds(2)
-
-  private let began: Duration
-  private var heartbeats: [NodeID: Duration] = [:]
-  private var signs: [NodeID: Duration] = [:]
-  /// The machines whose kubelet this node has reached at some time. Others may be behind NAT, where
-  /// a stopped agent looks like a dead machine.
-  package var reachable: Set<NodeID> = []
-
-  package init(at now: Duration) { began = now }
-
-  package mutating func hear(_ node: NodeID, at time: Duration) {
-    heartbeats[node] = time
-    note(node, at: time)
-  }
-
-  /// Notes that the machine was alive, whether or not its agent was.
-  package mutating func note(_ node: NodeID, at time: Duration) {
-    signs[node] = max(signs[node] ?? time, time)
-  }
-
-  /// Returns the time since the last sign; nil if there never was one.
-  package func silence(of node: NodeID, at now: Duration) -> Duration? {
-    signs[node].map { now - $0 }
-  }
-
-  /// Returns for how long the machine is known to have given no sign.
-  package func knownSilence(of node: NodeID, at now: Duration) -> Duration {
-    now - (signs[node] ?? began)
-  }
-
-  package func isAlive(_ node: NodeID, at now: Duration) -> Bool {
-    signs[node].map { now - $0 < Self.patience } ?? false
-  }
-
-  package func hearsAgent(_ node: NodeID, at now: Duration) -> Bool {
-    heartbeats[node].map { now - $0 < Self.patience } ?? false
-  }
-
-  /// Returns whether this node has had a heartbeat of that agent since it started.
-  func hasHeard(_ node: NodeID) -> Bool { heartbeats[node] != nil }
-
-  /// Returns whether the agent was heard at some time, but not lately.
-  package func missesAgent(_ node: NodeID, at now: Duration) -> Bool {
-    hasHeard(node) && !hearsAgent(node, at: now)
-  }
-}
 
 /// A leader's judgement of which machines are down.
 package struct OutageWatch: Sendable {
@@ -107,11 +56,22 @@ package struct OutageWatch: Sendable {
     among members: [NodeID], _ state: FailoverState, _ signs: SignsOfLife, at now: Duration
   ) -> [NodeID] {
     let due = members.filter { node in
-      guard !signs.isAlive(node, at: now) else { return false }
+      guard signs.isOverdue(node, at: now) else { return false }
       return asked[node].map { now - $0 >= .seconds(state.outages[node] == nil ? 1 : 10) } ?? true
     }
     for node in due { asked[node] = now }
     return due
+  }
+
+  /// Returns whether a survey has to wait for more answers. It does not once all suspects are
+  /// found, nor for a witness that the asking node has itself looked for in vain.
+  /// - Parameter awaited: the witnesses that have neither answered nor failed.
+  package static func waits(
+    for awaited: Set<NodeID>, suspects: [NodeID], _ signs: SignsOfLife, from start: Duration,
+    to now: Duration
+  ) -> Bool {
+    let silent = suspects.filter { signs.knownSilence(of: $0, at: now) >= now - start }
+    return !silent.isEmpty && !awaited.isSubset(of: silent)
   }
 
   /// Takes in the answers of a survey.
@@ -128,7 +88,8 @@ package struct OutageWatch: Sendable {
       }
   }
 
-  /// Returns the machines that are down, after a survey that began at `start`.
+  /// Returns the machines that are down, after a survey that began at `start`, and notes in `signs`
+  /// which ones are missing.
   /// - Parameter unready: the members whose Node is not Ready. That decides for one that has been
   ///   silent since this node started.
   package mutating func judge(
@@ -154,16 +115,21 @@ package struct OutageWatch: Sendable {
       let old = streaks[node]
       streaks[node] = Streak(first: old?.first ?? start, last: now, count: (old?.count ?? 0) + 1)
     }
-    let down = suspects.filter { node in
-      guard let streak = streaks[node], streak.count >= 3, now - streak.first >= .seconds(4)
-      else { return false }
-      return signs.knownSilence(of: node, at: now) >= Self.downAfter
-        && !Self.mayBeAway(node, in: cluster)
-    }
-    guard !down.isEmpty else { return [] }
+    let silent = suspects.filter { streaks[$0] != nil && !Self.mayBeAway($0, in: cluster) }
+    guard !silent.isEmpty else { return [] }
     // If most vanish together, the network is the likelier cause, and the rest has no room.
     let running = cluster.nodes.count { Self.watches($0) && outages[$0.id] == nil }
-    return streaks.count > 1 && 2 * streaks.count > running ? [] : down
+    guard streaks.count == 1 || 2 * streaks.count <= running else { return [] }
+    var down: [NodeID] = []
+    for node in silent {
+      guard let streak = streaks[node] else { continue }
+      let silence = signs.knownSilence(of: node, at: now)
+      signs.missing.miss(node, since: streak.first, silence: silence, at: now)
+      if streak.count >= 3, now - streak.first >= .seconds(4), silence >= Self.downAfter {
+        down.append(node)
+      }
+    }
+    return down
   }
 
   /// Returns whether an operator has announced that a node is away.

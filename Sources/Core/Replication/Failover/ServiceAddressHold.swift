@@ -9,8 +9,8 @@ package struct ServiceAddressHold: Sendable {
   package static let lifetime: Int = 60
   /// The time between two looks at a hold.
   package static let interval: Duration = .seconds(1)
-  /// A successor waits longer than this, so the holder listens before it announces itself.
-  private static let lapse = Duration.seconds(2)
+  /// A successor waits this long, so the holder listens while it announces itself.
+  static let lapse = Duration.seconds(2)
 
   /// When a majority last confirmed the grant; nil if none has since the agent started.
   package private(set) var confirmed: Duration?

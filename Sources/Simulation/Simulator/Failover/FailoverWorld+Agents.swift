@@ -103,6 +103,8 @@ extension FailoverWorld {
         suspects, answers, &machine.signs, in: known, unready: unready(among: suspects),
         from: start,
         to: time(of: machine))
+      machine.signs.missing.all(at: time(of: machine)).intersection(suspects).sorted()
+        .forEach(requireLostLately)
       for id in down {
         on(machine) { self.record(.down(id, since: Timestamp(milliseconds: 0)), by: machine) }
       }
@@ -114,7 +116,10 @@ extension FailoverWorld {
         answers[peer.id] =
           self.bug == .witnessesAreIgnored || peer === machine
           ? [:] : answer.mapValues { self.time(of: machine) - $0 }
-        if answers.count == peers.count { self.on(machine, judge) }
+        let waits = OutageWatch.waits(
+          for: Set(witnesses).subtracting(answers.keys), suspects: suspects, machine.signs,
+          from: start, to: self.time(of: machine))
+        if !waits { self.on(machine, judge) }
       }
     }
     on(machine, after: OutageWatch.answerLimit, judge)
@@ -201,7 +206,9 @@ extension FailoverWorld {
         holder.isRenewing = false
         guard let state = self.bug == .holderDoesNotConfirm ? stale : confirmed else { return }
         let now = self.time(of: holder)
-        let lost = holder.leases.renew(state.grants(of: holder.id), ended: ended, at: now)
+        let lost = holder.leases.renew(
+          state.grants(of: holder.id), ended: ended,
+          api: self.addressKind == .api ? Self.address : nil, at: now)
         if !lost.isEmpty || state.grants(of: holder.id).isEmpty { self.dropAddress(holder) }
         if let grant = holder.leases.held[Self.address] {
           let lease = AddressLeases.lifetime(askedAt: start, now: now)

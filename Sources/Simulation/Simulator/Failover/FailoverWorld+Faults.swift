@@ -106,6 +106,32 @@ extension FailoverWorld {
     fail("\(cluster.name(of: id)) is marked, but is healthy and reachable")
   }
 
+  /// A verdict holds for a while if no survey can repeat it.
+  func requireLostLately(_ id: NodeID) {
+    let earliest = lastPause.end + 3 * second > now ? min(now, lastPause.start) : now
+    guard let machine = machines.first(where: { $0.id == id }),
+      machine.lastLost.map({ $0 + 10 * second < earliest }) ?? true
+    else { return }
+    fail("\(cluster.name(of: id)) is missing, but is healthy and reachable")
+  }
+
+  /// Before any fault, a machine other than the leader loses power.
+  func requireQuickSuspicion() {
+    guard let leader, let victim = dice.pick(machines.filter { $0 !== leader }) else {
+      return fail("the cluster has no leader")
+    }
+    run(until: now + dice.below(second))
+    switchOff(victim, for: 4 * second)
+    run(until: now + 3 * second)
+    if leader.signs.missing.all(at: time(of: leader)) != [victim.id] {
+      fail("a dead machine is not missing after 3 s")
+    }
+    run(until: now + 5 * second)
+    if !leader.signs.missing.all(at: time(of: leader)).isEmpty || !state.outages.isEmpty {
+      fail("a machine that was away for 4 s is still missing, or down")
+    }
+  }
+
   func requireFence(of name: String) {
     guard let id = cluster.node(named: name)?.id, state.outages[id]?.fence == nil else { return }
     fail("\(name) got the taint without a fence")
@@ -119,9 +145,10 @@ extension FailoverWorld {
     else { return fail("the cluster is not whole again") }
     let start = now
     switchOff(holder, for: 13 * second)
-    run(until: start + 10 * second)
+    let seconds: UInt64 = addressKind == .api ? 10 : 7
+    run(until: start + seconds * second)
     if !machines.contains(where: { $0.addressEnd > now }) {
-      fail("the address has not moved in 10 s")
+      fail("the address has not moved in \(seconds) s")
     }
     run(until: start + 12 * second)
     if Array(state.outages.keys) != [holder.id] { fail("a dead machine is not down after 12 s") }

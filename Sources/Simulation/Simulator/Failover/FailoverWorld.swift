@@ -100,6 +100,7 @@ package final class FailoverWorld {
     every(second) { self.runKubernetes() }
     every(50 * millisecond) { self.check() }
     run(until: 15 * second)
+    requireQuickSuspicion()
     while now < duration, violation == nil {
       injectFault()
       run(until: now + dice.spread(200 * millisecond, 20 * second))

@@ -22,6 +22,7 @@ final class FakeHost: ControllerHost {
     var isDeposed = false
     /// The machines whose heartbeats arrive.
     var alive: [NodeID] = []
+    var missing: [NodeID] = []
     /// Answers in place of the usual ones.
     var results: [Errand: Result<ErrandResult, Failure>] = [:]
   }
@@ -61,6 +62,9 @@ final class FakeHost: ControllerHost {
     var signs = SignsOfLife(at: .zero)
     // The clock may move on before the pass reads it.
     for id in state.alive { signs.hear(id, at: clock.time + .seconds(3600)) }
+    for id in state.missing {
+      signs.missing.miss(id, since: .zero, silence: .seconds(2), at: clock.time + .seconds(3600))
+    }
     return signs
   }
 

@@ -1,0 +1,117 @@
+// Kubernetes computes endpoints from pods, so the pods are marked. The EndpointSlices are edited,
+// too, since their controller may have run on that machine. If the leader changes before it has
+// taken a mark back, the pod's kubelet does that within ten seconds.
+
+import KubernetesObjects
+import Membership
+import Replication
+
+/// Steers the traffic of Services away from machines that are missing, and back again.
+struct TrafficDiversion: Sendable {
+  private static let reasons = (away: "NodeMissing", back: "NodeReturned")
+  private static let lookInterval = Duration.milliseconds(250)
+  /// How long a write may still arrive after a machine has returned.
+  private static let aftermath = Duration.seconds(10)
+
+  /// The machines whose pods may have the mark, and until when.
+  private var watched: [NodeID: Duration] = [:]
+
+  mutating func plan(_ pass: inout ControllerPass) {
+    guard pass.situation.isLeading, pass.cluster.setup.failsOver else {
+      watched = [:]
+      return
+    }
+    let outages = pass.cluster.setup.failover.outages
+    let missing = pass.situation.signs.missing.all(at: pass.now)
+    for id in missing { watched[id] = pass.now + Self.aftermath }
+    // `OutageResponse` takes over once a machine is down.
+    watched = watched.filter { $1 > pass.now && outages[$0] == nil }
+    guard !watched.isEmpty else { return }
+    pass.wake(at: pass.now + Self.lookInterval)
+
+    let members = watched.keys.sorted().compactMap(pass.cluster.node)
+    let lists = members.compactMap { pass.listIfKnown(Pod.on(node: $0.name)) }
+    guard let slices = pass.listIfKnown(EndpointSlice.allOfPods) else { return }
+    let lost = Set(missing.union(outages.keys).map(pass.cluster.name))
+    let spared = Self.dispensablePods(in: slices, on: lost)
+    // For each pod whose readiness is muster's doing: whether it is to get traffic.
+    var serves: [String: Bool] = [:]
+    for pod in lists.joined() {
+      let reason = pod.status.conditions.ready?.reason
+      let isMarked = reason == Self.reasons.away || reason == Self.reasons.back
+      guard isMarked || pod.isReady && spared.contains(pod.fullName) else { continue }
+      let isReady = !spared.contains(pod.fullName)
+      if !isReady || !pod.metadata.isEnding { serves[pod.fullName] = isReady }
+      if isReady != pod.isReady { mark(pod, isReady: isReady, &pass) }
+    }
+    for slice in slices { update(slice, serves, &pass) }
+  }
+
+  /// Returns the pods on lost machines that every one of their Services can do without.
+  private static func dispensablePods(in slices: ObjectList<EndpointSlice>, on lost: Set<String>)
+    -> Set<String>
+  {
+    func isLost(_ endpoint: EndpointSlice.Endpoint) -> Bool {
+      endpoint.nodeName.map(lost.contains) ?? false
+    }
+    let served = Set(
+      slices.filter { $0.endpoints.contains { $0.isReady && !isLost($0) } }.map(\.destination))
+    var (spared, needed) = (Set<String>(), Set<String>())
+    for slice in slices {
+      for endpoint in slice.endpoints where isLost(endpoint) {
+        guard let pod = endpoint.pod else { continue }
+        // A name of its own in DNS has no other endpoint.
+        if served.contains(slice.destination), endpoint.hostname == nil {
+          spared.insert(pod)
+        } else {
+          needed.insert(pod)
+        }
+      }
+    }
+    return spared.subtracting(needed)
+  }
+
+  private func mark(_ pod: Pod, isReady: Bool, _ pass: inout ControllerPass) {
+    let time = pass.situation.wallTime.rfc3339
+    let action = "steer traffic \(isReady ? "back to" : "away from") the pod \(pod.fullName)"
+    pass.updateStatus(of: pod, to: action) {
+      $0.status.conditions.setReady(
+        isReady ? "True" : "False", reason: isReady ? Self.reasons.back : Self.reasons.away,
+        at: time)
+    }
+  }
+
+  private func update(
+    _ slice: EndpointSlice, _ serves: [String: Bool], _ pass: inout ControllerPass
+  ) {
+    var edited = slice
+    for (place, endpoint) in slice.endpoints.enumerated() {
+      guard let isReady = endpoint.pod.flatMap({ serves[$0] }),
+        isReady != (endpoint.conditions["serving"] ?? true)
+      else { continue }
+      edited.endpoints[place].conditions["ready"] = isReady
+      edited.endpoints[place].conditions["serving"] = isReady
+    }
+    pass.update(slice, to: "steer the traffic of the EndpointSlice \(slice.fullName)") {
+      $0 = edited
+    }
+  }
+}
+
+extension EndpointSlice {
+  /// Slices that agree in this can stand in for each other.
+  fileprivate var destination: [String] {
+    [metadata.namespace, metadata.labels[Self.serviceLabel] ?? fullName, addressType]
+      + ports.map(\.name).sorted()
+  }
+}
+
+extension EndpointSlice.Endpoint {
+  fileprivate var isReady: Bool { conditions["ready"] != false && conditions["serving"] != false }
+
+  /// The full name of its pod.
+  fileprivate var pod: String? {
+    guard let namespace = targetRef["namespace"], let name = targetRef["name"] else { return nil }
+    return "\(namespace)/\(name)"
+  }
+}
