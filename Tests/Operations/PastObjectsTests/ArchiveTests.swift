@@ -166,10 +166,15 @@ struct ArchiveTests {
       object("a", generation: 2, annotations: [ObjectChange.rolloutAnnotation: "2"]),
       object("a", generation: 2, annotations: ["note": "x"]), object("a", isEnding: true), nil,
     ] { try store.set("deployments/a/web", value) }
+    // A Service has no generation.
+    for port: UInt64 in [30001, 30001, 30002] {
+      try store.set("services/specs/a/web", service("b", ip: "10.96.0.2", port: port))
+    }
     let changes = try ChangeBatch(of: store, after: 1, upTo: store.revision).changes
     #expect(
       changes.map(\.action) == [
-        .created, .status, .changed, .status, .changed, .deleting, .deleted,
+        .created, .status, .changed, .status, .changed, .deleting, .deleted, .created, .status,
+        .changed,
       ])
   }
 
