@@ -32,7 +32,7 @@ extension ControllerBench {
     Set(errands.compactMap { if case .trashFolder(let volume, _) = $0 { volume } else { nil } })
   }
 
-  private var errands: [Errand] { host.errands.value }
+  fileprivate var errands: [Errand] { host.errands.value }
 }
 
 extension ControllerCase {
@@ -155,6 +155,24 @@ extension ControllerCase {
     try await bench.wait(for: "the alert") {
       bench.alerts == ["the data of shop/a was on n2, which has lost it"]
     }
+  }
+
+  @Test("Probes ask for all folders together, and for more than a hundred less often")
+  func rounds() async throws {
+    bench.host.state.settings["probes"] = "on"
+    var volume = try #require(bench.api[PersistentVolume.self, "pvc-a"])
+    volume.status.phase = "Bound"
+    for number in 0...100 {
+      volume.metadata.name = "pvc-\(number)"
+      try bench.api.put(volume)
+    }
+    try await bench.settle()
+    let next = try #require(bench.loop.state.wakeTime)
+    let question = Errand.findFolder(volume: "pvc-100", on: NodeID(2))
+    let before = bench.errands.count { $0 == question }
+    try await bench.wait(for: "a round") { bench.errands.count { $0 == question } > before }
+    try await bench.settle()
+    #expect(bench.loop.state.wakeTime == next + .seconds(40))
   }
 
   @Test(

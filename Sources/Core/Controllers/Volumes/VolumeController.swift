@@ -17,7 +17,7 @@ struct VolumeController: Controller {
   private static let warningReason = "ProvisioningFailed"
   /// How often a node is asked whether a lost folder is back.
   private static let searchInterval = Duration.seconds(10)
-  /// How often the probes ask for a folder that is in use.
+  /// How often the probes ask for a folder that is in use, for every hundred volumes.
   private static let probeInterval = Duration.seconds(20)
 
   let name = "volumes"
@@ -54,7 +54,7 @@ struct VolumeController: Controller {
           $0.hasFinalizer = isCurrent
         }
       } else if let member {
-        verify(volume, on: member, &pass)
+        verify(volume, on: member, among: resting.count, &pass)
       }
     }
     warnOfLost(resting, &pass)
@@ -191,13 +191,21 @@ struct VolumeController: Controller {
 
   /// Has a member look for the folder, also in its trash: once for each leader, and again and again
   /// while the folder is lost or probed.
-  private func verify(_ volume: PersistentVolume, on member: Member, _ pass: inout ControllerPass) {
+  private func verify(
+    _ volume: PersistentVolume, on member: Member, among count: Int, _ pass: inout ControllerPass
+  ) {
     guard pass.situation.isLeading, !pass.cluster.setup.isDown(member) else { return }
-    let isProbed = pass.cluster.setup[\.probes] && volume.status.phase == "Bound"
+    var round = Duration.zero
+    if pass.cluster.setup[\.probes], volume.status.phase == "Bound" {
+      // Answers cause passes over all volumes, so all are asked for together.
+      let interval = Self.probeInterval * ((count + 99) / 100)
+      round = interval * Int(pass.now / interval)
+      pass.wake(at: round + interval)
+    }
     let reply = pass.ask(
       "look for the volume \(volume.fullName) on \(member.name)",
       .findFolder(volume: volume.fullName, on: member.id),
-      every: volume.isLost ? Self.searchInterval : isProbed ? Self.probeInterval : nil)
+      every: volume.isLost ? Self.searchInterval : nil, since: round)
     guard let result = reply?.result else { return }
     pass.update(volume, to: "note whether \(member.name) has the volume \(volume.fullName)") {
       $0.metadata.annotations[PersistentVolume.memberAnnotation] = member.id.description
