@@ -27,6 +27,14 @@ package struct Provisioning: NodeOperation {
     return try store.chunk(of: request.name, inSet: request.set, at: request.offset)
   }
 
+  /// Kubernetes's own values for these make an application wait.
+  private static let firstFlags = [
+    // With 30, a controller manager takes five seconds to start its controllers.
+    "kube-controller-manager.kube-api-burst": "200",
+    // A dead machine changes several EndpointSlices, and all but the first would wait a second.
+    "kube-proxy.iptables-min-sync-period": "250ms",
+  ]
+
   /// Returns the table's values for a new cluster, and its programs if muster has fetched them.
   /// An add-on that this machine cannot run begins as off.
   func firstSettings(of cluster: Cluster) async -> [String: String] {
@@ -34,6 +42,7 @@ package struct Provisioning: NodeOperation {
     var values = SettingTable.newValues(for: cluster, hasPrograms: set != nil)
     guard let set else { return values }
     values[SettingKey.programs] = set.description
+    values.merge(Self.firstFlags) { $1 }
     if await !canConnectPods(with: set) { values[AddOn.network.rawValue] = "off" }
     if set.digests[Component.dns.rawValue] == nil { values[AddOn.dns.rawValue] = "off" }
     return values
