@@ -23,7 +23,7 @@ struct ComponentReporter: NodeService {
   func run() async {
     var reported: [Alert] = []
     var nextReport: UInt64 = 0
-    while await clock.sleep(Self.interval) {
+    while await clock.tick(every: Self.interval) {
       let alerts = await problems()
       let now = clock.now
       let mustRepeat = !alerts.isEmpty && now >= nextReport

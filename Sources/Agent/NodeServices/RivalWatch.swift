@@ -17,7 +17,7 @@ struct RivalWatch: NodeService {
   let logger: Logger
 
   func run() async {
-    while await clock.sleep(.seconds(5)) {
+    while await clock.tick(every: .seconds(5)) {
       let version = log.applied.version
       // The search reads all nodes, so it stays off the replica's event loop.
       let lost = log.memberDirectory.recovery == nil ? [] : await log.cluster().lostNodes

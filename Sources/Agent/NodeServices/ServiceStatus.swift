@@ -10,7 +10,7 @@ struct ServiceStatus: NodeService {
   func run() async {
     var reported = ""
     // A node that has just started soon finds a leader.
-    while await clock.sleep(.seconds(4)) {
+    while await clock.tick(every: .seconds(4)) {
       let status = await line()
       if status != reported, !Task.isCancelled { send("STATUS=\(status)") }
       reported = status

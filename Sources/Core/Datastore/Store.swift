@@ -198,6 +198,7 @@ package struct Store: Sendable {
   /// The memory of the records that the disk lacks, about.
   package var unflushedSize: Int { recent.size }
   package var unflushedCount: Int { recent.records.count }
+  package var unflushedKeys: [Key] { recent.keys }
 
   /// Returns everything that the disk lacks. `flushed` must follow before the next call.
   package mutating func takeFlush() -> Flush {

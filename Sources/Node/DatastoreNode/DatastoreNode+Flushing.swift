@@ -14,6 +14,11 @@ extension DatastoreNode {
     bytes: 8 << 20, interval: 10_000_000_000 as UInt64, pause: 100_000_000 as UInt64,
     retry: 1_000_000_000 as UInt64
   )
+  /// An idle Kubernetes renews a few Leases. A flush writes far more pages than they fill, and
+  /// nobody would miss them if the log were damaged. So they wait longer.
+  private static let leaseInterval: UInt64 = 60_000_000_000
+  private static let leasePrefixes = ["leases", "masterleases", "peerserverleases"]
+    .map { Array("/registry/\($0)/".utf8) }
   /// How long upkeep may keep the next flush waiting, in nanoseconds.
   private static let upkeepTurn: UInt64 = 250_000_000
 
@@ -23,17 +28,28 @@ extension DatastoreNode {
     isFlushWanted = isFlushWanted || isWanted
     guard !isFlushing, !isStopped, blockedJobs == nil else { return }
     let isLarge = replica.store.unflushedSize >= Self.flush.bytes
-    // In a full store, clients wait for the effect of a compaction.
-    let interval = isFull ? Self.flush.retry : Self.flush.interval
-    let isOld = now >= lastFlush + interval && replica.position.index > flushedIndex
+    let isOld = replica.position.index > flushedIndex && isOld(at: now)
     let isAwaited = isFlushWanted || shrinking.waiting.first?.index ?? 0 > flushedIndex
     let pause = isFlushBlocked ? Self.flush.retry : Self.flush.pause
     if isLarge || isOld || isAwaited || isFlushBlocked, now >= lastFlush + pause {
       (lastFlush, isFlushWanted) = (now, false)
+      flushedCompaction = replica.store.compacted
       work(replica.takeFlush(), now)
     } else if upkeep.hasWork, !isFlushBlocked {
       work(nil, now)
     }
+  }
+
+  /// Returns whether what the records lack has waited long enough.
+  func isOld(at now: UInt64) -> Bool {
+    // In a full store, clients wait for the effect of a compaction.
+    guard !isFull else { return now >= lastFlush + Self.flush.retry }
+    guard now >= lastFlush + Self.flush.interval else { return false }
+    let keys = replica.store.unflushedKeys
+    let hasOnlyLeases =
+      !keys.isEmpty && replica.store.compacted == flushedCompaction
+      && keys.allSatisfy { key in Self.leasePrefixes.contains { key.starts(with: $0) } }
+    return !hasOnlyLeases || now >= lastFlush + Self.leaseInterval
   }
 
   /// Writes a flush, and then gives upkeep its turn.

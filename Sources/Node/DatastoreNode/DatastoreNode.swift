@@ -63,6 +63,8 @@ package final class DatastoreNode {
   /// The append jobs after that of a snapshot which is being installed.
   var blockedJobs: [AppendJob]?
   var flushedIndex: Index
+  /// The revision up to which the last flush was compacted.
+  var flushedCompaction: Revision
   var lastFlush: UInt64
   var size: RecordsSize
   /// The counted size above which the store takes no more data, in bytes.
@@ -99,7 +101,7 @@ package final class DatastoreNode {
       raft: raft,
       store: try Store(disk: records, summary: summary), position: position,
       hardState: log.hardState, log: log, at: now)
-    (flushedIndex, lastFlush) = (position.index, now)
+    (flushedIndex, flushedCompaction, lastFlush) = (position.index, summary.compacted, now)
     (size, sizeLimit) = (try records.size(), options.sizeLimit)
     let node = NIOLoopBound(self, eventLoop: loop)
     appender = LogAppender(log: log, thread: threads.next(), clock: host.clock) { result in

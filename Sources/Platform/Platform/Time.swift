@@ -49,9 +49,15 @@ package protocol ServiceClock: Sendable {
   var wall: Timestamp { get }
   /// Returns false at once if the task is cancelled.
   @discardableResult func sleep(_ duration: Duration) async -> Bool
+  /// Sleeps between two rounds of a service, for at most that interval.
+  @discardableResult func tick(every interval: Duration) async -> Bool
 }
 
 extension ServiceClock {
+  @discardableResult package func tick(every interval: Duration) async -> Bool {
+    await sleep(interval)
+  }
+
   /// The monotonic time, as pure rules take it.
   package var time: Duration { .nanoseconds(now) }
 
@@ -74,5 +80,12 @@ package struct SystemClock: ServiceClock {
   package var wall: Timestamp { .now }
   package func sleep(_ duration: Duration) async -> Bool {
     (try? await Task.sleep(for: duration)) != nil
+  }
+
+  /// Sleeps until the next multiple of the interval. Waking costs more than most rounds do, and so
+  /// the services wake together.
+  package func tick(every interval: Duration) async -> Bool {
+    let step = max(1, interval.nanoseconds)
+    return await sleep(.nanoseconds(step - now % step))
   }
 }

@@ -33,10 +33,10 @@ struct AddressKeeper: NodeService {
     let (reports, news) = (Shared(Reports()), VersionSignal())
     // A renewal never waits for a move.
     async let renewals: Void = keepRenewing(reports, news)
-    while await clock.sleep(AddressPlacement.lookInterval) {
+    while await clock.tick(every: AddressPlacement.lookInterval) {
       let alerts = isLeading() ? await place(reports, news) : []
       memory.addressAlerts.replace(by: alerts)
-      if await !hasWork { await clock.sleep(.milliseconds(750)) }
+      if await !hasWork { await clock.tick(every: .seconds(1)) }
     }
     await renewals
     memory.addressAlerts.replace(by: [])

@@ -20,7 +20,7 @@ struct HeartbeatSender: NodeService {
       for target in targets().map(\.address) {
         sockets[target.host.isIPv6 ? 1 : 0]?.send(beat, to: target)
       }
-    } while await clock.sleep(SignsOfLife.interval)
+    } while await clock.tick(every: SignsOfLife.interval)
   }
 }
 
@@ -43,6 +43,6 @@ struct HeartbeatReceiver: NodeService {
         NodeID(String(decoding: $0.dropFirst(cluster.utf8.count), as: UTF8.self))
       }.filter(isMember)
       signs.withLock { for sender in senders + [node] { $0.hear(sender, at: clock.time) } }
-    } while await clock.sleep(.milliseconds(250))
+    } while await clock.tick(every: .milliseconds(250))
   }
 }

@@ -21,7 +21,7 @@ struct OutageDetector: NodeService {
     var version: UInt64?
     var members: [NodeID] = []
     var state = FailoverState()
-    while await clock.sleep(OutageWatch.lookInterval) {
+    while await clock.tick(every: OutageWatch.lookInterval) {
       guard isLeading() else {
         watch = OutageWatch()
         continue

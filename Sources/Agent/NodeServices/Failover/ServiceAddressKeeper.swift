@@ -7,6 +7,6 @@ struct ServiceAddressKeeper: NodeService {
   let clock: any ServiceClock
 
   func run() async {
-    repeat { await look() } while await clock.sleep(ServiceAddressHold.interval)
+    repeat { await look() } while await clock.tick(every: ServiceAddressHold.interval)
   }
 }
