@@ -93,7 +93,8 @@ class Cluster:
 
         def is_whole() -> bool:
             # The scenes with the databases of bank.yaml leave them running, and check them themselves.
-            items = objects(asked, "nodes,pods,endpointslices --all-namespaces -l 'app notin (postgres, sqlite)'")
+            selector = "app notin (postgres, sqlite, stand-in)"
+            items = objects(asked, f"nodes,pods,endpointslices --all-namespaces -l '{selector}'")
             slices = [item for item in items if item["kind"] == "EndpointSlice"]
             found = {
                 "Nodes and pods": sum(

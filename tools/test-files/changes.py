@@ -23,7 +23,7 @@ RULES = [
     (r"tools/lab/(applications|policies)\.py", r"lab/(applications|first-application|metrics|walk)"),
     (r"tools/lab/(backups|bank|bucket|moves)\.", r"lab/(history|volumes|walk)"),
     (r"tools/lab/(past|store|undo)\.", r"lab/history"),
-    (r"tools/lab/(bench-applications|bench-history|bench-volumes|policy_load\.py)", NO_PART),
+    (r"tools/lab/(bench-\w+|policy_load\.py|stand_ins\.py)", NO_PART),
     (r"tools/lab/package-upgrade", r"lab/package-upgrade"),
     (r"tools/lab/walk", r"lab/walk"),
     (r"tools/lab/procedures\.py", r"lab/recoveries"),
