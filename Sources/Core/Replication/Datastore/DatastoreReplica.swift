@@ -142,7 +142,7 @@ package struct DatastoreReplica: Sendable {
     (options.forwardsProposals, options.savesMessages) = (true, true)
     // Links are up within about 50 ms, so nodes that start together can elect a leader soon.
     options.firstElectionDelay = 100_000_000
-    // Heartbeats are most of an idle node's work. Five in a timeout are the fewest that etcd allows.
+    // Heartbeats are most of an idle node's work. etcd allows as few as five in a timeout.
     options.heartbeatInterval = max(options.heartbeatInterval, options.electionTimeout / 5)
     node = options.id
     electionTimeout = options.electionTimeout
