@@ -101,7 +101,9 @@ package final class DatastoreNode {
       raft: raft,
       store: try Store(disk: records, summary: summary), position: position,
       hardState: log.hardState, log: log, at: now)
-    (flushedIndex, flushedCompaction, lastFlush) = (position.index, summary.compacted, now)
+    flushedIndex = position.index
+    flushedCompaction = summary.compacted
+    lastFlush = now
     (size, sizeLimit) = (try records.size(), options.sizeLimit)
     let node = NIOLoopBound(self, eventLoop: loop)
     appender = LogAppender(log: log, thread: threads.next(), clock: host.clock) { result in
