@@ -24,28 +24,35 @@ struct RecentRecords: Sendable {
     size += record.size
   }
 
-  /// Appends records whose keys differ and are sorted. Each key here moves once at most.
-  mutating func append(sorted added: [Record]) {
-    guard let first = added.first else { return }
-    let start = position(of: first.key)
-    var (end, merged, places): (Int, [Key], [Int]) = (start, [], [])
-    merged.reserveCapacity(added.count)
-    places.reserveCapacity(added.count)
-    for (offset, record) in added.enumerated() {
-      while end < keys.count, !record.key.precedes(keys[end]) {
-        if keys[end] != record.key {
+  /// Appends the deletions of keys that differ and are sorted. Each key here moves once at most.
+  /// - Parameter first: The id of the first deletion. The others follow it.
+  mutating func append(deletionsOf found: [Store.FoundKey], from first: RecordID) {
+    guard let start = found.first.map({ position(of: $0.key) }) else { return }
+    var end = start
+    var merged: [Key] = []
+    var places: [Int] = []
+    merged.reserveCapacity(found.count)
+    places.reserveCapacity(found.count)
+    if found.count > records.count { records.reserveCapacity(2 * found.count) }
+    var id = first
+    for (key, pointer) in found {
+      while end < keys.count, !key.precedes(keys[end]) {
+        if keys[end] != key {
           merged.append(keys[end])
           places.append(newest[end])
         }
         end += 1
       }
-      merged.append(record.key)
-      places.append(records.count + offset)
-      size += record.size
+      merged.append(key)
+      places.append(records.count)
+      let fields = RecordFields(id: id, created: 0, version: 0, lease: 0, previous: pointer.id)
+      let deletion = Record(fields: fields, key: key, value: [])
+      size += deletion.size
+      records.append(deletion)
+      id.part += 1
     }
     keys.replaceSubrange(start..<end, with: merged)
     newest.replaceSubrange(start..<end, with: places)
-    records += added
   }
 
   /// Removes the records up to and including `last`.

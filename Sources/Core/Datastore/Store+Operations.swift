@@ -94,13 +94,14 @@ extension Store {
   private mutating func delete(
     _ request: DeleteRequest, _ returnsRecords: Bool, _ writer: inout Writer
   ) throws -> OperationResult {
-    var found: [(key: Key, pointer: RecordPointer)] = []
+    var found: [FoundKey] = []
     try forEachKey(in: request.keys) { key, pointer in
       if !pointer.isDeletion { found.append((key.array, pointer)) }
       return true
     }
     var previous: [Record] = []
-    for (_, pointer) in found where request.returnsPrevious && returnsRecords && writer.room >= 0 {
+    let wanted = request.returnsPrevious && returnsRecords ? found : []
+    for (_, pointer) in wanted where writer.room >= 0 {
       guard let record = try record(at: pointer.id) else { continue }
       previous.append(record)
       writer.room -= record.size

@@ -119,7 +119,7 @@ package struct Store: Sendable {
   /// Deletes the keys of a lease in one revision.
   private mutating func deleteKeys(of lease: Lease) throws {
     var writer = Writer(revision: revision + 1)
-    var found: [(key: Key, pointer: RecordPointer)] = []
+    var found: [FoundKey] = []
     for key in try keys(of: lease) {
       if let pointer = try newest(of: key), !pointer.isDeletion { found.append((key, pointer)) }
     }
@@ -156,17 +156,14 @@ package struct Store: Sendable {
     recent.append(Record(fields: fields, key: key, value: value))
   }
 
+  /// A key, and its newest record.
+  typealias FoundKey = (key: Key, pointer: RecordPointer)
+
   /// Deletes keys, of which there may be a million. Their values need not be read.
-  mutating func delete(
-    sorted found: [(key: Key, pointer: RecordPointer)], _ writer: inout Writer
-  ) throws {
-    let deletions = try found.map { key, pointer in
-      let fields = RecordFields(
-        id: try nextID(after: pointer, &writer), created: 0, version: 0, lease: 0,
-        previous: pointer.id)
-      return Record(fields: fields, key: key, value: [])
-    }
-    recent.append(sorted: deletions)
+  mutating func delete(sorted found: [FoundKey], _ writer: inout Writer) throws {
+    let first = RecordID(writer.revision, writer.part)
+    for each in found { _ = try nextID(after: each.pointer, &writer) }
+    recent.append(deletionsOf: found, from: first)
   }
 
   /// Takes a key's value out of the state, and returns the id of the record that replaces it.

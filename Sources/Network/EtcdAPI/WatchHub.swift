@@ -152,6 +152,7 @@ final class WatchHub {
       for stream in streams.values { stream.call.finish(.loading) }
       return
     }
+    guard !watches.isEmpty else { return answerOwedProgress() }
     let hasChanges = (try? backend.withStore { $0.hasChanges(from: before + 1) }) ?? false
     guard revision > before, hasChanges else {
       // The state was replaced by another node's, which may lack some of the changes.
@@ -171,6 +172,10 @@ final class WatchHub {
         send(batch, to: watch)
       }
     }
+    answerOwedProgress()
+  }
+
+  private func answerOwedProgress() {
     guard isProgressOwed else { return }
     isProgressOwed = false
     for stream in streams.values { stream.answerProgress() }
