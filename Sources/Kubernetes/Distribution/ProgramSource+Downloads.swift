@@ -52,6 +52,9 @@ extension ProgramSource {
         digests[name] =
           file.members.isEmpty ? digest : try await ChunkedFile.digestAside(of: "\(ready)/\(name)")
       }
+      // Otherwise the disk would begin to write only once all programs are here.
+      let paths = file.programs.map { "\(ready)/\($0)" }
+      try await ChildProcess.tool(["sync", "--"] + paths, .patient)
       guard let original else {
         if file != candidates[0] {
           warn("the source lacks \(candidates[0].address), so an older version is taken")
