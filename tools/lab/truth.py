@@ -60,6 +60,9 @@ def check_whole(cluster: Cluster) -> None:
         cluster.type(machine, "muster doctor")
     print("holds: doctor passes on a control-plane node and on a worker")
 
+    flags = "--kube-api-burst=200", "--iptables-min-sync-period=250ms"
+    expect("a new cluster's components run with muster's first flags", server, "pgrep --list-full kube-", *flags)
+
     worker.shell("systemctl kill --signal STOP muster-coredns")
     expect("doctor notices a DNS that hangs", worker, "muster doctor --check K8S-07", "no answer")
     worker.shell("systemctl kill --signal CONT muster-coredns")

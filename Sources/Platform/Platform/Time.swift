@@ -85,7 +85,11 @@ package struct SystemClock: ServiceClock {
   /// Sleeps until the next multiple of the interval. Waking costs more than most rounds do, and so
   /// the services wake together.
   package func tick(every interval: Duration) async -> Bool {
+    await sleep(Self.time(toMultipleOf: interval, after: now))
+  }
+
+  static func time(toMultipleOf interval: Duration, after now: UInt64) -> Duration {
     let step = max(1, interval.nanoseconds)
-    return await sleep(.nanoseconds(step - now % step))
+    return .nanoseconds(step - now % step)
   }
 }
