@@ -23,15 +23,14 @@ extension DatastoreNode {
   private static let upkeepTurn: UInt64 = 250_000_000
 
   /// Gives the thread of the records its next work, if it is idle.
-  /// - Parameter isWanted: Whether a peer waits for a snapshot that is newer than the records.
+  /// - Parameter isWanted: Whether the records are old, or a peer waits for newer ones.
   func flushIfDue(_ now: UInt64, isWanted: Bool = false) {
     isFlushWanted = isFlushWanted || isWanted
     guard !isFlushing, !isStopped, blockedJobs == nil else { return }
     let isLarge = replica.store.unflushedSize >= Self.flush.bytes
-    let isOld = replica.position.index > flushedIndex && isOld(at: now)
     let isAwaited = isFlushWanted || shrinking.waiting.first?.index ?? 0 > flushedIndex
     let pause = isFlushBlocked ? Self.flush.retry : Self.flush.pause
-    if isLarge || isOld || isAwaited || isFlushBlocked, now >= lastFlush + pause {
+    if isLarge || isAwaited || isFlushBlocked, now >= lastFlush + pause {
       (lastFlush, isFlushWanted) = (now, false)
       flushedCompaction = replica.store.compacted
       work(replica.takeFlush(), now)
@@ -40,8 +39,9 @@ extension DatastoreNode {
     }
   }
 
-  /// Returns whether what the records lack has waited long enough.
+  /// Returns whether what the records lack has waited long enough. Reads all their keys.
   func isOld(at now: UInt64) -> Bool {
+    guard replica.position.index > flushedIndex else { return false }
     // In a full store, clients wait for the effect of a compaction.
     guard !isFull else { return now >= lastFlush + Self.flush.retry }
     guard now >= lastFlush + Self.flush.interval else { return false }

@@ -160,9 +160,9 @@ package final class DatastoreNode {
     for (caller, answer) in effects.answers { answers.removeValue(forKey: caller)?(answer) }
     for (caller, isCurrent) in effects.reads { reads.removeValue(forKey: caller)?(isCurrent) }
     if effects.leadershipChanged { logLeader() }
-    // A node that does not count says at once when it does again.
+    // A node that does not count says at once when it does again, and so does its leader.
     if effects.leadershipChanged || effects.hasForgotten || reported?.condition != .fit
-      || replica.position.rolesIndex != reportedIndex
+      || !catchingUp.isEmpty || replica.position.rolesIndex != reportedIndex
     {
       report()
     }
@@ -308,7 +308,7 @@ package final class DatastoreNode {
     endStalledTransfers(now)
     report()
     shrinkIfDue(now)
-    flushIfDue(now)
+    flushIfDue(now, isWanted: isOld(at: now))
   }
 
   private func report() {

@@ -3,6 +3,9 @@
 // The records travel as a copy of their file, in parts of which a few are on their way at a time.
 // So other messages need not wait long behind them. Other threads read and write the parts, since
 // a busy disk can hold them up for seconds.
+//
+// The damage of one node must not reach others. So the copy is examined while it travels, and its
+// last byte, without which it cannot be used, waits for the result.
 
 import Datastore
 import DatastoreStorage
@@ -16,7 +19,8 @@ import Replication
 struct OutgoingSnapshot {
   let transfer: UInt64
   let folder: String
-  var isCopying = true
+  /// Whether the copy is still being made or examined.
+  var isPreparing = true
   /// Nil until the copy is complete, and if it failed.
   var file: SnapshotFile?
   var isReading = false
@@ -59,38 +63,42 @@ extension DatastoreNode {
     let (records, loop, examine) = (records, loop, host.examine)
     let node = NIOLoopBound(self, eventLoop: loop)
     copyThread.execute {
-      let file = Result {
+      let examination = Result {
         try RecordFolders.create(folder)
         try records.copy(to: folder)
-        // The damage of one node must not reach others.
+        let file = try SnapshotFile(reading: folder)
+        loop.execute { node.value.copied(file, transfer, for: peer) }
         if let damage = try examine(folder) { throw DatastoreFault(damage) }
-        return try SnapshotFile(reading: folder)
       }
-      if case .failure = file { try? RecordFolders.remove(folder) }
-      loop.execute { node.value.copied(file, transfer, for: peer) }
+      if case .failure = examination { try? RecordFolders.remove(folder) }
+      loop.execute { node.value.examined(examination, transfer, for: peer) }
     }
   }
 
-  private func copied(
-    _ file: Result<SnapshotFile, any Error>, _ transfer: UInt64, for peer: PeerID
-  ) {
+  private func copied(_ file: SnapshotFile, _ transfer: UInt64, for peer: PeerID) {
     guard outgoing[peer]?.transfer == transfer else { return }
-    outgoing[peer]?.isCopying = false
-    do {
-      outgoing[peer]?.file = try file.get()
-      outgoing[peer]?.lastProgress = host.clock()
-      sendParts(to: peer)
-    } catch {
+    outgoing[peer]?.file = file
+    sendParts(to: peer)
+  }
+
+  private func examined(_ result: Result<Void, any Error>, _ transfer: UInt64, for peer: PeerID) {
+    guard outgoing[peer]?.transfer == transfer else { return }
+    outgoing[peer]?.isPreparing = false
+    if case .failure(let error) = result {
+      outgoing[peer]?.file = nil
       let fault = DatastoreFault(describing: error)
       if fault.cause == .damage { return stop(because: "\(fault)") }
       // The disk may be full. The next attempt begins once this one has stalled.
-      host.logger.error("cannot send the datastore's records: \(fault)")
+      return host.logger.error("cannot send the datastore's records: \(fault)")
     }
+    outgoing[peer]?.lastProgress = host.clock()
+    sendParts(to: peer)
   }
 
   private func sendParts(to peer: PeerID) {
     guard let state = outgoing[peer], let file = state.file, !state.isReading else { return }
-    let end = min(file.size, state.received + Self.maxUnacknowledged)
+    let released = state.isPreparing ? file.size - 1 : file.size
+    let end = min(released, state.received + Self.maxUnacknowledged)
     guard state.sent < end else { return }
     outgoing[peer]?.isReading = true
     outgoing[peer]?.sent = end
@@ -135,7 +143,7 @@ extension DatastoreNode {
   /// Gives up transfers that make no progress.
   func endStalledTransfers(_ now: UInt64) {
     for (peer, state) in outgoing
-    where !state.isCopying && now > state.lastProgress + Self.patience {
+    where !state.isPreparing && now > state.lastProgress + Self.patience {
       endSending(to: peer, failed: true)
     }
     // A slow disk can take longer than the sender's patience.

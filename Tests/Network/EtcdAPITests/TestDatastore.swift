@@ -24,6 +24,13 @@ final class TestClock: Sendable {
   func advance(seconds: UInt64) { ahead.withLock { $0 += seconds * 1_000_000_000 } }
 }
 
+/// The parts of a datastore's host that a test may replace.
+struct TestHost: Sendable {
+  var send: @Sendable ([[UInt8]]) -> Void = { _ in }
+  var failed: @Sendable (String) -> Void = { Issue.record("the datastore ended: \($0)") }
+  var examine: @Sendable () -> String? = { nil }
+}
+
 /// The datastore of a single node, with its files, which serves clients on a Unix socket.
 final class TestDatastore: Sendable {
   let clock = TestClock()
@@ -33,15 +40,18 @@ final class TestDatastore: Sendable {
   var loop: any EventLoop { node.eventLoop }
   var socket: String { folder + "/socket" }
 
-  init(_ configure: @escaping @Sendable (inout DatastoreOptions) -> Void) async throws {
+  init(
+    host parts: TestHost = TestHost(),
+    _ configure: @escaping @Sendable (inout DatastoreOptions) -> Void
+  ) async throws {
     let folder = NSTemporaryDirectory() + "/etcd-api-tests-" + UUID().uuidString
     let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     let (loop, clock) = (group.next(), clock)
     try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
     let host = DatastoreHost(
-      send: { _, _ in }, failed: { reason, _ in Issue.record("the datastore ended: \(reason)") },
+      send: { frames, _ in parts.send(frames) }, failed: { reason, _ in parts.failed(reason) },
       members: { [] },
-      progressed: { _ in }, abstains: { _ in }, examine: { _ in nil },
+      progressed: { _ in }, abstains: { _ in }, examine: { _ in parts.examine() },
       randomNumber: { .random(in: 1 ... .max) },
       clock: { clock.now() }, logger: Logger(label: "") { _ in SwiftLogNoOpLogHandler() })
     node = try await loop.submit {
@@ -112,10 +122,11 @@ final class TestDatastore: Sendable {
 
 /// Runs a test with a new datastore and a client of it.
 func withDatastore(
+  host: TestHost = TestHost(),
   options configure: @escaping @Sendable (inout DatastoreOptions) -> Void = { _ in },
   _ body: (TestDatastore, DatastoreClient) async throws -> Void
 ) async throws {
-  let datastore = try await TestDatastore(configure)
+  let datastore = try await TestDatastore(host: host, configure)
   do {
     try await body(datastore, DatastoreClient(datastore.socket))
   } catch {
