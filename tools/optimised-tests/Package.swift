@@ -46,8 +46,13 @@ let package = Package(
       dependencies: [.product(name: "HashTreeCollections", package: "swift-collections")],
       swiftSettings: settings),
     .target(
+      name: "NetworkPolicies", dependencies: ["KubernetesObjects", "Membership"],
+      swiftSettings: settings),
+    .target(
       name: "Controllers",
-      dependencies: ["KubernetesObjects", "Membership", "Projections", "Replication"],
+      dependencies: [
+        "KubernetesObjects", "Membership", "NetworkPolicies", "Projections", "Replication",
+      ],
       swiftSettings: settings),
     .target(
       name: "Simulator",
