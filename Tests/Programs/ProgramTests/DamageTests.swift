@@ -77,7 +77,12 @@ extension ProgramInTrouble {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
         for _ in 0..<20 { try await node.succeed("add-node") }
+        let newest = try #require(try await node.events().last)
         #expect(try await node.stop() == 0)
+        // Every third page alone may hit only free ones, which is no damage.
+        let copies = try LogBytes(node).offsets(ofEntry: newest.index, hash: newest.hash)
+        let eventPages = copies.map { $0 / 4096 }
+        try #require(!eventPages.isEmpty)
         let url = URL(fileURLWithPath: node.data + "/log/data.mdb")
         var data = try Data(contentsOf: url)
         let pages = data.count / 4096
@@ -85,7 +90,8 @@ extension ProgramInTrouble {
         case "cut": data = data.prefix(5 * 4096)
         case "meta pages": data.replaceSubrange(0..<8192, with: Data(repeating: 0xa5, count: 8192))
         default:
-          for page in 2..<pages where how == "all pages" || page % 3 == 0 {
+          for page in 2..<pages
+          where how == "all pages" || page % 3 == 0 || eventPages.contains(page) {
             data.replaceSubrange(
               page * 4096 + 8..<(page + 1) * 4096, with: Data(repeating: 0xff, count: 4088))
           }
