@@ -130,8 +130,9 @@ def isolate(scene: Scene) -> None:
 
 def fill_disk(scene: Scene) -> None:
     machine, data = scene.machine, "/var/lib/muster"
+    # The disk holds the programs, the 512 MiB that the history of objects leaves free, and that history.
     machine.shell(
-        f"systemctl stop muster; mv {data} {data}.disk; mkdir {data}; mount -t tmpfs -o size=1g,mode=700 disk {data}\n"
+        f"systemctl stop muster; mv {data} {data}.disk; mkdir {data}; mount -t tmpfs -o size=2g,mode=700 disk {data}\n"
         f"cp -a {data}.disk/. {data}; systemctl start muster; muster status --wait-available"
     )
     scene.type(f"cat /dev/zero >{data}/filler || true")
