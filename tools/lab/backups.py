@@ -124,6 +124,14 @@ def full_target(cluster: Cluster, server: Machine) -> None:
 
 def no_room(cluster: Cluster, server: Machine) -> None:
     node, path = bank.folder(server, bank.SQLITE)
+    move_postgres = f"muster volume move {' '.join(bank.POSTGRES)}"
+    # A move to that node needs room only if the data is elsewhere.
+    if bank.folder(server, bank.POSTGRES[0])[0].name == node.name:
+        away = next(machine for machine in cluster.machines if machine.name != node.name)
+        old = [node.path(bank.folder(server, claim)[1]) for claim in bank.POSTGRES]
+        cluster.type(server, f"{move_postgres} {away.name}")
+        wait_until("the end of the old folders", lambda: not any(folder.exists() for folder in old))
+        bank.wait_for_pods(server)
     # Otherwise the trash of earlier scenes would give way, and make room.
     node.shell("rm -rf /var/lib/muster-volumes/trash/*; sync --file-system /var")
     free, size = map(int, node.shell("df --block-size 1 --output=avail,size /var/lib | tail -n 1").split())
@@ -136,7 +144,7 @@ def no_room(cluster: Cluster, server: Machine) -> None:
             raise LabError(f"a backup without room gave: {said}")
         for command in "muster volume list", "muster status", f"muster volume restore {bank.SQLITE} --dry-run --force":
             expect(f"a live backup is marked in: {command}", server, command, "(taken live)")
-        refused("a move there is refused", server, f"muster volume move {' '.join(bank.POSTGRES)} {node.name}", "room")
+        refused("a move there is refused", server, f"{move_postgres} {node.name}", "room")
         server.shell(f"muster kubectl annotate pod --selector app=sqlite '{dump}'")
         expect("the pod's dump command runs", server, "muster backup", "(taken live, with a dump)")
     finally:
