@@ -522,3 +522,16 @@ let package = Package(
   ],
   targets: layers + laws
 )
+
+// SwiftPM compiles a target again only if a direct dependency changes. But the target's code also
+// has the sizes of types from indirect ones, and would go stale. So these become direct ones.
+for target in package.targets {
+  var users = [target]
+  var reached: Set<String> = []
+  while let user = users.popLast() {
+    for case .targetItem(let name, _) in user.dependencies where reached.insert(name).inserted {
+      if user !== target { target.dependencies.append(.target(name: name)) }
+      users += package.targets.filter { $0.name == name }
+    }
+  }
+}

@@ -1,8 +1,7 @@
 // swift-tools-version:6.2
 // The simulator and the tests that search many cases, which tools/test-lanes builds with
 // optimisation. In the main package, that would also optimise all other targets and dependencies.
-// Symbolic links lead to the sources. Each target lists all that it imports, or it may not be
-// rebuilt when one of those changes.
+// Symbolic links lead to the sources.
 import PackageDescription
 
 let settings: [SwiftSetting] = [
@@ -80,3 +79,15 @@ let package = Package(
       swiftSettings: settings),
   ]
 )
+
+// Indirect dependencies become direct ones. The main manifest says why.
+for target in package.targets {
+  var users = [target]
+  var reached: Set<String> = []
+  while let user = users.popLast() {
+    for case .byNameItem(let name, _) in user.dependencies where reached.insert(name).inserted {
+      if user !== target { target.dependencies.append(.byName(name: name)) }
+      users += package.targets.filter { $0.name == name }
+    }
+  }
+}
