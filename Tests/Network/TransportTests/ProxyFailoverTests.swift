@@ -108,7 +108,8 @@ import Testing
       var configuration = try TLSSettings.clusterAPI(identity: .generate()).configuration
       configuration.certificateVerification = .none
       let context = try NIOSSLContext(configuration: configuration)
-      return try await plainServer { channel in
+      // On 127.0.0.1, another test may still dial a port that it has closed.
+      return try await plainServer(at: try await deadAddress()) { channel in
         try channel.pipeline.syncOperations.addHandlers([
           NIOSSLServerHandler(context: context), self,
         ])
@@ -159,6 +160,27 @@ import Testing
     await server.fail(["etcd"])
     #expect(proxy.backends.map(\.isReady) == [false])
     await proxy.shutdown()
+    try await listener.close()
+  }
+
+  @Test("A check that follows another one at once finds its connection")
+  func immediateCheck() async throws {
+    let server = APIServer()
+    let (listener, address) = try await server.start()
+    var options = ProxyOptions()
+    (options.checkTimeout, options.connectTimeout) = (.seconds(60), .seconds(60))
+    options.keepsCheckConnections = true
+    let shared = ProxyShared(options: options, seed: 1, clock: loops.next()) { _ in }
+    let backend = shared.table.withLock { table in
+      _ = table.setList([address])
+      return table.backends[0]
+    }
+    let probe = HealthProbe(shared, group: loops, credentials: nil, renew: nil)
+    for _ in 0..<30 {
+      for _ in 0..<2 { try await probe.check(backend) }
+      await probe.stop()
+    }
+    #expect(server.connections.facts.count == 30)
     try await listener.close()
   }
 
