@@ -3,6 +3,7 @@ import Components
 import Controllers
 import History
 import Membership
+import NodeFiles
 import NodeOptions
 package import NodeRuntime
 import Platform
@@ -35,7 +36,8 @@ package struct Previewing: NodeOperation {
     }
     let simulated = [RoleChanging.arbiterRole: "promote", "drain": "reboot"][verb] ?? verb
     var preview = try await simulate(simulated, of: target, force: force)
-    await warnOfPods(verb, of: target, in: &preview)
+    // `leave --local` asks with `fail`. Unlike a mere question, it says whether it is forced.
+    await warnOfPods(verb, of: target, isCommand: verb != "fail" || force != nil, in: &preview)
     guard ["leave", "fail", "demote", "remove"].contains(verb), case .controlPlane(let node) = mode,
       let member = await node.driver.withReplica({ replica in
         let cluster = replica.cluster
@@ -54,12 +56,15 @@ package struct Previewing: NodeOperation {
   }
 
   /// Adds what becomes of the node's volumes and pods.
-  private func warnOfPods(_ verb: String, of target: String, in preview: inout Preview) async {
+  private func warnOfPods(
+    _ verb: String, of target: String, isCommand: Bool = true, in preview: inout Preview
+  ) async {
     if (Self.endingVerbs + ["fail"]).contains(verb),
       let volumes = await volumeWarning(for: target, offersMove: verb != "fail")
     {
       preview.text += "  \(volumes.text)\n"
-      if volumes.isCertain, verb != "fail" { preview.costsAvailability = true }
+      if volumes.isCertain, isCommand { preview.costsAvailability = true }
+      if !volumes.isCertain { preview.isUncertain = true }
     }
     for warning in await drainWarnings(verb, of: target) { preview.text += "  note: \(warning)\n" }
   }
@@ -99,19 +104,29 @@ package struct Previewing: NodeOperation {
     return (lines.joined(separator: "\n  "), true)
   }
 
+  /// `leave --local` must work without the control plane, so a worker names its volumes' folders.
+  private func localPreview(ofWorker target: String) -> Preview {
+    var preview = Preview(text: "\(target) is a worker: it holds no vote\n", subject: target)
+    let volumes = FileSystem.names(in: directory.volumes).filter { $0.hasPrefix("pvc-") }.sorted()
+    guard target == settings.name, !volumes.isEmpty else { return preview }
+    preview.text += "  \(WhatIf.warning(of: shortList(volumes), on: target))\n"
+    preview.text += "  to see the claims, run on a control-plane node: muster volume list\n"
+    preview.costsAvailability = true
+    return preview
+  }
+
   private func simulate(_ verb: String, of target: String, force: String?) async throws -> Preview {
     if case .worker(let worker) = mode {
       let forceQuery = force.map { "&force=\(percentEncoded($0))" } ?? ""
-      // `leave --local` must work without the control plane, and costs no availability on a
-      // worker.
-      if verb == "fail" {
-        return Preview(text: "\(target) is a worker: it holds no vote\n", subject: target)
-      }
-      let text = try await worker.ask(
-        API.whatIf.query(
-          "suppose=\(percentEncoded(verb))&node=\(percentEncoded(target))\(forceQuery)"),
-        as: String.self)
-      return Preview(text: text, subject: target)
+      if verb == "fail" { return localPreview(ofWorker: target) }
+      let query = "suppose=\(percentEncoded(verb))&node=\(percentEncoded(target))\(forceQuery)"
+      // While its API server hangs, a control-plane node needs just over five seconds.
+      let answer = try await worker.ask(
+        API.whatIf.query(query + "&format=json"), as: [UInt8].self, timeout: .seconds(8))
+      var preview = try Preview(answer: answer, subject: target)
+      // Scripts rely on a worker's dry run to exit with 0.
+      preview.exitCode = .success
+      return preview
     }
     let node = try agent.controlPlane("tell what would happen")
     let observed = await ClusterView.current(on: node, timeout: .milliseconds(250))

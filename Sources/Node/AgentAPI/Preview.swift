@@ -2,6 +2,7 @@
 
 package import History
 package import Membership
+import Platform
 
 /// The answer to `GET /v1/what-if?format=json`.
 package struct Preview: Codable, Sendable {
@@ -9,8 +10,10 @@ package struct Preview: Codable, Sendable {
   package var text: String
   /// The node or setting that remains unchanged if the command is not run.
   package var subject: String
-  /// Whether the cluster would lose high availability, its quorum or its last API server.
+  /// Whether the cluster would lose high availability, its quorum, its last API server or data.
   package var costsAvailability: Bool
+  /// True if it is not known whether the node has data of volumes.
+  package var isUncertain: Bool?
   /// The exit code of `muster what-if`.
   package var exitCode: ExitStatus
 
@@ -20,6 +23,15 @@ package struct Preview: Codable, Sendable {
     self.subject = subject
     costsAvailability = false
     exitCode = .success
+  }
+
+  /// Reads an agent's answer, which is plain text from an agent of an earlier version.
+  package init(answer: [UInt8], subject: String) throws {
+    if answer.first == UInt8(ascii: "{") {
+      self = try JSON.decode(Self.self, answer)
+    } else {
+      self.init(text: String(decoding: answer, as: UTF8.self), subject: subject)
+    }
   }
 
   package init(_ finding: WhatIf, subject: String) {

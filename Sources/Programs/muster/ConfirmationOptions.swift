@@ -5,6 +5,7 @@ import AgentAPI
 import ArgumentParser
 import Glibc
 import Membership
+import NodeFiles
 import Platform
 import Projections
 
@@ -16,7 +17,7 @@ struct ConfirmationOptions: ParsableArguments {
   @Flag(help: "Only show what would happen.")
   var dryRun = false
 
-  /// Shows the effects of a command on standard error; prints nothing if they are unknown.
+  /// Shows the effects of a command on standard error, or why they are unknown.
   ///
   /// The countdown runs only if standard error is a terminal, where somebody can read it. A script
   /// started from a terminal goes on after ten seconds without any input.
@@ -37,15 +38,42 @@ struct ConfirmationOptions: ParsableArguments {
       try await Self.printPreview(verb, target, force: force, agent)
       return false
     }
-    guard let preview = try? await Self.preview(verb, target, force, agent, timeout: .seconds(5))
-    else { return true }
+    let mayPause = !yes && isatty(STDERR_FILENO) == 1
+    let preview: Preview
+    do {
+      let limit = Duration.seconds(mayPause ? 15 : 5)
+      preview = try await Self.preview(verb, target, force, agent, timeout: limit)
+    } catch {
+      try await Self.warnOfUnknownEffects(
+        error, keeping: subject ?? target ?? "this node", mayPause: mayPause, agent)
+      return true
+    }
     let effects = preview.text.replacing("; nothing is changed)", with: ")")
     for line in effects.split(separator: "\n") { Terminal.note(String(line)) }
-    if preview.costsAvailability || warning != nil, !yes, isatty(STDERR_FILENO) == 1 {
-      try await Self.countDown(
-        "This costs availability. Ctrl-C keeps \(subject ?? preview.subject)")
+    let costs = preview.costsAvailability || warning != nil
+    if mayPause, costs || preview.isUncertain == true {
+      let risk = costs ? "This costs availability" : Self.unknownRisk
+      try await Self.countDown("\(risk). Ctrl-C keeps \(subject ?? preview.subject)")
     }
     return true
+  }
+
+  private static let unknownRisk = "This may cost availability or data"
+
+  /// Says why there is no preview, and counts down if it may.
+  /// - Throws: `error` in place of a countdown, if the command could not reach the agent either.
+  private static func warnOfUnknownEffects(
+    _ error: any Error, keeping subject: String, mayPause: Bool, _ agent: LocalAgent
+  ) async throws {
+    let lacksAgent = error is NotRunning || access(agent.directory.socket, R_OK | W_OK) != 0
+    if lacksAgent, mayPause { throw error }
+    // The command itself follows at once, and reports these two in its own words.
+    let isRefusal = error is APIError && !error.exitStatus.mayPass
+    if !mayPause, lacksAgent || isRefusal { return }
+    let isLate = (error as? Failure)?.exitCode == .timedOut
+    let reason = isLate ? "the agent did not answer in time" : "\(error)"
+    Terminal.note("warning: the effects are unknown: \(reason)")
+    if mayPause { try await countDown("\(unknownRisk). Ctrl-C keeps \(subject)") }
   }
 
   /// Prints the effects for a dry run.
@@ -66,8 +94,7 @@ struct ConfirmationOptions: ParsableArguments {
       + (force.map { "&force=\($0 ? 1 : 0)" } ?? "")
     let answer = try await agent.client.call(
       API.whatIf.query("suppose=\(verb)\(query)&format=json"), as: [UInt8].self, timeout: timeout)
-    return (try? JSON.decode(Preview.self, answer))
-      ?? Preview(text: String(decoding: answer, as: UTF8.self), subject: target ?? "this node")
+    return try Preview(answer: answer, subject: target ?? "this node")
   }
 
   /// Ctrl-C ends this process, and a script around it, before anything was requested.
