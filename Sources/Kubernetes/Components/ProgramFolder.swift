@@ -50,10 +50,9 @@ struct ProgramFolder: Sendable {
   func requireKnown(_ flags: ComponentFlags, by component: Component) async throws {
     guard !flags.all.isEmpty else { return }
     let program = "\(path)/\(component.rawValue)"
-    let (status, text) = try await ChildProcess.output(
-      of: [program] + flags.arguments + ["--version"])
-    guard status != 0 else { return }
-    let lines = text.split(separator: "\n")
+    let answer = try await ChildProcess.output(of: [program] + flags.arguments + ["--version"])
+    guard answer.status != 0 else { return }
+    let lines = answer.complaint.split(separator: "\n")
     let line = lines.last { $0.hasPrefix("Error: ") || $0.contains(" err=") } ?? lines.last ?? ""
     let subject = "\(component.rawValue) \(release)"
     guard let unknown = line.firstRange(of: "unknown flag: --") else {

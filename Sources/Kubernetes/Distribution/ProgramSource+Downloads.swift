@@ -85,14 +85,15 @@ extension ProgramSource {
     guard let program = ChildProcess.find("curl") else {
       throw Failure("curl is not installed; run: apt-get install curl ca-certificates")
     }
-    let (status, output) = try await ChildProcess.output(
+    let answer = try await ChildProcess.output(
       of: [
         program, "--silent", "--show-error", "--fail", "--globoff", "--netrc-optional",
         "--location", "--proto-redir", text.hasPrefix("http:") ? "=http,https" : "=https",
         "--connect-timeout", "15", "--speed-limit", "100", "--speed-time", "30",
       ] + words + ["--url", url(address)], .init(limit: .seconds(86_400), inheritsEnvironment: true)
     )
-    return Transfer(code: ChildProcess.exitCode(of: status), output: output)
+    let code = ChildProcess.exitCode(of: answer.status)
+    return Transfer(code: code, output: code == 0 ? answer.text : answer.errors)
   }
 
   private static let smallFile = ["--max-filesize", "65536", "--max-time", "60"]

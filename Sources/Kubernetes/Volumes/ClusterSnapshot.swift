@@ -18,7 +18,7 @@ package struct ClusterSnapshot: Sendable {
 
   /// Takes a backup on this control-plane node, and saves it.
   package func save(of cluster: String, key: String) async throws -> SavedData {
-    try repository.requireSharedFolder()
+    try await repository.requireSharedFolder()
     try await repository.prepare()
     let data = SavedData(SavedData.cluster, at: .now)
     try directory.removeTree(directory.backupInTransit)
@@ -28,7 +28,7 @@ package struct ClusterSnapshot: Sendable {
       backup + ["--data-dir", directory.path], in: directory.path, limit: .seconds(3600), input: key
     )
     guard output.code == 0 else {
-      let error = output.lines.first { $0.hasPrefix("error: ") }?.dropFirst(7)
+      let error = output.errors.first { $0.hasPrefix("error: ") }?.dropFirst(7)
       throw Failure(error.map(String.init) ?? output.lastWords)
     }
     let set = directory.managedPrograms?.split(separator: "/").last.map { "programs/\($0)" }

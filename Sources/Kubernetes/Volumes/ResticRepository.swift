@@ -7,6 +7,9 @@ package import NodeFiles
 import Platform
 
 /// One repository of restic at the target: that of a volume, or that of the cluster.
+///
+/// restic writes a snapshot even if it could not read all files. So each one begins as a draft,
+/// under another host name, and gets its cluster's name only once it is known to be whole.
 package struct ResticRepository: Sendable {
   /// A backup, as restic lists it.
   package struct Snapshot: Sendable {
@@ -43,9 +46,13 @@ package struct ResticRepository: Sendable {
   /// restic itself goes on asking for a quarter of an hour.
   private static let answerLimit = Duration.seconds(30)
   private static let listLimit = Duration.seconds(60)
+  /// restic reads the whole index for it.
+  private static let confirmationLimit = Duration.seconds(3600)
   /// Which backups of one cluster stay.
   static let keepingRule = ["--keep-last=24", "--keep-daily=7", "--keep-weekly=8"]
   private static let thinningInterval: Int64 = 86_400
+  /// Comes before the cluster's id in the host name of a draft.
+  private static let draftPrefix = "incomplete-"
 
   private let program: String
   private let target: BackupTarget
@@ -97,7 +104,9 @@ package struct ResticRepository: Sendable {
     let output = try await run(["snapshots", "--no-lock"], limit: Self.listLimit)
     if output.code == Code.noRepository { return [] }
     try check(output)
-    let line = output.lines.last { $0.hasPrefix("[") } ?? "[]"
+    guard let line = output.lines.last(where: { $0.hasPrefix("[") }) else {
+      throw Failure("restic gives no list of backups: \(output.lastWords)")
+    }
     let all = try JSON.decode([Listed].self, Array(line.utf8)).compactMap { listed -> Snapshot? in
       guard let time = Timestamp(rfc3339: listed.time) else { return nil }
       let tags = listed.tags ?? []
@@ -107,7 +116,7 @@ package struct ResticRepository: Sendable {
         size: tags.lazy.compactMap { Int64($0.trimmingPrefix("bytes=")) }.first,
         companions: tags.filter { $0.hasPrefix("with=") }.map { String($0.dropFirst(5)) })
     }
-    return all.sorted { $0.time > $1.time }
+    return all.filter { !$0.cluster.hasPrefix(Self.draftPrefix) }.sorted { $0.time > $1.time }
   }
 
   /// Writes a backup into a folder. It takes no lock, so the target may be full or read-only.
@@ -128,9 +137,9 @@ package struct ResticRepository: Sendable {
 
   /// Throws if the target is a folder that lacks the cluster's repository. Then its disk is not
   /// mounted, and a backup would land on this machine's own.
-  package func requireSharedFolder() throws {
-    guard target.isFolder, !directory.exists(target.repository(of: SavedData.cluster) + "/config")
-    else { return }
+  package func requireSharedFolder() async throws {
+    let sign = target.repository(of: SavedData.cluster) + "/config"
+    guard target.isFolder, try await !SharedFolder.has(sign) else { return }
     throw Failure(
       "\(target) lacks the cluster's backups. Mount the same shared folder there on every node")
   }
@@ -143,15 +152,39 @@ package struct ResticRepository: Sendable {
     options: [String] = [], wrapper: [String] = []
   ) async throws {
     let time = data.time.rfc3339.dropLast().replacing("T", with: " ")
+    // Without groups, restic compares the files with the newest snapshot of any host name.
+    let host = Self.draftPrefix + cluster
     let words =
-      ["backup", "--host", cluster, "--group-by=host", "--time", String(time), "--one-file-system"]
+      ["backup", "--host", host, "--group-by=", "--time", String(time), "--one-file-system"]
       + ([data.kind.rawValue] + tags).flatMap { ["--tag", $0] } + options + ["--"] + paths
     let output = try await unlocking {
       try await run(words, in: folder, limit: Workshop.longest, wrapper: wrapper)
     }
-    // Files come and go in a volume that is in use.
-    if output.code == Code.someFilesMissing, data.kind != .consistent { return }
+    let lacksFiles = output.code == Code.someFilesMissing
+    if !lacksFiles { try check(output) }
+    let report = try ResticReport(output)
+    guard lacksFiles, let defect = report.defect(isLive: data.kind != .consistent) else {
+      return try await confirm(report.snapshot, of: cluster)
+    }
+    var message = "not saved, since a file cannot be read (\(defect)). Check its disk: dmesg"
+    // restic alone, or muster 0.4.0, would take the draft for the newest backup.
+    do { try await change(["forget", report.snapshot], limit: Self.listLimit) } catch {
+      message += ". Its incomplete snapshot is not deleted yet: \(error)"
+    }
+    throw Failure(message)
+  }
+
+  /// Makes a draft a backup.
+  private func confirm(_ draft: String, of cluster: String) async throws {
+    let words = ["rewrite", "--new-host", cluster, draft]
+    var output = try await run(words + ["--forget"], limit: Self.confirmationLimit)
+    // Only deleting the draft needs the exclusive lock, and that can wait until the thinning.
+    if output.code == Code.locked { output = try await run(words, limit: Self.confirmationLimit) }
     try check(output)
+    // restic exits with 0 if it cannot load the draft.
+    if output.errors.contains(where: { $0.hasPrefix("Ignoring ") }) {
+      throw Failure("restic cannot read its new snapshot: \(output.lastWords)")
+    }
   }
 
   /// Once a day, deletes the backups that the rule does not keep. Those of other clusters stay, so
@@ -163,9 +196,16 @@ package struct ResticRepository: Sendable {
     {
       return
     }
-    let words = ["forget", "--prune", "--host", cluster, "--group-by=host"] + Self.keepingRule
-    try check(try await unlocking { try await run(words, limit: Workshop.longest) })
+    try await change(["forget", "--host", Self.draftPrefix + cluster, "--unsafe-allow-remove-all"])
+    try await change(["forget", "--host", cluster, "--group-by=host"] + Self.keepingRule)
+    // Also if nothing was forgotten just now, since failed backups leave data behind.
+    try await change(["prune"])
     try directory.write([], to: mark)
+  }
+
+  /// Runs a command that needs the exclusive lock.
+  private func change(_ words: [String], limit: Duration = Workshop.longest) async throws {
+    try check(try await unlocking { try await run(words, limit: limit) })
   }
 
   /// Repeats a command after removing the locks that restic itself finds stale: those of a process
@@ -203,7 +243,7 @@ package struct ResticRepository: Sendable {
     guard output.code != 0 else { return }
     let shown = escapedForDisplay(target.description)
     if output.hasTimedOut {
-      let retry = output.lines.first { !$0.hasPrefix("{") }?.split(separator: ": ").last
+      let retry = output.errors.first { !$0.hasPrefix("{") }?.split(separator: ": ").last
       let reason = retry.map { " (\(escapedForDisplay(String($0.prefix(200)))))" } ?? ""
       throw Failure("\(shown) gives no useful answer in time\(reason)", .unreachable)
     }
@@ -215,11 +255,11 @@ package struct ResticRepository: Sendable {
         "another restic has locked \(escapedForDisplay(target.repository(of: name))); a stale lock "
           + "ends after half an hour", .timedOut)
     default:
-      let message = output.lines.last.flatMap { try? JSON.decode(Message.self, Array($0.utf8)) }
+      let message = output.errors.last.flatMap { try? JSON.decode(Message.self, Array($0.utf8)) }
       let first = message?.message.split(whereSeparator: \.isNewline).first
       let reason = first.map { escapedForDisplay(String($0.trimmingPrefix("Fatal: ").prefix(300))) }
       // ssh says why it has failed, and restic only that it has.
-      let ofSSH = output.lines.first { $0.hasPrefix("subprocess ssh: ") }?.dropFirst(11)
+      let ofSSH = output.errors.first { $0.hasPrefix("subprocess ssh: ") }?.dropFirst(11)
       let words = ofSSH.map { escapedForDisplay(String($0)) } ?? reason ?? output.lastWords
       let hint = usesSSH ? ". See whether root reaches that server with ssh" : ""
       throw Failure("restic: \(words)\(hint)")

@@ -59,7 +59,7 @@ package struct VolumeSaver: Sendable {
     guard paths.allSatisfy(folders.directory.exists) else { throw Failure("its folder is missing") }
     // No pod is paused for a target that is away.
     for volume in group {
-      try repository(volume.name).requireSharedFolder()
+      try await repository(volume.name).requireSharedFolder()
       try await repository(volume.name).prepare()
     }
     let sizes = try await folders.sizes(of: paths, within: VolumeFolders.limit)
@@ -67,7 +67,7 @@ package struct VolumeSaver: Sendable {
     do {
       let obstacle = try await saveCopy(of: group, sizes, into: &result)
       if let obstacle { try await saveLive(group, sizes, because: obstacle, into: &result) }
-    } catch {
+    } catch  where (error as? Failure)?.exitCode != .unreachable {
       failure = error
     }
     // Also after a failure, since the target may be full.

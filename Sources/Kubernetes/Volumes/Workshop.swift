@@ -10,14 +10,14 @@ enum Workshop {
   /// How a program has ended.
   struct Output {
     var code: Int32
-    /// Of its output and its errors.
+    /// The lines of its standard output, and of its standard error.
     var lines: [Substring]
-
-    var hasTimedOut: Bool { code == 124 }
+    var errors: [Substring]
+    var hasTimedOut = false
 
     /// What it said last, for a message.
     var lastWords: String {
-      escapedForDisplay(String(lines.last?.prefix(300) ?? "exit code \(code)"))
+      escapedForDisplay(String((errors.last ?? lines.last)?.prefix(300) ?? "exit code \(code)"))
     }
   }
 
@@ -61,9 +61,14 @@ enum Workshop {
     var options = ChildProcess.Options(input: input, limit: limit + .seconds(30))
     options.variables = variables.merging(command.variables) { given, _ in given }
     do {
-      let (status, text) = try await ChildProcess.output(of: command.words, options)
-      let lines = text.split(whereSeparator: \.isNewline)
-      return Output(code: ChildProcess.exitCode(of: status), lines: lines)
+      let deadline = Deadline(after: limit)
+      let answer = try await ChildProcess.output(of: command.words, options)
+      let code = ChildProcess.exitCode(of: answer.status)
+      // timeout(1) kills itself with a program that has not ended at its first signal.
+      return Output(
+        code: code, lines: answer.text.split(whereSeparator: \.isNewline),
+        errors: answer.errors.split(whereSeparator: \.isNewline),
+        hasTimedOut: code == 124 || (code == 128 + SIGKILL && deadline.hasPassed))
     } catch {
       try Task.checkCancellation()
       throw error

@@ -104,7 +104,7 @@ ssize_t clinux_splice(int from, int to, size_t most) {
 // posix_spawn(3) would do, but cannot set limits.
 static int run_program(
     const char *program, char *const arguments[], char *const environment[], int input, int output,
-    uint64_t files) {
+    int errors, uint64_t files) {
   struct sigaction action = {.sa_handler = SIG_DFL};
   for (int signal = 1; signal < NSIG; signal++) sigaction(signal, &action, NULL);
   struct rlimit limit;
@@ -113,7 +113,7 @@ static int run_program(
     setrlimit(RLIMIT_NOFILE, &limit);
   }
   if (setpgid(0, 0) != 0 || chdir("/") != 0) return errno;
-  if (dup2(input, 0) < 0 || dup2(output, 1) < 0 || dup2(output, 2) < 0) return errno;
+  if (dup2(input, 0) < 0 || dup2(output, 1) < 0 || dup2(errors, 2) < 0) return errno;
 #ifdef SYS_close_range
   // This program's descriptors are closed on exec, but those of libraries may not be.
   syscall(SYS_close_range, 3u, ~0u, 0u);
@@ -127,7 +127,7 @@ static int run_program(
 
 int clinux_spawn(
     const char *program, char *const arguments[], char *const environment[], int input, int output,
-    uint64_t files, pid_t *child) {
+    int errors, uint64_t files, pid_t *child) {
   // The child must not run the parent's signal handlers in the shared memory.
   sigset_t all, before;
   sigfillset(&all);
@@ -135,7 +135,7 @@ int clinux_spawn(
   volatile int code = 0;
   pid_t process = vfork();
   if (process == 0) {
-    code = run_program(program, arguments, environment, input, output, files);
+    code = run_program(program, arguments, environment, input, output, errors, files);
     _exit(127);
   }
   if (process < 0) code = errno;

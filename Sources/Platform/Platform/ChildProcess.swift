@@ -9,9 +9,9 @@ package enum ChildProcess {
   package enum Separation {
     /// The folder, the process group and the descriptors that are not replaced. PATH is searched.
     case none
-    /// Nothing: it runs in "/" in a process group of its own, and its errors go to its output.
-    /// `openFiles` is its limit; 0 for that of this process.
-    case ownGroup(openFiles: UInt64)
+    /// Nothing: it runs in "/" in a process group of its own. `openFiles` is its limit; 0 for that
+    /// of this process. `errors` is its standard error; nil for its output.
+    case ownGroup(openFiles: UInt64, errors: Int32? = nil)
   }
 
   /// Starts a program. Every child of muster begins here.
@@ -25,8 +25,9 @@ package enum ChildProcess {
     let variables = environment.map { strdup($0) } + [nil]
     var (child, code) = (pid_t(), Int32())
     switch separation {
-    case .ownGroup(let files):
-      code = clinux_spawn(program, arguments, variables, input, output, files, &child)
+    case .ownGroup(let files, let errors):
+      code = clinux_spawn(
+        program, arguments, variables, input, output, errors ?? output, files, &child)
     case .none:
       var actions = posix_spawn_file_actions_t()
       posix_spawn_file_actions_init(&actions)
@@ -80,13 +81,32 @@ package enum ChildProcess {
     package static let patient: Options = .init(limit: .seconds(300))
   }
 
+  /// How a program has ended, and what it has printed.
+  package struct Output: Sendable {
+    /// As of waitpid(2).
+    package let status: Int32
+    /// Its standard output.
+    package let text: String
+    /// Its standard error, which may have notices after a success, too.
+    package let errors: String
+
+    /// What explains a failure: standard error, or standard output if that is all there is.
+    package var complaint: String { errors.isEmpty ? text : errors }
+
+    /// Returns the error for a program that has failed, with the first line of its complaint.
+    package func failure(of program: String) -> Failure {
+      let line = complaint.split(separator: "\n").first.map { String($0.prefix(300)) }
+      return Failure("\(program): \(escapedForDisplay(line ?? ChildProcess.ending(status)))")
+    }
+  }
+
   /// Returns the path of a standard program; nil if it is not installed.
   package static func find(_ name: String) -> String? {
     searchPath.dropFirst(5).split(separator: ":").map { "\($0)/\(name)" }
       .first { access($0, X_OK) == 0 }
   }
 
-  /// Runs a standard program to its end, and returns all of its output.
+  /// Runs a standard program to its end, and returns its standard output.
   /// - Throws: `Failure` with its first line if it is missing or fails.
   @discardableResult
   package static func tool(_ words: [String], _ options: Options = Options()) async throws -> String
@@ -94,17 +114,18 @@ package enum ChildProcess {
     guard let program = words[0].hasPrefix("/") ? words[0] : find(words[0]) else {
       throw Failure("the program \(words[0]) is not installed")
     }
-    let (status, text) = try await output(of: [program] + words.dropFirst(), options)
-    guard status != 0 else { return text }
-    let line = text.split(separator: "\n").first.map { String($0.prefix(300)) }
-    throw Failure("\(words[0]): \(escapedForDisplay(line ?? ending(status)))")
+    let answer = try await output(of: [program] + words.dropFirst(), options)
+    guard answer.status == 0 else { throw answer.failure(of: words[0]) }
+    return answer.text
   }
 
   /// Starts a program in a process group of its own.
-  /// - Parameter output: the descriptor that gets its output.
-  package static func spawn(_ words: [String], output: Int32, _ options: Options = Options()) throws
-    -> Int32
-  {
+  /// - Parameters:
+  ///   - output: the descriptor that gets its output.
+  ///   - errors: the descriptor that gets its errors; nil for `output`.
+  package static func spawn(
+    _ words: [String], output: Int32, errors: Int32? = nil, _ options: Options = Options()
+  ) throws -> Int32 {
     let input =
       options.input.isEmpty ? open("/dev/null", O_RDONLY | O_CLOEXEC) : clinux_memory_file("input")
     guard input >= 0 else { throw Failure.system("make the input of", words[0]) }
@@ -118,58 +139,78 @@ package enum ChildProcess {
     let variables = options.variables.map { "\($0)=\($1)" } + inherited
     let child = start(
       words[0], words, environment: variables + [searchPath], input: input, output: output,
-      .ownGroup(openFiles: 0))
+      .ownGroup(openFiles: 0, errors: errors))
     if let child { return child }
     guard errno == ENOEXEC else { throw Failure.system("run", words[0]) }
     throw Failure(
       "\(words[0]) is no program for this machine's processor; get the one that fits `uname -m`")
   }
 
-  /// Runs a program to its end, and returns the last lines of its output.
+  /// Runs a program to its end, and returns the last lines of its standard output.
   /// - Throws: `Failure` if it fails, or has not ended in time.
   @discardableResult
   package static func run(_ words: [String], _ options: Options = Options()) async throws
     -> [String]
   {
-    let (status, lines) = try await run(words, options, reading: lastLines)
+    let (status, lines, errors) = try await run(words, options, reading: lastLines)
     guard status == 0 else {
-      throw Failure("\(words[0]) \(ending(status))" + (lines.last.map { ": \($0)" } ?? ""))
+      let reason = (errors.last ?? lines.last).map { ": \($0)" } ?? ""
+      throw Failure("\(words[0]) \(ending(status))\(reason)")
     }
     return lines
   }
 
-  /// Runs a program to its end, and returns its status and all of its output.
-  package static func output(of words: [String], _ options: Options = Options()) async throws -> (
-    status: Int32, text: String
-  ) {
-    try await run(words, options) { descriptor in
+  /// Runs a program to its end, whether it succeeds or not.
+  /// - Throws: `Failure` if it cannot be started, or has not ended in time.
+  package static func output(of words: [String], _ options: Options = Options()) async throws
+    -> Output
+  {
+    let (status, text, errors) = try await run(words, options) { descriptor in
       var bytes = [UInt8](repeating: 0, count: max(0, Int(lseek(descriptor, 0, SEEK_END))))
       let count = max(0, pread(descriptor, &bytes, bytes.count, 0))
       return String(decoding: bytes[..<count], as: UTF8.self)
     }
+    return Output(status: status, text: text, errors: errors)
   }
 
-  private static func run<Output>(
-    _ words: [String], _ options: Options, reading read: (Int32) -> Output
-  ) async throws
-    -> (Int32, Output)
-  {
+  private static func run<Text>(
+    _ words: [String], _ options: Options, reading read: (Int32) -> Text
+  ) async throws -> (status: Int32, output: Text, errors: Text) {
     let output = clinux_memory_file("output")
     guard output >= 0 else { throw Failure.system("keep the output of", words[0]) }
     defer { close(output) }
-    let child = try spawn(words, output: output, options)
-    let deadline = MonotonicClock.now() + options.limit.nanoseconds
+    let errors = clinux_memory_file("errors")
+    guard errors >= 0 else { throw Failure.system("keep the errors of", words[0]) }
+    defer { close(errors) }
+    let child = try spawn(words, output: output, errors: errors, options)
+    let start = MonotonicClock.now()
     var status: Int32 = 0
     while waitpid(child, &status, WNOHANG) == 0 {
-      if MonotonicClock.now() > deadline || Task.isCancelled || lseek(output, 0, SEEK_CUR) > 1 << 25
+      let isFlooding = lseek(output, 0, SEEK_CUR) + lseek(errors, 0, SEEK_CUR) > 32 << 20
+      if MonotonicClock.now() > start + options.limit.nanoseconds || Task.isCancelled || isFlooding
       {
-        kill(-child, SIGKILL)
-        waitpid(child, nil, 0)
-        throw Failure("\(words[0]) did not end in time")
+        await end(child)
+        throw Failure(words[0] + (isFlooding ? " printed over 32 MiB" : " did not end in time"))
       }
-      try? await Task.sleep(for: .milliseconds(10))
+      await pause(waitingSince: start)
     }
-    return (status, read(output))
+    return (status, read(output), read(errors))
+  }
+
+  /// Kills a child with its group. A child that waits for a disk does not die until the disk
+  /// answers, so after two seconds it is reaped in the background.
+  private static func end(_ child: Int32) async {
+    kill(-child, SIGKILL)
+    let start = MonotonicClock.now()
+    _ = await TimeLimit.run(.seconds(2)) {
+      while waitpid(child, nil, WNOHANG) == 0 { await Self.pause(waitingSince: start) }
+    }
+  }
+
+  /// Sleeps for a hundredth of the time waited, from 10 ms to 1 s, or until the task is cancelled.
+  private static func pause(waitingSince start: UInt64) async {
+    let share = Duration.nanoseconds((MonotonicClock.now() - start) / 100)
+    try? await Task.sleep(for: min(max(share, .milliseconds(10)), .seconds(1)))
   }
 
   /// Describes a status of waitpid(2).

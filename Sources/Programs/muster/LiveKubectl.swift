@@ -16,16 +16,16 @@ struct LiveKubectl {
 
   /// Returns its output.
   func run(_ words: [String], input: String = "") async throws -> String {
-    let (status, text) = try await ChildProcess.output(
+    let answer = try await ChildProcess.output(
       of: [program] + words, .init(input: input, inheritsEnvironment: true))
-    guard status == 0 else {
-      let words = TypedValue.trimmed(text.suffix(600))
+    guard answer.status == 0 else {
+      let words = TypedValue.trimmed(answer.complaint.suffix(600))
       let isAway = words.hasPrefix("Unable to connect") || words.hasPrefix("The connection to")
       throw Failure(
         "nothing was changed: \(words)" + (isAway ? "\nnext: muster status\(option)" : ""), .refused
       )
     }
-    return text
+    return answer.text
   }
 
   /// Returns the answer to `get --raw`, which is the last line.

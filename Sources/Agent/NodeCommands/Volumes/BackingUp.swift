@@ -1,6 +1,5 @@
 package import AgentAPI
 import Membership
-import NodeFiles
 package import NodeRuntime
 import Platform
 import Projections
@@ -22,7 +21,7 @@ package struct BackingUp: NodeOperation {
     }
     guard let target = setup[\.backupTarget] else { return }
     do {
-      guard !target.isFolder || directory.exists("\(target)/.") else {
+      if target.isFolder, try await !SharedFolder.has("\(target)/.") {
         throw Failure("there is no folder \(target). Create it, or mount its disk", .usage)
       }
       let repository = try await VolumeCalls(agent).repository(of: SavedData.cluster, in: setup)

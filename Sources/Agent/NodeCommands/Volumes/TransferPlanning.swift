@@ -156,7 +156,7 @@ struct TransferPlanning: NodeOperation {
     var backups: [String: [ResticRepository.Snapshot]] = [:]
     for volume in check.volumes {
       let repository = try await calls.repository(of: volume.fullName, in: cluster.setup)
-      try repository.requireSharedFolder()
+      try await repository.requireSharedFolder()
       backups[volume.fullName] = try await repository.snapshots()
     }
     let latest = change.latest.map { Timestamp(milliseconds: $0) }

@@ -36,7 +36,7 @@ package struct VolumeQueries: NodeOperation {
       list.volumes[place].sizeBytes = inventories[row.node]?.sizes[row.volume]
       guard claim != nil, cluster.setup[\.backupTarget] != nil else { continue }
       let repository = try await VolumeCalls(agent).repository(of: row.volume, in: cluster.setup)
-      try repository.requireSharedFolder()
+      try await repository.requireSharedFolder()
       let backups = try await repository.snapshots().map { snapshot in
         var backup = VolumeList.Backup(at: snapshot.time, snapshot.kind, now: .now)
         backup.snapshot = snapshot.id

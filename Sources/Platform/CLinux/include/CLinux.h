@@ -41,11 +41,11 @@ int clinux_pipe(int ends[2], int size);
 ssize_t clinux_splice(int from, int to, size_t most);
 
 // Starts a program in "/", in its own process group and with default signal handlers. `files` is
-// its limit of open files (0: this process's limit). Its only descriptors are `input` as standard
-// input and `output` as standard output and error. Returns 0 or an errno.
+// its limit of open files (0: this process's limit). Its only descriptors are the three standard
+// ones: `input`, `output` and `errors`. Returns 0 or an errno.
 int clinux_spawn(
     const char *program, char *const arguments[], char *const environment[], int input, int output,
-    uint64_t files, pid_t *child);
+    int errors, uint64_t files, pid_t *child);
 
 // memfd_create(2): creates a file in memory, closed on exec.
 int clinux_memory_file(const char *name);

@@ -1,0 +1,125 @@
+// Backups with the real restic, and a folder as the target.
+
+import AgentAPI
+import Foundation
+import Membership
+import NodeFiles
+import Platform
+import Projections
+import Testing
+
+@testable import Volumes
+
+private let restic =
+  ProcessInfo.processInfo.environment["RESTIC"]
+  ?? "/" + #filePath.split(separator: "/").dropLast(4).joined(separator: "/")
+  + "/.build/tools/restic"
+
+@Suite(.serialized, .enabled(if: access(restic, X_OK) == 0, "needs restic"))
+final class ResticTests: Sendable {
+  private let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
+  private let repository: ResticRepository
+
+  /// Makes the volume `pvc-1` with the files `row` and `other`, and its repository.
+  init() async throws {
+    let target = try #require(BackupTarget(base + "/target"))
+    repository = try ResticRepository(
+      "pvc-1", with: TargetAccess(target: target, credentials: [:], passwords: ["pvc-1": "x"]),
+      program: base + "/restic", in: DataDirectory(base + "/data"))
+    try DataDirectory(base).makeFolder(base + "/data-volumes/pvc-1")
+    try await shell(
+      """
+      echo precious >pvc-1/row; touch pvc-1/other
+      mkdir -p ../data ../target/cluster; touch ../target/cluster/config
+      """)
+    try wrap(#"real "$@""#)
+    try await repository.prepare()
+  }
+
+  deinit { try? FileManager.default.removeItem(atPath: base) }
+
+  /// Runs a script in the folder of the volumes, where `../restic` opens the repository.
+  @discardableResult
+  private func shell(_ script: String) async throws -> String {
+    var options = ChildProcess.Options.patient
+    options.variables = [
+      "RESTIC_REPOSITORY": base + "/target/volumes/pvc-1", "RESTIC_PASSWORD": "x", "HOME": base,
+    ]
+    return try await ChildProcess.tool(
+      ["sh", "-ec", "cd \(base)/data-volumes; \(script)"], options)
+  }
+
+  /// Puts a script in restic's place. Its `real` obeys the modes of files even as root.
+  private func wrap(_ script: String) throws {
+    let rights = "-dac_override,-dac_read_search"
+    let limiter = geteuid() == 0 ? "setpriv --inh-caps=\(rights) --bounding-set=\(rights)" : ""
+    try "#!/bin/bash\nreal() { \(limiter) \(shellQuoted(restic)) \"$@\"; }\n\(script)\n"
+      .write(toFile: base + "/restic", atomically: true, encoding: .utf8)
+    chmod(base + "/restic", 0o700)
+  }
+
+  private func save(_ kind: SavedData.Kind = .live) async throws {
+    try await repository.save(
+      ["pvc-1"], in: base + "/data-volumes", as: SavedData("pvc-1", at: .now, kind), of: "c")
+  }
+
+  /// The number of snapshots at the target, with the drafts.
+  private var stored: Int { FileSystem.names(in: base + "/target/volumes/pvc-1/snapshots").count }
+
+  private func restoredRow() async throws -> String {
+    let newest = try #require(try await repository.snapshots().first)
+    #expect(newest.cluster == "c")
+    try await repository.restore(newest.id, to: base + "/restored")
+    return FileSystem.text(of: base + "/restored/pvc-1/row")
+  }
+
+  @Test("A file that cannot be read fails the backup, and a restore takes the one before")
+  func unreadable() async throws {
+    try await save()
+    try await shell("echo newer >pvc-1/row; chmod 0 pvc-1/row")
+    var volume = VolumeToSave(name: "pvc-1", claim: "shop/data")
+    volume.mayPause = false
+    let folders = VolumeFolders(DataDirectory(base + "/data"))
+    let result = await VolumeSaver(folders, of: "c") { _ in self.repository }.save([volume])
+    #expect(result.saved.isEmpty && stored == 1)
+    #expect(result.problem?.contains("row: permission denied") == true, "\(result)")
+    #expect(try await restoredRow() == "precious\n")
+  }
+
+  @Test("A snapshot that nobody has judged is not restored, and pushes out no backup of 0.4.0")
+  func interrupted() async throws {
+    try await shell("../restic backup --host c --group-by=host --tag live pvc-1; chmod 0 pvc-1/row")
+    try wrap(#"real "$@"; kill -9 $$"#)
+    await #expect(throws: Failure.self) { try await self.save() }
+    try wrap(#"real "${@/--keep-*/--keep-last=1}""#)
+    let backups = try await repository.snapshots()
+    #expect(stored == 2 && backups.count == 1)
+    try await repository.thinOut(of: "c", at: .now)
+    #expect(stored == 1)
+    #expect(try await restoredRow() == "precious\n")
+  }
+
+  @Test("Only a live backup may lack files that have vanished, and no others")
+  func vanished() async throws {
+    // No test can delete a file at the right moment, so restic's error gets that reason.
+    let edit = "/other/s/permission denied/no such file or directory/"
+    try wrap(#"set -o pipefail; { real "$@" 2>&1 >&3 | sed '\#(edit)' >&2; } 3>&1"#)
+    try await shell("chmod 0 pvc-1/other")
+    try await save()
+    await #expect(throws: Failure.self) { try await self.save(.consistent) }
+    try await shell("chmod 0 pvc-1/row")
+    await #expect(throws: Failure.self) { try await self.save() }
+    #expect(stored == 1)
+  }
+
+  @Test("A backup needs no exclusive lock, and builds on the one before")
+  func sharedLock() async throws {
+    try await save()
+    // A backup that is killed leaves its lock.
+    try await shell("../restic backup --stdin-from-command -- sh -c 'kill -9 $PPID' || true")
+    try await save()
+    let backups = try await repository.snapshots()
+    #expect(backups.count == 2 && stored == 3)
+    #expect(try await shell("../restic snapshots --json").contains(#""files_unmodified":2"#))
+  }
+}
