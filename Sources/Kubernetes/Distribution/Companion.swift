@@ -11,8 +11,8 @@ package enum Companion: String, CaseIterable, Sendable {
   var versions: [ProgramVersion] {
     let numbers: [[Int]] =
       switch self {
-      case .containerd: [[2, 3, 6], [2, 2, 7]]
-      case .runc: [[1, 4, 3], [1, 4, 1]]
+      case .containerd: [[2, 3, 7], [2, 3, 6], [2, 2, 7]]
+      case .runc: [[1, 4, 4], [1, 4, 3], [1, 4, 1]]
       case .plugins: [[1, 9, 1], [1, 9, 0]]
       case .coredns: [[1, 14, 7], [1, 14, 2]]
       }
@@ -32,7 +32,10 @@ package enum Companion: String, CaseIterable, Sendable {
     let path = "\(folder)/\(self == .plugins ? "ptp" : rawValue)"
     guard FileStatus(path) != nil else { return nil }
     let answer = try await ChildProcess.output(of: [path, "--version"], .patient)
-    let line = answer.text.prefix { $0 != "\n" }
+    // A CNI plugin prints its version on standard error.
+    let line = (self == .plugins && answer.text.isEmpty ? answer.errors : answer.text).prefix {
+      $0 != "\n"
+    }
     return line.split { !$0.isNumber && $0 != "." }.lazy.compactMap(ProgramVersion.init).first
   }
 }
@@ -67,7 +70,7 @@ package struct CompanionChoice: Sendable {
       let version = ProgramVersion(parts[1])
     else {
       let names = joinedList(Companion.allCases.map(\.rawValue), "or")
-      throw Failure("\(quoted(text)) is not like runc=1.4.3, with \(names)", .usage)
+      throw Failure("\(quoted(text)) is not like runc=1.4.4, with \(names)", .usage)
     }
     self.companion = companion
     self.version = version

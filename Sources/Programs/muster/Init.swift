@@ -206,7 +206,7 @@ struct SourceOption: ParsableArguments {
   @Option(
     name: .customLong("with"),
     help: ArgumentHelp(
-      "Another version of containerd, runc, cni-plugins or coredns, like runc=1.4.3.",
+      "Another version of containerd, runc, cni-plugins or coredns, like runc=1.4.4.",
       valueName: "program=version"))
   var choices: [String] = []
 

@@ -52,7 +52,7 @@ struct UpgradeCommand: AsyncParsableCommand {
       Examples:
 
         muster upgrade 1.35
-        muster upgrade 1.36 --with runc=1.4.3
+        muster upgrade 1.36 --with runc=1.4.4
         muster upgrade /opt/kubernetes/1.35
       """)
 

@@ -56,6 +56,23 @@ extension ControllerCase {
     #expect(bench.leftovers == [] && bench.alerts == [])
   }
 
+  @Test(
+    "The ingress keeps its earlier image beside older servers, or if only that one is imported",
+    arguments: [
+      ("0.5.0", [], "3.7.20"), ("0.4.0", [], "3.7.1"), ("0.5.0", ["3.7.1"], "3.7.1"),
+      ("0.5.0", ["3.7.1", "3.7.20"], "3.7.20"),
+    ] as [(String, [String], String)])
+  func ingressImage(release: String, imported: [String], expected: String) async throws {
+    let bench = try ControllerBench(.ingress)
+    let image = "docker.io/library/traefik:v"
+    bench.host.state.members[0] = FakeHost.member(1, release: release)
+    for version in imported { bench.host.state.settings["image.\(image)\(version)"] = "archive" }
+    bench.start()
+    try await bench.settle()
+    let pod = try #require(bench[Kinds.DaemonSet.self, ingressName]).body["spec"]["template"]
+    #expect(pod["spec"]["containers"].elements.map { $0["image"].text } == [image + expected])
+  }
+
   @Test("The ingress is unhealthy until it has a pod and an address, and answers there")
   func ingressHealth() async throws {
     let bench = try ControllerBench(.ingress)

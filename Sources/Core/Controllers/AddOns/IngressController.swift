@@ -5,7 +5,10 @@ import Projections
 /// Runs Traefik on every node, behind a Service of the type LoadBalancer.
 package struct IngressController: Controller {
   private static let objectName = "muster-ingress"
-  private static let image = "docker.io/library/traefik:v3.7.1"
+  private static let image = "docker.io/library/traefik:v3.7.20"
+  /// The first release of muster with that image, and the image of the releases before it.
+  private static let imageSince = "0.5.0"
+  private static let earlierImage = "docker.io/library/traefik:v3.7.1"
   /// The first is the default. The second is MicroK8s's.
   private static let classes = ["traefik", "public"]
   private static let defaultAnnotation = "ingressclass.kubernetes.io/is-default-class"
@@ -40,9 +43,23 @@ package struct IngressController: Controller {
     // Traefik reads the CA only at its start, so it restarts at each stage of a rotation.
     let authority = pass.cluster.rotation.map { "\($0.certificate) \($0.stage.name)" } ?? "first"
     let pod: JSONValue = ["metadata": ["annotations": ["muster/authority": .string(authority)]]]
-    let hasPod = objects.keepPods(container: Self.container, pod: pod, &pass)
+    let image = JSONValue.string(Self.chooseImage(for: pass.cluster))
+    let container = Self.container.merged(with: ["image": image])
+    let hasPod = objects.keepPods(container: container, pod: pod, &pass)
     let found = objects.isWanted ? finding(objects, hasPod: hasPod, &pass) : nil
     condition.note(found, &pass)
+  }
+
+  /// The earlier image stays while an older leader would put it back. It also stays in a cluster
+  /// that has imported only that one, since its nodes may reach no registry.
+  private static func chooseImage(for cluster: Cluster) -> String {
+    func isImported(_ name: String) -> Bool {
+      cluster.setup.settings[SettingKey.image + name] != nil
+    }
+    let hasOlderServer = cluster.nodes.contains {
+      $0.isActive && $0.isControlPlane && $0.record.reported.precedes(imageSince)
+    }
+    return hasOlderServer || (isImported(earlierImage) && !isImported(image)) ? earlierImage : image
   }
 
   private mutating func finding(
@@ -108,7 +125,7 @@ package struct IngressController: Controller {
   ]
 
   private static let container: JSONValue = [
-    "name": "traefik", "image": .string(image), "args": .array(arguments.map(JSONValue.string)),
+    "name": "traefik", "args": .array(arguments.map(JSONValue.string)),
     "resources": ["requests": ["cpu": "20m", "memory": "48Mi"]],
     "readinessProbe": ["httpGet": ["path": "/ping", "port": 8080], "periodSeconds": 2],
   ]

@@ -46,13 +46,13 @@ final class FakeHost: ControllerHost {
   }
 
   /// Returns a member with the address 10.0.0.ID. The members 2 and 12 are both named n2.
-  static func member(_ id: UInt64, isArbiter: Bool = false) -> Member {
+  static func member(_ id: UInt64, isArbiter: Bool = false, release: String = "0.4.0") -> Member {
     let suffix = id == 1 ? "kubernetes.1.34.3" : "kubelet.1.34.3"
     let record = NodeRecord(
       id: NodeID(id), name: "n\(id % 10)", role: id == 1 || isArbiter ? .controlPlane : .worker,
       endpoints: Endpoints(cluster: Address("10.0.0.\(id):25000")!),
       key: Digest(words: [id, 0, 0, 0]), failureDomain: "1",
-      version: "0.4.0+" + (isArbiter ? "arbiter" : suffix))
+      version: "\(release)+" + (isArbiter ? "arbiter" : suffix))
     return Member(record: record, joined: .now, joinIndex: id, endpointIndex: id)
   }
 
