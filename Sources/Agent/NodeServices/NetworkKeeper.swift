@@ -105,7 +105,6 @@ struct NetworkKeeper: NodeService {
   }
 
   private func note(_ network: NodeNetwork, problem: String?) {
-    let address = network.layout?.addresses[0]
-    conditions.noteNetwork(NetworkCondition(address: address, problem: problem))
+    conditions.noteNetwork(NetworkCondition(address: network.address, problem: problem))
   }
 }

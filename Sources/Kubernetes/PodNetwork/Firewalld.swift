@@ -6,11 +6,10 @@ import Platform
 enum Firewalld {
   /// Returns its rules; nil unless it runs with nftables.
   static func rules() async throws -> String? {
-    guard ChildProcess.find("firewall-cmd") != nil, let nft = ChildProcess.find("nft") else {
+    guard ChildProcess.find("firewall-cmd") != nil, ChildProcess.find("nft") != nil else {
       return nil
     }
-    let listing = try await ChildProcess.output(of: [nft, "list", "table", "inet", "firewalld"])
-    return listing.status == 0 ? listing.text : nil
+    return try await KernelNetwork.listing(ofNft: ["list", "table", "inet", "firewalld"])
   }
 
   /// Returns the options of firewall-cmd for all that `rules` lack.
@@ -39,7 +38,10 @@ enum Firewalld {
   private static func zone(of link: String?) async throws -> String? {
     guard let link, let program = ChildProcess.find("firewall-cmd") else { return nil }
     let answer = try await ChildProcess.output(of: [program, "--get-zone-of-interface=\(link)"])
-    return answer.status == 0 ? answer.text.split(separator: "\n").last.map(String.init) : nil
+    // The exit code is 2 if the link is in no zone.
+    if ChildProcess.exitCode(of: answer.status) == 2 { return nil }
+    guard answer.status == 0 else { throw answer.failure(of: "firewall-cmd") }
+    return answer.text.split(separator: "\n").last.map(String.init)
   }
 
   /// Takes back what `open` has returned.

@@ -40,6 +40,7 @@ enum HostPorts {
     // The exit code is 1 if the chain is gone.
     let rules = try await ChildProcess.output(
       of: [tool, "--wait", "-t", "nat", "-S", "CNI-HOSTPORT-DNAT"])
+    guard ChildProcess.exitCode(of: rules.status) <= 1 else { throw rules.failure(of: tool) }
     return pods.filter { rules.text.firstRange(of: $0.containerId) == nil }
   }
 

@@ -10,23 +10,16 @@ enum KernelNetwork {
       var local: String?
       var scope: String?
     }
-    struct Details: Decodable {
-      var data: Tunnel?
-      enum CodingKeys: String, CodingKey { case data = "info_data" }
-    }
-    struct Tunnel: Decodable {
-      var local: String?
-      var local6: String?
-    }
     var ifname: String?
     var mtu: Int?
     var address: String?
     var flags: [String]?
-    var linkinfo: Details?
     var assigned: [Assigned]?
+    /// The address from which a tunnel sends.
+    var source: Host?
 
     enum CodingKeys: String, CodingKey {
-      case ifname, mtu, address, flags, linkinfo
+      case ifname, mtu, address, flags
       case assigned = "addr_info"
     }
 
@@ -35,7 +28,6 @@ enum KernelNetwork {
         (assigned ?? []).filter { $0.scope == "global" }.compactMap { KernelNetwork.host($0.local) }
       )
     }
-    var source: Host? { KernelNetwork.host(linkinfo?.data?.local ?? linkinfo?.data?.local6) }
   }
 
   /// A route, a neighbour or a forwarding entry.
@@ -57,15 +49,33 @@ enum KernelNetwork {
 
   private static func read<Value: Decodable>(_ command: String) async throws -> Value {
     let text = try await ChildProcess.tool(command.split(separator: " ").map(String.init))
-    return try JSON.decode(Value.self, Array((text.isEmpty ? "[]" : text).utf8))
+    do { return try JSON.decode(Value.self, Array((text.isEmpty ? "[]" : text).utf8)) } catch {
+      throw Failure("the output of `\(command)` cannot be read: \(error)")
+    }
+  }
+
+  /// Returns what `nft` lists; nil only if the kernel lacks that table or chain.
+  static func listing(ofNft words: [String]) async throws -> String? {
+    guard let nft = ChildProcess.find("nft") else { throw Failure("nft is not installed") }
+    let answer = try await ChildProcess.output(of: [nft] + words)
+    if answer.status == 0 { return answer.text }
+    let absences = ["No such file or directory", "does not exist"]
+    if absences.contains(where: { answer.errors.firstRange(of: $0) != nil }) { return nil }
+    throw answer.failure(of: "nft")
   }
 
   // MARK: Links
 
-  static func tunnel() async -> Link? {
-    let links: [Link]? = try? await read(
-      "ip -json -details address show dev \(NetworkLayout.device)")
-    return links?.first
+  /// Returns nil only if the kernel says that there is no such device.
+  static func tunnel() async throws -> Link? {
+    let device = NetworkLayout.device
+    let index = if_nametoindex(device)
+    if index == 0, errno == ENODEV { return nil }
+    guard index != 0 else { throw Failure.system("look for the device", device) }
+    let links: [Link] = try await read("ip -json address show dev \(device)")
+    guard var link = links.first else { throw Failure("ip does not show the device \(device)") }
+    link.source = try TunnelSource.read(ofLink: index)
+    return link
   }
 
   /// Returns the link with an address; nil behind NAT.
@@ -143,11 +153,12 @@ enum KernelNetwork {
     }
   }
 
-  /// Returns the members in muster's table, and the number of its rules.
-  static func table() async -> (members: [NetworkEntry], rules: Int)? {
-    guard let table: Table = try? await read("nft --json list table inet muster") else {
-      return nil
-    }
+  /// Returns the members in muster's table, and the number of its rules; nil if the table is gone,
+  /// or has a form that muster does not write.
+  static func table() async throws -> (members: [NetworkEntry], rules: Int)? {
+    guard let text = try await listing(ofNft: ["--json", "list", "table", "inet", "muster"]),
+      let table = try? JSON.decode(Table.self, Array(text.utf8))
+    else { return nil }
     let hosts = table.nftables.flatMap { $0.set?.elem ?? [] }.compactMap(host)
     return (hosts.map(NetworkEntry.member), table.nftables.count { $0.rule != nil })
   }

@@ -46,7 +46,12 @@ package struct NodeNetwork: Sendable {
   private var sizes: PacketSizes?
   /// What the last repair has found and must leave to the operator.
   package private(set) var conflict: String?
+  /// The address of a tunnel that an earlier start of the agent has made.
+  private var inheritedAddress: Host?
 
+  /// The node's address among the pods; nil until it has one. A repair that fails leaves it as it
+  /// is, also the first one after a restart of the agent.
+  package var address: Host? { layout?.addresses[0] ?? inheritedAddress }
   package var table: RangeTable { record.table }
   package var own: NodeRange? { table.ranges.values.first { $0.node == node } }
 
@@ -58,6 +63,10 @@ package struct NodeNetwork: Sendable {
     record = Record(
       cluster: cluster, plugins: wish.plugins, table: known?.table ?? RangeTable(),
       pathMTU: wish.mtu == nil ? known?.pathMTU : nil, firewalld: saved?.firewalld)
+    if let own, if_nametoindex(NetworkLayout.device) != 0 {
+      let earlier = NetworkLayout(own, in: wish.ranges, alwaysTunnels: wish.alwaysTunnels)
+      inheritedAddress = earlier?.addresses[0]
+    }
   }
 
   /// Nil until the probes have their places.
@@ -180,7 +189,7 @@ package struct NodeNetwork: Sendable {
     for range in wish.ranges.whole {
       try await KernelNetwork.setExceptions(layout.exceptions(for: range), isIPv6: range.isIPv6)
     }
-    if !isNew, let (members, rules) = await KernelNetwork.table(),
+    if !isNew, let (members, rules) = try await KernelNetwork.table(),
       rules == layout.chains.flatMap(\.rules).count
     {
       return members
@@ -194,7 +203,7 @@ package struct NodeNetwork: Sendable {
     async throws
   {
     let device = NetworkLayout.device
-    let tunnel = await KernelNetwork.tunnel()
+    let tunnel = try await KernelNetwork.tunnel()
     var lines: [String] = []
     // Peers take packets only from the node's address. While the link lacks that, nothing changes.
     let isRight =
@@ -235,8 +244,8 @@ package struct NodeNetwork: Sendable {
       return "programs for the pods' network are missing. Run: apt-get install "
         + missing.sorted().joined(separator: " ")
     }
-    guard !exists(in: directory), await KernelNetwork.tunnel() == nil else { return nil }
     let device = NetworkLayout.device
+    guard !exists(in: directory), if_nametoindex(device) == 0 else { return nil }
     do { try await KernelNetwork.run("ip", ["link add \(device) \(kind)"]) } catch {
       return "the kernel makes no VXLAN device (\(error)). Run muster as root, and install the "
         + "module vxlan; on Ubuntu for a Raspberry Pi, that is linux-modules-extra-raspi"
