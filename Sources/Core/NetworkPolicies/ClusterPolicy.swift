@@ -63,12 +63,17 @@ package struct ClusterPolicy: Sendable {
       }
       return profiles.number(of: distinct.values)
     }
-    for rights in rightsByNode[node] ?? [] where isActive {
+    let bound = isActive ? rightsByNode[node] ?? [] : []
+    // Any author of a pod can write the annotation of a mirror, so it must displace no other pod.
+    let claims = Dictionary(grouping: bound.flatMap { Set([$0.pod.uid, $0.pod.localUID]) }) { $0 }
+    for rights in bound {
       let pod = rights.pod
-      part.pods[pod.localUID] = NodePolicy.BoundPod(
+      let isContested = pod.localUID != pod.uid && claims[pod.localUID]?.count != 1
+      part.pods[isContested ? pod.uid : pod.localUID] = NodePolicy.BoundPod(
         namespace: pod.namespace, name: pod.name, uid: pod.uid,
         addresses: pod.addresses.compactMap { AddressRange(only: $0) },
-        ingress: profile(rights.allowances[.ingress]), egress: profile(rights.allowances[.egress]))
+        ingress: profile(rights.allowances[.ingress]), egress: profile(rights.allowances[.egress]),
+        contestedUID: isContested ? pod.localUID : nil)
     }
     part.profiles = profiles.values
     part.peers = usedPeers.values.map { peers[$0] }

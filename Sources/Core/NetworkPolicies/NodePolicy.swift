@@ -14,11 +14,15 @@ package struct NodePolicy: Codable, Equatable, Sendable {
     /// Places in `profiles`; nil if no policy restricts that direction.
     package var ingress: Int?
     package var egress: Int?
+    /// The UID of the static pod that it claims to mirror, if another pod has or claims that, too.
+    var contestedUID: String?
+
+    var fullName: String { "\(namespace)/\(name)" }
   }
 
   /// Whether the cluster has any policy.
   package var isActive: Bool = false
-  /// By the UID that the kubelet knows.
+  /// By the UID that the kubelet knows. A pod with a `contestedUID` is under that of its object.
   package var pods: [String: BoundPod] = [:]
   /// All that some pod may do in one direction. Pods with the same rights share one.
   package var profiles: [[Allowance]] = []

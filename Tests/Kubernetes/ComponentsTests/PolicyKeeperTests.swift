@@ -126,4 +126,19 @@ struct PolicyKeeperTests {
     let new = NetworkPlugins.configuration(of: [["type": "ptp"]], after: old) { $0 != "gone" }
     #expect(new["plugins"] == [["type": "ptp"], ["type": "mesh"]])
   }
+
+  @Test("The table opens a sandbox only by the rights of a pod with its namespace and name")
+  func sandboxName() throws {
+    let result = #"{"interfaces": [{"name": "veth1"}], "ips": []}"#
+    let plugin = try PolicyPlugin(
+      configuration: Array(#"{"cniVersion": "0.4.0", "prevResult": \#(result)}"#.utf8),
+      sandbox: "s", arguments: "K8S_POD_NAMESPACE=shop;K8S_POD_NAME=db;K8S_POD_UID=u")
+    let pod = try #require(plugin.pod)
+    for namespace in ["shop", "team"] {
+      var policy = NodePolicy()
+      policy.pods["u"] = .init(namespace: namespace, name: "db", uid: "m", addresses: [])
+      let isOpen = PolicyTable(policy, for: [pod], in: []).text.firstRange(of: "veth1") != nil
+      #expect(isOpen == (namespace == "shop"))
+    }
+  }
 }

@@ -39,11 +39,10 @@ package struct KernelPolicyFirewall: PolicyFirewall {
   }
 
   package func isLoaded() async throws -> Bool {
-    guard let nft = ChildProcess.find("nft") else { throw Failure("nft is not installed") }
     let command = "list chain \(PolicyTable.name) \(PolicyTable.mainChain)"
-    // It fails without the table, and lists no rule after a flush of the table.
-    let listing = try await ChildProcess.output(of: [nft, "--terse", command])
-    return listing.status == 0 && listing.text.firstRange(of: "jump received") != nil
+    // After a flush of the table, the chain has no rule.
+    let listing = try await KernelNetwork.listing(ofNft: ["--terse", command])
+    return listing?.firstRange(of: "jump received") != nil
   }
 
   package func leaks() async -> Bool { await PolicyProbe.findsLeak() }
@@ -92,15 +91,19 @@ package struct KernelPolicyFirewall: PolicyFirewall {
 
 extension LocalPod {
   fileprivate init?(_ attachment: PodAttachment) {
-    let uid = attachment.cniArgs?.first { $0.first == PolicyPlugin.uidArgument }?.last
-    self.init(sandbox: attachment.containerId, uid: uid, attachment.result)
+    self.init(
+      sandbox: attachment.containerId, arguments: attachment.cniArgs ?? [], attachment.result)
   }
 
-  init?(sandbox: String, uid: String?, _ result: PodAttachment.Result) {
-    guard let uid, let device = result.interfaces.first(where: { $0.sandbox == nil })?.name else {
-      return nil
-    }
+  /// - Parameter arguments: the runtime's `CNI_ARGS`, as pairs of a name and a value.
+  init?(sandbox: String, arguments: [[String]], _ result: PodAttachment.Result) {
+    func value(_ name: String) -> String? { arguments.first { $0.count == 2 && $0[0] == name }?[1] }
+    guard let uid = value("K8S_POD_UID"),
+      let device = result.interfaces.first(where: { $0.sandbox == nil })?.name
+    else { return nil }
+    let names = ["K8S_POD_NAMESPACE", "K8S_POD_NAME"].compactMap(value)
+    let name = names.count == 2 ? names.joined(separator: "/") : nil
     let addresses = result.ips.compactMap { AddressRange.host(in: $0.address) }
-    self.init(sandbox: sandbox, uid: uid, device: device, addresses: addresses)
+    self.init(sandbox: sandbox, uid: uid, fullName: name, device: device, addresses: addresses)
   }
 }

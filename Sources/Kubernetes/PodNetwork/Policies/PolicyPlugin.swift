@@ -11,7 +11,6 @@ package struct PolicyPlugin {
   /// The argument with which the muster program acts as that plugin.
   package static let argument: String = "--as-network-plugin"
   static let name = "muster-policy"
-  static let uidArgument = "K8S_POD_UID"
 
   /// Nil for a sandbox that is no pod of Kubernetes.
   package let pod: LocalPod?
@@ -25,9 +24,9 @@ package struct PolicyPlugin {
     var previous = document["prevResult"]
     previous["cniVersion"] = document["cniVersion"]
     let bytes = try JSON.encode(previous)
-    let uid = arguments.split(separator: ";").map { $0.split(separator: "=").map(String.init) }
-      .first { $0.count == 2 && $0[0] == Self.uidArgument }?[1]
-    pod = LocalPod(sandbox: sandbox, uid: uid, try JSON.decode(PodAttachment.Result.self, bytes))
+    let pairs = arguments.split(separator: ";").map { $0.split(separator: "=").map(String.init) }
+    let result = try JSON.decode(PodAttachment.Result.self, bytes)
+    pod = LocalPod(sandbox: sandbox, arguments: pairs, result)
     answer = String(decoding: bytes, as: UTF8.self)
   }
 

@@ -21,7 +21,7 @@ package struct PolicyTable: Sendable {
     self.policy = policy
     self.ranges = ranges
     guarded = pods.sorted { $0.device < $1.device }.compactMap { pod in
-      policy.pods[pod.uid].map { (pod.device, $0) }
+      policy.rights(of: pod).map { (pod.device, $0) }
     }
   }
 
