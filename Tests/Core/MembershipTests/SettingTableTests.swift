@@ -4,7 +4,7 @@ import Testing
 
 @Suite struct SettingTableTests {
   /// The settings of release 0.3.0: their values while the log has none, and their components.
-  private static let released = """
+  private static let rowsOfThirdRelease = """
     api-address - kube-apiserver
     api-names - kube-apiserver
     cluster-domain cluster.local kube-apiserver coredns kubelet
@@ -23,14 +23,30 @@ import Testing
     secrets.previous-key - kube-apiserver
     service-range - kube-apiserver kube-controller-manager coredns kubelet
     """
+  /// The same for the settings that release 0.4.0 adds.
+  private static let rowsOfFourthRelease = """
+    backup.credentials -
+    backup.every 1h
+    backup.key -
+    backup.to -
+    cni-plugins - containerd
+    history off
+    ingress off
+    metrics-server off
+    network-policy off kubelet
+    pod-mtu - kubelet
+    probes off kubelet
+    trash-gives-way off
+    """
 
-  @Test("The rows of release 0.3.0 mean what they mean there, and no other row claims that release")
-  func releasedRows() {
-    let lines = SettingTable.recorded.filter { $0.since == "0.3.0" }.map { row in
+  @Test(
+    "The rows of a release mean what they mean there, and no other row claims that release",
+    arguments: [("0.3.0", rowsOfThirdRelease), ("0.4.0", rowsOfFourthRelease)])
+  func releasedRows(release: String, rows: String) {
+    let lines = SettingTable.recorded.filter { $0.since == release }.map { row in
       ([row.name, row.older ?? "-"] + row.restarts.map(\.rawValue)).joined(separator: " ")
     }
-    let differences = Set(lines).symmetricDifference(
-      Self.released.split(separator: "\n").map(String.init))
+    let differences = Set(lines).symmetricDifference(rows.split(separator: "\n").map(String.init))
     #expect(differences == [], "a new row's `since` is the release that muster --version prints")
   }
 

@@ -8,10 +8,10 @@ import Testing
 extension Program {
   @Suite("Earlier releases")
   struct ReleaseTests {
-    private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
+    static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
       .deletingLastPathComponent()
       .deletingLastPathComponent().deletingLastPathComponent()
-    private static let fixtures = root.appending(path: "Fixtures/releases")
+    static let fixtures = root.appending(path: "Fixtures/releases")
     /// The releases that `tools/record-release` recorded.
     static let releases =
       ((try? FileManager.default.contentsOfDirectory(atPath: fixtures.path)) ?? [])
@@ -32,11 +32,7 @@ extension Program {
       try await withSandbox { sandbox in
         let folder = Self.fixtures.appending(path: release)
         for (name, address) in Self.addresses.sorted(by: { $0.key < $1.key }) {
-          let archive = folder.appending(path: "\(name).tar.gz").path
-          let tar = try await Tool(
-            "tar", ["-xzpf", archive, "-C", sandbox.folder.path], sandbox.folder
-          ).result()
-          try #require(tar.code == 0, "\(tar)")
+          try await Self.unpack(name, of: release, into: sandbox.folder)
           try sandbox.addNode(name, (address, [])).launch()
         }
         let nodes = Dictionary(uniqueKeysWithValues: sandbox.nodes.map { ($0.name, $0) })
@@ -59,6 +55,7 @@ extension Program {
         for name in ["n1", "n2"] {
           try await checkSettings(recording, on: try #require(nodes[name]), isRestored: false)
         }
+        if Self.releasesWithArchive.contains(release) { try await checkArchiveGrows(on: node) }
         try await checkComponents(recording, on: node, in: sandbox)
       }
     }
@@ -105,6 +102,13 @@ extension Program {
         let loaded = try await node.objects()
         #expect(loaded.objects == recording.objects && loaded.revision >= recording.revision)
       }
+    }
+
+    /// Unpacks the file NAME.tar.gz of a release.
+    static func unpack(_ name: String, of release: String, into folder: URL) async throws {
+      let archive = fixtures.appending(path: "\(release)/\(name).tar.gz").path
+      let tar = try await Tool("tar", ["-xzpf", archive, "-C", folder.path], folder).result()
+      try #require(tar.code == 0, "\(tar)")
     }
 
     /// Checks that n3 is still an arbiter: it votes, and is no API server.
