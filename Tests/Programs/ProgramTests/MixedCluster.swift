@@ -10,10 +10,13 @@ final class MixedCluster {
     case firstRelease = "0.1.0"
     /// The release without settings, which reads event schemas up to 2.
     case secondRelease = "0.2.0"
-    case lastRelease = "0.3.0"
+    /// The release without an archive or backups of volumes, which reads event schemas up to 3.
+    case thirdRelease = "0.3.0"
+    case lastRelease = "0.4.0"
     case new
 
-    static let releasesWithDatastore: [Self] = [.lastRelease, .secondRelease]
+    static let releasesWithSettings: [Self] = [.lastRelease, .thirdRelease]
+    static let releasesWithDatastore = releasesWithSettings + [.secondRelease]
     static let releases = releasesWithDatastore + [.firstRelease]
 
     var program: URL {

@@ -4,7 +4,7 @@ import Foundation
 import Testing
 
 extension ProgramInTrouble.UpgradeTests {
-  @Test("A recovery waits for an old survivor, takes an old worker along, and fences an old node")
+  /// A recovery waits for an old survivor, takes an old worker along, and fences an old node.
   func recovery() async throws {
     try await withSandbox { sandbox in
       let nodes = ["n1", "n2", "n3", "n4", "w1"].map { sandbox.addNode($0) }
@@ -40,8 +40,7 @@ extension ProgramInTrouble.UpgradeTests {
     }
   }
 
-  @Test(
-    "Each node can go back to 0.1.0 with this version's files, and forth", arguments: [false, true])
+  /// Each node can go back to 0.1.0 with this version's files, and forth.
   func downgrade(isKilled: Bool) async throws {
     try await MixedCluster.run(.new) { cluster in
       try await cluster.appendQuickly(2100)  // for a checkpoint
@@ -60,7 +59,7 @@ extension ProgramInTrouble.UpgradeTests {
     }
   }
 
-  @Test("The new schema waits for a node that is old, old and down, or old again")
+  /// The new schema waits for a node that is old, old and down, or old again.
   func refusals() async throws {
     try await MixedCluster.run(.firstRelease) { cluster in
       let nodes = try await cluster.voters(leaderAt: 2)
@@ -80,7 +79,7 @@ extension ProgramInTrouble.UpgradeTests {
     }
   }
 
-  @Test("Once the new schema began, the old program runs only on workers, and harms no log")
+  /// Once the new schema began, the old program runs only on workers, and harms no log.
   func tooLate() async throws {
     try await MixedCluster.run(.new) { cluster in
       let nodes = try await cluster.voters(leaderAt: 0)
