@@ -49,7 +49,9 @@ package struct ResticRepository: Sendable {
   /// restic reads the whole index for it.
   private static let confirmationLimit = Duration.seconds(3600)
   /// Which backups of one cluster stay.
-  static let keepingRule = ["--keep-last=24", "--keep-daily=7", "--keep-weekly=8"]
+  static let keepingRule = [
+    "--keep-last=24", "--keep-hourly=24", "--keep-daily=7", "--keep-weekly=8",
+  ]
   private static let thinningInterval: Int64 = 86_400
   /// Comes before the cluster's id in the host name of a draft.
   private static let draftPrefix = "incomplete-"
@@ -171,20 +173,20 @@ package struct ResticRepository: Sendable {
     do { try await change(["forget", report.snapshot], limit: Self.listLimit) } catch {
       message += ". Its incomplete snapshot is not deleted yet: \(error)"
     }
-    throw Failure(message)
+    throw Failure(message, .damaged)
   }
 
   /// Makes a draft a backup.
   private func confirm(_ draft: String, of cluster: String) async throws {
     let words = ["rewrite", "--new-host", cluster, draft]
-    var output = try await run(words + ["--forget"], limit: Self.confirmationLimit)
-    // Only deleting the draft needs the exclusive lock, and that can wait until the thinning.
-    if output.code == Code.locked { output = try await run(words, limit: Self.confirmationLimit) }
+    let output = try await run(words, limit: Self.confirmationLimit)
     try check(output)
     // restic exits with 0 if it cannot load the draft.
     if output.errors.contains(where: { $0.hasPrefix("Ignoring ") }) {
       throw Failure("restic cannot read its new snapshot: \(output.lastWords)")
     }
+    // A lock or the target's rights may prevent this. The thinning tries again, and reports that.
+    _ = try await run(["forget", draft], limit: Self.answerLimit)
   }
 
   /// Once a day, deletes the backups that the rule does not keep. Those of other clusters stay, so

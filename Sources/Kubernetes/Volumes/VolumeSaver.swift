@@ -67,6 +67,9 @@ package struct VolumeSaver: Sendable {
     do {
       let obstacle = try await saveCopy(of: group, sizes, into: &result)
       if let obstacle { try await saveLive(group, sizes, because: obstacle, into: &result) }
+    } catch let error as Failure where error.exitCode == .damaged {
+      // Thinning would delete the other volumes' backups that fit this one's last whole backup.
+      throw error
     } catch  where (error as? Failure)?.exitCode != .unreachable {
       failure = error
     }

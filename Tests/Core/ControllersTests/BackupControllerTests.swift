@@ -81,6 +81,21 @@ extension ControllerCase {
     #expect(saved == ["cluster", "pvc-a"] && bench.alerts.isEmpty)
   }
 
+  @Test("A node with a lasting fault does not pause its pods every two minutes")
+  func lastingFault() async throws {
+    for round: UInt64 in [13, 15] {
+      bench.host.state.results[job(round, "a", on: 2)] = .success(
+        .jobEnded(VolumeJobResult(problem: "a file cannot be read")))
+    }
+    try await nextRound(after: .seconds(7200))
+    try await nextRound(after: .seconds(120))
+    pass(.seconds(1700))
+    try await bench.settle()
+    #expect(state.roundIndex == 16 && bench.alerts.count == 1)
+    try await nextRound(after: .seconds(100))
+    #expect(saved == ["cluster", "pvc-a"] && bench.alerts.isEmpty)
+  }
+
   @Test("A node that is down causes no retries, and is saved as soon as it is back")
   func down() async throws {
     try bench.host.record(.failover(.down(NodeID(2), since: .now)))

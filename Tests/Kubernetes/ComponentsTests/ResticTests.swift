@@ -76,12 +76,15 @@ final class ResticTests: Sendable {
   @Test("A file that cannot be read fails the backup, and a restore takes the one before")
   func unreadable() async throws {
     try await save()
+    try await save()
+    // A thinning would leave one of the two.
+    try wrap(#"real "${@/--keep-*/--keep-last=1}""#)
     try await shell("echo newer >pvc-1/row; chmod 0 pvc-1/row")
     var volume = VolumeToSave(name: "pvc-1", claim: "shop/data")
     volume.mayPause = false
     let folders = VolumeFolders(DataDirectory(base + "/data"))
     let result = await VolumeSaver(folders, of: "c") { _ in self.repository }.save([volume])
-    #expect(result.saved.isEmpty && stored == 1)
+    #expect(result.saved.isEmpty && stored == 2)
     #expect(result.problem?.contains("row: permission denied") == true, "\(result)")
     #expect(try await restoredRow() == "precious\n")
   }
@@ -110,6 +113,13 @@ final class ResticTests: Sendable {
     try await shell("chmod 0 pvc-1/row")
     await #expect(throws: Failure.self) { try await self.save() }
     #expect(stored == 1)
+  }
+
+  @Test("A backup counts although the target lets no snapshot be deleted")
+  func appendOnly() async throws {
+    try wrap(#"[[ "$*" != *forget* ]] && real "$@""#)
+    try await save()
+    #expect(try await restoredRow() == "precious\n")
   }
 
   @Test("A backup needs no exclusive lock, and builds on the one before")

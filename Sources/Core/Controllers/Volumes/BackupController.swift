@@ -9,6 +9,8 @@ struct BackupController: Controller {
   private static let downProblem = "it was down"
   /// The seconds after which a node tries again.
   private static let retryPause: Int64 = 120
+  /// The same for a lasting fault of a node. Each try pauses all its pods that have volumes.
+  private static let longRetryPause: Int64 = 1800
   /// The wall clock may be set at any time.
   private static let lookInterval = Duration.seconds(10)
 
@@ -70,6 +72,13 @@ struct BackupController: Controller {
     }
   }
 
+  /// Returns whether the last round was a retry in which the target worked. Then a problem that
+  /// remains is a lasting fault of its node, such as a bad disk.
+  private func isLasting(_ problems: [String: String], in state: VolumeState) -> Bool {
+    state.lastStart?.value.retried != nil && !problems.isEmpty
+      && problems[RoundOutcome.ofCluster] == nil
+  }
+
   /// Returns what lacks a recent backup, by the keys of problems.
   private func overdue(_ duties: Duties, in setup: KubernetesSetup, at now: Timestamp)
     -> [String: [String]]
@@ -90,6 +99,10 @@ struct BackupController: Controller {
   private func warn(of problems: [String: String], overdue: [String], _ pass: inout ControllerPass)
   {
     let isRunning = pass.cluster.setup.volumes.openRound != nil
+    let fix =
+      !isRunning && isLasting(problems, in: pass.cluster.setup.volumes)
+      ? "remove that cause, and wait half an hour or run: muster backup"
+      : "remove that cause; muster tries again by itself"
     // A target that is away gives all nodes the same problem.
     let byText = Dictionary(grouping: problems.keys.sorted()) { problems[$0] ?? "" }
     for (problem, nodes) in byText.sorted(by: { $0.key < $1.key }) {
@@ -97,7 +110,7 @@ struct BackupController: Controller {
       pass.alerts.append(
         Alert(
           kind: Alert.kubernetes, text: "the backup of \(shortList(parts)) failed: \(problem)",
-          fix: "remove that cause; muster tries again by itself"))
+          fix: fix))
     }
     guard !overdue.isEmpty, problems.isEmpty else { return }
     pass.alerts.append(
@@ -127,7 +140,8 @@ struct BackupController: Controller {
     else { return RoundStart(after: state.roundIndex, regular: now) }
 
     let behind = Set(problems.keys).union(overdue)
-    let hasWaited = outcome.time.adding(seconds: Self.retryPause) <= now
+    let pause = isLasting(problems, in: state) ? Self.longRetryPause : Self.retryPause
+    let hasWaited = outcome.time.adding(seconds: pause) <= now
     let isDue = behind.contains { name in
       let isDown = Member.named(name, in: cluster).map(cluster.setup.isDown) == true
       return !isDown && (hasWaited || problems[name] == Self.downProblem)
