@@ -1,10 +1,8 @@
-"""Every test runs in one part, the default tier keeps its budget, and a pass holds only for its sources."""
+"""Every test runs in one part, the default tier guards the promises, and a pass holds only for its sources."""
 
-import collections
 import contextlib
 import os
 import re
-import runpy
 import subprocess
 import sys
 import tempfile
@@ -15,9 +13,10 @@ TOOLS = Path(__file__).resolve().parents[2] / "tools"
 sys.path += [str(TOOLS / "test-files"), str(TOOLS / "lab")]
 
 import parts  # noqa: E402
+from all_scenes import SCENES  # noqa: E402
 from changes import Passes, changed_files, touches  # noqa: E402
-from lanes import Result  # noqa: E402
-from parts import BUDGET, Part  # noqa: E402
+from lanes import Result, Verdict  # noqa: E402
+from parts import Part  # noqa: E402
 
 TABLE = parts.parse(parts.TABLE.read_text())
 
@@ -47,28 +46,40 @@ class TableTests(unittest.TestCase):
         self.assertIn("--record Program/NewTests", new)
         self.assertIn("GoneTests has no tests", gone)
 
-    def test_one_more_test_breaks_a_full_budget(self):
-        table = [Part("ATests", processor=BUDGET, tests=10), Part("simulation", "long", processor=BUDGET)]
-        self.assertEqual(parts.complaints(table, collections.Counter(ATests=10)), [])
-        self.assertIn("budget", parts.complaints(table, collections.Counter(ATests=11))[0])
+    def test_a_part_without_a_recorded_time_shows_none(self):
+        text = parts.updated("", [Part("etcd")])
+        self.assertEqual(text.split(), ["default", "waiting", "-", "-", "0", "etcd"])
+        self.assertEqual(parts.parse(text), [Part("etcd")])
 
-    def test_the_default_tier_keeps_its_budget_and_judges_no_seconds(self):
-        default = [part for part in TABLE if part.tier == "default"]
-        self.assertLessEqual(sum(part.processor for part in default), BUDGET)
-        self.assertNotIn("alone", [part.lane for part in default])
+    def test_the_default_tier_judges_no_seconds(self):
+        self.assertNotIn("alone", [part.lane for part in TABLE if part.tier == "default"])
+
+    def test_the_guards_of_the_promises_are_in_the_default_tier(self):
+        page = (TOOLS.parent / "Sources/Manual/Development.md").read_text()
+        rows = page.split("| The README promises |")[1].split("\n\n")[0].splitlines()[2:]
+        default = {part.name for part in TABLE if part.tier == "default"}
+        self.assertTrue(rows)
+        for row in rows:
+            guards = set(re.findall(r"`(.*?)`", row.split("|")[2]))
+            self.assertTrue(guards and guards <= default, row)
+
+    def test_every_release_is_upgraded_from(self):
+        wanted = {f"upgrades/{file.parent.name}" for file in TOOLS.parent.glob("Fixtures/releases/*/commit.txt")}
+        self.assertEqual({part.name for part in TABLE if part.name.startswith("upgrades/")}, wanted)
 
     def test_a_mistyped_tier_is_refused(self):
         self.assertRaises(ValueError, parts.parse, "slow waiting 1 1 1 RaftTests")
 
-    def test_every_fault_and_procedure_of_the_lab_is_played(self):
-        story = runpy.run_path(str(TOOLS / "lab/story"))
-        names = [part.name.removeprefix("lab/") for part in TABLE if part.name.startswith("lab/")]
-        played = {scene.partition(":")[0] for name in names for scene in story["GROUPS"].get(name, [name])}
-        self.assertEqual({*story["FAULTS"], *story["PROCEDURES"]} - played, set())
+    def test_every_scene_and_kind_of_fault_is_a_part(self):
+        names = {part.name.removeprefix("lab/") for part in TABLE if part.is_scene}
+        programs = {"first-application", "own-kernel", "package-upgrade", "walk/1", "walk/2"}
+        self.assertEqual(names - set(SCENES), programs)
+        played = {name.partition(":")[0] for name in names}
+        self.assertEqual({name.partition(":")[0] for name in SCENES} - played, set())
 
     def test_a_part_that_left_something_out_is_not_complete(self):
-        self.assertTrue(Result(Part("etcd"), True, "all agree\n").is_complete)
-        self.assertFalse(Result(Part("etcd"), True, 'start\n➜ Comparison skipped: "no etcd"\n').is_complete)
+        self.assertTrue(Result(Part("etcd"), Verdict.PASSED, "all agree\n").is_complete)
+        self.assertFalse(Result(Part("etcd"), Verdict.PASSED, 'start\n➜ Comparison skipped: "no etcd"\n').is_complete)
 
 
 class ChangeTests(unittest.TestCase):
@@ -91,7 +102,7 @@ class ChangeTests(unittest.TestCase):
             self.assertEqual([part for part in TABLE if not touches(path, part.name)], [])
 
     def test_the_agent_touches_the_lab_but_not_the_simulation(self):
-        self.assertTrue(touches("Sources/Agent/Agent/Daemon.swift", "lab/faults"))
+        self.assertTrue(touches("Sources/Agent/Agent/Daemon.swift", "lab/undo"))
         self.assertFalse(touches("Sources/Agent/Agent/Daemon.swift", "simulation"))
 
     def test_new_and_deleted_files_are_changes(self):
@@ -111,3 +122,16 @@ class ChangeTests(unittest.TestCase):
         self.save("Package.swift", "second", time=3)
         self.passes().add("simulation", [])
         self.assertFalse(self.passes().has("simulation", []))
+
+    def test_a_scene_has_passed_for_a_package_whatever_the_sources_are(self):
+        def passes():
+            return Passes(Path("passed"), build_start=2, package=Path("muster.deb"))
+
+        self.save("muster.deb", "frozen")
+        for part in "lab/undo", "simulation":
+            passes().add(part, [])
+        self.save("Package.swift", "second")
+        remembered = [part for part in ("lab/undo", "lab/past", "simulation") if passes().has(part, [])]
+        self.assertEqual(remembered, ["lab/undo"])
+        self.save("muster.deb", "rebuilt")
+        self.assertFalse(passes().has("lab/undo", []))

@@ -3,10 +3,12 @@
 import json
 import time
 
-from cluster import Cluster, objects
+from checks import expect
+from cluster import FULL, PAIR, Cluster, objects
 from machines import LabError, Machine, wait_until
+from scenes import scene
 from traffic import web_pod
-from truth import check_without_network, expect
+from truth import check_whole, check_without_network
 
 VOLUMES = "/var/lib/muster-volumes"
 WRITER = """
@@ -55,7 +57,7 @@ def seconds_to_pod(asked: Machine, node: Machine, since: float) -> float:
 
 def check_add_ons(cluster: Cluster) -> None:
     """The cluster is whole, and is so again afterwards."""
-    server, worker = cluster.machines[1], cluster.machines[3]
+    server, worker = cluster.machines[1], cluster.worker
     expect("status lists the add-ons", worker, "muster status", "addons: network dns hostpath-storage network-policy")
     server.shell("muster kubectl apply -f -", stdin=WRITER)
     expect("a pod writes to its volume", worker, f"cat {VOLUMES}/pvc-*/file", "written")
@@ -73,6 +75,13 @@ def check_add_ons(cluster: Cluster) -> None:
     print("holds: pods survive a restart of containerd")
 
 
+@scene(FULL)
+def reports(cluster: Cluster) -> None:
+    """What muster reports of a new cluster and of its add-ons is true."""
+    check_whole(cluster)
+    check_add_ons(cluster)
+
+
 def require_contact(cluster: Cluster, what: str, among: list[Machine] | None = None) -> None:
     """Waits until every machine and every web pod gets the page of every web pod."""
     clients = {each: f"nsenter --net --target {web_pod(each)}" for each in among or cluster.machines}
@@ -82,9 +91,10 @@ def require_contact(cluster: Cluster, what: str, among: list[Machine] | None = N
     print(f"holds: {what}")
 
 
+@scene(PAIR)
 def network(cluster: Cluster) -> None:
     """Pods reach one another directly and through the tunnel, whatever others do to the kernel."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+    server, worker = cluster.machines[0], cluster.worker
     for machine in cluster.machines:
         machine.shell("iptables --policy FORWARD DROP; sysctl net.ipv4.conf.all.rp_filter=1")
     require_contact(cluster, "direct routes work beside Docker's rule")
@@ -122,6 +132,7 @@ def network(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
+@scene(PAIR)
 def disable(cluster: Cluster) -> None:
     """The add-ons go and come again, and muster says what is true meanwhile."""
     server = cluster.machines[0]
@@ -144,9 +155,10 @@ def require_clean(machine: Machine, after: str) -> None:
     print(f"holds: {after} leaves no container, mount, route or rule")
 
 
+@scene(PAIR)
 def replace(cluster: Cluster) -> None:
     """A worker with a volume is stopped, purged, and replaced by a machine that lacks the data."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+    server, worker = cluster.machines[0], cluster.worker
     server.shell("muster kubectl apply -f -", stdin=WRITER)
     expect("a pod writes to its volume", worker, f"cat {VOLUMES}/pvc-*/file", "written")
     cluster.type(worker, "muster stop")
@@ -160,7 +172,7 @@ def replace(cluster: Cluster) -> None:
         raise LabError("a purge leaves the files of pods")
     worker.shell(f"mv {VOLUMES} /root/volumes; dpkg --install --force-unsafe-io /shared/muster.deb")
     wait_until("the replacement", lambda: cluster.join(worker, "--replace n4"), pause=5)
-    expect("the volume is reported as lost", server, "muster health", "data of default/data was on n4")
+    expect("the volume is reported as lost", server, "muster health", "data of default/data was on n4", code=1)
     expect("the new machine has the old range", worker, "cat /etc/cni/net.d/*", pods)
     if worker.path(VOLUMES).exists():
         raise LabError("the new machine has an empty folder in place of the data")
@@ -168,6 +180,3 @@ def replace(cluster: Cluster) -> None:
     expect("the pod goes on once the folder is back", worker, f"cat {VOLUMES}/pvc-*/file", "written\n" * 3)
     server.shell("muster kubectl delete pod/writer pvc/data")
     cluster.wait_until_whole(server)
-
-
-ADD_ONS = {"network": network, "disable": disable, "replace": replace}

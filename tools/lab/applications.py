@@ -14,11 +14,11 @@ import time
 from pathlib import Path
 
 import mirror
-from cluster import Cluster, objects
-from machines import DESK, LAB, LabError, Machine, run, wait_until, write
-from policies import policies
+from checks import expect, refused
+from cluster import FULL, PAIR, SERVERS, SINGLE, Cluster, objects
+from machines import DESK, LAB, ROOT, LabError, Machine, run, wait_until, write
 from registry import CERTIFICATE, LOGIN, PRIVATE_HOST, add_image, layer_bytes
-from truth import expect
+from scenes import scene
 
 PROGRAMS = LAB / "applications/bin"
 ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}[os.uname().machine]
@@ -83,22 +83,26 @@ def loader() -> Path:
 
 
 def add_traefik() -> None:
-    add_image("traefik:v3.7.1", [loader(), PROGRAMS / "traefik"])
+    """conda-forge's Traefik stands in for the version that muster names."""
+    controller = (ROOT / "Sources/Core/Controllers/AddOns/IngressController.swift").read_text()
+    for image in re.findall(r"traefik:v[\d.]+", controller):
+        add_image(image, [loader(), PROGRAMS / "traefik"])
 
 
 def add_metrics_server() -> None:
     add_image("registry.k8s.io/metrics-server/metrics-server:v0.8.1", [Path(os.environ["METRICS_SERVER"])])
 
 
+@scene(FULL)
 def images(cluster: Cluster) -> None:
     """An imported image is on every node, also on one that joins later, and goes when it is removed."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+    server, worker = cluster.machines[0], cluster.worker
     listing = "muster ctr images list --quiet"
     whole = image_archive("shop:1", filler=100_000_000)
     bad = {"cut off": whole[: len(whole) // 2], "is for s390x": image_archive("shop:1", architecture="s390x")}
     for words, content in bad.items():
         server.path("/root/bad.tar").write_bytes(content)
-        expect(f"import refuses an archive: {words}", server, "muster images import /root/bad.tar", words)
+        refused(f"import refuses an archive: {words}", server, "muster images import /root/bad.tar", words)
 
     cluster.type(worker, "muster leave --yes")
     server.path("/root/shop.tar.gz").write_bytes(gzip.compress(whole, compresslevel=1))
@@ -122,9 +126,10 @@ def images(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
+@scene(PAIR)
 def private_registry(cluster: Cluster) -> None:
     """A worker pulls from a registry with its own CA and a password, which reaches no log."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+    server, worker = cluster.machines[0], cluster.worker
     add_image("private/tool:1", [Path("/bin/busybox")])
     write(server.path("/root/ca.crt"), CERTIFICATE.read_text())
     write(server.path("/root/login"), LOGIN + "\n")
@@ -133,7 +138,7 @@ def private_registry(cluster: Cluster) -> None:
     server.shell(f"muster set registry-ca.{PRIVATE_HOST}=/root/ca.crt; {start}")
     expect("the CA alone is not enough", server, "muster kubectl describe pod tool", "no basic auth credentials")
     cluster.type(server, f"muster kubectl delete pod tool; muster set registry-login.{PRIVATE_HOST}=/root/login")
-    server.shell(f"{start}; muster kubectl wait --for condition=Ready --timeout 1m pod/tool")
+    server.shell(f"{start}; muster kubectl wait --for condition=Ready --timeout 3m pod/tool")
     print("holds: the image is pulled")
     secrets = [LOGIN.partition(":")[2], base64.b64encode(LOGIN.encode()).decode()]
     logs = server.shell("muster events; muster get") + worker.shell("journalctl")
@@ -145,12 +150,14 @@ def private_registry(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
+@scene(SERVERS)
 def ingress(cluster: Cluster) -> None:
     """The ingress serves with TLS, passes the client's address on, and outlasts the machine with its address."""
     server, desk = cluster.machines[0], Machine("desk")
     add_traefik()
     server.shell("muster kubectl create service loadbalancer other --tcp 80")
-    expect("ports in use are refused", server, "muster enable ingress", "nothing was changed", "default/other")
+    expect("another Service has the port", server, "muster kubectl get service other", server.address)
+    refused("ports in use are refused", server, "muster enable ingress", "nothing was changed", "default/other")
     server.shell(f"muster kubectl delete service other; muster set load-balancer-pool={ADDRESS}")
     began = time.monotonic()
     said = cluster.type(server, "muster enable ingress")
@@ -182,7 +189,7 @@ def ingress(cluster: Cluster) -> None:
     expect(f"it serves without {holder.name}", desk, f"for n in $(seq 20); do {secure} || break; done | wc -l", "20")
     print(f"  after {time.monotonic() - began:.0f} s")
     holder.boot()
-    cluster.wait_until_whole(server, more_pods=4, more_endpoints=4)
+    cluster.wait_until_whole(server, more_pods=3, more_endpoints=3)
 
     server.shell("muster kubectl delete ingress/shop ingress/echo secret/shop")
     cluster.type(server, "muster disable ingress && muster unset load-balancer-pool")
@@ -190,6 +197,7 @@ def ingress(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
+@scene(FULL)
 def metrics(cluster: Cluster) -> None:
     """kubectl top and an autoscaler work, and a namespace ends while a server is off. Needs METRICS_SERVER."""
     server, victim = cluster.machines[0], cluster.machines[2]
@@ -219,6 +227,7 @@ def metrics(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
+@scene(SINGLE)
 def helm(cluster: Cluster) -> None:
     """Helm is fetched when it is first called, and installs a chart."""
     server = cluster.machines[0]
@@ -230,13 +239,3 @@ def helm(cluster: Cluster) -> None:
         raise LabError("Helm has installed nothing")
     cluster.type(server, "muster helm uninstall note")
     print("holds: Helm installs a chart")
-
-
-APPLICATIONS = {
-    "policies": policies,
-    "images": images,
-    "private-registry": private_registry,
-    "ingress": ingress,
-    "metrics": metrics,
-    "helm": helm,
-}

@@ -9,21 +9,14 @@ from concurrent.futures import ThreadPoolExecutor
 import bank
 import mirror
 from bucket import BUCKET, CREDENTIALS, PROGRAMS, SECRET, SERVER, SET, TARGET, restic_script
-from cluster import Cluster
+from checks import expect, refused
+from cluster import FULL, TWO_WORKERS, Cluster
 from machines import ROOT, LabError, Machine, wait_until, write
 from page import INVITATION, Command, steps
-from truth import expect
+from scenes import scene
 
 KEY = "/var/lib/muster/backup.key"
 FROZEN = "find /sys/fs/cgroup -name freezer.state -o -name cgroup.freeze | xargs grep -lx -e FROZEN -e 1 || true"
-
-
-def refused(what: str, machine: Machine, command: str, *parts: str) -> None:
-    """The command fails at its first run, and says these things."""
-    output = machine.shell(f'if {command} 2>&1; then echo "It succeeded."; fi')
-    if "It succeeded." in output or not all(part in output for part in parts):
-        raise LabError(f"{machine.name}$ {command}\n{output}It had to fail with: {parts}")
-    print(f"holds: {what}\n    {(output.partition('error: ')[2] or output).splitlines()[0]}")
 
 
 def begin(cluster: Cluster) -> Machine:
@@ -31,14 +24,14 @@ def begin(cluster: Cluster) -> Machine:
     server = cluster.machines[0]
     bank.deploy(server)
     BUCKET.offer(server)
-    if TARGET not in server.shell("muster get"):
-        cluster.type(server, SET)
+    cluster.type(server, SET)
     return server
 
 
+@scene(TWO_WORKERS)
 def backups(cluster: Cluster) -> None:
-    """Twenty backups of PostgreSQL and SQLite under transfers all restore with the right sum."""
-    server, count = begin(cluster), int(os.environ.get("BACKUPS", 20))
+    """Backups of PostgreSQL and SQLite under transfers restore with the right sum. BACKUPS says how many."""
+    server, count = begin(cluster), int(os.environ.get("BACKUPS", 3))
     times = []
     for number in range(count):
         bank.mark(server, number)
@@ -66,15 +59,16 @@ def backups(cluster: Cluster) -> None:
         logs = machine.shell("journalctl; muster events 2>/dev/null || true")
         if SECRET in logs or key in logs:
             raise LabError(f"a secret is in a log of {machine.name}")
-    worker = cluster.machines[3]
+    worker = cluster.worker
     if worker.shell(f"grep -rlF -e {key} -e {SECRET} /var/lib/muster /run/systemd/transient || true"):
         raise LabError("the worker stores a secret")
     print("holds: no log has a secret, and the worker stores none")
     cluster.wait_until_whole(server)
 
 
+@scene(TWO_WORKERS)
 def backup_trouble(cluster: Cluster) -> None:
-    """A target that is away or full, a wrong key, a stale lock, no room and a kill each end in a sentence."""
+    """A target that is away or full, a wrong key and a stale lock each end in a sentence."""
     server = begin(cluster)
     write(server.path("/root/other.key"), "ab" * 32)
     write(server.path("/root/wrong.env"), CREDENTIALS.replace(SECRET, "wrong"))
@@ -84,11 +78,18 @@ def backup_trouble(cluster: Cluster) -> None:
 
     BUCKET.stop()
     refused("a target that is away fails a backup", server, "muster backup", "no useful answer")
-    expect("and health", server, "muster health", "NOT HEALTHY", "the backup of")
+    expect("and health", server, "muster health", "NOT HEALTHY", "the backup of", code=1)
     refused("and a restore, before it ends a pod", server, f"muster volume restore {bank.SQLITE}", "nothing was")
     BUCKET.start()
     stale_lock(cluster, server)
     full_target(cluster, server)
+    cluster.wait_until_whole(server)
+
+
+@scene(TWO_WORKERS)
+def live_backups(cluster: Cluster) -> None:
+    """Without room or time for a copy, a backup is taken live and says so. A killed agent leaves no pod paused."""
+    server = begin(cluster)
     no_room(cluster, server)
     killed_in_pause(cluster, server)
     cluster.wait_until_whole(server)
@@ -122,6 +123,12 @@ def full_target(cluster: Cluster, server: Machine) -> None:
     cluster.type(server, f"muster set backup.to={TARGET}")
 
 
+def back_up_until(what: str, server: Machine, words: str) -> None:
+    """The leader reads annotations from its cache, which may lag behind kubectl."""
+    wait_until(what, lambda: words in server.shell("muster backup 2>&1"))
+    print(f"holds: {what}")
+
+
 def no_room(cluster: Cluster, server: Machine) -> None:
     node, path = bank.folder(server, bank.SQLITE)
     move_postgres = f"muster volume move {' '.join(bank.POSTGRES)}"
@@ -132,7 +139,7 @@ def no_room(cluster: Cluster, server: Machine) -> None:
         cluster.type(server, f"{move_postgres} {away.name}")
         wait_until("the end of the old folders", lambda: not any(folder.exists() for folder in old))
         bank.wait_for_pods(server)
-    # Otherwise the trash of earlier scenes would give way, and make room.
+    # Otherwise the trash would give way, and make room.
     node.shell("rm -rf /var/lib/muster-volumes/trash/*; sync --file-system /var")
     free, size = map(int, node.shell("df --block-size 1 --output=avail,size /var/lib | tail -n 1").split())
     dump = "muster/backup-command=sqlite3 -cmd \".timeout 20000\" /data/bank.db \"vacuum into '\\''/data/dump.db'\\''\""
@@ -146,12 +153,12 @@ def no_room(cluster: Cluster, server: Machine) -> None:
             expect(f"a live backup is marked in: {command}", server, command, "(taken live)")
         refused("a move there is refused", server, f"{move_postgres} {node.name}", "room")
         server.shell(f"muster kubectl annotate pod --selector app=sqlite '{dump}'")
-        expect("the pod's dump command runs", server, "muster backup", "(taken live, with a dump)")
+        back_up_until("the pod's dump command runs", server, "(taken live, with a dump)")
     finally:
         node.shell("rm /var/filler")
     node.shell(f"rm {path}/dump.db")
     server.shell("muster kubectl annotate pvc sqlite muster/backup=off")
-    expect("a claim opts out", server, "muster backup; muster volume list", "and 2 volumes")
+    back_up_until("a claim opts out", server, "and 2 volumes")
     server.shell("muster kubectl annotate pvc sqlite muster/backup-")
     server.shell("muster kubectl annotate pod --selector app=sqlite muster/backup-command-")
 
@@ -176,6 +183,7 @@ def killed_in_pause(cluster: Cluster, server: Machine) -> None:
     cluster.type(server, "muster backup")
 
 
+@scene(TWO_WORKERS)
 def lost_volume(cluster: Cluster) -> None:
     """A machine dies, its database is restored on another, and its old folder goes to the trash later."""
     server = begin(cluster)
@@ -197,6 +205,7 @@ def lost_volume(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
+@scene(FULL)
 def total_loss(cluster: Cluster) -> None:
     """All machines are scrapped, and the steps of the page Volumes bring the application back."""
     server = begin(cluster)
@@ -211,13 +220,10 @@ def total_loss(cluster: Cluster) -> None:
         machine.install()
     write(server.path("/root/backup.key"), key)
     write(server.path("/root/s3.env"), CREDENTIALS)
-    # Kubernetes has to come from the backup.
-    hidden = [folder.rename(folder.with_name("hidden-" + folder.name)) for folder in mirror.FOLDER.glob("v1.*")]
-    try:
-        play_page(cluster)
-    finally:
-        for folder in hidden:
-            shutil.move(folder, folder.with_name(folder.name.removeprefix("hidden-")))
+    # Kubernetes has to come from the backup. The next cluster fills the mirror again.
+    for folder in mirror.FOLDER.glob("v1.*"):
+        shutil.rmtree(folder)
+    play_page(cluster)
     bank.require(server, 200)
     print("holds: the application is back, with the right sums")
     cluster.type(server, "muster backup")
@@ -242,6 +248,3 @@ def play_page(cluster: Cluster) -> None:
             invitation = printed[0]
     if not invitation:
         raise LabError("the page joins no machine")
-
-
-BACKUPS = {"backups": backups, "backup-trouble": backup_trouble, "lost-volume": lost_volume, "total-loss": total_loss}

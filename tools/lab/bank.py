@@ -46,10 +46,12 @@ def add_bank_image() -> None:
 
 
 def deploy(server: Machine) -> None:
-    if not objects(server, "statefulsets"):
-        add_bank_image()
-        server.shell("muster kubectl apply -f -", stdin=(TOOLS / "bank.yaml").read_text())
+    """Starts the databases on other machines than the server, since scenes harm those."""
+    add_bank_image()
+    server.shell(f"muster kubectl cordon {server.name}")
+    server.shell("muster kubectl apply -f -", stdin=(TOOLS / "bank.yaml").read_text())
     wait_for_pods(server)
+    server.shell(f"muster kubectl uncordon {server.name}")
 
 
 def wait_for_pods(server: Machine) -> None:

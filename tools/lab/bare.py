@@ -8,7 +8,7 @@ from pathlib import Path
 import machines
 from applications import add_traefik
 from cluster import stock_desk
-from machines import DESK, FIND_LIBRARIES, Machine, run, wait_until, write
+from machines import DESK, FIND_LIBRARIES, TOOLS, Machine, run, wait_until, write
 from registry import CERTIFICATE, PUBLIC_HOSTS, add_image
 
 # The lab's Debian has these only to fill the mirror.
@@ -48,12 +48,17 @@ def configure_podman() -> None:
 
 
 def up(names: Sequence[str], package: Path) -> None:
-    """Makes and boots machines that have the package as a file in /root."""
+    """Prepares the desk, and adds the first machines."""
     stock_desk()
     add_busybox()
     add_traefik()
     configure_podman()
     machines.share(package)
+    add(names, package)
+
+
+def add(names: Sequence[str], package: Path) -> None:
+    """Makes and boots machines that have the package as a file in /root, and an `ip` like Ubuntu's."""
     machines.up(names, package=None)
     wait_until("the desk's HTTPS", lambda: machines.desk().shell("ss --no-header --listening --tcp sport 443"))
     for machine in map(Machine, names):
@@ -62,3 +67,4 @@ def up(names: Sequence[str], package: Path) -> None:
         machine.shell("cat >>/etc/hosts", stdin=f"{DESK} {' '.join(PUBLIC_HOSTS)}\n")
         machine.shell("cat >>/etc/ssl/certs/ca-certificates.crt", stdin=CERTIFICATE.read_text())
         shutil.copy(package, machine.path("/root"))
+        shutil.copy(TOOLS / "ubuntu-ip", machine.path("/usr/local/sbin/ip"))

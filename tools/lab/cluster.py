@@ -5,6 +5,7 @@ import json
 import re
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -33,14 +34,35 @@ def ready_condition(item: Object) -> Object:
     return next((each for each in item["status"].get("conditions", []) if each["type"] == "Ready"), {})
 
 
-class Cluster:
-    """The control-plane nodes n1, n2 and n3, and the worker n4."""
+@dataclass(frozen=True)
+class Shape:
+    """The names of a cluster's machines."""
 
-    def __init__(self, show: Callable[[str], None]) -> None:
+    servers: tuple[str, ...]
+    workers: tuple[str, ...] = ()
+
+
+SINGLE = Shape(servers=("n1",))
+PAIR = Shape(servers=("n1",), workers=("n4",))
+TWO_WORKERS = Shape(servers=("n1",), workers=("n2", "n4"))
+SERVERS = Shape(servers=("n1", "n2", "n3"))
+FULL = Shape(servers=("n1", "n2", "n3"), workers=("n4",))
+
+
+class Cluster:
+    """The machines of a shape, the control-plane nodes first."""
+
+    def __init__(self, show: Callable[[str], None], shape: Shape = FULL) -> None:
         """`show` gets what a person who watches wants to read."""
-        self.machines = [Machine(f"n{number}") for number in range(1, 5)]
-        self.servers = self.machines[:3]
+        self.servers = [Machine(name) for name in shape.servers]
+        self.workers = [Machine(name) for name in shape.workers]
+        self.machines = self.servers + self.workers
         self.show = show
+
+    @property
+    def worker(self) -> Machine:
+        """The worker n4."""
+        return self.workers[-1]
 
     def type(self, machine: Machine, command: str) -> str:
         """Runs a command as an operator would."""
@@ -62,17 +84,21 @@ class Cluster:
         self.show(output)
         return output
 
-    def form(self, release: str, first_pod: Callable[[Machine, Machine, float], float]) -> None:
+    def form(self, release: str, first_pod: Callable[[Machine, Machine, float], float] | None = None) -> None:
         """The steps of "Run Kubernetes", and the application. `first_pod` measures when a machine runs one."""
         first, start = self.machines[0], time.monotonic()
         self.type(first, f"muster init --version {release} --from {mirror.ADDRESS}")
         self.type(first, f"muster set registry.docker.io=http://{DESK}:5000")
-        print(f"from init to a pod that has resolved a name: {first_pod(first, first, start):.0f} s")
+        if first_pod:
+            print(f"from init to a pod that has resolved a name: {first_pod(first, first, start):.0f} s")
         for machine in self.machines[1:]:
             start = time.monotonic()
             self.join(machine)
-            print(f"from the join of {machine.name} to such a pod there: {first_pod(first, machine, start):.0f} s")
-        write(first.path("/root/web.yaml"), (TOOLS / "web.yaml").read_text())
+            if first_pod:
+                seconds = first_pod(first, machine, start)
+                print(f"from the join of {machine.name} to such a pod there: {seconds:.0f} s")
+        web = (TOOLS / "web.yaml").read_text().replace("replicas: 4", f"replicas: {len(self.machines)}")
+        write(first.path("/root/web.yaml"), web)
         self.type(first, "muster kubectl apply -f /root/web.yaml")
         self.save_credentials()
 
@@ -105,7 +131,10 @@ class Cluster:
                 "endpoints": sum(each["conditions"]["ready"] for item in slices for each in item["endpoints"] or []),
             }
             # Each machine has a Node, a web pod and DNS, each server also an API server.
-            wanted = {"Nodes and pods": 4 + 4 + more_pods, "endpoints": 4 + 4 + 3 + more_endpoints}
+            wanted = {
+                "Nodes and pods": 2 * len(self.machines) + more_pods,
+                "endpoints": 2 * len(self.machines) + len(self.servers) + more_endpoints,
+            }
             if found != wanted:
                 raise LabError(f"ready: {found}; wanted: {wanted}")
             asked.shell("muster health")

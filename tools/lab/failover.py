@@ -11,9 +11,10 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
-from cluster import CREDENTIALS, Cluster, objects
-from machines import ENVIRONMENT, LAB, TOOLS, LabError, Machine, wait_until, write
-from truth import expect
+from checks import expect, refused, require, require_in_time
+from cluster import CREDENTIALS, FULL, SERVERS, Cluster, objects
+from machines import ENVIRONMENT, LAB, TOOLS, Machine, wait_until, write
+from scenes import scene
 
 API = "10.0.0.100"
 CHAINS = ["INPUT", "OUTPUT"]
@@ -76,12 +77,6 @@ def client(machine: Machine, kind: str, address: str) -> Iterator[Answers]:
             answers.failures.append((float(start), error))
 
 
-def require(what: str, holds: bool) -> None:
-    if not holds:
-        raise LabError(f"this does not hold: {what}")
-    print(f"holds: {what}")
-
-
 def writers() -> list[str]:
     """Returns the pods that have written, with one entry for each turn."""
     path = LAB / "shared/ledger"
@@ -93,6 +88,7 @@ def ledger_machine(cluster: Cluster, turns: int) -> Machine:
     return next(each for each in cluster.machines if each.pid and each.shell("pgrep --full '[s]hared/ledger' || true"))
 
 
+@scene(SERVERS)
 def fence(cluster: Cluster) -> None:
     """A StatefulSet that appends to one shared file moves only after a fence, and never has two writers."""
     shared = LAB / "shared"
@@ -100,7 +96,7 @@ def fence(cluster: Cluster) -> None:
     cluster.machines[0].shell("muster kubectl apply -f -", stdin=LEDGER)
     machine = ledger_machine(cluster, 1)
     asked = cluster.witness(machine)
-    expect("a node in contact is not fenced", asked, f"muster fence {machine.name}", "is in contact")
+    refused("a node in contact is not fenced", asked, f"muster fence {machine.name}", "is in contact")
     machine.power_off()
     expect("status names the pod that waits", asked, "muster status", "default/ledger-0", f"fence {machine.name}")
     expect("why tells of the outage", asked, f"muster why {machine.name}", "is down since")
@@ -109,7 +105,7 @@ def fence(cluster: Cluster) -> None:
     expect("status tells of the fence", asked, "muster status", f"{machine.name} is down since", ", and fenced")
     machine.boot()
     machine = ledger_machine(cluster, 2)
-    require(f"the pod runs {(seconds := time.monotonic() - start):.0f} s after the fence", seconds < 30)
+    require_in_time("from the fence until the pod runs", time.monotonic() - start, limit=30)
     cluster.wait_until_whole(asked, more_pods=1)
 
     # Without its cable, the machine goes on writing.
@@ -173,12 +169,13 @@ def holder(cluster: Cluster, address: str, but: Machine | None = None) -> Machin
     return others[0]
 
 
+@scene(SERVERS)
 def address(cluster: Cluster) -> None:
     """The cluster's one address moves when its holder stops, dies, hangs or is cut off."""
     first, desk = cluster.machines[0], Machine("desk")
     expect("a kubeconfig has each server", first, "muster config", "name: muster-n3")
-    expect("an address in use is refused", first, "muster set api-address=10.0.0.254", "a machine answers for")
-    expect("one on no link is refused", first, "muster set api-address=192.0.2.1", "on the link of no node")
+    refused("an address in use is refused", first, "muster set api-address=10.0.0.254", "a machine answers for")
+    refused("one on no link is refused", first, "muster set api-address=192.0.2.1", "on the link of no node")
     first.shell("muster kubectl create configmap client")
     cluster.type(first, f"muster set api-address={API}")
     expect("a kubeconfig has the address", first, "muster config", f"server: https://{API}:6443")
@@ -192,7 +189,7 @@ def address(cluster: Cluster) -> None:
         old = holder(cluster, API)
         expect("status names the holder", first, "muster status", f"api-address {API} is granted to {old.name}")
         first.shell(f"iptables --insert OUTPUT --destination {API} --jump REJECT")
-        expect("health tries the address", first, "muster health", "nothing answers at the api-address")
+        expect("health tries the address", first, "muster health", "nothing answers at the api-address", code=1)
         first.shell(f"iptables --delete OUTPUT --destination {API} --jump REJECT")
         with client(desk, "api", API) as answers:
             old.shell("systemctl stop muster")
@@ -205,8 +202,8 @@ def address(cluster: Cluster) -> None:
             begin(old)
             holder(cluster, API, but=old)
             seconds = time.monotonic() - start
-            desk.shell(f"curl --fail --silent --max-time 5 --cacert {CREDENTIALS}/ca.crt https://{API}:6443/livez")
-            require(f"the address moves {seconds:.1f} s after its holder {what}", seconds < 10)
+            desk.shell(f"curl --fail --silent --max-time 30 --cacert {CREDENTIALS}/ca.crt https://{API}:6443/livez")
+            require_in_time(f"the address moves after its holder {what}", seconds, limit=10)
             end(old)
         cluster.wait_until_whole(cluster.witness(old))
     require("no node took it for its own", API not in first.shell("muster events --type endpoint -o json"))
@@ -228,6 +225,7 @@ def ingress(asked: Machine) -> dict[str, list[str]]:
     }
 
 
+@scene(FULL)
 def balancer(cluster: Cluster) -> None:
     """Services of the type LoadBalancer get the nodes' addresses, or floating ones from a pool."""
     first, desk, page = cluster.machines[0], Machine("desk"), "curl --silent --show-error --max-time 2"
@@ -237,7 +235,7 @@ def balancer(cluster: Cluster) -> None:
     wait_until("the nodes' addresses", lambda: len(ingress(first)["a"]) == 4, seconds=30, pause=1)
     expect("a node's address leads to the pods", desk, f"{page} 10.0.0.4", "web")
     expect("a port of the host is refused", first, "muster status", "default/b has no address", "TCP/25000")
-    expect("a pool with a node's address is refused", first, "muster set load-balancer-pool=10.0.0.4", "belongs to n4")
+    refused("a pool with a node's address is refused", first, "muster set load-balancer-pool=10.0.0.4", "belongs to n4")
     cluster.type(first, "muster set load-balancer-pool=10.0.0.200-10.0.0.201")
     wanted = {"a": ["10.0.0.200"], "b": ["10.0.0.201"], "other": []}
     wait_until("addresses of the pool", lambda: wanted.items() <= ingress(first).items(), seconds=30, pause=1)
@@ -252,8 +250,8 @@ def balancer(cluster: Cluster) -> None:
             holder(cluster, "10.0.0.200", but=old)
             expect("the machine is down", cluster.witness(old), f"muster why {old.name}", "is down since")
             time.sleep(max(0, start + 18 - time.monotonic()))
-        seconds = answers.failing_until(start)
-        require(f"requests fail for {seconds:.1f} s after a death", seconds < 15)
+        require_in_time("requests fail after a death", answers.failing_until(start), limit=15)
+        expect("the address serves again", desk, f"{page} 10.0.0.200", "web")
         old.boot()
     cluster.witness(old).shell("muster kubectl delete service a b c other")
     wait_until("the end of the addresses", lambda: not holders(cluster, "10.0.0.200"), seconds=20)
@@ -261,6 +259,7 @@ def balancer(cluster: Cluster) -> None:
     cluster.type(first, "muster unset load-balancer-pool")
 
 
+@scene(FULL)
 def service_address(cluster: Cluster) -> None:
     """A Service's address leaves a stopped node, gives way to a successor, and outlasts the control plane."""
     first, desk, pool = cluster.machines[0], Machine("desk"), "10.0.0.200"
@@ -311,6 +310,3 @@ def service_address(cluster: Cluster) -> None:
     wait_until("the end of the address", lambda: not holders(cluster, pool), seconds=20)
     cluster.type(first, "muster unset load-balancer-pool")
     cluster.wait_until_whole(first)
-
-
-FAILOVER = {"fence": fence, "address": address, "balancer": balancer, "service-address": service_address}

@@ -1,14 +1,16 @@
 """What can happen to one machine, and what the others must not notice of it."""
 
 import datetime
+import functools
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from cluster import Cluster, objects, ready_condition
+from checks import expect, is_in_time
+from cluster import FULL, Cluster, objects, ready_condition
 from machines import LabError, Machine, wait_until
+from scenes import SCENES, Scene
 from traffic import KINDS, Request, Traffic, seconds_of_failure
-from truth import expect
 
 # The seconds for which API calls may fail after a fault that comes without warning.
 FAILOVER_LIMIT = 5
@@ -18,7 +20,7 @@ LEASE_LIMIT = 25
 SERVICE_LIMIT = 10
 
 
-class Scene:
+class Incident:
     """One fault on one machine."""
 
     def __init__(self, cluster: Cluster, machine: Machine) -> None:
@@ -41,7 +43,7 @@ class Scene:
             for lease in objects(self.witness, "leases --namespace kube-node-lease"):
                 name, renewed = lease["metadata"]["name"], lease["spec"]["renewTime"]
                 age = time.time() - datetime.datetime.fromisoformat(renewed).timestamp()
-                if name != self.machine.name and age > LEASE_LIMIT:
+                if name != self.machine.name and age > LEASE_LIMIT and not is_in_time("a lease", age, LEASE_LIMIT):
                     self.violations.add(f"the kubelet of {name} did not renew its lease for over {LEASE_LIMIT} s")
 
     def expect_one_failure(self) -> None:
@@ -88,65 +90,65 @@ class Scene:
         return facts
 
 
-def stop(scene: Scene) -> None:
-    scene.type("systemctl stop muster")
-    scene.last(120)
-    scene.expect_one_failure()
-    scene.type("systemctl start muster")
+def stop(incident: Incident) -> None:
+    incident.type("systemctl stop muster")
+    incident.last(120)
+    incident.expect_one_failure()
+    incident.type("systemctl start muster")
 
 
-def crash(scene: Scene) -> None:
+def crash(incident: Incident) -> None:
     # The agent lives for a short time at first, and then for long enough to start an API server.
     for seconds in 2, 2, 2, 2, 3, 5, 8, 12:
-        scene.type("systemctl kill --signal KILL --kill-whom main muster || true")
-        scene.last(seconds)
+        incident.type("systemctl kill --signal KILL --kill-whom main muster || true")
+        incident.last(seconds)
 
 
-def hang(scene: Scene) -> None:
-    scene.type("systemctl kill --signal STOP --kill-whom main muster")
-    scene.last(30)
-    scene.type("systemctl kill --signal CONT --kill-whom main muster")
+def hang(incident: Incident) -> None:
+    incident.type("systemctl kill --signal STOP --kill-whom main muster")
+    incident.last(30)
+    incident.type("systemctl kill --signal CONT --kill-whom main muster")
 
 
-def restart(scene: Scene) -> None:
-    scene.type("systemctl restart muster")
-    scene.type("muster status --wait-available")
+def restart(incident: Incident) -> None:
+    incident.type("systemctl restart muster")
+    incident.type("muster status --wait-available")
 
 
-def unplug(scene: Scene) -> None:
-    scene.machine.unplug()
-    scene.last(60)
-    scene.expect_one_failure()
-    scene.machine.plug()
+def unplug(incident: Incident) -> None:
+    incident.machine.unplug()
+    incident.last(60)
+    incident.expect_one_failure()
+    incident.machine.plug()
 
 
-def isolate(scene: Scene) -> None:
-    peers = ",".join(server.address for server in scene.cluster.servers if server is not scene.machine)
+def isolate(incident: Incident) -> None:
+    peers = ",".join(server.address for server in incident.cluster.servers if server is not incident.machine)
     rule = f"INPUT --source {peers} --protocol tcp --match multiport --ports 19001,25000 --jump DROP"
-    scene.type(f"iptables --insert {rule}")
-    scene.last(30)
-    scene.type(f"iptables --delete {rule}")
+    incident.type(f"iptables --insert {rule}")
+    incident.last(30)
+    incident.type(f"iptables --delete {rule}")
 
 
-def fill_disk(scene: Scene) -> None:
-    machine, data = scene.machine, "/var/lib/muster"
+def fill_disk(incident: Incident) -> None:
+    machine, data = incident.machine, "/var/lib/muster"
     # The disk holds the programs, the 512 MiB that the history of objects leaves free, and that history.
     machine.shell(
         f"systemctl stop muster; mv {data} {data}.disk; mkdir {data}; mount -t tmpfs -o size=2g,mode=700 disk {data}\n"
         f"cp -a {data}.disk/. {data}; systemctl start muster; muster status --wait-available"
     )
-    scene.type(f"cat /dev/zero >{data}/filler || true")
+    incident.type(f"cat /dev/zero >{data}/filler || true")
     # The datastore needs more room for these.
-    scene.witness.shell(
+    incident.witness.shell(
         "head -c 700000 /dev/urandom >/root/large\n"
         "for n in 1 2 3 4 5 6; do muster kubectl create configmap large-$n --from-file /root/large; sleep 2; done"
     )
-    scene.last(30)
-    scene.witness.shell("muster kubectl delete configmap $(seq -f large-%g 6)")
-    if machine in scene.cluster.servers and "disk" not in machine.shell("journalctl --unit muster --since -1min"):
-        scene.violations.add("the datastore did not notice the full disk")
-    scene.type(f"rm {data}/filler")
-    scene.cluster.wait_until_whole(scene.witness)
+    incident.last(30)
+    incident.witness.shell("muster kubectl delete configmap $(seq -f large-%g 6)")
+    if machine in incident.cluster.servers and "disk" not in machine.shell("journalctl --unit muster --since -1min"):
+        incident.violations.add("the datastore did not notice the full disk")
+    incident.type(f"rm {data}/filler")
+    incident.cluster.wait_until_whole(incident.witness)
     # The service does not start while systemd remembers a disk that is not mounted.
     machine.shell(
         f"systemctl stop muster; rm -r {data}.disk; cp -a {data} {data}.disk; umount --lazy {data}\n"
@@ -154,48 +156,49 @@ def fill_disk(scene: Scene) -> None:
     )
 
 
-def power_off(scene: Scene) -> None:
-    scene.machine.power_off()
-    scene.last(60)
-    scene.expect_one_failure()
-    scene.machine.boot()
+def power_off(incident: Incident) -> None:
+    incident.machine.power_off()
+    incident.last(60)
+    incident.expect_one_failure()
+    incident.machine.boot()
 
 
-def leave(scene: Scene) -> None:
-    machine, server = scene.machine, scene.witness.address
+def leave(incident: Incident) -> None:
+    machine, server = incident.machine, incident.witness.address
     machine.shell("cp /var/lib/muster/components/cluster/node.pem /root/node.pem")
     as_kubelet = (
         f"curl --silent --insecure --cert /root/node.pem --header 'Impersonate-User: system:node:{machine.name}' "
         f"--header 'Impersonate-Group: system:nodes' https://{server}:6443/api/v1/services"
     )
     expect("a member's certificate has rights", machine, as_kubelet, "ServiceList")
-    scene.type("muster leave")
+    incident.type("muster leave")
     expect("its certificate is revoked when it leaves", machine, as_kubelet, "Forbidden")
     # The new cluster answers at the address of the old one's API server.
-    expect("it runs an empty Kubernetes", machine, "muster kubectl get deployment web", "NotFound")
+    expect("it runs an empty Kubernetes", machine, "muster kubectl get deployment web", "NotFound", code=1)
+    expect("with its first namespace", machine, "muster kubectl get namespace default", "Active")
     expect("that takes objects", machine, "muster kubectl create configmap mine", "created")
     try:
-        scene.cluster.join(machine)
-        scene.violations.add("a join dropped an object without a word")
+        incident.cluster.join(machine)
+        incident.violations.add("a join dropped an object without a word")
         return
     except LabError as error:
         if "default/mine" not in str(error):
             raise
     machine.shell("muster kubectl delete configmap mine")
-    scene.cluster.join(machine)
+    incident.cluster.join(machine)
 
 
-def change_role(scene: Scene) -> None:
+def change_role(incident: Incident) -> None:
     roles = ["worker", "control-plane"]
-    for role in roles if scene.machine in scene.cluster.servers else reversed(roles):
-        scene.cluster.type(scene.witness, f"muster role {scene.machine.name} {role}")
-        scene.last(8)
+    for role in roles if incident.machine in incident.cluster.servers else reversed(roles):
+        incident.cluster.type(incident.witness, f"muster role {incident.machine.name} {role}")
+        incident.last(8)
 
 
 @dataclass(frozen=True)
 class Fault:
     title: str
-    play: Callable[[Scene], None]
+    play: Callable[[Incident], None]
     # The kinds of requests of which none may fail.
     unharmed: tuple[str, ...] = ()
 
@@ -212,6 +215,9 @@ FAULTS = {
     "full-disk": Fault("the disk of its data directory is full", fill_disk, ("web", "dns")),
     "role": Fault("it changes its role, and changes back", change_role, tuple(KINDS)),
 }
+# The long tier plays each fault on one machine.
+ORDERLY = ["stop:n1", "leave:n2", "restart:n4", "role:n3"]
+SUDDEN = ["power-off:n3", "crash:n1", "unplug:n4", "hang:n2", "isolate:n3", "full-disk:n2"]
 
 
 @dataclass
@@ -226,31 +232,58 @@ class Outcome:
 
 def play(cluster: Cluster, machine: Machine, fault: Fault) -> Outcome:
     """Plays a fault in a whole cluster, until that is whole again."""
-    scene = Scene(cluster, machine)
-    traffic = Traffic(scene.others, scene.witness)
+    incident = Incident(cluster, machine)
+    traffic = Traffic(incident.others, incident.witness)
     try:
         traffic.wait_until_calm(since=0)
-        before = scene.facts()
+        before = incident.facts()
         outcome = Outcome(start=time.monotonic())
         try:
-            fault.play(scene)
-            cluster.wait_until_whole(scene.witness)
-            scene.expect_current_services()
+            fault.play(incident)
+            cluster.wait_until_whole(incident.witness)
+            incident.expect_current_services()
             traffic.wait_until_calm(since=time.monotonic())
-            after = scene.facts()
+            after = incident.facts()
         except LabError as error:
-            scene.violations.add(str(error))
+            incident.violations.add(str(error))
             after = before
     finally:
         requests = traffic.stop()
     outcome.requests = requests
-    outcome.violations = sorted(scene.violations)
+    outcome.violations = sorted(incident.violations)
     for what, was in before.items():
         if after.get(what) != was:
             outcome.violations.append(f"{what} changed from {was} to {after.get(what)}")
     for kind in fault.unharmed:
         if failed := sum(bool(request.error) for request in outcome.of(kind)):
             outcome.violations.append(f"{failed} requests of the kind {kind} failed")
-    if (seconds := seconds_of_failure(outcome.of("proxy", "service"))) > FAILOVER_LIMIT:
+    seconds = seconds_of_failure(outcome.of("proxy", "service"))
+    if not is_in_time("API calls fail", seconds, FAILOVER_LIMIT):
         outcome.violations.append(f"API calls failed for {seconds:.1f} s")
     return outcome
+
+
+def judge(fault: Fault, position: int, cluster: Cluster) -> None:
+    outcome = play(cluster, cluster.machines[position], fault)
+    for kind, title in zip(KINDS, ["API by proxy", "API by Service", "web", "DNS"], strict=True):
+        requests = outcome.of(kind)
+        count = sum(bool(request.error) for request in requests)
+        print(f"  {title}: {count} of {len(requests)} requests failed, within {seconds_of_failure(requests):.1f} s")
+    if not outcome.violations:
+        return
+    failed = [request for request in outcome.of("proxy", "service", *fault.unharmed) if request.error]
+    for each in failed if len(failed) < 16 else failed[:8] + failed[-8:]:
+        connection = " on an open connection" if each.is_on_open_connection else ""
+        moment = f"{each.start - outcome.start:5.1f} s"
+        print(f"  {moment}: {each.kind} from {each.machine}{connection}, after {each.seconds:.1f} s: {each.error}")
+    raise LabError("\n".join(outcome.violations))
+
+
+def register_scenes() -> None:
+    for kind, fault in FAULTS.items():
+        for position, machine in enumerate(FULL.servers + FULL.workers):
+            name = f"{kind}:{machine}"
+            SCENES[name] = Scene(name, fault.title, FULL, functools.partial(judge, fault, position))
+
+
+register_scenes()

@@ -5,10 +5,12 @@ import re
 import time
 
 from addons import require_contact
-from cluster import Cluster
+from checks import expect, require_in_time
+from cluster import PAIR, TWO_WORKERS, Cluster
 from machines import LabError, Machine, wait_until
+from scenes import scene
 from traffic import web_pod
-from truth import METRICS, expect
+from truth import METRICS
 
 # The seconds in which `health` must notice.
 NOTICE_LIMIT = 30
@@ -46,19 +48,18 @@ LEASES = "/run/muster/addresses/muster"
 
 def require_notice(what: str, server: Machine, words: str) -> None:
     began = time.monotonic()
-    expect(f"health notices that {what}", server, "muster health", "NOT HEALTHY", words)
-    if (seconds := time.monotonic() - began) > NOTICE_LIMIT:
-        raise LabError(f"health noticed only after {seconds:.0f} s that {what}")
-    print(f"  after {seconds:.0f} s")
+    expect(f"health notices that {what}", server, "muster health", "NOT HEALTHY", words, code=1)
+    require_in_time("until health notices", time.monotonic() - began, NOTICE_LIMIT)
 
 
 def require_health(server: Machine) -> None:
     server.shell("muster health --wait --timeout 2m")
 
 
-def probes(cluster: Cluster) -> None:
-    """A node's pods break in several ways. Health names the step, and the doctor's cure works."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+@scene(TWO_WORKERS)
+def firewalls(cluster: Cluster) -> None:
+    """A firewall breaks a node's pods in several ways. Health names the step, and the doctor's cure works."""
+    server, worker = cluster.machines[0], cluster.worker
     for what, (damage, words, undo) in BREAKS.items():
         worker.shell(damage)
         require_notice(what, server, words)
@@ -73,7 +74,12 @@ def probes(cluster: Cluster) -> None:
         wait_until("the doctor's cure", is_cured, seconds=90, pause=1)
         print("holds: the doctor's cure works as printed")
         worker.shell(undo)
-    worker.shell("iptables -S INPUT | sed -n '/-s 10.0.0../s/^-A/-D/p' | xargs -r -L 1 iptables")
+
+
+@scene(TWO_WORKERS)
+def probes(cluster: Cluster) -> None:
+    """A node's pods break in ways that only a trial shows, and health names the step."""
+    server, worker = cluster.machines[0], cluster.worker
     worker.shell(f"chmod -x {RUNC}")
     require_notice("runc cannot be run", server, "no pod starts on n4")
     worker.shell(f"chmod +x {RUNC}")
@@ -101,9 +107,10 @@ def probes(cluster: Cluster) -> None:
     require_health(server)
 
 
+@scene(PAIR)
 def failed_start(cluster: Cluster) -> None:
     """Health names a pod that its machine keeps from starting, but not one with a fault of its own."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+    server, worker = cluster.machines[0], cluster.worker
     spec = json.dumps({"spec": {"nodeName": worker.name, "terminationGracePeriodSeconds": 0}})
     run = f"muster kubectl run --overrides '{spec}' --image-pull-policy Always"
     server.shell(f"{run} typo --image busybox:typo")
@@ -119,9 +126,10 @@ def failed_start(cluster: Cluster) -> None:
     server.shell("muster kubectl delete pod typo")
 
 
+@scene(PAIR)
 def host_port(cluster: Cluster) -> None:
     """A hostPort comes back after all rules of the firewall were flushed."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+    server, worker = cluster.machines[0], cluster.worker
     container = {"name": "front", "ports": [{"containerPort": 80, "hostPort": 8081}]}
     spec = {"nodeName": worker.name, "terminationGracePeriodSeconds": 0, "containers": [container]}
     options = f"--image busybox:lab --override-type strategic --overrides '{json.dumps({'spec': spec})}'"
@@ -134,9 +142,10 @@ def host_port(cluster: Cluster) -> None:
     require_health(server)
 
 
+@scene(PAIR)
 def pod_route(cluster: Cluster) -> None:
     """The way to a running pod comes back after something has taken its route, address or forwarding."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+    server, worker = cluster.machines[0], cluster.worker
     pod = worker.shell(f"nsenter --net --target {web_pod(worker)} hostname -I").split()[0]
     device = worker.shell(f"ip route show {pod}").split()[2]
     fetch = f"curl --silent --max-time 2 --write-out ' %{{http_code}}' {pod}"
@@ -146,9 +155,10 @@ def pod_route(cluster: Cluster) -> None:
         expect(f"the pod answers after: {damage}", server, fetch, " 200")
 
 
+@scene(TWO_WORKERS)
 def real_pods(cluster: Cluster) -> None:
     """Health notices what breaks running pods but spares the probes' own, and its advice works."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+    server, worker = cluster.machines[0], cluster.worker
     in_pod = f"nsenter --net --target {web_pod(worker)}"
     device = worker.shell(f"ip route show $({in_pod} hostname -I)").split()[2]
     worker.shell(f"tc qdisc add dev {device} root pfifo limit 0")
@@ -178,9 +188,10 @@ def on_switch(rules: str) -> None:
     Machine("desk").shell(f"chroot \"$LAB/debian\" nft '{script}'")
 
 
+@scene(TWO_WORKERS)
 def cloud(cluster: Cluster) -> None:
     """A switch passes only the machines' own addresses, and then only small packets. Pods go on."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+    server, worker = cluster.machines[0], cluster.worker
     strangers = "add rule bridge lab ports ip daddr != 10.0.0.0/24 drop"
     on_switch(strangers)
     require_contact(cluster, "the nodes take the tunnel by themselves")
@@ -199,13 +210,3 @@ def cloud(cluster: Cluster) -> None:
     expect("a set size replaces it", worker, sizes, "mtu 1400 ", '"mtu":1400')
     cluster.type(server, "muster unset pod-mtu")
     cluster.wait_until_whole(server)
-
-
-HOSTS = {
-    "probes": probes,
-    "failed-start": failed_start,
-    "host-port": host_port,
-    "pod-route": pod_route,
-    "real-pods": real_pods,
-    "cloud": cloud,
-}

@@ -21,6 +21,10 @@ TOOLS = Path(__file__).resolve().parent
 ROOT = TOOLS.parent.parent
 LAB = Path(os.environ.get("LAB") or ROOT / ".build/lab").resolve()
 DESK = "10.0.0.254"
+# CI's machines are slow and shared, so no verdict there depends on seconds.
+JUDGES_SECONDS = os.environ.get("CI") != "true"
+# The seconds after which a wait ends, unless it names others. In CI, no wait ends sooner.
+PATIENCE = 180
 # Without the caller's proxies and kubeconfig.
 ENVIRONMENT = {
     "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
@@ -28,6 +32,7 @@ ENVIRONMENT = {
     "LANG": "C.UTF-8",
     "TERM": os.environ.get("TERM", "dumb"),
     "LAB": str(LAB),
+    "CI": os.environ.get("CI", ""),
     "PYTHONDONTWRITEBYTECODE": "1",
 }
 
@@ -54,8 +59,12 @@ def run(*command: str | Path, stdin: str = "", limit: float = 300) -> str:
     return result.stdout
 
 
-def wait_until(what: str, condition: Callable[[], Value | None], seconds: float = 180, pause: float = 0.1) -> Value:
+def wait_until(
+    what: str, condition: Callable[[], Value | None], seconds: float = PATIENCE, pause: float = 0.1
+) -> Value:
     """Returns the first true result of `condition`. A step that fails in it counts as false."""
+    if not JUDGES_SECONDS:
+        seconds = max(seconds, PATIENCE)
     end = time.monotonic() + seconds
     while True:
         reason = ""
@@ -118,6 +127,12 @@ class Machine:
 
     def shell(self, script: str, stdin: str = "") -> str:
         return run(*self.enter(), "sh", "-ec", script, stdin=stdin)
+
+    def attempt(self, script: str) -> tuple[int, str]:
+        """Returns the exit code of a script, and its output with its errors."""
+        printed = run(*self.enter(), "sh", "-c", 'sh -ec "$0" 2>&1; printf " $?"', script)
+        output, _, code = printed.rpartition(" ")
+        return int(code), output
 
     @property
     def image(self) -> Path:
@@ -322,13 +337,20 @@ def up(names: Sequence[str], package: Path | None, have_own_disks: bool = False)
             machine.install()
 
 
-def save_journals() -> None:
+def save_journals(scene: str = "last") -> None:
+    folder = LAB / "journals" / scene
     for machine in machines():
         if machine.pid:
-            (LAB / f"{machine.name}.log").write_text(machine.shell("journalctl --output short-precise"))
-    print(f"The machines' journals are in {LAB}.")
+            write(folder / f"{machine.name}.log", machine.attempt("journalctl --output short-precise")[1])
+    print(f"The machines' journals are in {folder}.")
 
 
 def down() -> None:
     for machine in [*machines(), Machine("desk")]:
         machine.scrap()
+
+
+def reset() -> None:
+    """Scraps all machines, and deletes what they have left in /shared."""
+    down()
+    run("rm", "-rf", "--one-file-system", LAB / "shared")

@@ -9,10 +9,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import bank
-from backups import begin, refused
-from cluster import Cluster
+from backups import begin
+from checks import expect, refused
+from cluster import FULL, TWO_WORKERS, Cluster
 from machines import LabError, Machine, wait_until
-from truth import expect
+from scenes import scene
 
 # CAP_NET_BIND_SERVICE, and an ACL that lets the user 70 read.
 CAPABILITY = struct.pack("<5I", 0x2000001, 1 << 10, 0, 0, 0)
@@ -70,6 +71,7 @@ def other_than(cluster: Cluster, *machines: Machine) -> Machine:
     return next(each for each in cluster.machines[1:] if each.name not in [one.name for one in machines])
 
 
+@scene(FULL)
 def moves(cluster: Cluster) -> None:
     """Databases move with all that their files have, also one of release 0.3.0."""
     server = begin(cluster)
@@ -88,7 +90,7 @@ def moves(cluster: Cluster) -> None:
     }
     for what, route in routes.items():
         ask = f"curl --silent --insecure {identity} 'https://{source.address}:25000/v1/{route}'"
-        expect(f"the worker is refused {what}", cluster.machines[3], ask, "not allowed")
+        expect(f"the worker is refused {what}", cluster.worker, ask, "not allowed")
     expect("leave offers the move", source, "muster leave --dry-run", "muster volume move", bank.SQLITE)
     cluster.type(server, f"muster volume move {bank.SQLITE} {target.name}")
     bank.require(server, 300)
@@ -116,6 +118,7 @@ def moves(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
+@scene(TWO_WORKERS)
 def move_trouble(cluster: Cluster) -> None:
     """A second move, a cancellation, kills and power cuts in a move leave one whole copy in use."""
     server = begin(cluster)
@@ -123,7 +126,7 @@ def move_trouble(cluster: Cluster) -> None:
 
     def cancel(_: Machine, target: Machine) -> None:
         refused("a second move is refused", server, f"muster volume move {bank.SQLITE} n1", "is being moved")
-        expect("health says why the pod waits", server, "muster health", f"the pods of {bank.SQLITE} wait")
+        expect("health says why the pod waits", server, "muster health", f"the pods of {bank.SQLITE} wait", code=1)
         cluster.type(server, f"muster volume move --cancel {bank.SQLITE}")
 
     def kill_all(*_: Machine) -> None:
@@ -158,6 +161,3 @@ def move_trouble(cluster: Cluster) -> None:
         wait_until("one folder", lambda: sum(each.path(path).exists() for each in cluster.machines) == 1)  # noqa: B023
         wait_until("no leftovers", lambda: not list(target.path("/var/lib/muster-volumes/work").iterdir()))  # noqa: B023
         print(f"holds: after {what}, the database is whole on {bank.folder(server, bank.SQLITE)[0].name}", said[2:])
-
-
-MOVES = {"moves": moves, "move-trouble": move_trouble}

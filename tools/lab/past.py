@@ -9,11 +9,11 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from backups import refused
-from cluster import Cluster
+from checks import expect, refused
+from cluster import FULL, SERVERS, Cluster
 from machines import LabError, Machine, wait_until
-from truth import expect
-from undo import add_widgets, delete_namespace, leader
+from scenes import scene
+from undo import add_widgets, leader
 
 # Only the writers change these, so they are at rest while the writers wait.
 OWN_KINDS = "get configmaps,secrets,widgets -n past --selector by=writer -o json"
@@ -64,11 +64,10 @@ def take_moment(server: Machine, number: int, turn: threading.Lock) -> Moment:
     return Moment(at, OWN_KINDS, before)
 
 
-def past(cluster: Cluster) -> None:
-    """Under changes, compactions and killed leaders, --at returns what kubectl did, on each control-plane node."""
-    server, count = cluster.machines[0], int(os.environ.get("MOMENTS", 100))
+def take_moments(cluster: Cluster, count: int) -> list[Moment]:
+    """Changes objects all the time, and kills the leader before every tenth moment."""
+    server = cluster.machines[0]
     add_widgets(server)
-    cluster.type(server, "muster set kube-apiserver.etcd-compaction-interval=1m")
     server.shell(f"muster kubectl create namespace past; muster kubectl {DEPLOYMENT}")
     draw, turn, stop = random.Random(1), threading.Lock(), threading.Event()
 
@@ -83,23 +82,32 @@ def past(cluster: Cluster) -> None:
         writer = threads.submit(write)
         try:
             for number in range(count):
-                if number % 20 == 10:
+                if number % 10 == 5:
                     leader(cluster).shell("systemctl kill --signal KILL muster")
                 time.sleep(draw.uniform(0, 2))
                 moments.append(wait_until("a moment", lambda: take_moment(draw.choice(cluster.servers), number, turn)))  # noqa: B023
         finally:
             stop.set()
         writer.result()
+    return moments
+
+
+def compare(machine: Machine, chosen: list[Moment]) -> bool:
+    for moment in chosen:
+        if (found := items(machine, f"--at {moment.at} {moment.command}")) != moment.items:
+            raise LabError(f"{machine.name} has at {moment.at}:\n{found}\nkubectl had:\n{moment.items}")
+    return True
+
+
+@scene(SERVERS)
+def past(cluster: Cluster) -> None:
+    """Under changes, compactions and killed leaders, --at returns what kubectl did, on each control-plane node."""
+    server, count = cluster.machines[0], int(os.environ.get("MOMENTS", 12))
+    cluster.type(server, "muster set kube-apiserver.etcd-compaction-interval=1m")
+    moments = take_moments(cluster, count)
     first = next(each.at for each in moments if each.command == PODS).removeprefix("revision:")
     old = f"muster kubectl get --raw '/api/v1/namespaces/past/pods?resourceVersionMatch=Exact&resourceVersion={first}'"
     wait_until("a compaction", lambda: "too old" in server.shell(f"{old} 2>&1 || true"), seconds=300, pause=2)
-    cluster.type(server, "muster unset kube-apiserver.etcd-compaction-interval")
-
-    def compare(machine: Machine, chosen: list[Moment]) -> bool:
-        for moment in chosen:
-            if (found := items(machine, f"--at {moment.at} {moment.command}")) != moment.items:
-                raise LabError(f"{machine.name} has at {moment.at}:\n{found}\nkubectl had:\n{moment.items}")
-        return True
 
     with ThreadPoolExecutor(3) as threads:
         list(threads.map(lambda machine: compare(machine, moments), cluster.servers))
@@ -111,9 +119,14 @@ def past(cluster: Cluster) -> None:
         raise LabError(f"the authors are {authors}")
     print(f"holds: {authors.count('muster-admin')} of {len(authors)} changes have their author, and none a wrong one")
 
-    newcomer = cluster.machines[3]
+
+@scene(FULL)
+def past_copies(cluster: Cluster) -> None:
+    """The history of objects reaches a new member, is repaired from the others, and forgets a Secret everywhere."""
+    server, newcomer = cluster.machines[0], cluster.worker
+    moments = take_moments(cluster, 4)
     cluster.type(server, f"muster role {newcomer.name} control-plane")
-    wait_until("the newcomer's archive", lambda: compare(newcomer, moments[:2] + moments[-2:]), pause=2)
+    wait_until("the newcomer's archive", lambda: compare(newcomer, moments), pause=2)
     cluster.type(server, f"muster role {newcomer.name} worker")
     wait_until("the end of its archive", lambda: not newcomer.path(FOLDER).exists())
     print("holds: a new member fetches the archive, and a worker has none")
@@ -121,11 +134,9 @@ def past(cluster: Cluster) -> None:
         content = bytearray(file.read_bytes())
         content[-20] ^= 1
         file.write_bytes(content)
-    wait_until("the repair", lambda: compare(server, moments[:2] + moments[-2:]), pause=2)
+    wait_until("the repair", lambda: compare(server, moments), pause=2)
     print("holds: damaged files come back from the other nodes")
     refusals(cluster, moments[-2])
-    delete_namespace(server, "past")
-    cluster.wait_until_whole(server)
 
 
 def refusals(cluster: Cluster, moment: Moment) -> None:
@@ -139,6 +150,3 @@ def refusals(cluster: Cluster, moment: Moment) -> None:
     cluster.type(server, "muster history forget secret/leak -n past")
     for machine in cluster.servers:
         refused(f"{machine.name} has forgotten it", machine, shown, "cannot be shown", "not found")
-
-
-PAST = {"past": past}

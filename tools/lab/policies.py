@@ -3,9 +3,10 @@
 import json
 import os
 
-from cluster import Cluster, Object, objects
+from checks import expect, refused
+from cluster import PAIR, Cluster, Object, objects
 from machines import LabError, Machine, wait_until
-from truth import expect
+from scenes import scene
 
 # The Service `web` of the lab, which no policy lets the pods of `shop` reach.
 FORBIDDEN = "10.96.0.80"
@@ -36,6 +37,7 @@ spec:
   ingress: [{from: [{podSelector: {matchLabels: {app: client}}}], ports: [{port: 80}]}]
 """
 SERVE = "exec /busybox httpd -f -p 80 -h /etc"
+TABLE = "nft list table inet muster_policy"
 KUBECTL = "muster kubectl --namespace shop"
 
 
@@ -76,7 +78,7 @@ def reaches(machine: Machine, name: str, target: str) -> bool:
 
 def require_rules(cluster: Cluster, what: str) -> None:
     """The client on n1 reaches the database on n4 and nothing else, and the stranger on n4 reaches nothing."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+    server, worker = cluster.machines[0], cluster.worker
 
     def hold() -> bool:
         database = address(worker, "db")
@@ -96,14 +98,14 @@ def require_rules(cluster: Cluster, what: str) -> None:
 
 def check_new_pods(cluster: Cluster) -> None:
     """Each pod's first act is one forbidden and one allowed connection. NEW_PODS says how many there are."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+    server, worker = cluster.machines[0], cluster.worker
     count = int(os.environ.get("NEW_PODS", "12"))
     knock = "/busybox nc -w {} {} 80 -e /busybox true"
     script = f"""
         ({knock.format(2, FORBIDDEN)} && echo leaked) &
         {knock.format(20, address(worker, "db"))} && echo connected; wait"""
     logs = []
-    for first in range(0, count, 4):
+    for first in range(0, count, len(cluster.machines)):
         pods = [pod(f"new{first + at}", "client", each.name, script) for at, each in enumerate(cluster.machines)]
         for each in pods:
             each["spec"]["restartPolicy"] = "Never"
@@ -118,19 +120,19 @@ def check_new_pods(cluster: Cluster) -> None:
         raise LabError(f"of {len(logs)} new pods, {leaked} leaked and {refused} did not connect")
     print(f"holds: of {len(logs)} new pods, none leaks and none is refused")
 
-    hooked = pod("hooked", "client", "n2")
+    hooked = pod("hooked", "client", "n1")
     fetch = ["/busybox", "wget", "-q", "-O", "-", "db.shop.svc.cluster.local/hostname"]
     hooked["spec"]["containers"][0]["lifecycle"] = {"postStart": {"exec": {"command": fetch}}}
     create(server, [hooked])
-    server.shell(f"{KUBECTL} wait --for condition=Ready --timeout 1m pod/hooked")
+    server.shell(f"{KUBECTL} wait --for condition=Ready --timeout 3m pod/hooked")
     print("holds: a postStart hook resolves a name, and reaches another node's pod")
 
 
 def check_forgery(cluster: Cluster) -> None:
     """A pod without restrictions sends with the address of a client."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+    server, worker = cluster.machines[0], cluster.worker
     server.shell("muster kubectl create -f -", stdin=json.dumps(pod("forger", "forger", worker.name)))
-    server.shell("muster kubectl wait --for condition=Ready --timeout 1m pod/forger")
+    server.shell("muster kubectl wait --for condition=Ready --timeout 3m pod/forger")
     client, in_database, in_forger = address(server, "client"), in_pod(worker, "db"), in_pod(worker, "forger")
     chain = "add table ip lab; add chain ip lab input { type filter hook input priority 0; }"
     worker.shell(f"{in_database} nft '{chain}; add rule ip lab input tcp sport 4000 counter'")
@@ -145,18 +147,22 @@ def check_forgery(cluster: Cluster) -> None:
     server.shell("muster kubectl delete pod forger")
 
 
-def policies(cluster: Cluster) -> None:
-    """NetworkPolicies guard old and new pods, and outlast the agent, a flush and a power cut."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+def start_shop(server: Machine) -> None:
     server.shell("muster kubectl create namespace shop")
     wait_until("its account", lambda: objects(server, "serviceaccounts --namespace shop"), pause=1)
     create(server, [pod("db", "db", "n4"), pod("stranger", "other", "n4"), pod("client", "client", "n1")])
     server.shell(f"{KUBECTL} wait --for condition=Ready --timeout 2m pods --all; {KUBECTL} expose pod db")
 
+
+@scene(PAIR)
+def policies(cluster: Cluster) -> None:
+    """NetworkPolicies guard old and new pods, and muster explains them."""
+    server, worker = cluster.machines[0], cluster.worker
+    start_shop(server)
     cluster.type(server, "muster disable network-policy")
     server.shell("muster kubectl apply -f -", stdin=POLICIES)
     expect("a dormant policy is pointed out", worker, "muster status", "enforces no NetworkPolicy", "shop/closed")
-    expect("enable names it first", server, "muster enable network-policy", "nothing was changed", "shop/closed")
+    refused("enable names it first", server, "muster enable network-policy", "nothing was changed", "shop/closed")
     if not reaches(worker, "stranger", address(worker, "db")):
         raise LabError("a policy is enforced while the setting is off")
     cluster.type(server, "muster enable network-policy --force")
@@ -166,6 +172,14 @@ def policies(cluster: Cluster) -> None:
     check_new_pods(cluster)
     check_forgery(cluster)
 
+
+@scene(PAIR)
+def policy_trouble(cluster: Cluster) -> None:
+    """NetworkPolicies outlast a flush, the agent and a power cut, and leave nothing behind."""
+    server, worker = cluster.machines[0], cluster.worker
+    start_shop(server)
+    server.shell("muster kubectl apply -f -", stdin=POLICIES)
+    require_rules(cluster, "the policies hold")
     worker.shell("nft flush ruleset")
     require_rules(cluster, "the rules are back after a flush")
     worker.shell("nft flush chain inet muster_policy sent")
@@ -179,12 +193,12 @@ def policies(cluster: Cluster) -> None:
     for machine in cluster.servers:
         machine.unplug()
     worker.boot()
-    expect("a node that boots alone is closed", worker, "nft list table inet muster_policy", "10.244.0.0/16 drop")
+    expect("a node that boots alone is closed", worker, TABLE, "10.244.0.0/16 drop")
     for machine in cluster.servers:
         machine.plug()
     require_rules(cluster, "they hold after a power cut")
 
     server.shell("muster kubectl delete namespace shop")
     for machine in cluster.machines:
-        expect(f"{machine.name} has no table without policies", machine, "nft list table inet muster_policy", "No such")
+        expect(f"{machine.name} has no table without policies", machine, TABLE, "No such", code=1)
     cluster.wait_until_whole(server)

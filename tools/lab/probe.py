@@ -27,8 +27,8 @@ from collections.abc import Callable
 API = {"proxy": ("127.0.0.1", 16443), "service": ("10.96.0.1", 443)}
 WEB = "10.96.0.80"
 DNS = "10.96.0.10"
-# An answer that takes longer counts as a failure.
-PATIENCE = 3.0
+# An answer that takes longer counts as a failure. In CI, only one that does not come should.
+PATIENCE = 30.0 if os.environ.get("CI") == "true" else 3.0
 
 
 class WrongAnswer(Exception):
@@ -129,7 +129,12 @@ class Probe:
         threading.Thread(target=loop, daemon=True).start()
 
     def end(self) -> None:
-        """Reports the requests that hang."""
+        """Reports the requests that hang. Those that are under way get their time first."""
+        with self.lock:
+            pending = dict(self.running)
+        for key, (_, start) in pending.items():
+            while key in self.running and time.monotonic() - start <= PATIENCE:
+                time.sleep(0.05)
         with self.lock:
             for kind, start in self.running.values():
                 if (seconds := time.monotonic() - start) > PATIENCE:

@@ -1,18 +1,20 @@
-"""Procedures that concern the whole cluster. Each begins and ends with a whole one."""
+"""Procedures that concern the whole cluster."""
 
 import subprocess
 
 from addons import require_clean
-from cluster import Cluster, objects, ready_condition
+from checks import expect
+from cluster import FULL, PAIR, SERVERS, Cluster, objects, ready_condition
 from machines import ENVIRONMENT, LabError, run, wait_until
-from truth import expect
+from scenes import scene
 
 KUBELET = "muster kubectl get --raw /api/v1/nodes/n4/proxy/healthz"
 
 
+@scene(FULL)
 def rotate_ca(cluster: Cluster) -> None:
     """The CA is replaced while a client with the old kubeconfig reads."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+    server, worker = cluster.machines[0], cluster.worker
 
     def rotate(command: str) -> None:
         # It restarts every component twice, which takes longer than other commands may.
@@ -36,12 +38,13 @@ def rotate_ca(cluster: Cluster) -> None:
     expect("the API server reaches a kubelet after the rotation", server, KUBELET, "ok")
     rotate("muster kubernetes rotate-ca --finish")
     expect("the old token is refused at the end", worker, as_pod, "Unauthorized")
-    expect("the old kubeconfig is refused at the end", worker, f"{as_admin} || echo refused", "refused")
+    expect("the old kubeconfig is refused at the end", worker, as_admin, code=1)
     expect("the API server reaches a kubelet at the end", server, KUBELET, "ok")
     cluster.save_credentials()
     cluster.wait_until_whole(server)
 
 
+@scene(FULL)
 def recover(cluster: Cluster) -> None:
     """Two of three control-plane nodes are lost; the last one goes on, and takes them back."""
     survivor, *lost = cluster.servers
@@ -49,7 +52,7 @@ def recover(cluster: Cluster) -> None:
     for machine in lost:
         machine.power_off()
     wait_until("the recovery", lambda: cluster.type(survivor, "muster recover --yes"), pause=2)
-    expect("objects survive a recovery", survivor, "muster kubectl delete configmap kept", "deleted")
+    expect("objects survive a recovery", survivor, "muster kubectl get configmap kept", "kept")
     wait_until(
         "the Nodes n1 and n4 alone",
         lambda: [ready_condition(node).get("status") for node in objects(survivor, "nodes")] == ["True"] * 2,
@@ -62,10 +65,11 @@ def recover(cluster: Cluster) -> None:
     cluster.wait_until_whole(survivor)
 
 
+@scene(PAIR)
 def remove_node(cluster: Cluster) -> None:
     """A worker that runs is removed, and joins again."""
-    server, worker = cluster.machines[0], cluster.machines[3]
-    if "n4 was drained." not in cluster.type(server, "muster remove-node n4 --force --reason test --timeout 80s"):
+    server, worker = cluster.machines[0], cluster.worker
+    if "n4 was drained." not in cluster.type(server, "muster remove-node n4 --force --reason test --timeout 3m"):
         raise LabError("remove-node did not drain n4")
     require_clean(worker, "remove-node")
     cluster.type(worker, "muster leave")
@@ -73,11 +77,12 @@ def remove_node(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
+@scene(SERVERS)
 def interrupt_drain(cluster: Cluster) -> None:
     """A disruption budget holds up a leave, whose agent is restarted; then the leave is cancelled."""
     server, leaver = cluster.machines[0], cluster.machines[2]
     cordon = f"muster kubectl get node {leaver.name} --output jsonpath='[{{.spec.unschedulable}}]'"
-    server.shell("muster kubectl create pdb web --selector app=web --min-available 4")
+    server.shell("muster kubectl create pdb web --selector app=web --min-available 3")
     leaver.shell("systemd-run --quiet --collect muster leave --yes --timeout 20m")
     expect("a leave cordons its Node", server, cordon, "[true]")
     leaver.shell("systemctl restart muster")
@@ -92,11 +97,3 @@ def interrupt_drain(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
     if leaver.shell(apiserver) != before:
         raise LabError("a cancelled leave restarted the API server")
-
-
-PROCEDURES = {
-    "interrupt-drain": interrupt_drain,
-    "remove-node": remove_node,
-    "rotate-ca": rotate_ca,
-    "recover": recover,
-}

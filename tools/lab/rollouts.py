@@ -1,4 +1,4 @@
-"""Changes that go from node to node, under constant requests. Each begins and ends with a whole cluster."""
+"""Changes that go from node to node, under constant requests."""
 
 import contextlib
 import json
@@ -9,16 +9,17 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import mirror
-from cluster import Cluster, objects
+from checks import expect
+from cluster import FULL, PAIR, SERVERS, Cluster, objects
 from machines import LabError, Machine, wait_until
+from scenes import scene
 from traffic import Traffic
-from truth import expect
 
 
 @contextlib.contextmanager
 def requests(cluster: Cluster, may_fail: bool) -> Iterator[None]:
     """Calls the API through the worker's proxy meanwhile, and through the Service from its pod."""
-    traffic = Traffic(cluster.machines[3:], cluster.machines[0])
+    traffic = Traffic(cluster.workers, cluster.machines[0])
     try:
         yield
     finally:
@@ -46,7 +47,7 @@ def kill_leader_at_each_step(cluster: Cluster, command: str, is_done: Callable[[
     def has_ended() -> bool:
         leader, sentence = state(cluster)
         if "paused" in sentence or "taken back" in sentence:
-            raise SystemExit(sentence)
+            raise RuntimeError(sentence)
         step = "".join(re.findall(r"\((.*)\)", sentence)[:1])
         if step and seen[-1:] != [step]:
             seen.append(step)
@@ -64,6 +65,7 @@ def require_uncordoned(cluster: Cluster) -> None:
     )
 
 
+@scene(FULL)
 def settings(cluster: Cluster) -> None:
     """Flags change on all nodes, and one that does not work is taken back. No API call fails."""
     server = cluster.machines[1]
@@ -78,6 +80,7 @@ def settings(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
+@scene(FULL)
 def upgrade(cluster: Cluster) -> None:
     """All nodes get the release in $KUBERNETES_UPGRADE, and the leader is killed at each step."""
     if "KUBERNETES_UPGRADE" not in os.environ:
@@ -97,6 +100,7 @@ def upgrade(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
+@scene(FULL)
 def rotate_key(cluster: Cluster) -> None:
     """1,000 Secrets get a new key, and the leader is killed at each step. No file has them in the clear."""
     server, known = cluster.machines[0], "known-" + os.urandom(8).hex()
@@ -116,7 +120,7 @@ def rotate_key(cluster: Cluster) -> None:
         kill_leader_at_each_step(cluster, "muster kubernetes rotate-secrets-key", has_new_key)
     cluster.wait_until_whole(server)
     name = "muster-" + server.shell("muster get secrets.key")[7:23]
-    server.shell("rm -f /root/objects; muster datastore export /root/objects")
+    server.shell("muster datastore export /root/objects")
     keys = server.shell("grep --text --only-matching 'secretbox:v1:muster-[0-9a-f]*' /root/objects").split()
     if keys != [f"secretbox:v1:{name}"] * 1000:
         raise LabError(f"the export has {len(keys)} Secrets, with the keys {set(keys)}")
@@ -129,10 +133,11 @@ def rotate_key(cluster: Cluster) -> None:
             raise LabError(f"a Secret is in the clear on {machine.name}: {files}")
 
 
+@scene(SERVERS)
 def import_with_old_key(cluster: Cluster) -> None:
     """An export from before a new key is imported, and its Secrets come back with the key that it named."""
     server = cluster.machines[0]
-    server.shell("muster kubectl create secret generic exported --from-literal a=b; rm -f /root/old")
+    server.shell("muster kubectl create secret generic exported --from-literal a=b")
     key = "/var/lib/muster/kubernetes/files/" + server.shell("muster get secrets.key").strip()[7:]
     expect("the export names its key", server, "muster datastore export /root/old", key)
     cluster.type(server, "muster kubernetes rotate-secrets-key")
@@ -144,25 +149,27 @@ def import_with_old_key(cluster: Cluster) -> None:
     for machine in cluster.servers:
         machine.shell("until muster kubernetes status | grep -q 'kube-apiserver *failing'; do sleep 2; done")
     cluster.type(server, f"muster set secrets.previous-key={key}")
-    expect("the Secret is back", server, "muster kubectl delete secret exported", "deleted")
+    expect("the Secret is back", server, "muster kubectl get secret exported", "exported")
     cluster.wait_until_whole(server)
 
 
+@scene(PAIR)
 def users(cluster: Cluster) -> None:
     """A kubeconfig has the rights of its role until it is revoked, and nobody else has any."""
-    server, worker = cluster.machines[0], cluster.machines[3]
+    server, worker = cluster.machines[0], cluster.worker
     worker.shell("umask 077; cat >/root/user.conf", stdin=server.shell("muster user add reader --role view"))
     kubectl = "/media/kubernetes/kubectl --kubeconfig /root/user.conf"
     expect("the role view reads pods", worker, f"{kubectl} get pods", "web")
-    expect("but no Secrets", worker, f"{kubectl} get secrets 2>&1 || true", "Forbidden")
+    expect("but no Secrets", worker, f"{kubectl} get secrets", "Forbidden", code=1)
     expect("which is audited", server, "cat /var/lib/muster/components/audit/audit.log", "muster:user:reader")
     cluster.type(server, "muster user revoke reader")
-    expect("a revoked user reads nothing", worker, f"{kubectl} get pods 2>&1 || true", "Forbidden")
+    expect("a revoked user reads nothing", worker, f"{kubectl} get pods", "Forbidden", code=1)
     curl = f"curl --silent --insecure https://{server.address}:6443"
     expect("anybody may ask for readiness", worker, f"{curl}/readyz", "ok")
     expect("but for nothing else", worker, f"{curl}/version", "Unauthorized")
 
 
+@scene(PAIR)
 def drain(cluster: Cluster) -> None:
     """A node in maintenance is drained, and takes pods again afterwards."""
     server, node = cluster.machines[0], "muster kubectl get node n4"
@@ -173,6 +180,7 @@ def drain(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
+@scene(FULL)
 def reboot(cluster: Cluster) -> None:
     """All machines reboot, each once, and never two at a time."""
     cluster.servers[2].shell("systemd-run --quiet --collect muster reboot --all")
@@ -181,7 +189,7 @@ def reboot(cluster: Cluster) -> None:
     def has_ended() -> bool:
         off = [machine for machine in cluster.machines if not machine.pid]
         if len(off) > 1:
-            raise SystemExit("two machines are off")
+            raise RuntimeError("two machines are off")
         # A machine of the lab only ends when it reboots.
         for machine in off:
             rebooted.append(machine.name)
@@ -189,7 +197,7 @@ def reboot(cluster: Cluster) -> None:
             machine.boot()
         sentence = state(cluster)[1]
         if "paused" in sentence:
-            raise SystemExit(sentence)
+            raise RuntimeError(sentence)
         return bool(rebooted) and not sentence
 
     wait_until("the end of the reboots", has_ended, seconds=1200, pause=1)
@@ -197,14 +205,3 @@ def reboot(cluster: Cluster) -> None:
         raise LabError(f"these rebooted: {rebooted}")
     require_uncordoned(cluster)
     cluster.wait_until_whole(cluster.machines[0])
-
-
-ROLLOUTS = {
-    "settings": settings,
-    "users": users,
-    "drain": drain,
-    "rotate-key": rotate_key,
-    "import-with-old-key": import_with_old_key,
-    "upgrade": upgrade,
-    "reboot": reboot,
-}

@@ -2,6 +2,7 @@
 
 import json
 
+from checks import expect
 from cluster import Cluster, objects, ready_condition
 from machines import LabError, Machine, wait_until
 
@@ -24,37 +25,24 @@ spec: {policyName: labels, validationActions: [Deny]}
 """
 
 
-def expect(what: str, machine: Machine, command: str, *parts: str) -> None:
-    """Waits until a command prints all the parts, whatever its exit code is."""
-
-    def holds() -> bool:
-        output = machine.shell(f"{command} 2>&1 || true")
-        if missing := [part for part in parts if part not in output]:
-            raise LabError(f"{machine.name}$ {command}\n{output}It lacks: {missing}")
-        return True
-
-    wait_until(what, holds, seconds=90, pause=1)
-    print(f"holds: {what}")
-
-
 def check_without_network(cluster: Cluster) -> None:
     """All Nodes exist, and none is Ready."""
-    server, worker = cluster.machines[1], cluster.machines[3]
+    server, worker = cluster.servers[-1], cluster.worker
     reason = "Network plugin returns error"
-    expect("health fails without a network plugin", server, "muster health", "NOT HEALTHY: 1 of", reason)
-    expect("status says why no Node is Ready", worker, "muster status", "n1, n", " and n", "are not Ready", reason)
+    expect("health fails without a network plugin", server, "muster health", "NOT HEALTHY: 1 of", reason, code=1)
+    expect("status says why no Node is Ready", worker, "muster status", "n1", " and n", "are not Ready", reason)
     expect("doctor says it on a worker", worker, "muster doctor --check K8S-06", "warn", reason)
-    expect("the metrics count those Nodes", server, METRICS, "\nmuster_nodes_not_ready 4\n")
+    expect("the metrics count those Nodes", server, METRICS, f"\nmuster_nodes_not_ready {len(cluster.machines)}\n")
     statuses = [node["status"] for node in json.loads(cluster.type(server, "muster nodes -o json"))["nodes"]]
-    if statuses != ["NotReady"] * 4:
+    if statuses != ["NotReady"] * len(cluster.machines):
         raise LabError(f"muster nodes says {statuses} without a network plugin")
-    server.shell("muster status --wait-ready --timeout 1m && muster status --wait-available --timeout 1m")
+    server.shell("muster status --wait-ready --timeout 3m && muster status --wait-available --timeout 3m")
     print("holds: --wait-ready and --wait-available return without a network plugin")
 
 
 def check_whole(cluster: Cluster) -> None:
     """The cluster is whole, and is so again afterwards."""
-    server, worker = cluster.machines[1], cluster.machines[3]
+    server, worker = cluster.machines[1], cluster.worker
     for machine in server, worker:
         expect(f"DNS answers the doctor on {machine.name}", machine, "muster doctor --check K8S-07", "pass", "answers")
         cluster.type(machine, "muster doctor")
@@ -68,7 +56,7 @@ def check_whole(cluster: Cluster) -> None:
     worker.shell("systemctl kill --signal CONT muster-coredns")
 
     expect("the API server reaches a kubelet", server, "muster kubectl get --raw /api/v1/nodes/n4/proxy/healthz", "ok")
-    expect("a worker reads no Secrets", worker, "muster kubectl get secrets", "Forbidden")
+    expect("a worker reads no Secrets", worker, "muster kubectl get secrets", "Forbidden", code=1)
     check_refusal(cluster)
 
     cluster.type(server, "muster kubectl delete node n4")
@@ -87,7 +75,8 @@ def check_refusal(cluster: Cluster) -> None:
     server.shell("muster kubectl apply -f -", stdin=POLICY)
     wait_until("the policy", lambda: all(map(is_label_refused, cluster.servers)), pause=0.5)
     server.shell("muster kubectl label node n1 node-role.kubernetes.io/control-plane-")
-    expect("health quotes a refusal", server, "muster health", "refuses to label the Node n1", "no further labels")
+    refusal = "refuses to label the Node n1", "no further labels"
+    expect("health quotes a refusal", server, "muster health", *refusal, code=1)
     own = "clusterrolebindings --selector app.kubernetes.io/managed-by=muster"
     server.shell(f"muster kubectl delete {own}")
     wait_until("a binding for each member, the API servers and DNS", lambda: len(objects(server, own)) == 6, pause=1)

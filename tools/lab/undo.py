@@ -8,10 +8,10 @@ from concurrent.futures import ThreadPoolExecutor
 import bank
 import mirror
 from applications import ARCHITECTURE, PROGRAMS
-from backups import refused
-from cluster import Cluster, Object, objects
+from checks import expect, refused
+from cluster import SERVERS, SINGLE, Cluster, Object, objects
 from machines import TOOLS, LabError, Machine, desk, wait_until, write
-from truth import expect
+from scenes import scene
 
 WIDGETS = """
 apiVersion: apiextensions.k8s.io/v1
@@ -96,8 +96,8 @@ def leader(cluster: Cluster) -> Machine:
     return Machine(wait_until("a leader", lambda: json.loads(asked.shell("muster status -o json"))["leader"]))
 
 
-def undo(cluster: Cluster) -> None:
-    """A Helm release is deleted with its namespace and undone, with the leader killed at each step."""
+def undo_with_kills(cluster: Cluster, *chosen: str) -> None:
+    """Deletes a Helm release with its namespace and undoes that, once for each step at which the leader dies."""
     server = cluster.machines[0]
     install(cluster)
     volume = objects(server, "pvc -n store")[0]["spec"]["volumeName"]
@@ -110,13 +110,13 @@ def undo(cluster: Cluster) -> None:
         return bool(asked.shell(f"{KUBECTL} get {what} --ignore-not-found -o name"))
 
     steps: dict[str, Callable[[Machine, int], object]] = {
-        "no kill": lambda _, __: True,
         "the plan is in the log": lambda asked, number: events(asked, "undo.begun") > number,
         "the volume has left the trash": lambda _, __: home.path(path).exists(),
         "the namespace is back": lambda asked, _: has(asked, "namespace/store"),
         "the last object is back": lambda asked, _: has(asked, "secret/owned"),
     }
-    for number, (step, has_come) in enumerate(steps.items()):
+    for number, step in enumerate(chosen):
+        has_come = steps[step]
         require_served(server, f"hello{number}", 10000 + number)
         server.shell(PSQL, f"insert into accounts values ({-number}, 100);")
         before, begun = identities(server), events(server, "undo.begun")
@@ -126,11 +126,10 @@ def undo(cluster: Cluster) -> None:
         agent = victim.shell("systemctl show --property MainPID --value muster").strip()
         with ThreadPoolExecutor(1) as threads:
             command = threads.submit(cluster.type, other, "muster undo namespace/store --yes")
-            if number:
-                wait_until(step, lambda: command.done() or has_come(other, begun), pause=0.01)  # noqa: B023
-                victim.shell(f"kill -9 {agent}")
-                if events(other, "undo.ended") > begun:
-                    raise LabError(f"the undo had ended before the kill when {step}")
+            wait_until(step, lambda: command.done() or has_come(other, begun), pause=0.01)  # noqa: B023
+            victim.shell(f"kill -9 {agent}")
+            if events(other, "undo.ended") > begun:
+                raise LabError(f"the undo had ended before the kill when {step}")
             said = command.result()
         if volume not in said or "was deleted at" not in said:
             raise LabError(f"the plan lacks the volume or the deletion:\n{said}")
@@ -140,18 +139,28 @@ def undo(cluster: Cluster) -> None:
         wait_until("a healthy cluster", lambda: server.shell("muster health"), pause=1)
         cluster.type(server, f"muster helm upgrade store /root/store -n store --set greeting=hello{number + 1} --wait")
         print(f"holds: {len(before)} objects, the page, the data and helm upgrade ({step})")
-    edits(cluster)
-    obstacles(cluster)
-    delete_namespace(server, "store")
-    cluster.type(server, "muster unset load-balancer-pool")
-    cluster.wait_until_whole(server)
 
 
-def edits(cluster: Cluster) -> None:
+@scene(SERVERS)
+def undo(cluster: Cluster) -> None:
+    """A deleted Helm release comes back, although the leader is killed before the first object is written."""
+    undo_with_kills(cluster, "the plan is in the log", "the volume has left the trash")
+
+
+@scene(SERVERS)
+def undo_resumed(cluster: Cluster) -> None:
+    """A deleted Helm release comes back, although the leader is killed while it writes the objects."""
+    undo_with_kills(cluster, "the namespace is back", "the last object is back")
+
+
+@scene(SINGLE)
+def undo_edits(cluster: Cluster) -> None:
+    """Edits are shown and undone, and deleted objects bring back what they own."""
     server = cluster.machines[0]
+    install(cluster)
     server.shell(f"{KUBECTL} set image deployment/page page=busybox:wrong")
     wanted = "+ spec.template.spec.containers[page].image: busybox:wrong", "muster-admin"
-    expect("history has the edit and its author", cluster.machines[1], "muster history deploy page --diff", *wanted)
+    expect("history has the edit and its author", server, "muster history deploy page --diff", *wanted)
     cluster.type(server, "muster undo deployment/page -n store --yes")
     server.shell(f"{KUBECTL} rollout status deployment/page --timeout 2m")
     print("holds: an edit is undone")
@@ -170,8 +179,14 @@ def edits(cluster: Cluster) -> None:
     expect("a definition brings its objects", server, f"{KUBECTL} get widget/main secret/owned", "owned")
 
 
-def obstacles(cluster: Cluster) -> None:
+@scene(SINGLE)
+def undo_obstacles(cluster: Cluster) -> None:
+    """An undo names what cannot come back, and its advice works."""
     server = cluster.machines[0]
+    install(cluster)
+    delete_namespace(server, "store")
+    cluster.type(server, "muster undo namespace/store --yes")
+    require_served(server, "hello0", 10000)
     port = objects(server, "services -n store")[0]["spec"]["ports"][0]["nodePort"]
     thief = f"muster kubectl create service nodeport thief --tcp 80 --node-port {port}"
     refused("a node port that came back is not given out again", server, thief, "already allocated")
@@ -206,6 +221,3 @@ def obstacles(cluster: Cluster) -> None:
     home.shell("rm -r /var/lib/muster-volumes/trash")
     expect("it says beforehand what is lost", server, "muster undo ns/store --dry-run", "no node has its data")
     refused("and brings the rest", server, "muster undo ns/store --yes", "came back", "would start with an empty")
-
-
-UNDO = {"undo": undo}

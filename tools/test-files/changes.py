@@ -7,31 +7,27 @@ import subprocess
 from pathlib import Path
 
 NO_PART = r"(?!)"
-PROGRAM_SUITES = r"Program\w*/.*|package|upgrades"
+PROGRAM_SUITES = r"Program\w*/.*|package|upgrades/.*"
 UNIT_TESTS = r"\w+Tests(\..*)?"
 OF_CORE_ALONE = r"simulation|seeds|(Membership|Monitoring|Projections|Raft|Replication|Schema)Tests"
 
 # The beginning of a path, and the parts that such a file can touch. The first rule that fits decides.
 # A file that no rule fits touches every part.
 RULES = [
-    (r"(?!Fixtures/).*\.md$", r"(Program/Manual|Projections|Schema)Tests.*|package|lab/first-application"),
+    (r"(?!Fixtures/).*\.md$", r"(Program/Manual|Projections|Schema)Tests.*|package|lab/(first-application|total-loss)"),
+    (r"\.ci/round", r"lab/walk/.*"),
     (r"\.ci/|Tests/Tools/|Tests/Programs/TidyTests/", NO_PART),
     (r"tools/(bench|endurance|fuzz|lint|check-links|ruff|record-release|test$|test-lanes)", NO_PART),
     (r"tools/test-files/(times|unlinted|allowed-skips|tidy|\w+\.py)", NO_PART),
-    (r"tools/lab/(first-application|bare\.py|page\.py)", r"lab/first-application"),
+    (r"tools/lab/(first-application|bare\.py|promises\.py|ubuntu-ip)", r"lab/first-application"),
     (r"tools/lab/(own-kernel|vm)", r"lab/own-kernel"),
-    (r"tools/lab/(applications|policies)\.py", r"lab/(applications|first-application|metrics|walk)"),
-    (r"tools/lab/(backups|bank|bucket|moves)\.", r"lab/(history|volumes|walk)"),
-    (r"tools/lab/(past|store|undo)\.", r"lab/history"),
     (r"tools/lab/(bench-\w+|policy_load\.py|stand_ins\.py)", NO_PART),
     (r"tools/lab/package-upgrade", r"lab/package-upgrade"),
-    (r"tools/lab/walk", r"lab/walk"),
-    (r"tools/lab/procedures\.py", r"lab/recoveries"),
-    (r"tools/lab/rollouts\.py", r"lab/(rollouts|upgrade)"),
-    (r"tools/lab/faults\.py", r"lab/(faults|orderly)"),
+    (r"tools/lab/walk", r"lab/walk/.*"),
+    (r"tools/lab/faults\.py", r"lab/.*:n\d"),
     (r"tools/lab/", r"lab/.*"),
     (r"tools/package", r"lab/.*|package"),
-    (r"tools/build-release", r"lab/package-upgrade|upgrades"),
+    (r"tools/build-release", r"lab/package-upgrade|upgrades/.*"),
     (r"tools/demo", r"demo.*"),
     (r"tools/optimised-tests/|Tests/Simulation/", r"simulation"),
     (r"Tests/Programs/", PROGRAM_SUITES),
@@ -45,7 +41,10 @@ RULES = [
     (r"Sources/(?!Core/)", f"(?!{OF_CORE_ALONE}).*"),
 ]
 # These variables choose other programs or more cases, so a pass holds only for their values.
-VARIABLES = re.compile(r"MUSTER|KUBE|ETCD|TRAEFIK|PROMTOOL|RAFT_|ALL_SEEDS|CRASH_|TORMENT_|DATASTORE_|TEST_BUILD")
+VARIABLES = re.compile(
+    r"MUSTER(?!_DEB)|KUBE|ETCD|TRAEFIK|PROMTOOL|RESTIC|RAFT_|ALL_SEEDS|CRASH_|TORMENT_|DATASTORE_|TEST_BUILD"
+    r"|(CI|BACKUPS|MOMENTS|NEW_PODS)$"
+)
 
 
 def touches(path: str, part: str) -> bool:
@@ -68,9 +67,13 @@ def changed_files(base: str) -> list[str]:
 
 
 class Passes:
-    """Remembers a pass by a digest of the part's command and of every file that can touch it."""
+    """Remembers a pass by a digest of the part's command and of every file that can touch it.
 
-    def __init__(self, folder: Path, build_start: float) -> None:
+    If the scenes run a given package, its digest takes the place of their files.
+    """
+
+    def __init__(self, folder: Path, build_start: float, package: Path | None = None) -> None:
+        self.package = hashlib.sha256(package.read_bytes()).hexdigest() if package else None
         self.folder = folder
         self.build_start = build_start
         paths = sorted(filter(os.path.isfile, git("ls-files", "--cached", "--others", "--exclude-standard")))
@@ -85,9 +88,15 @@ class Passes:
             self.folder.mkdir(parents=True, exist_ok=True)
             self._mark(part, command).write_text(part + "\n")
 
+    def _package(self, part: str) -> str | None:
+        return self.package if part.startswith("lab/") else None
+
     def _inputs(self, part: str) -> dict[str, str]:
+        if self._package(part):
+            return {}
         return {path: digest for path, digest in self.digests.items() if touches(path, part)}
 
     def _mark(self, part: str, command: list[str]) -> Path:
         variables = sorted(item for item in os.environ.items() if VARIABLES.match(item[0]))
-        return self.folder / hashlib.sha256(repr((part, command, variables, self._inputs(part))).encode()).hexdigest()
+        tested = part, command, variables, self._package(part), self._inputs(part)
+        return self.folder / hashlib.sha256(repr(tested).encode()).hexdigest()

@@ -1,22 +1,21 @@
-"""The parts of a test run, as the table `times` lists them, and the budget of the default tier."""
+"""The parts of a test run, as the table `times` lists them."""
 
 import collections
 import re
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 TABLE = Path(__file__).with_name("times")
-# The processor seconds that the parts of the default tier may use together.
-BUDGET = 780
-# A part of the tier `named` runs only if it is asked for by its name.
-TIERS = ["default", "long", "named"]
-LANES = ["computing", "waiting", "serial", "alone"]
+SLICES = [f"slice-{number}" for number in range(1, 11)]
+TIERS = ["default", "long", *SLICES, "named"]
+# The seconds after which a part of each lane has failed. Those that compute get only what the others leave.
+LANES = {"computing": 2400, "waiting": 1200, "serial": 1800, "alone": 1200}
 # These Swift tests have no row: tools/lint or the part that is named runs them.
 RUN_BY_SCRIPTS = [
     "TidyTests",
     "Program/PackageTests",  # package
-    "ProgramInTrouble/UpgradeTests",  # upgrades
+    "ProgramInTrouble/UpgradeTests",  # upgrades/VERSION
     "DatastoreTests",  # simulation
     "SimulationTests",  # simulation
     "MembershipTests.RolePolicyOracleTests",  # simulation
@@ -30,6 +29,7 @@ class Part:
     name: str
     tier: str = "default"
     lane: str = "waiting"
+    # Zero if no time was recorded.
     wall: int = 0
     processor: int = 0
     tests: int = 0
@@ -38,14 +38,22 @@ class Part:
     def is_script(self) -> bool:
         return self.name[0].islower()
 
+    @property
+    def is_scene(self) -> bool:
+        return self.name.startswith("lab/")
+
+    @property
+    def time_limit(self) -> int:
+        return 3600 if self.tier == "named" else LANES[self.lane]
+
 
 def parse(table: str) -> list[Part]:
-    row = re.compile(rf"({'|'.join(TIERS)}) +({'|'.join(LANES)}) +(\d+) +(\d+) +(\d+) +(\S+)")
+    row = re.compile(rf"({'|'.join(TIERS)}) +({'|'.join(LANES)}) +(?:(\d+) +(\d+)|- +-) +(\d+) +(\S+)")
     parts = []
     for line in table.splitlines():
         if match := row.fullmatch(line):
             tier, lane, wall, processor, tests, name = match.groups()
-            parts.append(Part(name, tier, lane, int(wall), int(processor), int(tests)))
+            parts.append(Part(name, tier, lane, int(wall or 0), int(processor or 0), int(tests)))
         elif line and not line.startswith("#"):
             raise ValueError(f"this line of {TABLE} is not TIER LANE WALL CPU TESTS PART: {line}")
     return parts
@@ -55,8 +63,9 @@ def updated(table: str, measured: Iterable[Part]) -> str:
     """Returns the table with new or replaced rows."""
     parts = {part.name: part for part in [*parse(table), *measured]}
     lines = [line for line in table.splitlines() if line.startswith("#")]
-    for part in sorted(parts.values(), key=lambda part: (part.tier, part.name)):
-        lines.append(f"{part.tier:8} {part.lane:9} {part.wall:5} {part.processor:5} {part.tests:5}  {part.name}")
+    for part in sorted(parts.values(), key=lambda part: (TIERS.index(part.tier), part.name)):
+        wall, processor = (part.wall, part.processor) if part.wall else ("-", "-")
+        lines.append(f"{part.tier:8} {part.lane:9} {wall:>5} {processor:>5} {part.tests:5}  {part.name}")
     return "\n".join(lines) + "\n"
 
 
@@ -90,25 +99,12 @@ def count_tests(tests: Iterable[str], parts: Sequence[Part]) -> collections.Coun
     return counts
 
 
-def grown(part: Part, tests: int) -> Part:
-    """Estimates a part that has gained tests since it was recorded: each new one costs the average."""
-    if 0 < part.tests < tests:
-        return replace(part, processor=part.processor * tests // part.tests)
-    return part
-
-
 def complaints(parts: Sequence[Part], counts: collections.Counter[str]) -> list[str]:
-    """Says where the table does not fit the tests that exist, or the budget."""
+    """Says where the table does not fit the tests that exist."""
     found = []
     if new := sorted(set(counts) - {part.name for part in parts} - set(RUN_BY_SCRIPTS)):
         found.append(f"these tests have no recorded time. Run: tools/test-lanes --record {' '.join(new)}")
     for part in parts:
         if not part.is_script and not counts[part.name]:
             found.append(f"{part.name} has no tests. Correct or remove its row in {TABLE}")
-    seconds = sum(grown(part, counts[part.name]).processor for part in parts if part.tier == "default")
-    if seconds > BUDGET:
-        found.append(
-            f"the default tier takes {seconds} s of processor time, and its budget is {BUDGET} s. "
-            f"Give a part the tier `long` in {TABLE}"
-        )
     return found

@@ -10,14 +10,14 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from laws import GOOD_RUN, Answer, broken_since
-from machines import LabError, Machine
+from machines import JUDGES_SECONDS, LabError, Machine
 
 ADDRESS = "10.0.0.200"
 INGRESS = "10.0.0.201"
 GREETING = "the secret greeting"
 CLONE_NEWNET = 0x40000000
 # The seconds after which a request has failed, and those between two requests.
-PATIENCE = 2
+PATIENCE = 2 if JUDGES_SECONDS else 10
 PAUSE = 0.2
 
 

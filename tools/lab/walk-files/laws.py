@@ -69,14 +69,16 @@ def two_writers(signatures: Iterable[str]) -> str | None:
     return "the volume had two writers at once" if any(count > 1 for count in runs.values()) else None
 
 
-def silent_interruption(part: str, answers: Sequence[Answer], said: Sequence[Line], warning: str) -> str | None:
+def silent_interruption(
+    part: str, answers: Sequence[Answer], said: Sequence[Line], warning: str, gap: int = GAP_LIMIT
+) -> str | None:
     """`warning` is the pattern of a line that announces an interruption of the part."""
     failed = [answer for answer in answers if answer.error]
     if len(failed) <= TOLERATED_FAILURES:
         return None
     began = failed[TOLERATED_FAILURES].time
     seconds = failed[-1].time - failed[0].time
-    if seconds <= GAP_LIMIT:
+    if seconds <= gap:
         warning += f"|{GAP_WARNING}"
     if any(line.time <= began and re.search(warning, line.text) for line in said):
         return None
@@ -84,15 +86,17 @@ def silent_interruption(part: str, answers: Sequence[Answer], said: Sequence[Lin
     return f"{what}, and no command said so first"
 
 
-def unnoticed_outage(since: float | None, reports: Sequence[Report], cause: str) -> str | None:
+def unnoticed_outage(
+    since: float | None, reports: Sequence[Report], cause: str, limit: int = NOTICE_LIMIT
+) -> str | None:
     """`since` is when the application stopped working, and `cause` a pattern that `health` must print."""
     if since is None:
         return None
     during = [report for report in reports if report.time >= since]
-    if not during or during[-1].time - during[0].time < NOTICE_LIMIT:
+    if not during or during[-1].time - during[0].time < limit:
         return None
-    if not any(report.failures for report in during if report.time >= during[-1].time - NOTICE_LIMIT):
-        return f"health passed for {NOTICE_LIMIT} s in which the application did not work"
+    if not any(report.failures for report in during if report.time >= during[-1].time - limit):
+        return f"health passed for {limit} s in which the application did not work"
     if not any(re.search(cause, report.failures) for report in during):
-        return f"the application did not work for {NOTICE_LIMIT} s, and health did not name {cause}"
+        return f"the application did not work for {limit} s, and health did not name {cause}"
     return None

@@ -14,7 +14,7 @@ from cluster import Object, ready_condition
 from console import Console, Result, ask
 from customer import ADDRESS, INGRESS, Customer, signatures
 from laws import Report, Violation
-from machines import DESK, LabError, Machine
+from machines import DESK, JUDGES_SECONDS, PATIENCE, LabError, Machine
 
 APPLICATION = Path(__file__).with_name("shop.yaml").read_text()
 REFUSED = (3, 6)
@@ -147,7 +147,8 @@ class World:
         now, health = time.monotonic(), ask(reachable[0], "muster health")
         failures = "\n".join(line for line in health.text.splitlines() if not line.endswith(": OK"))
         self.reports.append(Report(now, failures if health.code else ""))
-        if violation := laws.unnoticed_outage(since, self.reports, self.cause):
+        limit = laws.NOTICE_LIMIT if JUDGES_SECONDS else PATIENCE
+        if violation := laws.unnoticed_outage(since, self.reports, self.cause, limit):
             raise Violation(f"{violation}; {self.customer.complaint(since)}\n{health.text}")
         return health
 
@@ -250,6 +251,7 @@ class World:
             if part not in self.interrupted:
                 recent = [answer for answer in answers if answer.time >= self.start]
                 warning = f"default/{part}" + (f"|{LOSS_WARNING}" if part == "writer" else "")
-                violations.append(laws.silent_interruption(part, recent, self.console.said, warning))
+                gap = laws.GAP_LIMIT if JUDGES_SECONDS else PATIENCE
+                violations.append(laws.silent_interruption(part, recent, self.console.said, warning, gap))
         if any(violations):
             raise Violation("; ".join(filter(None, violations)))

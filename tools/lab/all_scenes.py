@@ -1,0 +1,40 @@
+"""All scenes, and names for groups of them. Importing a module registers its scenes."""
+
+from types import ModuleType
+
+import addons
+import applications
+import backups
+import bad_disks
+import failover
+import faults
+import hosts
+import moves
+import past
+import policies
+import procedures
+import rollouts
+import undo
+from scenes import SCENES
+
+# These need a program that a variable names, so they are in no group.
+VARIABLES = {"upgrade": "KUBERNETES_UPGRADE", "metrics": "METRICS_SERVER"}
+
+
+def scenes_of(*modules: ModuleType) -> list[str]:
+    names = [module.__name__ for module in modules]
+    return [name for name, scene in SCENES.items() if scene.play.__module__ in names and name not in VARIABLES]
+
+
+GROUPS = {
+    "orderly": faults.ORDERLY,
+    "faults": faults.SUDDEN,
+    "recoveries": scenes_of(procedures),
+    "rollouts": scenes_of(rollouts),
+    "add-ons": scenes_of(addons),
+    "failover": scenes_of(failover),
+    "hosts": scenes_of(hosts),
+    "applications": scenes_of(applications, policies),
+    "volumes": scenes_of(moves, backups, bad_disks),
+    "history": scenes_of(undo, past),
+}
