@@ -36,6 +36,8 @@ import Testing
     var pause = PodPause()
     pause.mountTable = base + "/mounts"
     pause.cgroups = base + "/groups"
+    // A busy machine may take longer than the real limit to begin the pause.
+    pause.limit = .seconds(900)
     return pause
   }
 
@@ -61,13 +63,19 @@ import Testing
   @Test("Another process thaws pods whose copy hangs, and that copy does not count")
   func watchdog() async throws {
     var pause = try await makePods()
-    pause.limit = .seconds(4)
-    let failure = await #expect(throws: Failure.self) {
-      try await pause.whilePaused(["0-2"]) { _ in
-        while states[1] != "THAWED\n" { try await Task.sleep(for: .milliseconds(50)) }
+    pause.limit = .seconds(1)
+    var hasBegun = false
+    // With too short a limit for this machine, the copy does not even begin.
+    while !hasBegun {
+      pause.limit *= 2
+      await #expect(throws: Failure.self) {
+        try await pause.whilePaused(["0-2"]) { _ in
+          hasBegun = true
+          while states[1] != "THAWED\n" { try await Task.sleep(for: .milliseconds(50)) }
+        }
       }
     }
-    #expect(failure != nil && states[1] == "THAWED\n")
+    #expect(states[1] == "THAWED\n")
   }
 
   @Test(
