@@ -160,6 +160,7 @@ package final class Daemon: Sendable {
     await roles.stopNode(keepsKubernetes: true)
     await TimeLimit.run(.seconds(1)) { await self.agent.tasks.stop() }
     await agent.client.shutdown()
+    // A socket file that remains only refuses connections.
     try? agent.directory.remove(agent.directory.socket)
   }
 }

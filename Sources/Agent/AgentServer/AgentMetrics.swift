@@ -224,6 +224,7 @@ struct AgentMetrics: Sendable {
       "muster_log_sync_duration_seconds", "How long the disk took to store events and votes.",
       [([:], meter.syncs)])
     let log = node.log
+    // A size that cannot be read in time is left off the page.
     let space: LogSpace? =
       await TimeLimit.runBlocking(Self.patience) { try? log.space() } ?? nil
     guard let space else { return }
@@ -272,6 +273,7 @@ struct AgentMetrics: Sendable {
     let datastore = node.datastore
     guard datastore.isFounded else { return }
     async let surveyed = DatastoreQueries(agent).datastoreCondition(node)
+    // A datastore that does not answer in time shows as not running.
     let condition: DatastoreMember.Condition? =
       await TimeLimit.run(Self.patience) {
         try? await datastore.condition()

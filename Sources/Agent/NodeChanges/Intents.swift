@@ -24,6 +24,7 @@ extension Intent {
   /// Moves a damaged file aside, so that it does not prevent the start.
   package static func setAsideIfDamaged(_ directory: DataDirectory, _ logger: Logger) throws {
     let path = kind.path(directory)
+    // A file that cannot be read counts as damaged. It is kept, and the warning names it.
     guard (try? load(directory)) == nil, directory.exists(path) else { return }
     let kept = try directory.setAside(path, as: "damaged")
     logger.warning(

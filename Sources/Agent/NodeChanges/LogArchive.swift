@@ -29,6 +29,7 @@ extension DataDirectory {
     let archived = try archive(log, as: name)
     // The archived Secrets may be encrypted with them.
     if let archived, keepsAuthority || change == .join {
+      // The folder is missing if no setting has ever named a file.
       for name in (try? FileManager.default.contentsOfDirectory(atPath: settingFiles)) ?? [] {
         try write(try read("\(settingFiles)/\(name)") ?? [], to: "\(archived)/files/\(name)")
       }

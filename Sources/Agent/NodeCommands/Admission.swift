@@ -118,6 +118,7 @@ package struct Admission: NodeOperation {
     let member = await node.driver.withReplica { $0.cluster.activeNode(key: record.key) }
     guard let member else { return }
     let address = member.record.endpoints.cluster
+    // A member that has moved does not answer at its old address, so silence is no refusal.
     guard address != record.endpoints.cluster,
       (try? await client.probe(record.key, at: address)) != nil
     else { return }

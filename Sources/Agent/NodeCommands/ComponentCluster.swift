@@ -30,6 +30,7 @@ package struct ComponentCluster: NodeOperation, ComponentHost {
       }
       guard violation != nil, await agent.isAlone else { return violation }
       // A new node has nothing to lose, and may need any release to join a cluster.
+      // If the datastore cannot be checked, the violation stands.
       return (try? await DatastoreQueries(agent).requireEmptyDatastore()) == nil ? violation : nil
     }
     let text = try await worker.ask(API.skew.query("release=\(release)"))
@@ -71,6 +72,7 @@ package struct ComponentCluster: NodeOperation, ComponentHost {
     }
     return await withTaskGroup { checks in
       for address in others.compactMap(\.record.endpoints.apiserver) {
+        // An API server that does not answer is not ready.
         checks.addTask { (try? await agent.administratorConnection.isReady(address)) == true }
       }
       defer { checks.cancelAll() }
@@ -94,6 +96,7 @@ package struct ComponentCluster: NodeOperation, ComponentHost {
 
   package func announce(_ release: KubernetesRelease) async {
     if directory.inheritedRelease != nil {
+      // If the file remains, the next announcement removes it.
       try? directory.remove(DataDirectory.inheritedReleasePath(in: directory.identity))
     }
     agent.setKubernetesRelease(release)

@@ -87,6 +87,7 @@ package struct Configuring: NodeOperation {
     for digest in digests where files.read(digest) == nil {
       for peer in cluster.controlPlane where peer.id != file.nodeID && files.read(digest) == nil {
         let route = API.settingFile.of("\(digest)")
+        // If a peer fails, the next one is asked. The guard below throws if all fail.
         if let bytes = try? await call(route, at: peer, timeout: .seconds(5)) {
           try files.store(bytes)
         }

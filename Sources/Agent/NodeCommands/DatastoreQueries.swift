@@ -63,6 +63,7 @@ package struct DatastoreQueries: NodeOperation {
     guard let peer = node.appliedState.directory.controlPlane.first(where: { $0.id == id })
     else { return nil }
     return await TimeLimit.run(.milliseconds(500)) {
+      // The caller gets nil for a failure, as for a late answer.
       try? await client.call(
         API.datastore.query("own=1"), at: NodeAddress(peer), timeout: .seconds(1))
     } ?? nil
@@ -78,6 +79,7 @@ package struct DatastoreQueries: NodeOperation {
       asksPeers && node.datastore.isFounded
       ? node.appliedState.links.peers(respondingOnly: false) : []
     async let own = TimeLimit.run(.seconds(1)) {
+      // After a failure, the survey lacks this node's answer, as it lacks a silent peer's.
       try? await self.datastoreAnswer(node, asksLeader: false)
     }
     var answers = await withTaskGroup(of: (NodeID, DatastoreAnswer?).self) { group in

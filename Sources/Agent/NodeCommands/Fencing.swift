@@ -43,6 +43,7 @@ package struct Fencing: NodeOperation {
     }
   }
 
+  /// Returns whether a connection succeeds. A failure does not prove that the machine is off.
   func accepts(_ host: Host, _ port: UInt16) async -> Bool {
     (try? await connect(host, port)) != nil
   }
@@ -82,6 +83,7 @@ package struct Fencing: NodeOperation {
           if peer.id == file.nodeID {
             return (peer.id, (try? await look(for: ids)).map { _ in [:] })
           }
+          // A witness that fails is left out of the answers, so it confirms no silence.
           let answer = try? await call(API.survey(ids), at: peer, timeout: OutageWatch.answerLimit)
           let times = answer?.reduce(into: [NodeID: Duration]()) { times, row in
             if let id = NodeID(row.key) { times[id] = now - .milliseconds(max(0, row.value)) }

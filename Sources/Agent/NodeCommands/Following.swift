@@ -38,6 +38,7 @@ package struct Following: NodeOperation {
       agent.changed.raise()
     }
     // The leave in progress finishes the departure.
+    // With an unreadable intent, the departure is handled below as a removal.
     if (try? LeaveIntent.load(directory)) != nil { return passOn() }
     if case .starting = mode { return }
     do { try changes.begin(.departure) } catch {
@@ -51,6 +52,7 @@ package struct Following: NodeOperation {
     let farewell = agent.hookContext.departure(
       departure.how == "left" ? .left : .removed, index: departure.index, actor: departure.actor,
       how: departure.how, before: await agent.viewForHooks())
+    // If a step fails, the runner logs the error or ends the agent with it.
     _ = try? await agent.apply(.removal(departure, farewell: farewell))
   }
 

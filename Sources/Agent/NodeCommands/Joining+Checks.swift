@@ -154,6 +154,7 @@ extension Joining {
       // A node that is alone may join any other cluster. A join to itself is refused later.
       guard members.count > 1 else { return }
     }
+    // The join itself reports a node that cannot be reached.
     let certificate = try? await fetchCertificate(connection)
     let key = certificate.flatMap { try? NodeIdentity.keyDigest(ofCertificate: $0) }
     // If the node that issued the string does not answer, its address decides.

@@ -220,6 +220,7 @@ package struct Leaving: NodeOperation {
       agent.changed.raise()
     }
     defer { request.cancel() }
+    // The wait throws only if the task is cancelled. The outcome is then unknown, see below.
     _ = try? await agent.changed.wait {
       answer.value != nil || agent.reportedDeparture.value != nil || changes.isCancelled
     }

@@ -210,9 +210,9 @@ package struct MicroK8sAdmission: NodeOperation {
   ) async -> [Host] {
     var taken: Set<Host> = [source]
     if let server = settings.apiserverEndpoint {
+      // Without the certificate the API servers' addresses are unknown, so none is added.
       let der = try? await PinnedProbe.fetchCertificate(
         HostPort(server), expectedFingerprint: nil, timeout: .seconds(2), group: httpGroup)
-      // Without the certificate the API servers' addresses are unknown, so none is added.
       guard let der else { return [] }
       taken.formUnion(
         CertificateRequest.addresses(inCertificate: der).compactMap { try? Host(parsing: $0) })

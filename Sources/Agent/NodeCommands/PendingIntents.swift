@@ -34,6 +34,7 @@ package struct PendingIntents: NodeOperation {
   /// Returns the target of a pending join or the requester of a pending leave, in brackets; nil if
   /// none is pending.
   private func pendingDetails(_ kind: PendingIntent) -> String? {
+    // An unreadable intent is not pending: the next start sets it aside with a warning.
     switch kind {
     case .join:
       guard let intent = try? JoinIntent.load(directory), intent.answer == nil else { return nil }
@@ -176,6 +177,7 @@ package struct PendingIntents: NodeOperation {
       let string = try JoinString(parsing: intent.connection)
       guard let address = Address(host: string.host, port: string.port) else { return false }
       func get(_ route: Route<some Any, some Any>) async -> [UInt8]? {
+        // Without an answer, the outcome stays unknown.
         try? await client.send(
           route, to: address, certificate: intent.certificate, timeout: .seconds(3))
       }

@@ -54,6 +54,7 @@ package struct Reachability: NodeOperation {
     return await withTaskGroup(of: [String].self) { group in
       for other in others {
         group.addTask {
+          // A node that does not answer says nothing about the target.
           let answer = try? await client.call(route, at: NodeAddress(other), timeout: .seconds(4))
           return answer.map { Array($0.problems.values) } ?? []
         }
@@ -120,6 +121,7 @@ package struct Reachability: NodeOperation {
         for other in others {
           group.addTask {
             let address = other.record.endpoints.cluster
+            // The message names each voter whose probe fails.
             return (try? await client.probe(other.record.key, at: address)).map { _ in other.name }
           }
         }

@@ -42,7 +42,7 @@ package struct RoleChanging: NodeOperation {
         try await changeArbiter(member, to: isArbiter, on: node, until: deadline, report: report)
         return report(ProgressLine(output: "\(member.name) is \(title) now."))
       }
-      let pending = try? await pendingReason(member, as: role)
+      let pending = try? await pendingReason(member, as: role)  // Only adds a remark.
       return report(
         .init(
           output: "\(member.name) is \(title) already (since index "
@@ -176,6 +176,7 @@ package struct RoleChanging: NodeOperation {
       let outcome = await withTaskGroup(of: RequestOutcome?.self) { race in
         race.addTask { await node.driver.submit(request, timeout: deadline.remaining) }
         race.addTask {
+          // The wait throws only if the task is cancelled.
           let isWorker = try? await agent.changed.wait {
             member.id == file.nodeID && file.role == .worker
           }

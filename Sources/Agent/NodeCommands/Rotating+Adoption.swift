@@ -19,6 +19,7 @@ extension Rotating {
   {
     if let own = try KubernetesFiles(directory).authority().arranged(for: rotation) { return own }
     for peer in cluster.controlPlane where peer.id != file.nodeID {
+      // If a peer fails or sends no usable key, the next one is asked.
       guard
         let answer = try? await call(API.authority, at: peer, timeout: .seconds(5)),
         let key = answer.key,

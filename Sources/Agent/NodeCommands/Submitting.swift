@@ -52,6 +52,7 @@ package struct Submitting: NodeOperation {
     }
     if let leader = node.appliedState.leader,
       let peer = node.appliedState.directory.controlPlane.first(where: { $0.id == leader }),
+      // Without the leader's answer, the estimate below applies.
       let answer = try? await client.call(
         API.forecast(request.encoded()), at: NodeAddress(peer), timeout: .seconds(3))
     {

@@ -64,6 +64,7 @@ package final class BackupRecords: Sendable {
   init(_ directory: DataDirectory, raising changed: VersionSignal) {
     self.directory = directory
     self.changed = changed
+    // An unreadable ledger must not prevent the start. With an empty one, a backup is due at once.
     let bytes = try? directory.read(directory.backupLedger)
     stored = Mutex(bytes.flatMap { try? JSON.decode(BackupLedger.self, $0) } ?? BackupLedger())
   }

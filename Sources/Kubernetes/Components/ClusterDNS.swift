@@ -11,6 +11,7 @@ package enum ClusterDNS {
   package static func answers(
     at host: String, port: Int = 53, domain: String = "cluster.local", group: any EventLoopGroup
   ) async -> Bool {
+    // A server that cannot be asked fails the check.
     guard let server = try? SocketAddress(ipAddress: host, port: port),
       let channel = try? await DatagramBootstrap(group: group).connect(
         to: server,
@@ -25,6 +26,7 @@ package enum ClusterDNS {
     defer { timeout.cancel() }
     let question = DNSQuestion(domain: domain, isIPv6: host.contains(":"))
     let query = question.bytes
+    // An error counts as an empty answer, which fails the check.
     let answer = try? await channel.executeThenClose { answers, questions -> [UInt8] in
       try await questions.write(.init(remoteAddress: server, data: ByteBuffer(bytes: query)))
       for try await answer in answers { return Array(buffer: answer.data) }

@@ -192,6 +192,7 @@ extension DataDirectory {
   /// The certificates that this node has for components.
   var componentCertificates: [(kind: CertificateKind, key: CertifiedKey)] {
     CertificateKind.allCases.compactMap { kind in
+      // An unreadable certificate is left out, so that the others are still listed.
       let bytes = try? read(ComponentFile.certificate(kind).path(in: self))
       return CertifiedKey(pem: String(decoding: bytes ?? [], as: UTF8.self)).map { (kind, $0) }
     }

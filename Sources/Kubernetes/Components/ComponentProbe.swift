@@ -48,6 +48,7 @@ struct SystemProbe: ComponentProbe {
     credentials?.apply(to: &tls)
     var request = HTTPClientRequest(url: url)
     request.tlsConfiguration = tls
+    // A refused connection, a failed handshake and a timeout all count as silence.
     guard let response = try? await http.execute(request, timeout: Self.answerLimit) else {
       return .silence
     }

@@ -47,6 +47,7 @@ struct SystemLauncher: ComponentLauncher {
 
   func running() -> [ComponentProcess] {
     guard let own = FileStatus(directory.path) else { return [] }
+    // Without a readable /proc, no process can be found.
     return ((try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []).compactMap {
       guard let pid = Int32($0), FileStatus("/proc/\(pid)")?.owner == own.owner else { return nil }
       return pid > 1 && getpgid(pid) == pid ? marked(pid) : nil

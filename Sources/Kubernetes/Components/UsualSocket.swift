@@ -25,6 +25,7 @@ struct UsualSocket {
 
   /// Removes the link, and nothing else.
   func remove() {
+    // This fails if the path is missing or no link, and then nothing is removed.
     let target = try? FileManager.default.destinationOfSymbolicLink(atPath: path)
     if target == OwnRuntime.socket { unlink(path) }
   }

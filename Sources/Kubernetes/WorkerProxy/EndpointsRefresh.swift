@@ -114,6 +114,7 @@ struct EndpointsRefresh {
     } catch {
       answer = .failure(error)
     }
+    // A failed shutdown must not replace the answer or its error.
     try? await http.shutdown()
     return try answer.get()
   }

@@ -54,6 +54,7 @@ package struct StandaloneProxy: Sendable {
     let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     var watch = ProviderWatch(file, logger: logger)
     let servers = try watch.begin()
+    // With an unreadable kubeconfig the proxy still forwards, and its checks have no credentials.
     let proxy = ProxyFactory.make(
       group, logger: logger, options: try options(),
       credentials: kubeconfig.flatMap { try? Kubeconfig.read($0) }?.credentials)
@@ -86,6 +87,7 @@ package struct StandaloneProxy: Sendable {
       task.cancel()
       await task.value
     }
+    // The process ends next, which frees whatever a failed shutdown leaves.
     try? await http.shutdown()
     await proxy.shutdown()
     try? await group.shutdownGracefully()

@@ -79,6 +79,7 @@ package final class EtcdClient: Sendable {
     }.get()
   }
 
+  /// Closes the connection, which the server may have closed already.
   package func close() async { try? await channel.close() }
 }
 

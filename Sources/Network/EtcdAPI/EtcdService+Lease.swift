@@ -29,6 +29,7 @@ extension EtcdService {
         guard isCurrent else { return call.finish(unconfirmed) }
         var writer = ProtobufWriter()
         writer.add(backend.header)
+        // The leases are in memory, and `withStore` throws only what its body throws.
         let ids = (try? backend.withStore { $0.leases.keys.sorted() }) ?? []
         for id in ids { writer.addMessage(2) { $0.add(1, id) } }
         call.reply(writer.bytes)

@@ -243,6 +243,7 @@ final class WatchHub {
               watcher.wants(fields)
             else { return }
             let event = encoded.bytes(withPrevious: watcher.wantsPrevious) {
+              // If the previous value cannot be read, the event is sent without it.
               try? store.value(before: fields, evenIfCompacted: isLive)
             }
             bytes += event.count
@@ -278,6 +279,7 @@ final class WatchHub {
 
   private func catchUp() {
     let revision = publishedRevision
+    // After a failed read no watch is cancelled here. `collect` reports its own failed reads.
     let (compacted, oldest) =
       (try? backend.withStore { ($0.compacted, try $0.oldestChange()) }) ?? (0, 0)
     var ready: [Watch] = []

@@ -66,6 +66,7 @@ final class HealthProbe: Sendable {
 
   /// Closes all connections.
   func stop() async {
+    // A server may have closed its connection already.
     for channel in state.withLock({ exchange(&$0.kept, [:]) }).values { try? await channel.close() }
   }
 

@@ -18,6 +18,7 @@ package enum PortHolder {
     let inodes = Set(["/proc/net/tcp", "/proc/net/tcp6"].flatMap { listening($0, names, port) })
     guard !inodes.isEmpty else { return nil }
     let files = FileManager.default
+    // Processes end and close their files during the search.
     for process in (try? files.contentsOfDirectory(atPath: "/proc")) ?? [] {
       guard let number = Int(process) else { continue }
       let folder = "/proc/\(process)/fd"

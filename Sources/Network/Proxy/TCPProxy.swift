@@ -210,6 +210,7 @@ package final class TCPProxy: Sendable {
     }
     // No loop polls the listeners any more.
     for listener in state.withLock({ exchange(&$0.listeners, []) }) { listener.close() }
+    // All connections and listeners are closed, so a failure leaves only idle threads.
     try? await threads.shutdownGracefully()
   }
 

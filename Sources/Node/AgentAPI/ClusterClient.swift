@@ -90,6 +90,7 @@ package final class ClusterClient: NodeCaller {
     return configuration
   }
 
+  /// Closes all connections. An error is ignored, since no request follows.
   package func shutdown() async { try? await http.shutdown() }
 
   package func send(_ route: Route<some Any, some Any>, to node: NodeAddress, timeout: Duration)

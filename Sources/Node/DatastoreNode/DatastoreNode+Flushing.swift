@@ -70,6 +70,7 @@ extension DatastoreNode {
         }
         let end = clock() + Self.upkeepTurn
         while upkeep.hasWork, clock() < end { try upkeep.step(records, folders) }
+        // If the upkeep has failed, the current records remain in use.
         return try ((try? upkeep.outcome?.get()) ?? records).size()
       }
       if case .failure(let error) = result { upkeep.giveUp(DatastoreFault(describing: error)) }

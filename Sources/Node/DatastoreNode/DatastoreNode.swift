@@ -350,6 +350,7 @@ package final class DatastoreNode {
     let (recordThread, copyThread, threads) = (recordThread, copyThread, threads)
     // After everything that the threads still have to write.
     (appender?.thread ?? recordThread).submit {}.flatMap {
+      // If this write fails, the next start applies the same requests from the log.
       recordThread.submit { if let flush { try? records.write(flush, at: position, log) } }
     }.hop(to: loop).assumeIsolated().whenComplete { [self] _ in
       // The last work of the threads may have replaced the records.

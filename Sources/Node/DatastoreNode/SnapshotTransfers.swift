@@ -70,6 +70,7 @@ extension DatastoreNode {
         loop.execute { node.value.copied(file, transfer, for: peer) }
         if let damage = try examine(folder) { throw DatastoreFault(damage) }
       }
+      // `examined` gets the failure. A copy that cannot be removed only takes space.
       if case .failure = examination { try? RecordFolders.remove(folder) }
       loop.execute { node.value.examined(examination, transfer, for: peer) }
     }
@@ -113,6 +114,7 @@ extension DatastoreNode {
       }
     }.assumeIsolated().whenComplete { [self] frames in
       guard !isStopped, outgoing[peer]?.transfer == transfer else { return }
+      // Raft learns of a failed read as a failed transfer, and starts another.
       guard let frames = try? frames.get() else { return endSending(to: peer, failed: true) }
       outgoing[peer]?.isReading = false
       host.send(frames, peer)
@@ -136,6 +138,7 @@ extension DatastoreNode {
 
   func endSending(to peer: PeerID, failed: Bool) {
     guard let state = outgoing.removeValue(forKey: peer) else { return }
+    // A copy that cannot be removed only takes space.
     copyThread.execute { try? RecordFolders.remove(state.folder) }
     step(.snapshotReported(peer, failed: failed))
   }

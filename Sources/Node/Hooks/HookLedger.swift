@@ -59,6 +59,7 @@ package struct HookLedger: Codable, Equatable, Sendable {
     after handled: UInt64?, list: EndpointsAnswer? = nil, adding trigger: HookTrigger? = nil,
     _ directory: DataDirectory
   ) throws(Failure) {
+    // An unreadable ledger must not prevent the change. The runner warns of it and replaces it.
     guard HookFolder.exists(directory), let old = (try? load(directory)) ?? nil else { return }
     var next = HookLedger(cluster: old.cluster, handled: handled, list: list)
     next.keepStoredTriggers(of: old)

@@ -39,6 +39,7 @@ extension HookRunner {
     guard exists != hasLedger else { return }
     guard exists else {
       state.withLock { $0.ledger = nil }
+      // If the file remains, `loadLedger` tries again at the next start.
       try? directory.remove(directory.hookLedger)
       return
     }

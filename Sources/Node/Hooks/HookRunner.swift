@@ -84,6 +84,7 @@ package final class HookRunner: Sendable {
   ) -> HookLedger? {
     guard HookFolder.exists(directory) else {
       // If hooks.d is created again later, hooks must start with the events after that.
+      // If the removal fails, the next start tries again.
       if directory.exists(directory.hookLedger) { try? directory.remove(directory.hookLedger) }
       return nil
     }
@@ -141,6 +142,7 @@ package final class HookRunner: Sendable {
 
   /// Returns whether a trigger of this kind is stored in `beside`.
   package func hasStored(_ hook: HookName, cluster: String) -> Bool {
+    // The triggers of an unreadable ledger never run, so they do not count as stored.
     let ledger = state.withLock { $0.ledger } ?? (try? HookLedger.load(directory)) ?? nil
     return ledger?.beside.contains { $0.hook == hook && $0.cluster == cluster } ?? false
   }

@@ -31,6 +31,7 @@ extension DataDirectory {
 
   /// The release of Kubernetes in the cluster that this one succeeds, until this node runs one.
   package var inheritedRelease: KubernetesRelease? {
+    // Most nodes have no such file. An unreadable one names no release either.
     let bytes = try? read(Self.inheritedReleasePath(in: identity))
     return bytes.flatMap { KubernetesRelease(String(decoding: $0, as: UTF8.self)) }
   }

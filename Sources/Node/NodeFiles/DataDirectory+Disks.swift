@@ -17,6 +17,7 @@ extension DataDirectory {
   /// Returns whether there is a file, or a folder with files. A disk's folder exists without any.
   package func hasContent(_ folder: String) -> Bool {
     guard FileStatus(folder, followingLinks: true) != nil else { return false }
+    // A plain file or an unreadable folder counts as content, so nothing overwrites it.
     guard let names = try? contents(of: folder) else { return true }
     return names.contains { "\(folder)/\($0)" != datastore || hasContent(datastore) }
   }
@@ -25,6 +26,7 @@ extension DataDirectory {
   package func size(of folder: String) -> Int {
     guard let status = FileStatus(folder, followingLinks: true) else { return 0 }
     guard status.kind == .folder else { return Int(status.size) }
+    // A folder that cannot be listed adds nothing, so the result is a lower bound.
     return ((try? contents(of: folder)) ?? []).reduce(0) { $0 + size(of: "\(folder)/\($1)") }
   }
 
@@ -54,6 +56,7 @@ extension DataDirectory {
       return ("mv -T \(shellQuoted(folder)) \(shellQuoted(target))", shellQuoted(target))
     }
     let steps = all[...last].compactMap { level -> String? in
+      // The command leaves out a folder that is missing or cannot be listed.
       guard let names = try? FileManager.default.contentsOfDirectory(atPath: level),
         let own = try? contents(of: level)
       else { return nil }
@@ -105,6 +108,7 @@ extension DataDirectory {
       try copy(source, to: target, afterStep: afterStep)
       try write(Array(names[0].utf8), to: discardMark)
     } catch {
+      // The first error is the one to report. If the cleanup fails, its mark remains for a retry.
       try? finishMove()
       throw error
     }

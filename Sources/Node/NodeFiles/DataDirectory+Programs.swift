@@ -15,6 +15,7 @@ extension DataDirectory {
 
   /// The folder that `muster init` or a join has chosen; nil if neither has.
   package var managedPrograms: String? {
+    // The link is missing until a folder is chosen.
     (try? FileManager.default.destinationOfSymbolicLink(atPath: programs + "/current"))
       .map { "\(programs)/\($0)" }
   }

@@ -139,6 +139,7 @@ package struct DataDirectory: Sendable {
   /// folder. A file that already has these bytes is not written, so this succeeds on a full disk.
   package func write(_ bytes: [UInt8], to file: String, mode: UInt32 = 0o600) throws(Failure) {
     let folder = FileSystem.parent(of: file)
+    // A file that cannot be read is written again.
     if let now = FileStatus(file), now.kind == .file, now.mode == mode, now.size == bytes.count,
       (try? read(file)) == bytes
     {

@@ -144,6 +144,7 @@ package struct KubernetesFiles {
 
   /// Returns a decoded field of the kubeconfig; nil if it is missing.
   private func kubeconfigValue(_ field: String) -> String? {
+    // An unreadable kubeconfig counts as missing, since the CA can issue another.
     guard let bytes = try? directory.read(directory.kubeconfig) else { return nil }
     return String(decoding: bytes, as: UTF8.self).split(separator: "\n").lazy.compactMap { line in
       line.firstRange(of: field).flatMap { Data(base64Encoded: String(line[$0.upperBound...])) }

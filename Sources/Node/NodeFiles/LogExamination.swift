@@ -76,6 +76,7 @@ package struct LogExamination: Equatable, Sendable {
 
   /// Prints the index of each intact entry, until it ends or a signal ends it.
   package static func performEach(directory: String) {
+    // The parent knows of the damage. An error only marks where the intact entries end.
     try? DamagedLog(directory: directory).forEach(from: 1) { entry, _ in
       say("good \(entry.index)")
       return true

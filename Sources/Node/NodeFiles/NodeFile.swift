@@ -125,6 +125,7 @@ extension DataDirectory {
   /// Whether the log of a control-plane node is missing, although no unfinished change would
   /// create it.
   package var isLogMissing: Bool {
+    // Without a readable node.json, it is unknown whether the node needs a log.
     guard let file = try? NodeFile.load(self), file.role == .controlPlane, file.departed == nil
     else { return false }
     return !hasUnfinishedChange && !exists(log + "/data.mdb")

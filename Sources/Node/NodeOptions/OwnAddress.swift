@@ -80,6 +80,7 @@ extension AgentOptions {
   /// Returns whether the node's log has never had another member.
   private func isAlone(_ recorded: NodeFile) -> Bool {
     let directory = DataDirectory(dataDirectory)
+    // If the log cannot be read, the node may have peers and keeps its address.
     guard recorded.role == .controlPlane, recorded.departed == nil,
       (try? LogExamination.check(directory)) != nil,
       let log = try? EventLog.open(directory: directory.log, mode: .readOnly)

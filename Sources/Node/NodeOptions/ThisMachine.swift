@@ -82,6 +82,7 @@ package enum ThisMachine {
     let defaults = [defaultAddress(AF_INET), defaultAddress(AF_INET6)].compactMap { $0 }
     let pointToPoint = pointToPointInterfaces()
     var out: [MachineAddress] = []
+    // If the interfaces cannot be listed, the machine shows no addresses.
     for device in (try? System.enumerateDevices()) ?? [] {
       guard let text = device.address?.ipAddress, let host = try? Host(parsing: text),
         host.unreachableReason == nil, !out.contains(where: { $0.host == host })

@@ -94,6 +94,7 @@ package struct HistoryReader: Sendable {
 
   /// A description of the log's owner if it is another node; otherwise nil.
   package var foreignLogDescription: String? {
+    // Without a readable node.json, there is no node to compare the owner with.
     guard let directory, let file = try? NodeFile.load(directory) else { return nil }
     return directory.foreignLogDescription(for: file)
   }
@@ -115,6 +116,7 @@ package struct HistoryReader: Sendable {
   /// Returns the reason of a reading error, with the events that can be read.
   package func explained(_ error: any Error) -> any Error {
     if let failure = truncation { return failure }
+    // If the verification fails too, the original error is reported.
     guard let fault = error as? LogError, fault.kind == .damaged, let found = try? log?.verify()
     else { return error }
     return Failure("\(fault) \(readable(found.lastIndex))", .damaged)
@@ -144,6 +146,7 @@ package struct HistoryReader: Sendable {
       }
       throw NotRunning(directory: directory)
     }
+    // The log can be read without an agent. Another process then examines it first.
     let position = try? await LocalClient(directory).call(API.log, timeout: .seconds(2))
     if precheck == .full || position == nil,
       let found = try openDamaged(directory.log, precheck, named: directory.path, directory)
@@ -211,6 +214,7 @@ package struct HistoryReader: Sendable {
   /// Returns the agent's status; nil if no agent runs or if it has no log.
   func status() async -> AgentStatus? {
     guard let directory, position != nil else { return nil }
+    // An agent that fails or is late gives no status either.
     return try? await LocalClient(directory).call(
       API.status.query("format=json"), as: AgentStatus.self, timeout: .seconds(3))
   }
@@ -233,6 +237,7 @@ package struct HistoryReader: Sendable {
   package func claims(on node: String) async -> [String] {
     guard let directory, position != nil else { return [] }
     let route = API.claims.query("node=\(percentEncoded(node))")
+    // An agent that fails or is late names no claims either.
     return (try? await LocalClient(directory).call(route, timeout: .seconds(3))) ?? []
   }
 
@@ -282,10 +287,12 @@ package struct HistoryReader: Sendable {
     }
     let client = LocalClient(directory)
     var reports: [SupportBundle.AgentAnswer] = []
+    // A bundle is most needed when the agent fails, so it takes the reports that it can get.
     if let status = try? await client.call(API.status.query("format=pretty"), timeout: .seconds(3))
     {
       reports.append(report("status", "muster status", status))
     }
+    // Without an answer, the bundle has no report on health.
     if let health = try? await client.call(API.health, timeout: .seconds(15)) {
       reports.append(
         report("health", "muster health", health.health.assertions.map { $0.line + "\n" }.joined()))

@@ -33,6 +33,7 @@ extension CheckedBackup {
     let unpacked = DataDirectory(directory.unfinishedRestore + "/unpacked")
     var isUnfinished = directory.exists(directory.unfinishedRestore)
     try directory.removeTree(unpacked.path)
+    // A failed cleanup must not replace the outcome of the restore.
     defer { try? directory.removeTree(isUnfinished ? unpacked.path : directory.unfinishedRestore) }
     let history = SavedFile(name: BackupPart.history, isExecutable: false)
     try unpack(files + (hasHistory ? [history] : []), into: unpacked)
@@ -80,6 +81,7 @@ extension CheckedBackup {
     let lost = Set(hosts + [manifest.node.address]).subtracting([own]).sorted()
     for name in files.map(\.name) where name.hasPrefix("args/") || name.hasPrefix("hooks.d/") {
       let path = "\(directory.path)/\(name)"
+      // The restore is complete, so an unreadable file only goes without this warning.
       guard path != directory.provider, let bytes = try? directory.read(path) else { continue }
       let named = lost.filter { String(decoding: bytes, as: UTF8.self).names(address: $0) }
       guard !named.isEmpty else { continue }
@@ -98,6 +100,7 @@ extension CheckedBackup {
           + "changed. Start the agent, which finishes it", .dangerous)
     }
     let cluster = manifest.node.cluster
+    // The restore is refused in any case. The files only choose the message.
     let why =
       switch try? NodeFile.load(directory) {
       case nil: "\(directory.path) has the files of a node"

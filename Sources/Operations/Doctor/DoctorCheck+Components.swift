@@ -23,6 +23,7 @@ extension DoctorFactCollector {
     guard let answer = await askAgent(API.components) else { return nil }
     var facts = ComponentFacts(answer: answer)
     let bootstrap = ClientBootstrap(group: .singletonMultiThreadedEventLoopGroup)
+    // A failed connection is the finding. A failed close does not change it.
     let runtime = try? await bootstrap.connectTimeout(.seconds(1))
       .connect(unixDomainSocketPath: facts.runtime).get()
     try? await runtime?.close()

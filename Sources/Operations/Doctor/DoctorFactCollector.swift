@@ -55,6 +55,7 @@ struct DoctorFactCollector: Sendable {
       if facts.agent == nil {
         facts.datastoreDamage =
           await TimeLimit.runBlocking(.milliseconds(1500)) {
+            // If the examination fails or is late, LOG-06 does not pass: it has no agent to ask.
             try? LogExamination.datastoreDamage(of: directory, isWhole: false)
           } ?? nil
       }
@@ -120,6 +121,7 @@ struct DoctorFactCollector: Sendable {
   private func readFiles(_ facts: inout DoctorFacts) {
     readOptions(&facts)
     facts.node = readResult { try NodeFile.load(directory) }
+    // An unreadable letter names no other nodes.
     facts.knowsOtherNodes = (try? IntroductionLetter.load(directory))?.members.isEmpty == false
     facts.foreignLogDescription = facts.node.value.flatMap {
       directory.foreignLogDescription(for: $0)
@@ -174,6 +176,7 @@ struct DoctorFactCollector: Sendable {
         last: log.lastIndex, lost: examination.metadata?.lostThrough ?? 0, used: space.used,
         fileSize: space.fileSize, mapSize: space.mapSize, fill: space.fill)
       let history = History(LogSource(log, name: directory.path))
+      // Without a state, the checks that need one are skipped with "the log cannot be read".
       return (.value(found), try? history.state(at: history.head))
     } catch let error as LogError where error.kind == .damaged || error.kind == .foreign {
       return (.unusable("\(error)"), nil)
@@ -239,6 +242,7 @@ struct DoctorFactCollector: Sendable {
 
   private func peers(_ facts: DoctorFacts) async -> [DoctorFacts.Peer] {
     let targets = targets(facts)
+    // No peer can be asked without the key. `facts.identity` has the reason.
     guard !targets.isEmpty, let identity = try? NodeIdentity.load(from: directory.identity) else {
       return []
     }
@@ -302,6 +306,7 @@ struct DoctorFactCollector: Sendable {
   ) async -> String? {
     guard let own else { return nil }
     let answer = await TimeLimit.run(.milliseconds(3000)) {
+      // `contact` reports a peer that does not answer.
       try? await client.call(
         API.reach(ReachRequest(targets: [own])), at: target.address, timeout: .milliseconds(2800))
     }
@@ -319,6 +324,7 @@ struct DoctorFactCollector: Sendable {
     -> PeerAnswer
   {
     // The client then knows the node's certificate, so the next request can measure its clock.
+    // If the node does not answer, that next request reports it.
     let own = try? await client.call(API.standing, at: target.address, timeout: .milliseconds(1500))
     let asked = Timestamp.now.milliseconds
     do {

@@ -29,6 +29,7 @@ enum DoctorFiles {
     var pending = [""]
     while let parent = pending.popLast(), found.count < 10_000 {
       let parentPath = parent.isEmpty ? folder : "\(folder)/\(parent)"
+      // A folder that this user may not list appears without its content.
       let names = (try? FileManager.default.contentsOfDirectory(atPath: parentPath)) ?? []
       for name in names.sorted() {
         let path = parent.isEmpty ? name : "\(parent)/\(name)"

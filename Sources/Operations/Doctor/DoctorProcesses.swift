@@ -13,6 +13,7 @@ enum DoctorProcesses {
     var found = DoctorFacts.AgentProcess(pid: pid, owner: owner)
     found.openFileLimit = ProcFiles.text("/proc/\(pid)/limits").flatMap(openFileLimit(inLimits:))
     found.unit = ProcFiles.text("/proc/\(pid)/cgroup").flatMap(unit(inCgroup:))
+    // Only root and the owner of the process may read this link.
     let program = try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/\(pid)/exe")
     found.isProgramReplaced = program?.hasSuffix(" (deleted)") ?? false
     found.isSuspended = ProcFiles.text("/proc/\(pid)/status")?.contains("\nState:\tT") ?? false

@@ -85,6 +85,7 @@ package final class Environment: Sendable {
     var descriptor: Int32 = -1
     mdb_env_get_fd(handle, &descriptor)
     dataFile = descriptor
+    // A read-only disk may have no lock file.
     lockFileID = try? FileID(path: directory + "/lock.mdb")
     self.directoryID = directoryID
     self.directory = directory
@@ -212,6 +213,7 @@ extension Environment {
     defer { leave() }
     var status = stat()
     guard fstat(dataFile, &status) == 0, status.st_nlink > 0 else { return false }
+    // A lock file that is gone has no id, and so differs from the one that was opened.
     return lockFileID == (try? FileID(path: directory + "/lock.mdb"))
   }
 }

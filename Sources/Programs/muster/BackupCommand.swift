@@ -81,6 +81,7 @@ struct BackupCommand: AsyncParsableCommand {
     if let keep { try folder.prune(keeping: keep) }
     if let doubt = backup.doubt {
       if !unrecorded {
+        // The agent may be stopped. The failure below tells the operator in any case.
         _ = try? await agent.client.call(
           API.recordIncompleteBackup(IncompleteBackup(reason: doubt)), timeout: .seconds(20))
       }

@@ -56,6 +56,7 @@ private struct TypedLine {
     let words = before.flatMap { $0.split(separator: "=", maxSplits: 1) }
     let typed = words.drop { $0 != "--data-dir" }.dropFirst().first.map(String.init)
     let client = LocalClient(DataDirectory(typed ?? LocalAgent.defaultPath))
+    // A completion must not print errors. Without an answer, it offers nothing.
     return try? await client.call(
       route.query("format=json"), as: Listing.self, timeout: .seconds(3))
   }

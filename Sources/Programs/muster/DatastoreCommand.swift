@@ -77,6 +77,7 @@ struct DatastoreCommand: AsyncParsableCommand {
       for (name, text, mode) in files {
         try folder.write(Array(text.utf8), to: "\(folder.path)/\(name)", mode: UInt32(mode))
       }
+      // The files are written. Without an answer, the flags get a placeholder and a note.
       let answer = try? await agent.client.call(API.datastore.query("own=1"))
       let urls = (answer?.urls ?? []).filter { $0.hasPrefix("https://") }
       Terminal.out(

@@ -61,6 +61,7 @@ struct Leave: AsyncParsableCommand {
 
   /// Returns a warning if this is a control-plane node without a leader.
   private func lastNodeWarning() async -> String? {
+    // Without a readable node.json, the role is unknown and there is no warning.
     guard let file = try? NodeFile.load(agent.directory), file.role == .controlPlane,
       await LocalClient(agent.directory).hasLeader() == false
     else { return nil }

@@ -97,6 +97,7 @@ struct PolicyCommand: AsyncParsableCommand {
 
     /// Returns nil unless the datastore is larger than a new limit.
     private func warning(about limit: UInt32?) async -> String? {
+      // The warning is only advice, so an unknown size does not fail the command.
       guard let limit,
         let own = try? await agent.client.call(API.datastore.query("own=1")),
         let used = own.usedBytes, used > Int(limit) << 20

@@ -88,6 +88,7 @@ enum Terminal {
   /// - Parameter warns: whether the agent's warning is the last line.
   static func exit(with error: any Error, warns: Bool) -> Never {
     let code = reportError(error)
+    // It throws only to choose an exit code, and `error` has chosen one.
     if !(error is LostEvents) { try? reportDamage() }
     if warns { warn() }
     Glibc.exit(code)

@@ -36,6 +36,7 @@ struct RecordPages: Sendable {
     // The second page begins with its number and has LMDB's magic number. Damage spares one.
     pageSize =
       [4096, 8192, 16384, 32768, 65536].first { size in
+        // An unreadable header matches no size.
         let header = size < file.size ? (try? file.read(at: size, count: 20)) ?? [] : []
         return header.number(at: 0, size: 8) == 1 || header.number(at: 16, size: 4) == 0xbeef_c0de
       } ?? 4096

@@ -115,6 +115,7 @@ package struct SmallerRecords: Sendable {
   }
 
   /// Gives the copy up.
+  /// A copy that cannot be removed only takes space.
   package func discard() { try? target.remove() }
 }
 

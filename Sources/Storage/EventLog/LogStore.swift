@@ -103,6 +103,7 @@ struct LogStore: Sendable {
   }
 
   func tip() throws(LogError) -> LogTip {
+    // A reader of a damaged journal still gets the entries that it has already.
     if environment.isReadOnly { try? readJournal() }
     return try readWithJournal("read the end of") { transaction, journaled in
       guard let hard = try transaction.withValue(MetaKey.hard, in: meta, MetaCoding.hardState),

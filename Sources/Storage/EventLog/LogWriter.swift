@@ -49,6 +49,7 @@ final class LogWriter: Sendable {
 
   init(store: LogStore, voteFile: VoteFileHandle, shared: SharedTip) throws(LogError) {
     self.store = store
+    // The journal only saves time. Without it, every write waits for LMDB.
     journal = try? Journal(path: store.files.journal)
     self.voteFile = voteFile
     self.shared = shared
@@ -253,6 +254,7 @@ final class LogWriter: Sendable {
     progress.isJournaled = false
     progress.commits += 1
     if progress.commits.isMultiple(of: Self.commitsBetweenReaderChecks) {
+      // The commit is durable. If this fails, a later check clears the readers.
       _ = try? store.environment.clearStaleReaders()
     }
     progress.boot = max(boots.before, boots.after)

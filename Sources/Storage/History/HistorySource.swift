@@ -95,10 +95,12 @@ package struct LogSource: HistorySource {
     return [keptIndex(atOrBefore: limit), newestIndex(atOrBefore: limit)].compactMap(\.self).max()
   }
 
+  /// Returns nil also after a failed read: stored states only save time.
   private func keptIndex(atOrBefore limit: UInt64) -> UInt64? {
     (try? log.checkpointIndex(atOrBefore: limit)) ?? nil
   }
 
+  /// Returns nil also after a failed read, so that an earlier state is used.
   private func newestIndex(atOrBefore limit: UInt64) -> UInt64? {
     ((try? log.newestCheckpointIndex()) ?? nil).flatMap { $0 <= limit ? $0 : nil }
   }
@@ -120,6 +122,7 @@ package struct LogSource: HistorySource {
     return nil
   }
 
+  /// Returns nil also after a failed read: the events can rebuild the state.
   private func kept(atOrBefore index: UInt64) -> Checkpoint? {
     (try? log.lastCheckpoint(atOrBefore: index)) ?? nil
   }
@@ -133,6 +136,7 @@ package struct LogSource: HistorySource {
 
   package func newestState() -> Cluster? { readNewest(withCommands: true) }
 
+  /// Returns nil if the newest stored state is missing, unreadable or ahead of the log.
   private func readNewest(withCommands commands: Bool) -> Cluster? {
     guard let stored = (try? log.newestCheckpoint()) ?? nil, stored.index <= lastIndex,
       let state = try? StoredState.read(stored.bytes, commands: commands),

@@ -35,6 +35,7 @@ struct AgentRequestContext: RequestContext {
     @Sendable func key() -> Digest? { channel.pipeline.syncOperations.clientKey }
     // Usually the request is handled on the event loop of its connection.
     if channel.eventLoop.inEventLoop { return key() }
+    // This fails only if the event loop has shut down. Without a key, the client is anonymous.
     return try? await channel.eventLoop.submit { key() }.get()
   }
 }

@@ -67,6 +67,7 @@ final class KubernetesAuthenticator: Sendable {
     return caller.mayRead(node) ? caller : nil
   }
 
+  /// Returns the client's certificate; nil if it has none or the connection is gone.
   private func certificate(_ channel: any Channel) async -> [UInt8]? {
     try? await channel.eventLoop.submit {
       try channel.pipeline.syncOperations.nioSSL_peerCertificate()?.toDERBytes()

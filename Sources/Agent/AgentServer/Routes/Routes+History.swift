@@ -55,6 +55,7 @@ extension Routes {
     let applied = node.appliedState.appliedIndex
     let digests = try await digests()
     let requestedIndex = index ?? applied
+    // If the space cannot be read, the answer leaves it out and still reports the hashes.
     let space = try? node.log.space()
     let path = node.log.directory
     let examination =

@@ -81,6 +81,7 @@ extension Routes {
             answer.isListed = await node.driver.withReplica { $0.cluster.node(own)?.apiserverReady }
           }
         } else if let dns = await TimeLimit.run(
+          // Without an answer, both fields about DNS stay unset.
           .seconds(2), { try? await cluster.askDNS(supervisor) })
           ?? nil
         {

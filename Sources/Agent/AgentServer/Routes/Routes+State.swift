@@ -39,6 +39,7 @@ extension Routes {
       serve(API.metrics) { _ in await AgentMetrics(agent: agent).response() },
       answer(API.waiting) { _ in await Reachability(agent).missingLeaderReason ?? "" },
       answer(API.options) { _ in
+        // A node without a log, such as a worker, reports its options without the cluster's state.
         let state = try? await agent.controlPlane("read the log").cluster()
         return OptionsReport(running: agent.settings, recorded: agent.file, state: state)
       },

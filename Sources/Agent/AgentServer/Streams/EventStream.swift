@@ -71,6 +71,7 @@ struct EventStream: Sendable {
     let text = EventText(isJSON: isJSON)
     if let header = text.header { try await writer.write(ByteBuffer(string: header)) }
     for chunk in try lines(filter, through: applied, &reader).chunks(of: 256) {
+      // The response has begun, so a refusal can only end the stream.
       guard (try? await checkPermission()) != nil else { return }
       try await writer.write(ByteBuffer(string: chunk.map { text.line($0) }.joined()))
     }
@@ -79,6 +80,7 @@ struct EventStream: Sendable {
     while !Task.isCancelled, !node.appliedState.isClosed, next <= filter.to {
       let now = await node.appliedState.applied.wait(above: next - 1, timeout: .seconds(15))
       guard now >= next else { continue }
+      // The client may have lost its permission during the wait.
       guard (try? await checkPermission()) != nil else { return }
       var more = filter
       more.from = max(filter.from, next)

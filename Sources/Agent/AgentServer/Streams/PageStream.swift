@@ -93,6 +93,7 @@ struct PageStream: Sendable {
     var last = after
     var archived: ArchivePosition?
     var (datastore, due) = (DatastoreCondition(), ContinuousClock.now)
+    // The response has begun, so a refusal can only end the stream.
     while !Task.isCancelled, isCurrent, (try? await checkPermission()) != nil {
       // Each event causes a pulse, but not a question to all other nodes.
       if ContinuousClock.now >= due {
@@ -105,6 +106,7 @@ struct PageStream: Sendable {
         // After a long interruption, skip to the oldest event that the page can show.
         last = max(last, TimelinePage.first(of: history.first...history.head) - 1)
       }
+      // The client may lose its permission during a long backlog.
       while last < history.head, (try? await checkPermission()) != nil {
         let batch = try records(history, from: last + 1, &recorder)
         last = batch.last

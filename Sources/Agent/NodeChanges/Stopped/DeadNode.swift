@@ -26,6 +26,7 @@ struct DeadNode {
     let directory = DataDirectory(isLog ? FileSystem.parent(of: given) : given)
     guard directory.exists(directory.log) else { return nil }
     self.directory = directory
+    // A dead node's files may be damaged. `reportTakeover` warns of a missing key.
     name = (try? NodeFile.load(directory))?.name
     identity = try? NodeIdentity.load(from: directory.identity)
   }
@@ -135,6 +136,7 @@ extension Seeding {
           continue
         }
         group.addTask {
+          // These machines are expected to be gone, so a failed probe is the usual result.
           (try? await client.probe(key, at: address)) == nil ? nil : machine.name
         }
       }

@@ -15,6 +15,7 @@ package enum OfflineLeave {
   /// - Throws: `Failure` if the data directory cannot be read or written.
   package static func prepare(_ directory: DataDirectory, dryRun: Bool) throws(Failure) -> String? {
     try directory.requireReadable()
+    // A running agent holds the lock.
     guard let file = try NodeFile.load(directory), let lock = try? AgentLock(directory) else {
       return nil
     }

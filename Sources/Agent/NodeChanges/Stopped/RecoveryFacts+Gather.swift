@@ -43,6 +43,7 @@ extension RecoveryFacts {
   private mutating func readFiles(in directory: DataDirectory) {
     if agent == .stopped, Self.isChanging(directory) { return log = .changing }
     if !directory.hasContent(directory.log) { log = .unusable("\(directory.log) has no log") }
+    // A file that cannot be loaded is a finding, which `standing` reports.
     guard let file = try? NodeFile.load(directory) else {
       let isDamaged = directory.exists(directory.nodeFile)
       let reason = "\(directory.nodeFile) is \(isDamaged ? "damaged" : "missing")"
@@ -65,6 +66,7 @@ extension RecoveryFacts {
 
   /// Returns whether the next start replaces the log, whatever state it is in.
   static func isChanging(_ directory: DataDirectory) -> Bool {
+    // The next start sets an unreadable intent aside, so that intent replaces nothing.
     directory.hasUnfinishedMove || (try? LeaveIntent.load(directory))?.departed == true
       || (try? JoinIntent.load(directory))?.answer != nil
       || directory.exists(directory.newIdentity + "/node.json")
@@ -74,8 +76,10 @@ extension RecoveryFacts {
 
   /// Examines the log and the datastore of a stopped control-plane node.
   mutating func examineLog(of file: NodeFile, in directory: DataDirectory) {
+    // An unreadable letter names no peers, and the examination goes on.
     let introduced = (try? IntroductionLetter.load(directory).members) ?? []
     peers = introduced.map(\.name).filter { $0 != file.name }
+    // An examination that cannot run proves no damage.
     if (try? LogExamination.datastoreDamage(of: directory, isWhole: true)) != nil {
       objects = directory.hasContent(directory.datastore) ? .damaged : .missing
     }

@@ -357,6 +357,7 @@ package final class AppliedState: Sendable {
   package func waitForLeadership(
     timeout: Duration, until isExpected: @Sendable (NodeID?) -> Bool
   ) async -> Bool {
+    // The wait throws only if the task is cancelled, which counts as a timeout.
     (try? await contactChanges.wait(until: Deadline(after: timeout)) { isExpected(leader) }) == true
   }
 }

@@ -136,12 +136,14 @@ extension DatastoreMember {
       guard let revision, log.lastIndex > 0 else { return nil }
       return (.init(term: log.term(at: log.lastIndex) ?? 0, index: log.lastIndex), revision)
     }
+    // After a failure, the end is unknown.
     return (try? await end.get()) ?? nil
   }
 
   /// The newest folder with objects that a majority outvoted; nil if the operator removed all.
   package var outvotedObjects: String? {
     let archive = context.directory.archive
+    // The folder is missing until something is archived.
     let names = (try? FileManager.default.contentsOfDirectory(atPath: archive)) ?? []
     return names.filter { $0.hasPrefix("datastore-\(Self.diverged)-") }.max().map {
       "\(archive)/\($0)"
@@ -150,12 +152,14 @@ extension DatastoreMember {
 
   /// A file that was moved, deleted or replaced while the datastore runs.
   package var misplacedFile: String? {
+    // This fails only if the event loop has shut down.
     get async { try? await loop.submit { self.state.value.node?.misplacedFile }.get() }
   }
 
   /// What is wrong with the datastore's disk; nil if nothing is.
   package var diskProblem: DatastoreAnswer.DiskProblem? {
     get async {
+      // This fails only if the event loop has shut down.
       let problem = try? await loop.submit { () -> DatastoreAnswer.DiskProblem? in
         guard let node = self.state.value.node else {
           return self.state.value.isDamaged ? .damaged : nil

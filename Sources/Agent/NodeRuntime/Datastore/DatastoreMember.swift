@@ -302,6 +302,7 @@ package final class DatastoreMember: Sendable {
       let isBroken = loop.submit {
         self.state.value.failure != nil || self.state.value.node?.isDiskFull == true
       }
+      // This fails only if the event loop has shut down.
       return (try? await isBroken.get()) == true
     }
   }
@@ -309,6 +310,7 @@ package final class DatastoreMember: Sendable {
   /// The number of connections of clients that know no other node.
   package var localConnections: Int {
     get async {
+      // This fails only if the event loop has shut down, which closes all connections.
       let count = try? await loop.submit {
         self.state.value.node?.service?.localConnectionCount ?? 0
       }.get()
@@ -334,6 +336,7 @@ package final class DatastoreMember: Sendable {
   func handOver() { loop.execute { self.state.value.node?.step(.handOver) } }
 
   func stop() async {
+    // Both calls fail only if the event loop has shut down.
     try? await loop.submit {
       self.answerWaiting(.failure(Failure("this node is stopping")))
       self.state.value.node?.close()

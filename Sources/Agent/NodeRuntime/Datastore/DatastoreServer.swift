@@ -114,6 +114,7 @@ package final class DatastoreServer: NodeService {
   }
 
   func stop() async {
+    // A listener may be closed already.
     for channel in channels { try? await channel.close() }
   }
 }

@@ -87,6 +87,7 @@ extension WorkerNode {
     return await withTaskGroup(of: Bool.self) { group in
       for server in endpoints.servers.compactMap(NodeAddress.init) {
         group.addTask {
+          // A server that fails or is late confirms nothing.
           (try? await self.client.call(route, at: server, timeout: .seconds(3))) != nil
         }
       }

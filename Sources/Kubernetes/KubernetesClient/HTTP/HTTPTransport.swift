@@ -62,6 +62,7 @@ package struct HTTPTransport: APITransport {
     do {
       let response = try await session.http.execute(message, timeout: Self.headLimit)
       guard (200..<300).contains(response.status.code) else {
+        // The status code is the refusal. The body only adds its words.
         let status = try? JSON.decode(RefusedRequest.Status.self, await Self.collect(response.body))
         throw RefusedRequest(status: response.status.code, words: status?.message)
       }
