@@ -45,7 +45,12 @@ struct Verify: AsyncParsableCommand {
       examination.add(Check(name: "whose", isGood: false, words: owner))
     }
     if reader.position != nil {
-      let live = try? await origin.agent.client.call(API.digests, timeout: .seconds(10))
+      var live: DigestsAnswer?
+      do {
+        live = try await origin.agent.client.call(API.digests, timeout: .seconds(10))
+      } catch {
+        examination.add(notCompared("views", error))
+      }
       if let live { examination.add(try compareViews(reader, live, examination.state)) }
     }
     if cluster {
@@ -54,11 +59,20 @@ struct Verify: AsyncParsableCommand {
       examination.add(answer.comparison.historyCheck)
       if let check = answer.comparison.viewsCheck { examination.add(check) }
       if let check = answer.comparison.chainsCheck { examination.add(check) }
-      let datastore = try? await origin.agent.client.call(API.datastore)
-      if let datastore, datastore.state != .absent { examination.add(compareObjects(datastore)) }
+      do {
+        let datastore = try await origin.agent.client.call(API.datastore)
+        if datastore.state != .absent { examination.add(compareObjects(datastore)) }
+      } catch {
+        examination.add(notCompared("objects", error))
+      }
     }
     output.print(examination.text, examination.document)
     if !examination.isGood { throw ExitCode(.damaged) }
+  }
+
+  /// Reports a comparison for which the agent gave no answer.
+  private func notCompared(_ name: String, _ error: any Error) -> Check {
+    Check(name: name, isGood: nil, words: escapedForDisplay("not compared: \(error)"))
   }
 
   /// Reports the comparison that the datastore's members make every second.
