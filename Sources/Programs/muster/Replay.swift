@@ -51,7 +51,12 @@ struct Replay: AsyncParsableCommand {
 
   private func digests(_ reader: HistoryReader) async -> DigestsAnswer? {
     guard reader.position != nil else { return nil }
-    let live = try? await origin.agent.client.call(API.digests, timeout: .seconds(10))
-    return live?.isComparable == true ? live : nil
+    do {
+      let live = try await origin.agent.client.call(API.digests, timeout: .seconds(10))
+      return live.isComparable ? live : nil
+    } catch {
+      Terminal.note("warning: the agent's views are not compared: \(error)")
+      return nil
+    }
   }
 }
