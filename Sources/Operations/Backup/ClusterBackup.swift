@@ -48,7 +48,13 @@ package struct ClusterBackup {
       throw Failure(
         "\(node.name) does not have the log of its cluster yet. See: muster status", .timedOut)
     }
+    // A backup needs no agent, but only the agent knows of a file of options in another place.
     let status = try? await LocalClient(directory).call(API.backup)
+    if status == nil, isConfirmed {
+      report(
+        "warning: the agent does not say where its options are. A file of options outside "
+          + "\(directory.path) is left out")
+    }
     self.reader = reader
     files = try SavedFile.all(in: directory, options: status?.optionsFile, report: report)
     let isAlone = state.controlPlane.allSatisfy { $0.id == node.nodeID }
