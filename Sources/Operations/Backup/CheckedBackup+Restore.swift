@@ -45,7 +45,7 @@ extension CheckedBackup {
     isUnfinished = true
     let restored = RestoredContent(
       history: hasHistory ? "\(unpacked.path)/\(history.name)" : nil,
-      signer: try? NodeIdentity.load(from: unpacked.identity),
+      signer: oldIdentity(in: unpacked, report),
       release: manifest.kubernetes.flatMap { KubernetesRelease($0) },
       hasDatastore: manifest.hasDatastore,
       objects: try unpackObjects(into: unpacked).map { file in { try file.load($0) } },
@@ -71,6 +71,19 @@ extension CheckedBackup {
       "warning: \(excess.finding). All are restored, but it takes no writes until you "
         + (excess.command.map { "raise the limit, once the agent runs: \($0)" }
           ?? "delete some and compact: see the manual's page Datastore"))
+  }
+
+  /// Returns the old node's key; nil, with a note, if it cannot be loaded.
+  private func oldIdentity(in unpacked: DataDirectory, _ report: (String) -> Void) -> NodeIdentity?
+  {
+    do {
+      return try NodeIdentity.load(from: unpacked.identity)
+    } catch {
+      report(
+        "note: workers of the old cluster cannot verify this one, because the old node's key "
+          + "cannot be loaded. On each of them, run muster leave --local, then muster join")
+      return nil
+    }
   }
 
   /// Names the flags and hooks that have the address of a lost control-plane node.
