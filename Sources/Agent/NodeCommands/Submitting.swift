@@ -110,9 +110,7 @@ package struct Submitting: NodeOperation {
 
   /// Returns notes about credentials that a former node may have copied.
   func credentials(of name: String, isControlPlane: Bool) -> [String] {
-    guard isControlPlane, (try? KubernetesFiles(directory).authorityPEM())?.key != nil else {
-      return []
-    }
+    guard isControlPlane, directory.exists(directory.kubernetes + "/ca.key") else { return [] }
     return [
       """
       \(name) held the key of the Kubernetes CA and the secrets of its bundle, and may have kept \
