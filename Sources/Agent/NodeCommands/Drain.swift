@@ -78,8 +78,13 @@ package struct Drain: NodeOperation {
 
   private func setWithdrawn(_ isWithdrawn: Bool, on member: Member) async {
     if member.id == file.nodeID { return await setWithdrawn(isWithdrawn) }
-    // Release 0.2.0 does not know this request.
-    _ = try? await call(API.withdraw.query("on=\(isWithdrawn)"), at: member, timeout: .seconds(12))
+    do {
+      _ = try await call(API.withdraw.query("on=\(isWithdrawn)"), at: member, timeout: .seconds(12))
+    } catch {
+      // The command goes on, since release 0.2.0 does not know this request.
+      let verb = isWithdrawn ? "withdraw" : "resume"
+      logger.warning("cannot \(verb) the API server of \(member.name): \(error)")
+    }
   }
 
   /// Returns a member if muster runs Kubernetes on it, and it is in contact.
