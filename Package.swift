@@ -103,7 +103,7 @@ let layers: [Target] = [
   library("Sources/Platform/LMDB", ["CLMDB"]),
   // Files that people edit. Yams would bring 45 MB of ICU.
   library("Sources/Platform/YAML", ["CYAML"]),
-  // Files, processes, clocks, random numbers, `Failure`, and services.
+  // Files, `LocalMachine`, clocks, random numbers, `Failure`, and services.
   library(
     "Sources/Platform/Platform",
     ["CLinux", "Membership", "Logging", "NIOCore", "NIOPosix", "UnixSignals"]),
@@ -189,8 +189,8 @@ let layers: [Target] = [
   library(
     "Sources/Node/Hooks",
     [
-      "AgentAPI", "CLinux", "EventLog", "History", "Membership", "NodeFiles", "NodeOptions",
-      "Platform", "Projections", "Crypto", "Logging", "NIOPosix",
+      "AgentAPI", "EventLog", "History", "Membership", "NodeFiles", "NodeOptions", "Platform",
+      "Projections", "Crypto", "Logging",
     ]),
 
   // MARK: Kubernetes: running it, reaching it, and looking like it.
@@ -206,7 +206,7 @@ let layers: [Target] = [
   // Fetches and keeps the programs of Kubernetes. Never knows a node or a log.
   library(
     "Sources/Kubernetes/Distribution",
-    ["Membership", "NodeFiles", "Platform", "Crypto", "NIOPosix"]),
+    ["Membership", "NodeFiles", "Platform", "Crypto"]),
   // Routes, tunnel and firewall for the pods of one node. Never knows the log, only a `RangeTable`.
   library(
     "Sources/Kubernetes/PodNetwork",
@@ -246,7 +246,7 @@ let layers: [Target] = [
     "Sources/Kubernetes/Volumes",
     [
       "AgentAPI", "CLinux", "Components", "History", "Membership", "NodeFiles", "Platform",
-      "Projections", "Crypto", "NIOPosix",
+      "Projections", "Crypto",
     ]),
   // Shows a state as objects of Kubernetes. Never knows a connection.
   library("Sources/Kubernetes/KubernetesAPI", ["History", "Membership", "Projections"]),
@@ -263,57 +263,94 @@ let layers: [Target] = [
       "Membership", "NodeFiles", "NodeOptions", "Platform", "Projections", "Raft", "Replication",
       "Reports", "Schema", "WorkerProxy", "Crypto", "Logging", "NIOPosix",
     ]),
+  // What features are made of: `Keeper` and its loop, the `ConditionBoard`, jobs, and `NodeAccess`.
+  library(
+    "Sources/Agent/NodeKit",
+    [
+      "AgentAPI", "Components", "ControllerLoop", "Controllers", "Datastore", "KubernetesClient",
+      "KubernetesObjects", "Membership", "NodeFiles", "NodeOptions", "Platform", "Projections",
+      "Proxy", "Transport", "Logging", "NIOCore",
+    ]),
+  // The features. Each has its routes, keepers and commands, and knows neither `RunningNode` nor
+  // another feature.
+  library(
+    "Sources/Agent/StorageFeature",
+    [
+      "AgentAPI", "Components", "ControllerLoop", "Controllers", "Distribution", "KubernetesClient",
+      "KubernetesObjects", "Membership", "NodeFiles", "NodeKit", "NodeOptions", "Platform",
+      "Projections", "Volumes", "Logging", "NIOCore",
+    ]),
+  library(
+    "Sources/Agent/NetworkFeature",
+    [
+      "AgentAPI", "Components", "ControllerLoop", "Controllers", "KubernetesClient",
+      "KubernetesObjects", "Membership", "NetworkPolicies", "NodeFiles", "NodeKit", "NodeOptions",
+      "Platform", "PodNetwork", "Probes", "Projections", "Logging", "NIOCore",
+    ]),
+  library(
+    "Sources/Agent/SoftwareFeature",
+    [
+      "AgentAPI", "Components", "Distribution", "Membership", "NodeFiles", "NodeKit", "NodeOptions",
+      "Platform", "Projections", "Logging",
+    ]),
+  library(
+    "Sources/Agent/HistoryFeature",
+    [
+      "AgentAPI", "Controllers", "Datastore", "History", "Hooks", "Membership", "NodeFiles",
+      "NodeKit", "NodeOptions", "ObjectArchive", "Platform", "Projections", "Reports", "Volumes",
+      "Logging",
+    ]),
   // A running `ControlPlane` or `WorkerNode`, and `RunningNode`, which says which it is.
   library(
     "Sources/Agent/NodeRuntime",
     [
-      "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "Datastore",
-      "DatastoreNode", "DatastoreStorage", "EtcdAPI", "EventLog", "History", "Hooks",
-      "KubernetesClient", "KubernetesObjects", "Membership", "Monitoring", "NetworkPolicies",
-      "NodeChanges", "NodeFiles", "NodeOptions", "ObjectArchive", "Platform", "PodNetwork",
-      "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema", "Transport", "Volumes",
-      "WorkerProxy", "Logging", "NIOCore", "NIOPosix", "NIOSSL",
+      "AgentAPI", "Certificates", "Components", "ControllerLoop", "Datastore", "DatastoreNode",
+      "DatastoreStorage", "EtcdAPI", "EventLog", "History", "Hooks", "KubernetesClient",
+      "Membership", "Monitoring", "NodeChanges", "NodeFiles", "NodeKit", "NodeOptions", "Platform",
+      "PodNetwork", "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema", "Transport",
+      "Volumes", "WorkerProxy", "Logging", "NIOCore", "NIOPosix", "NIOSSL",
     ]),
-  // One type for each command, like `Leaving`. Never decides who should vote: it asks the rules.
+  // The commands of a node's life, like `Leaving`. Never decides who votes: it asks the rules.
   library(
     "Sources/Agent/NodeCommands",
     [
-      "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "Datastore",
-      "DatastoreNode", "Distribution", "EventLog", "History", "Hooks", "KubernetesClient",
-      "KubernetesObjects", "Membership", "MicroK8s", "Monitoring", "NetworkPolicies", "NodeChanges",
-      "NodeFiles", "NodeOptions", "NodeRuntime", "ObjectArchive", "Platform", "PodNetwork",
-      "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema", "Transport", "Volumes",
-      "WorkerProxy", "Logging", "NIOCore", "NIOPosix",
+      "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "DatastoreNode",
+      "Distribution", "EventLog", "History", "Hooks", "KubernetesClient", "KubernetesObjects",
+      "Membership", "MicroK8s", "Monitoring", "NodeChanges", "NodeFiles", "NodeKit", "NodeOptions",
+      "NodeRuntime", "Platform", "PodNetwork", "Projections", "Proxy", "Raft", "Replication",
+      "Reports", "Schema", "SoftwareFeature", "StorageFeature", "Transport", "WorkerProxy",
+      "Logging", "NIOCore", "NIOPosix",
     ]),
   // The handlers of the routes, and the read-only Kubernetes API.
   library(
     "Sources/Agent/AgentServer",
     [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "DatastoreNode",
-      "EventLog", "History", "Hooks", "KubernetesAPI", "Membership", "MicroK8s", "Monitoring",
-      "NetworkPolicies", "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "ObjectArchive",
-      "Platform", "Projections", "Proxy", "Replication", "Reports", "Schema", "Transport",
-      "Volumes", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore", "HummingbirdTLS",
-      "Logging", "NIOCore", "NIOHTTP1", "NIOHTTPTypes", "NIOPosix", "NIOSSL", "ServiceLifecycle",
+      "EventLog", "History", "HistoryFeature", "Hooks", "KubernetesAPI", "Membership", "MicroK8s",
+      "Monitoring", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime",
+      "ObjectArchive", "Platform", "Projections", "Proxy", "Replication", "Reports", "Schema",
+      "StorageFeature", "Transport", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore",
+      "HummingbirdTLS", "Logging", "NIOCore", "NIOHTTP1", "NIOHTTPTypes", "NIOPosix", "NIOSSL",
+      "ServiceLifecycle",
     ]),
   // The jobs in the background, and `Services`, which lists them.
   library(
     "Sources/Agent/NodeServices",
     [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "Datastore",
-      "Distribution", "EtcdAPI", "Hooks", "KubernetesClient", "KubernetesObjects", "Membership",
-      "NetworkPolicies", "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "ObjectArchive",
-      "Platform", "PodNetwork", "Probes", "Projections", "Proxy", "Replication", "Schema",
-      "Transport", "Volumes", "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1",
-      "NIOPosix", "NIOSSL",
+      "Distribution", "EtcdAPI", "HistoryFeature", "Hooks", "KubernetesClient", "KubernetesObjects",
+      "Membership", "NetworkFeature", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
+      "NodeRuntime", "Platform", "PodNetwork", "Projections", "Proxy", "Replication", "Schema",
+      "SoftwareFeature", "StorageFeature", "Transport", "Volumes", "WorkerProxy", "AsyncHTTPClient",
+      "Logging", "NIOCore", "NIOHTTP1", "NIOSSL",
     ]),
   // Options, signals and wiring. Only `muster agent` imports it.
   library(
     "Sources/Agent/Agent",
     [
       "AgentAPI", "AgentServer", "Certificates", "Components", "EventLog", "History", "Hooks",
-      "Membership", "NodeChanges", "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime",
-      "NodeServices", "Platform", "WorkerProxy", "Logging", "UnixSignals",
+      "Membership", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
+      "NodeRuntime", "NodeServices", "Platform", "WorkerProxy", "Logging", "UnixSignals",
     ]),
 
   // MARK: Operations: what operators do beside the agent.
@@ -436,9 +473,8 @@ let laws: [Target] = [
   tests(
     "Tests/Kubernetes/ComponentsTests",
     [
-      "AgentAPI", "Certificates", "Components", "Distribution", "FakeKubernetes",
-      "KubernetesObjects", "Membership", "NetworkPolicies", "NodeCommands", "NodeFiles",
-      "NodeRuntime", "NodeServices", "Platform", "PodNetwork", "Probes", "Projections", "Transport",
+      "AgentAPI", "Certificates", "Components", "Distribution", "KubernetesObjects", "Membership",
+      "NodeFiles", "NodeServices", "Platform", "PodNetwork", "Probes", "Projections", "Transport",
       "Volumes", "Logging",
     ]),
   tests(
@@ -460,10 +496,12 @@ let laws: [Target] = [
   tests(
     "Tests/Agent/AgentTests",
     [
-      "AgentAPI", "AgentServer", "Certificates", "Components", "Datastore", "EventLog", "History",
-      "Hooks", "Membership", "NodeChanges", "NodeCommands", "NodeFiles", "NodeOptions",
-      "NodeRuntime", "NodeServices", "ObjectArchive", "Platform", "Projections", "Raft",
-      "Replication", "Reports", "Schema", "Volumes", "WorkerProxy", "Logging",
+      "AgentAPI", "AgentServer", "Certificates", "Components", "Datastore", "Distribution",
+      "EventLog", "FakeKubernetes", "History", "HistoryFeature", "Hooks", "KubernetesClient",
+      "KubernetesObjects", "Membership", "NetworkFeature", "NetworkPolicies", "NodeChanges",
+      "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "NodeServices",
+      "Platform", "PodNetwork", "Probes", "Projections", "Raft", "Replication", "Reports", "Schema",
+      "SoftwareFeature", "StorageFeature", "Volumes", "WorkerProxy", "Logging", "NIOCore",
     ]),
   tests(
     "Tests/Operations/BackupTests",

@@ -6,6 +6,7 @@ import addons
 import applications
 import backups
 import bad_disks
+import bad_programs
 import failover
 import faults
 import hosts
@@ -33,7 +34,7 @@ GROUPS = {
     "rollouts": scenes_of(rollouts),
     "add-ons": scenes_of(addons),
     "failover": scenes_of(failover),
-    "hosts": scenes_of(hosts),
+    "hosts": scenes_of(hosts, bad_programs),
     "applications": scenes_of(applications, policies),
     "volumes": scenes_of(moves, backups, bad_disks),
     "history": scenes_of(undo, past),

@@ -188,3 +188,18 @@ tests:
             exp_annotations:
               summary: The scheduled backup fails on n1
               description: "On the node: muster doctor"
+
+  - name: a condition that several nodes know of is one alert
+    interval: 1m
+    input_series:
+      - {series: 'muster_condition_failing{instance="n1", condition="trash", subject="n1"}', values: 0x10}
+      - {series: 'muster_condition_failing{instance="n1", condition="trash", subject="n2"}', values: 1x10}
+      - {series: 'muster_condition_failing{instance="n2", condition="trash", subject="n2"}', values: 1x10}
+    alert_rule_test:
+      - alertname: MusterConditionFails
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, condition: trash, subject: n2}
+            exp_annotations:
+              summary: The condition trash fails for n2
+              description: "For the cause, and what to do: muster status"

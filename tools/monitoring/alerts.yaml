@@ -144,6 +144,14 @@ groups:
           summary: "The controller {{ $labels.controller }} on {{ $labels.instance }} cannot change Kubernetes"
           description: "For the API server's answer: muster status"
 
+      - alert: MusterConditionFails
+        expr: max by (cluster, condition, subject) (muster_condition_failing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The condition {{ $labels.condition }} fails for {{ $labels.subject }}"
+          description: "For the cause, and what to do: muster status"
+
       - alert: MusterProbeFails
         expr: max by (step, from, to) (muster_probe_failing) > 0
         for: 1m

@@ -8,6 +8,7 @@ import Membership
 import NodeChanges
 import NodeCommands
 import NodeFiles
+import NodeKit
 import NodeOptions
 import NodeRuntime
 import NodeServices
@@ -29,10 +30,11 @@ final class Roles: RoleHost {
 
   init(_ agent: RunningNode) {
     self.agent = agent
-    let listeners = Listeners(agent)
+    let features = AgentAccess(agent).makeFeatures()
+    let listeners = Listeners(agent, features: features)
     self.listeners = listeners
     notify = { notice in agent.tasks.start { await Following(agent).follow(notice) } }
-    services = Services(agent, notify: notify) { listeners.isClusterPortOpen }
+    services = Services(agent, features: features, notify: notify) { listeners.isClusterPortOpen }
     agent.attach(self)
   }
 
@@ -187,20 +189,24 @@ final class Roles: RoleHost {
     guard let node = agent.componentNode, let folder = agent.settings.kubernetes else {
       return besideComponents.start(services.withoutComponents())
     }
-    let conditions = LocalConditions(logger: agent.logger)
     let supervisor = Supervisor(
-      node, folder: folder, conditions: conditions, host: ComponentCluster(agent),
+      node, folder: folder, prerequisites: Prerequisites(), host: ComponentCluster(agent),
       group: agent.httpGroup, logger: agent.logger)
     if let release = await supervisor.release { agent.setKubernetesRelease(release) }
     await supervisor.begin()
     agent.supervisor.replace(by: supervisor)
-    besideComponents.start(services.beside(supervisor, conditions))
+    besideComponents.start(services.beside(supervisor))
   }
 
   private func removePods() async {
     let logger = agent.logger
-    await PodRemoval.run(in: agent.directory, longestGrace: PodRemoval.graceOfChange) {
-      logger.warning("\($0)")
+    do {
+      try await PodRemoval.run(in: agent.directory, longestGrace: PodRemoval.graceOfChange) {
+        logger.warning("\($0)")
+      }
+    } catch {
+      // The cluster has decided the change, so it goes on.
+      logger.error("\(error)")
     }
   }
 
@@ -224,6 +230,6 @@ final class Roles: RoleHost {
     await releaseComponents()
     await agent.failover.addresses.clear(keepsServices: false)
     await Supervisor.clear(agent.directory, keeping: nil, logger: agent.logger)
-    agent.componentAlerts.replace(by: ComponentAlerts())
+    agent.board.forgetReports()
   }
 }

@@ -15,6 +15,7 @@ import Monitoring
 import NIOCore
 import NodeCommands
 import NodeFiles
+import NodeKit
 import NodeOptions
 import NodeRuntime
 import Platform
@@ -43,6 +44,7 @@ struct AgentMetrics: Sendable {
       await addFiles(to: &page)
       addHooks(to: &page)
       await addComponents(to: &page)
+      addConditions(to: &page)
       addProbes(to: &page)
       switch agent.mode {
       case .controlPlane(let node):
@@ -65,7 +67,7 @@ struct AgentMetrics: Sendable {
 
   private func addFiles(to page: inout MetricsPage) async {
     let directory = agent.directory
-    let found = await TimeLimit.runBlocking(Self.patience) {
+    let found = await TimeLimit.runBlocking(Self.patience, for: "the disks") {
       let spaces = directory.disks.compactMap(DiskSpace.init(at:))
       return (spaces.min { $0.free < $1.free }, directory.certificateEnds)
     }
@@ -110,8 +112,21 @@ struct AgentMetrics: Sendable {
       rows.map { (["component": $0.name], $0.restarts) })
   }
 
+  private func addConditions(to page: inout MetricsPage) {
+    let now = agent.board.clock.time
+    let series = Dictionary(
+      agent.board.conditions.map { ([$0.id, $0.subject], $0.failure(at: now) == nil ? 0 : 1) },
+      uniquingKeysWith: max)
+    page.add(
+      "muster_condition_failing", .gauge, "Whether a condition fails, or has stayed unknown.",
+      series.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map {
+        names, value -> (MetricsPage.Labels, Int) in
+        (["condition": names[0], "subject": names[1]], value)
+      })
+  }
+
   private func addProbes(to page: inout MetricsPage) {
-    let failures = (agent.alerts + agent.probes.summary.failures).compactMap(\.probe)
+    let failures = agent.board.alerts.compactMap(\.probe)
     let series = Set(failures.map { [$0.step, $0.from, $0.to] })
     page.add(
       "muster_probe_failing", .gauge, "1 for each step of a probe that keeps failing.",
@@ -226,7 +241,7 @@ struct AgentMetrics: Sendable {
     let log = node.log
     // A size that cannot be read in time is left off the page.
     let space: LogSpace? =
-      await TimeLimit.runBlocking(Self.patience) { try? log.space() } ?? nil
+      await TimeLimit.runBlocking(Self.patience, for: "the log's size") { try? log.space() } ?? nil
     guard let space else { return }
     page.add("muster_log_size_bytes", .gauge, "The size of the log of events.", space.used)
     page.add(

@@ -4,6 +4,7 @@ import HummingbirdTLS
 import Logging
 import Membership
 import NodeFiles
+package import NodeKit
 import NodeOptions
 package import NodeRuntime
 package import Platform
@@ -12,14 +13,16 @@ import Transport
 /// The agent's HTTP servers: the admin socket, the cluster port and the port for metrics.
 package final class Listeners: Sendable {
   private let agent: RunningNode
+  private let features: [any AgentFeature]
   private let pages = Shared(PageAccess())
   /// The limit on connections from non-members, shared by all open ports.
   private let pending: PendingConnections
   private let cluster = Shared<[HTTPServer]>([])
   private let others = Shared<[HTTPServer]>([])
 
-  package init(_ agent: RunningNode) {
+  package init(_ agent: RunningNode, features: [any AgentFeature]) {
     self.agent = agent
+    self.features = features
     pending = PendingConnections(logger: agent.logger) { key in
       guard case .controlPlane(let node) = agent.mode else { return false }
       return node.memberDirectory.entry(key) != nil
@@ -34,7 +37,8 @@ package final class Listeners: Sendable {
     let (settings, own) = (agent.settings, try TLSSettings.clusterAPI(identity: agent.identity))
     let tls = TLSChannelConfiguration(
       tlsConfiguration: own.configuration, customVerificationCallback: own.verify)
-    let responder = Routes(agent: agent, pages: pages, isLocal: false).responder()
+    let responder = Routes(agent: agent, features: features, pages: pages, isLocal: false)
+      .responder()
     func listen(on host: Host) async throws {
       let server = try await HTTPServer.start(
         responder, on: .hostname(host.description, port: settings.clusterPort),
@@ -57,7 +61,7 @@ package final class Listeners: Sendable {
     let socket = agent.directory.socket
     try agent.directory.remove(socket)
     let server = try await HTTPServer.start(
-      Routes(agent: agent, pages: pages, isLocal: true).responder(),
+      Routes(agent: agent, features: features, pages: pages, isLocal: true).responder(),
       on: .unixDomainSocket(path: socket), named: socket, tls: nil,
       loops: agent.httpGroup, logger: agent.logger)
     others.withLock { $0.append(server) }
@@ -68,7 +72,7 @@ package final class Listeners: Sendable {
   package func openMetricsPort() async {
     guard let address = agent.settings.metrics else { return }
     do {
-      let routes = Routes(agent: agent, pages: pages, isLocal: false)
+      let routes = Routes(agent: agent, features: features, pages: pages, isLocal: false)
       let route = routes.plainMetrics(token: try address.host.isLoopback ? nil : metricsToken())
       let server = try await HTTPServer.start(
         routes.responder(for: [route]),

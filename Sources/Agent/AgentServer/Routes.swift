@@ -6,6 +6,7 @@ import Hummingbird
 import Membership
 import NIOCore
 import NIOHTTP1
+import NodeKit
 import NodeRuntime
 import Platform
 import Projections
@@ -21,6 +22,7 @@ struct ServedRoute: Sendable {
 /// The routes of the admin socket or of the cluster port.
 struct Routes: Sendable {
   let agent: RunningNode
+  let features: [any AgentFeature]
   /// Browsers that may open the history page.
   let pages: Shared<PageAccess>
   /// Whether these routes serve the admin socket.
@@ -29,8 +31,8 @@ struct Routes: Sendable {
   var all: [ServedRoute] {
     let groups = [
       health, state, history, page, clusterCommands, nodeCommands, backups, membership, recovery,
-      kubernetes, componentCommands, setup, addOns, podNetwork, volumeCommands, volumeWork,
-      objectArchive, failover, microK8s,
+      kubernetes, componentCommands, setup, failover, microK8s,
+      features.flatMap { $0.routes(on: FeatureServer(routes: self)) },
     ]
     return groups.joined().filter { $0.ports != (isLocal ? .cluster : .socket) }
   }

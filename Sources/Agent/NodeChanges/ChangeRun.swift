@@ -98,8 +98,7 @@ struct ChangeRun {
 
   private func archiveOwnCluster(_ cluster: String, _ newAuthority: String?) throws {
     // An operator may have put the new cluster's CA here. A worker must not keep its key.
-    // A CA that cannot be read is not archived.
-    let authority = (try? KubernetesFiles(directory).authorityPEM())?.certificate
+    let authority = try KubernetesFiles(directory).authorityPEM()?.certificate
     let isOwn = authority.map { !Self.haveCommonCertificate($0, newAuthority) } ?? false
     let path = try directory.archiveLog(of: cluster, before: .join, keepsAuthority: isOwn)
     if case .join(let intent, _) = change, intent.isUnused == true { return }

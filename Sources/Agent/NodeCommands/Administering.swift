@@ -7,6 +7,7 @@ import KubernetesObjects
 import Logging
 package import Membership
 import NodeFiles
+import NodeKit
 import NodeOptions
 package import NodeRuntime
 import Platform

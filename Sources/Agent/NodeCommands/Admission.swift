@@ -4,6 +4,7 @@ import Logging
 package import Membership
 import MicroK8s
 import NodeFiles
+import NodeKit
 import NodeOptions
 package import NodeRuntime
 import Platform
@@ -217,7 +218,7 @@ package struct Admission: NodeOperation {
       standing: entry == nil ? "unknown" : "member", cluster: cluster,
       workerSince: entry?.role == .worker ? entry?.since : nil,
       endpoints: entry == nil ? nil : directory.endpoints,
-      alerts: entry.map { entry in agent.alerts.filter { $0.node == entry.id.description } })
+      alerts: entry.map { entry in agent.board.alerts.filter { $0.node == entry.id.description } })
   }
 
   /// Returns the files that this node gives to joining nodes of a role.

@@ -3,6 +3,7 @@ import Components
 import KubernetesClient
 package import Membership
 import NodeFiles
+import NodeKit
 import NodeOptions
 package import NodeRuntime
 import Platform
@@ -22,14 +23,7 @@ package struct Configuring: NodeOperation {
   /// Returns this control-plane node, and a state that a leader has confirmed.
   func confirmed(to action: String) async throws -> (node: ControlPlane, cluster: Cluster) {
     let node = try agent.controlPlane(action)
-    let deadline = Deadline(after: .seconds(4))
-    while await !node.confirm(within: .seconds(1)) {
-      guard !deadline.hasPassed else {
-        throw Failure("cannot \(action): no leader answers. See: muster status", .timedOut)
-      }
-      try await Task.sleep(for: .milliseconds(50))
-    }
-    return (node, await node.cluster())
+    return (node, try await node.confirmedCluster(to: action))
   }
 
   package func settings(of id: NodeID?) async throws -> NodeSettings {
@@ -131,7 +125,7 @@ package struct Configuring: NodeOperation {
     if let why = ranges.problem(beside: hosts) ?? ranges.overlap(with: networks) {
       throw Failure("\(why). Give the agent another --pod-range or --service-range")
     }
-    var values = await Provisioning(agent).firstSettings(of: cluster)
+    var values = try await Provisioning(agent).firstSettings(of: cluster)
     values.merge(try self.values(with: ranges)) { _, own in own }
     values[SettingKey.domain] =
       chosen[SettingKey.domain] ?? directory.ownFlag("cluster-domain", of: .kubelet)

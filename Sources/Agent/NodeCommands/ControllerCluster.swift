@@ -11,6 +11,7 @@ package import NodeRuntime
 package import Platform
 import Projections
 package import Replication
+import StorageFeature
 
 /// Gives the controllers of a control-plane node its log, and runs their errands.
 package struct ControllerCluster: NodeOperation, ControllerHost {
@@ -46,14 +47,16 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
     case .findFolder(let volume, let id): return try await folder(.find, volume, on: id)
     case .trashFolder(let volume, let id): return try await folder(.trash, volume, on: id)
     case .volumeJob(let job, let id):
-      return .jobEnded(try await VolumeCalls(agent).finish(job, on: member(id), in: cluster()))
+      return .jobEnded(try await VolumeCalls(access).finish(job, on: member(id), in: cluster()))
     case .switchOff(let id, _): return try await switchOff(member(id))
     case .listPorts(let id): return .ports(try await Floating(agent).ports(of: member(id)))
     case .probe(let host):
       let members = LoadBalancerController.servingMembers(of: await cluster())
       return .addressIsFree(await Floating(agent).probe(host, from: members) == .fit)
     case .resolve(let host):
-      let address = await TimeLimit.runBlocking(Self.resolverLimit) { host.resolved }
+      let address = await TimeLimit.runBlocking(Self.resolverLimit, for: "\(host)") {
+        host.resolved
+      }
       guard let address else { throw Failure("no name server answers", .timedOut) }
       return .resolved(address)
     case .connect(let host, let port): return .accepts(await Fencing(agent).accepts(host, port))
@@ -71,7 +74,7 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
   private func folder(_ action: VolumeRequest.Action, _ volume: String, on id: NodeID) async throws
     -> ErrandResult
   {
-    let path = try await VolumeCalls(agent).perform(VolumeRequest(action, volume), on: member(id))
+    let path = try await VolumeCalls(access).perform(VolumeRequest(action, volume), on: member(id))
     return path.isEmpty ? .noFolder : .folder(path: path)
   }
 

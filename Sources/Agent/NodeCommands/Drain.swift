@@ -7,6 +7,7 @@ import KubernetesObjects
 import Logging
 package import Membership
 import NodeFiles
+import NodeKit
 import NodeOptions
 package import NodeRuntime
 import Platform
@@ -77,9 +78,12 @@ package struct Drain: NodeOperation {
   }
 
   private func setWithdrawn(_ isWithdrawn: Bool, on member: Member) async {
-    if member.id == file.nodeID { return await setWithdrawn(isWithdrawn) }
     do {
-      _ = try await call(API.withdraw.query("on=\(isWithdrawn)"), at: member, timeout: .seconds(12))
+      let route = API.withdraw.query("on=\(isWithdrawn)")
+      _ = try await access.call(route, at: member, timeout: .seconds(12)) {
+        await setWithdrawn(isWithdrawn)
+        return Nothing()
+      }
     } catch {
       // The command goes on, since release 0.2.0 does not know this request.
       let verb = isWithdrawn ? "withdraw" : "resume"

@@ -4,6 +4,7 @@ import Controllers
 import KubernetesClient
 import KubernetesObjects
 import Membership
+import NodeKit
 import NodeRuntime
 import Platform
 import Projections

@@ -5,6 +5,7 @@ package import Membership
 import NIOCore
 import NIOPosix
 import NodeFiles
+import NodeKit
 import NodeOptions
 package import NodeRuntime
 import Platform

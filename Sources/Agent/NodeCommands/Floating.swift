@@ -4,6 +4,7 @@ import Hooks
 import Logging
 package import Membership
 import NodeFiles
+import NodeKit
 import NodeOptions
 package import NodeRuntime
 import Platform
@@ -113,15 +114,17 @@ package struct Floating: NodeOperation {
     -> RenewalAnswer
   {
     let request = RenewalRequest(leader: file.node, ended: ended)
-    if member.id == file.nodeID { return try await renew(request) }
-    return try await call(API.renew(request), at: member, timeout: timeout)
+    return try await access.call(API.renew(request), at: member, timeout: timeout) {
+      try await renew(request)
+    }
   }
 
   /// Returns nil if the node does not answer.
   package func fitness(of member: Member, for host: Host, probes: Bool) async -> AddressFitness? {
-    if member.id == file.nodeID { return try? await fitness(for: host, probes: probes) }
     let route = API.fitness.query("address=\(percentEncoded("\(host)"))&probe=\(probes)")
-    return try? await call(route, at: member, timeout: .seconds(probes ? 4 : 1))
+    return try? await access.call(route, at: member, timeout: .seconds(probes ? 4 : 1)) {
+      try await fitness(for: host, probes: probes)
+    }
   }
 
   /// Asks nodes in turn until one is on the link of an address, and has it ask the link.
@@ -135,8 +138,9 @@ package struct Floating: NodeOperation {
 
   /// Returns the ports that a node's programs use.
   func ports(of member: Member) async throws -> [String] {
-    if member.id == file.nodeID { return Array(ProcFiles.openPorts()) }
-    return try await call(API.ports, at: member, timeout: .seconds(2))
+    try await access.call(API.ports, at: member, timeout: .seconds(2)) {
+      Array(ProcFiles.openPorts())
+    }
   }
 
   package func reachesAPI(at address: Address) async -> Bool {

@@ -6,6 +6,7 @@ import Membership
 import NIOCore
 import NodeChanges
 import NodeFiles
+import NodeKit
 import NodeOptions
 import NodeRuntime
 package import Platform
@@ -28,24 +29,14 @@ extension NodeOperation {
   var logger: Logger { agent.logger }
   var isStopping: Bool { agent.isStopping }
 
-  /// The control-plane nodes except this one.
-  var otherServers: [NodeAddress] {
-    let list: EndpointsAnswer? =
-      switch mode {
-      case .controlPlane(let node): node.memberDirectory.endpoints
-      case .worker(let worker): worker.endpoints
-      case .starting, .departed: nil
-      }
-    return (list?.servers ?? []).filter { $0.node != file.node }.compactMap(NodeAddress.init)
-  }
+  var access: AgentAccess { AgentAccess(agent) }
 
-  /// Sends a request to a member, at the address that `--peer` gives if there is one.
+  /// Sends a request to another member.
   @discardableResult
   func call<Answer>(_ route: Route<some Any, Answer>, at member: Member, timeout: Duration)
     async throws -> Answer
   {
-    try await client.call(
-      route, at: NodeAddress(member).preferring(settings.peers), timeout: timeout)
+    try await access.call(route, at: NodeAddress(member), timeout: timeout)
   }
 }
 
@@ -54,9 +45,6 @@ extension APIError {
   static let busyRecovering = APIError(
     "it is starting, or recovers the cluster itself. Look at muster status in a moment",
     code: "starting", .timedOut)
-  package static let noLog = APIError(
-    "this node has not received the cluster's log yet; wait a moment", code: "no-log", .timedOut)
-
   package static func timedOut(_ reason: String) -> APIError {
     APIError("timed out: \(reason)", code: "timed-out", .timedOut)
   }

@@ -1,36 +1,20 @@
 import Controllers
 import KubernetesClient
 import KubernetesObjects
-import Logging
-package import Membership
-package import NodeRuntime
+import Membership
+import NodeKit
 import Platform
-package import Projections
+import Projections
 
 /// Asks whether a pod waits for the cluster, rather than for a reason of its own.
-package struct PendingPodCheck: NodeOperation {
+struct PendingPodCheck: Sendable {
   private static let claimLimit = 10
   private static let startLimit = 5
 
-  let agent: RunningNode
+  let agent: any NodeAccess
 
-  package init(_ agent: RunningNode) { self.agent = agent }
-
-  /// Returns nil if none does, or if that is not known.
-  package func alert(in cluster: Cluster) async -> Alert? {
-    guard cluster.runsKubernetes else { return nil }
-    let alert = await TimeLimit.run(.seconds(2)) { () -> Alert? in
-      do {
-        return try await find(in: cluster)
-      } catch {
-        logger.debug("the pods that wait are not known: \(error)")
-        return nil
-      }
-    }
-    return alert ?? nil
-  }
-
-  private func find(in cluster: Cluster) async throws -> Alert? {
+  /// Returns nil if none does.
+  func alert(in cluster: Cluster) async throws -> Alert? {
     let pending = try await agent.kubernetes.page(of: PendingPods.query, from: nil).objects
     let pods = PendingPods(among: pending, at: .now)
     var claims: [String: PersistentVolumeClaim] = [:]

@@ -4,11 +4,13 @@ import Controllers
 import History
 import Membership
 import NodeFiles
+import NodeKit
 import NodeOptions
 package import NodeRuntime
 import Platform
 import Projections
 import Replication
+import StorageFeature
 
 /// Previews the effect of a command, on workers too.
 package struct Previewing: NodeOperation {
@@ -95,7 +97,7 @@ package struct Previewing: NodeOperation {
       return member.runs(.kubelet) ? (text, false) : nil
     }
     guard !claims.isEmpty else { return nil }
-    let queries = VolumeQueries(agent)
+    let queries = VolumeQueries(access)
     var lines = [WhatIf.warning(of: shortList(claims), on: member.name)]
     if let stake = await queries.known?.stake(on: member.name) { lines.append(stake) }
     if offersMove, let command = await queries.commandToMove(claims, off: member, in: cluster) {

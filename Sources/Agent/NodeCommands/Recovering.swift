@@ -2,6 +2,7 @@ package import AgentAPI
 import Membership
 import NodeChanges
 import NodeFiles
+import NodeKit
 import NodeOptions
 package import NodeRuntime
 import Platform
@@ -152,7 +153,7 @@ package struct Recovering: NodeOperation {
     let plan = try await planRecovery().plan
     var facts = RecoveryFacts(named: settings.name, in: directory)
     (facts.agent, facts.survey) = (.running, plan.survey)
-    facts.rival = agent.rivals.value.first?.text
+    facts.rival = agent.board.ownAlerts.first { $0.kind == Alert.rival }?.text
     if plan.finding == .works {
       let node = try agent.controlPlane("recover the cluster")
       facts.problem = await DatastoreQueries(agent).settledDatastoreCondition(node).problems.first {

@@ -73,7 +73,7 @@ package struct Rejoining: NodeOperation {
         cluster: file.cluster, departed: true,
         keepsAuthority: file.departed == nil && known.rotation != nil, change: .rejoin)
       try intent.save(directory)
-      report(ProgressLine(progress: "keep the old log and objects in \(directory.archive)"))
+      report(ProgressLine(progress: "keep the old log and objects in \(directory.retiredData)"))
       let kept = try await agent.apply(
         .leave(intent, file, settings, notifiesHooks: file.departed == nil))
       return (answer, kept.map { "What only this node had is in \($0)" })

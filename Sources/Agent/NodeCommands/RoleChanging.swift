@@ -2,6 +2,7 @@ package import AgentAPI
 import Hooks
 import Membership
 import NodeFiles
+import NodeKit
 import NodeOptions
 package import NodeRuntime
 import Platform
@@ -153,8 +154,7 @@ package struct RoleChanging: NodeOperation {
 
   /// Asks a node for its current role, over its cluster port.
   private func roleAnswer(of member: Member) async throws -> RoleAnswer {
-    if member.id == file.nodeID { return roleAnswer() }
-    return try await client.call(API.role, at: NodeAddress(member), timeout: .seconds(3))
+    try await access.call(API.role, at: member, timeout: .seconds(3)) { roleAnswer() }
   }
 
   /// Returns why the node does not serve in that role yet; nil if it does.

@@ -3,11 +3,13 @@ import Components
 import Controllers
 import Membership
 import NodeFiles
+import NodeKit
 package import NodeRuntime
 import Platform
 import Projections
 import Replication
 import Schema
+import StorageFeature
 
 /// Carries out `muster set`, `upgrade`, `restart`, `reboot` and `rollout`. It checks, appends one
 /// event and then only watches: the leader's `RolloutDriver` takes the steps.
@@ -174,7 +176,7 @@ package struct RollingOut: NodeOperation {
       }
     }
     if plan.task == .upgrade { try requireFitting(releases, in: cluster) }
-    if withFiles { try await BackingUp(agent).check(plan, in: cluster) }
+    if withFiles { try await BackingUp(access).check(plan, in: cluster) }
     let drained = members.filter {
       turns.contains($0.id) && plan.drains($0, upgradingTo: releases.keys.first)
     }
@@ -242,22 +244,24 @@ package struct RollingOut: NodeOperation {
   private func ask(_ member: Member, about plan: RolloutPlan, withFiles: Bool) async throws
     -> String
   {
-    if member.id == file.nodeID {
-      return try await StepTaking(agent).check(plan, withFiles: withFiles)
-    }
     let route = API.checkRollout(plan).query("files=\(withFiles)")
     // The check includes fetching programs and archives.
     let timeout =
-      plan.programs == nil && plan.archives.isEmpty ? Self.checkTimeout : Self.fetchTimeout
+      plan.programs == nil && plan.tarballs.isEmpty ? Self.checkTimeout : Self.fetchTimeout
+    func check() async throws -> String {
+      try await access.call(route, at: member, timeout: timeout) {
+        try await StepTaking(agent).check(plan, withFiles: withFiles)
+      }
+    }
     // Each connection from before the node lost its power fails once, and at once.
     let retries = Deadline(after: .seconds(2))
     while !retries.hasPassed {
-      do { return try await call(route, at: member, timeout: timeout) } catch {
+      do { return try await check() } catch {
         guard error.exitStatus == .unreachable else { throw error }
         try await Task.sleep(for: .milliseconds(100))
       }
     }
-    return try await call(route, at: member, timeout: timeout)
+    return try await check()
   }
 
   // MARK: A rollout that is under way

@@ -46,6 +46,12 @@ extension Rotating {
   /// Brings this node to the stage in the log, and waits until its Kubernetes serves again.
   /// - Parameter generated: the authorities, if this node has just made the new one.
   package func adoptRotation(generated: KubernetesAuthority? = nil) async throws {
+    try await adoptFiles(generated: generated)
+    try await agent.supervisor.value?.reloadFiles()
+  }
+
+  /// Does the same for the node's files alone.
+  package func adoptFiles(generated: KubernetesAuthority? = nil) async throws {
     let node = try agent.controlPlane("change the Kubernetes CA")
     guard await node.confirm(within: .seconds(10)) else {
       throw Failure("it has no contact to a leader", .timedOut)
@@ -71,7 +77,6 @@ extension Rotating {
         try await agent.apply(.newAuthority(wanted, rotation.stage))
       }
     }
-    try await agent.supervisor.value?.reloadFiles()
   }
 }
 

@@ -4,6 +4,7 @@ import Components
 import KubernetesClient
 import Membership
 import NodeFiles
+import NodeKit
 package import NodeRuntime
 import Platform
 
@@ -142,10 +143,9 @@ package struct Rotating: NodeOperation {
   {
     for member in cluster.controlPlane {
       do {
-        if member.id == file.nodeID {
+        _ = try await access.call(API.adoptAuthority, at: member, timeout: .seconds(360)) {
           try await adoptRotation()
-        } else {
-          try await call(API.adoptAuthority, at: member, timeout: .seconds(360))
+          return Nothing()
         }
       } catch {
         let failure = APIError(describing: error)

@@ -1,10 +1,15 @@
 package import AgentAPI
 import Components
+import ControllerLoop
+import Controllers
+import KubernetesClient
 import Logging
 package import Membership
 import NodeFiles
+import NodeKit
 package import NodeRuntime
 import Platform
+import SoftwareFeature
 
 /// This node's part in a rollout. The leader only says when to look: what to do comes from a
 /// confirmed state, so a leader that was deposed cannot have a node restart or reboot.
@@ -26,53 +31,52 @@ package struct StepTaking: NodeOperation {
       throw Failure("systemd does not run its agent, which would not come back", .refused)
     }
     guard agent.componentNode != nil else { return "" }
-    if plan.changes.contains(Setting(AddOn.dns.rawValue, "on")), file.role == .controlPlane,
-      let supervisor = agent.supervisor.value,
-      (try? await ComponentCluster(agent).askDNS(supervisor))?.0 != nil
-    {
-      throw Failure(
-        "the cluster has a DNS already. First: muster kubectl -n kube-system delete "
-          + "service,deployment,daemonset -l k8s-app=kube-dns", .refused)
-    }
     var plan = plan
-    if let set = plan.programs { plan.folder = try await Provisioning(agent).folder(of: set) }
+    if let set = plan.programs { plan.folder = try await ProgramSupply(access).folder(of: set) }
     let release = try await ComponentCluster(agent).requireSupervisor().check(plan)
-    for archive in plan.archives {
-      try await NodeArchives(agent).prepare(archive, fetches: withFiles)
+    if plan.changes.contains(Setting(AddOn.dns.rawValue, "on")), file.role == .controlPlane {
+      try await requireNoDNS()
+    }
+    for tarball in plan.tarballs {
+      try await TarballSupply(access).prepare(tarball, fetches: withFiles)
     }
     return release?.description ?? ""
   }
 
+  private func requireNoDNS() async throws {
+    let address: String?
+    do { address = try await agent.kubernetes.dnsAddress() } catch {
+      throw Failure(
+        "it is not known whether the cluster has a DNS: \(ChangeFailure(error)). "
+          + "See: muster status")
+    }
+    guard address != nil else { return }
+    throw Failure(
+      "the cluster has a DNS already. First: muster kubectl -n kube-system delete "
+        + "service,deployment,daemonset -l k8s-app=kube-dns", .refused)
+  }
+
   /// Begins this node's turn unless it has begun, and waits some seconds for its outcome.
-  package func take(_ request: StepRequest) async -> StepOutcome {
-    let isNew = agent.step.withLock { step in
-      if let step, step.outcome == nil || step.request == request && step.outcome != .pending {
-        return false
-      }
-      step = (request, nil)
-      return true
+  package func take(_ request: StepRequest) async throws -> StepOutcome {
+    var job = Job("rollout", in: file.cluster, index: request.index)
+    job.stage = request.isDrained ? 1 : 0
+    job.interrupts = false
+    let result = try await agent.jobs.result(of: job, waiting: .seconds(3)) {
+      await outcome(of: request)
     }
-    if isNew {
-      agent.tasks.start {
-        let outcome = await outcome(of: request)
-        agent.step.replace(by: (request, outcome))
-        agent.changed.raise()
-      }
-    }
-    _ = try? await agent.changed.wait(until: Deadline(after: .seconds(3))) {
-      agent.step.value?.outcome != nil
-    }
-    return agent.step.value.flatMap { $0.request == request ? $0.outcome : nil } ?? .pending
+    if result == .pending { agent.jobs.forget(job) }
+    return result ?? .pending
   }
 
   private func outcome(of request: StepRequest) async -> StepOutcome {
     let supervisor = agent.supervisor.value
+    // The leader asks again, and `SettingsFollower` reports settings that do not come.
     guard supervisor != nil || agent.componentNode == nil,
       var turn = try? await Configuring(agent).refresh().turn, turn.index == request.index
     else { return .pending }
     do {
       if let set = turn.programs.flatMap(ProgramSet.init), supervisor != nil {
-        turn.folder = try await Provisioning(agent).folder(of: set)
+        turn.folder = try await ProgramSupply(access).folder(of: set)
       }
       if turn.task == .reboot,
         let outcome = try await reboot(for: turn, mayBegin: request.isDrained || supervisor == nil)
@@ -101,14 +105,14 @@ package struct StepTaking: NodeOperation {
       throw Failure("systemd does not run the agent, which would not come back")
     }
     let (path, rollout) = (directory.identity + "/reboot", "\(file.cluster) \(turn.rollout) ")
-    let mark = rollout + (ProcFiles.text("/proc/sys/kernel/random/boot_id") ?? "")
+    let mark = rollout + (try await LocalMachine.text(of: "/proc/sys/kernel/random/boot_id") ?? "")
     let noted = try directory.read(path).map { String(decoding: $0, as: UTF8.self) } ?? ""
     if noted.hasPrefix(rollout), noted != mark { return nil }
     guard mayBegin else { return .needsDrain }
     try directory.write(Array(mark.utf8), to: path)
     logger.notice("this machine reboots, for the rollout at index \(turn.rollout)")
     do {
-      try await ChildProcess.run(["/usr/bin/env", "systemctl", "reboot"])
+      try await LocalMachine.run(["systemctl", "reboot"])
     } catch {
       // A second request fails while the first is carried out.
       guard noted == mark || isStopping else {
@@ -125,7 +129,10 @@ package struct StepTaking: NodeOperation {
 
   /// Returns how far a node is with its turn.
   package func ask(_ member: Member, _ request: StepRequest) async -> StepOutcome {
-    if member.id == file.nodeID { return await take(request) }
-    return (try? await call(API.takeStep(request), at: member, timeout: .seconds(8))) ?? .pending
+    // A node may be silent during its turn, as while it reboots.
+    let outcome = try? await access.call(API.takeStep(request), at: member, timeout: .seconds(8)) {
+      try await take(request)
+    }
+    return outcome ?? .pending
   }
 }

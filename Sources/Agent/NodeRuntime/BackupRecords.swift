@@ -81,8 +81,8 @@ package final class BackupRecords: Sendable {
     }
     changed.raise()
     // Without the file, the next start only takes its backup early.
-    _ = await TimeLimit.runBlocking(.seconds(5)) { [directory] in
-      try? directory.write(try JSON.encode(ledger), to: directory.backupLedger)
+    try? await LocalMachine.change(directory.backupLedger, within: .seconds(5)) { [directory] in
+      try directory.write(try JSON.encode(ledger), to: $0)
     }
   }
 }

@@ -8,9 +8,10 @@ package import Hooks
 package import Membership
 import NodeChanges
 package import NodeFiles
+import NodeKit
 import NodeOptions
 import Platform
-package import Projections
+import Projections
 package import Proxy
 import Replication
 
@@ -78,17 +79,26 @@ extension RunningNode {
     }
   }
 
-  /// Alerts from live observation, which the log does not contain.
-  package var alerts: [Alert] {
+  /// The failures that follow from this control-plane node's own view.
+  var observedAlerts: [Alert] {
     guard case .controlPlane(let node) = mode else { return [] }
     let now = MonotonicClock.now()
     var alerts = succession.value.alerts(node.memberDirectory, at: now)
     alerts += node.appliedState.duplicateAlerts
-    alerts += componentAlerts.withLock { $0.current(at: now) }
-    alerts += rivals.value
     alerts += node.kubernetes.value?.controllers.alerts ?? []
     alerts += failover.addressAlerts.value
-    return alerts.distinct
+    return alerts
+  }
+
+  /// The control-plane nodes except this one.
+  package var otherServers: [NodeAddress] {
+    let list: EndpointsAnswer? =
+      switch mode {
+      case .controlPlane(let node): node.memberDirectory.endpoints
+      case .worker(let worker): worker.endpoints
+      case .starting, .departed: nil
+      }
+    return (list?.servers ?? []).filter { $0.node != file.node }.compactMap(NodeAddress.init)
   }
 
   /// Whether this node is alone in its cluster, and cannot leave it. A worker, or a node without
@@ -146,9 +156,6 @@ extension RunningNode {
 }
 
 extension APIError {
-  package static let forbidden = APIError(
-    "not allowed: this needs the key of a member of the cluster", code: "not-allowed", .refused)
-
   package static func departed(_ departure: NodeFile.DepartureRecord) -> APIError {
     APIError(
       departure.isByRecovery

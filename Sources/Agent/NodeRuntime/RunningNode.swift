@@ -8,12 +8,13 @@ package import Membership
 package import NIOPosix
 package import NodeChanges
 package import NodeFiles
+package import NodeKit
 package import NodeOptions
 package import Platform
-package import Projections
+import Projections
 package import Proxy
 import Synchronization
-package import Volumes
+import Volumes
 
 /// What an agent's node is at this moment. Commands and routes read it; only a `NodeChange` that is
 /// passed to `apply` gives the node another role or cluster.
@@ -66,22 +67,18 @@ package final class RunningNode: Sendable {
   /// during a join, which is then in vain.
   package let reportedDeparture = Shared<NodeFile.DepartureRecord?>(nil)
   package let invitations = Shared(InvitationDrafts())
-  package let componentAlerts = Shared(ComponentAlerts())
-  package let probes = ProbeBoard()
-  package let startingPods = StartingPods()
+  /// What is known to hold or to fail.
+  package let board = ConditionBoard(clock: SystemClock())
   package let failover = FailoverMemory()
-  package let volumeJobs: JobTable = .init()
-  package let archive: ArchiveDesk = .init()
-  /// This node's last turn in a rollout; it has no outcome while it is being taken.
-  package let step = Shared<(request: StepRequest, outcome: StepOutcome?)?>(nil)
+  /// The work that the leader has given this node.
+  package let jobs: JobTable
   package let succession = Shared(SuccessionState())
-  /// Lost nodes that still run a control plane.
-  package let rivals = Shared<[Alert]>([])
 
   package init(_ runner: ChangeRunner, _ settings: Settings, identity: NodeIdentity, logger: Logger)
   {
     self.runner = runner
     self.logger = logger
+    jobs = JobTable(among: tasks)
     hooks = HookRunner(settings, logger: logger)
     changes = ChangeLock(raising: changed)
     backups = BackupRecords(settings.dataDirectory, raising: changed)
@@ -92,6 +89,7 @@ package final class RunningNode: Sendable {
       APICredentials(of: .node(file: directory.nodeCertificate), in: directory), group: httpGroup)
     let client = ClusterClient(identity: identity, group: httpGroup)
     state = Mutex(State(settings: settings, identity: identity, client: client))
+    board.observe { [weak self] in self?.observedAlerts ?? [] }
   }
 
   package var file: NodeFile { runner.file }

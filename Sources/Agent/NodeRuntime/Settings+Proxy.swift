@@ -51,7 +51,3 @@ extension Settings {
   /// The loopback addresses of every machine.
   static let loopback = ["127.0.0.1", "::1"]
 }
-
-extension HostPort {
-  package init(_ address: Address) { self.init(address.host.description, Int(address.port)) }
-}

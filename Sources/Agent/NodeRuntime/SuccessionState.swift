@@ -55,7 +55,7 @@ extension Succession {
         + "agent"
     let verb = running.count == 1 ? "still runs as a member" : "still run as members"
     return Alert(
-      kind: Alert.predecessor,
+      ConditionID(kind: Alert.predecessor),
       text: "\(joinedList(running, "and")) \(verb) of cluster \(proof.source), whose history this "
         + "one (\(proof.cluster)) continues", fix: fix)
   }
@@ -65,7 +65,7 @@ extension SuccessionNotice {
   /// The alert that members of the old cluster show.
   package var alert: Alert {
     Alert(
-      kind: Alert.successor,
+      ConditionID(kind: Alert.successor),
       text: "cluster \(proof.source) went on as another cluster, \(proof.cluster), which \(name)"
         + " (\(address)) began with its history up to index \(proof.index): what changes here does"
         + " not reach it",

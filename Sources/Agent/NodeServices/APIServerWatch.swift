@@ -75,6 +75,7 @@ actor APIServerProbe: ReadinessProbe {
     logger = context.logger
   }
 
+  // That fails only if it is closed already.
   func close() async { try? await http.shutdown() }
 
   func isReady() async -> Bool {
@@ -88,6 +89,7 @@ actor APIServerProbe: ReadinessProbe {
         guard kind == .unexpectedKey, !isSupervised else { return false }
       }
     }
+    // A server that does not answer is not ready.
     guard let isReady = try? await ask(roots: nil) else { return false }
     if !hasForeignCertificate {
       hasForeignCertificate = true

@@ -3,55 +3,67 @@ import Certificates
 import Logging
 import Membership
 import NodeFiles
+import NodeKit
 import NodeRuntime
 import Platform
+import Projections
 
 /// Follows rotations of the Kubernetes CA that no command brings to this control-plane node.
 ///
 /// Nodes restart their API servers for it, so `muster kubernetes rotate-ca` asks one after another.
 /// A node that was not asked follows by itself: at once after a start, else later.
-struct AuthorityFollower: NodeService {
+struct AuthorityFollower: Keeper {
+  let condition: ConditionID = "kubernetes-ca"
+  let duty = "follow the rotation of the Kubernetes CA"
+  let spacing = Duration.seconds(5)
   let ownID: NodeID?
   let log: any ClusterLog
   /// Has the log record a rotation that only this node's files know of.
   let resume: @Sendable () async throws -> Void
   /// Brings this node to the stage in the log.
   let adopt: @Sendable () async throws -> Void
-  let clock: any ServiceClock
-  let logger: Logger
+  var isResumed = false
+  var adopted: AuthorityRotation?
+  /// The stage in the log, and when this node follows it; nil until a leader has confirmed the log.
+  var wanted: (rotation: AuthorityRotation?, due: Duration)?
 
-  func run() async {
-    while await !log.confirm(within: .seconds(5)) {
-      guard await clock.sleep(.seconds(1)) else { return }
+  var signals: [VersionSignal] { [log.applied] }
+
+  mutating func pass(_ pass: inout KeeperPass) async throws {
+    if wanted == nil, await !log.confirm(within: .seconds(5)) {
+      pass.again(after: spacing)
+      return pass.skip()
     }
-    var isResumed = (try? await resume()) != nil
-    var adopted: AuthorityRotation?
-    var (seen, due) = (log.memberDirectory.rotation, clock.now)
-    repeat {
-      if !isResumed { isResumed = (try? await resume()) != nil }
-      let (version, members) = (log.applied.version, log.memberDirectory)
-      if members.rotation != seen {
-        // The command may have been interrupted. Even then, nodes take turns.
-        let turn = members.controlPlane.firstIndex { $0.id == ownID } ?? 0
-        (seen, due) = (members.rotation, clock.now + Duration.seconds(900 + 120 * turn).nanoseconds)
-      }
-      if seen != adopted, clock.now >= due {
-        do {
-          try await adopt()
-          adopted = seen
-        } catch  where !Task.isCancelled {
-          logger.warning("this node does not follow the rotation of the CA yet: \(error)")
-          due = clock.now + Duration.seconds(15).nanoseconds
-        } catch {}
-      }
-      if isResumed, seen == adopted { await log.applied.wait(above: version) }
-    } while await clock.sleep(.seconds(5))
+    var failure: (any Error)?
+    do {
+      if !isResumed { try await resume() }
+      isResumed = true
+    } catch { failure = error }
+
+    let members = log.memberDirectory
+    var (rotation, due) = wanted ?? (members.rotation, pass.clock.time)
+    if members.rotation != rotation {
+      // The command may have been interrupted. Even then, nodes take turns.
+      let turn = members.controlPlane.firstIndex { $0.id == ownID } ?? 0
+      rotation = members.rotation
+      due = pass.clock.time + .seconds(900 + 120 * turn)
+    }
+    wanted = (rotation, due)
+    if rotation != adopted, pass.clock.time >= due {
+      try await adopt()
+      adopted = rotation
+    }
+    if let failure { throw failure }
+    if rotation != adopted { pass.again(after: due - pass.clock.time) }
   }
 }
 
 /// Follows rotations on a worker. Its supervisor then renews certificates that no trusted authority
 /// signed.
-struct WorkerAuthorityFollower: NodeService {
+struct WorkerAuthorityFollower: Keeper {
+  let condition: ConditionID = "kubernetes-ca"
+  let duty = "follow the rotation of the Kubernetes CA"
+  let spacing = Duration.seconds(2)
   let notice: @Sendable () -> RotationNotice?
   let listChanges: VersionSignal
   /// Returns the certificates that a control-plane node trusts.
@@ -59,44 +71,35 @@ struct WorkerAuthorityFollower: NodeService {
   let files: KubernetesFiles
   /// Called after the files have changed.
   let changed: @Sendable () async throws -> Void
-  let clock: any ServiceClock
-  let logger: Logger
+  var adopted: RotationNotice?
+  /// Whether `changed` still has to succeed.
+  var isUnannounced = false
 
-  func run() async {
-    var (adopted, lastError) = (RotationNotice?.none, "")
-    while !Task.isCancelled {
-      let version = listChanges.version
-      guard let notice = notice(), notice != adopted else {
-        await listChanges.wait(above: version)
-        continue
-      }
-      do {
-        if try await adopt(notice) { adopted = notice }
-      } catch  where !Task.isCancelled {
-        if "\(error)" != lastError { logger.warning("the Kubernetes CA is outdated: \(error)") }
-        lastError = "\(error)"
-      } catch {}
-      await clock.sleep(.seconds(2))
-    }
+  var signals: [VersionSignal] { [listChanges] }
+
+  mutating func pass(_ pass: inout KeeperPass) async throws {
+    guard let notice = notice(), notice != adopted else { return }
+    try await adopt(notice, pass.logger)
+    if isUnannounced { try await changed() }
+    isUnannounced = false
+    adopted = notice
   }
 
-  /// Returns false if the control-plane node that answered does not have the new certificate yet.
-  private func adopt(_ notice: RotationNotice) async throws -> Bool {
+  private mutating func adopt(_ notice: RotationNotice, _ logger: Logger) async throws {
     var text = try files.authorityPEM()?.certificate ?? ""
     let known = KubernetesAuthority.certificates(inPEM: text)
     if let new = known[notice.certificate] {
-      guard let retired = notice.retired, known[retired] != nil else { return true }
+      guard let retired = notice.retired, known[retired] != nil else { return }
       text = new
     } else {
       let theirs = try await fetch()
       guard let new = KubernetesAuthority.certificates(inPEM: theirs)[notice.certificate] else {
-        return false
+        throw Failure("the control-plane node that answers lacks the new certificate", .timedOut)
       }
       text = notice.retired == nil ? theirs : new
     }
     try files.store(certificate: text, key: nil)
     logger.notice("the Kubernetes CA has changed")
-    try await changed()
-    return true
+    isUnannounced = true
   }
 }

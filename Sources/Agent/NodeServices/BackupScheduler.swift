@@ -1,85 +1,74 @@
 import AgentAPI
-import Hooks
 import Logging
 import Membership
-import NIOPosix
 import NodeFiles
+import NodeKit
 import NodeOptions
 import NodeRuntime
 import Platform
+import Projections
+import Volumes
 
 /// Takes the scheduled backups whenever this is a control-plane node.
-struct BackupScheduler: NodeService {
+struct BackupScheduler: Keeper {
+  let condition: ConditionID = "scheduled-backup"
+  let duty = "take the scheduled backup"
+  let spacing = Duration.seconds(1)
+  let longestPass = BackupProgram.limit
   let schedule: BackupSchedule
   let records: BackupRecords
   /// Grows when the records or the node's role change.
   let changed: VersionSignal
   /// Returns nil unless this is a control-plane node.
   let log: @Sendable () -> (any ClusterLog)?
-  /// Returns why the backup failed; nil if it was taken.
-  let takeBackup: @Sendable () async -> String?
-  let clock: any ServiceClock
-  let logger: Logger
+  let takeBackup: @Sendable () async throws -> Void
+  /// A backup reads the whole datastore, so the pause after a failure grows quickly.
+  var retry: (reason: String, pause: Int64, due: Duration)?
 
-  func run() async {
-    var pause: Int64 = 1
-    while await clock.sleep(.seconds(pause)) {
-      let version = changed.version
-      guard let log = log() else {
-        await changed.wait(above: version)
-        continue
-      }
-      guard log.memberDirectory.isFormed else { continue }
-      let (start, ledger) = (
-        clock.wall, records.ledger(of: log.memberDirectory.cluster.description)
-      )
-      if let left = ledger.timeUntilDue(schedule, at: start) {
-        // The wall clock may be set meanwhile.
-        await clock.wait(
-          for: changed, above: version, atMost: min(left - .seconds(1), .seconds(10)))
-        continue
-      }
-      // A node that has just started first catches up, if there is a leader.
-      _ = await log.confirm(within: .seconds(10))
-      let failure = Task.isCancelled ? nil : await takeBackup()
-      guard !Task.isCancelled else { return }
-      if let failure, failure != ledger.failure || pause == 1 {
-        logger.warning("the scheduled backup failed, and is tried again: \(failure)")
-      }
-      await records.update(of: ledger.cluster) {
-        $0.failure = failure
-        if failure == nil { ($0.scheduled, $0.folder) = (start.milliseconds, schedule.folder) }
-      }
-      pause = failure == nil ? 1 : min(pause * 4, schedule.seconds, 600)
+  var signals: [VersionSignal] { [changed] }
+
+  mutating func pass(_ pass: inout KeeperPass) async {
+    guard let log = log() else { return pass.skip() }
+    guard log.memberDirectory.isFormed else { return pass.again(after: spacing) }
+    let ledger = records.ledger(of: log.memberDirectory.cluster.description)
+    if let left = ledger.timeUntilDue(schedule, at: pass.clock.wall) {
+      // The wall clock may be set meanwhile.
+      return pass.again(after: min(left, .seconds(10)))
+    }
+    if pass.clock.time >= retry?.due ?? .zero {
+      await attempt(with: log, of: ledger.cluster, pass.clock)
+    }
+    if let retry { pass.report(alert(about: retry.reason, on: pass.node)) }
+    pass.again(after: (retry?.due ?? .zero) - pass.clock.time)
+  }
+
+  private mutating func attempt(
+    with log: any ClusterLog, of cluster: String, _ clock: any ServiceClock
+  ) async {
+    let start = clock.wall
+    // A node that has just started first catches up, if there is a leader.
+    _ = await log.confirm(within: .seconds(10))
+    do {
+      try await takeBackup()
+      retry = nil
+    } catch {
+      let pause = min((retry?.pause ?? 1) * 4, schedule.seconds, 600)
+      retry = ("\(error)", pause, clock.time + .seconds(pause))
+    }
+    guard !Task.isCancelled else { return }
+    await records.update(of: cluster) {
+      $0.failure = retry?.reason
+      if retry == nil { ($0.scheduled, $0.folder) = (start.milliseconds, schedule.folder) }
     }
   }
 }
 
 extension BackupSchedule {
-  /// Runs `muster backup` in a child process. So its memory, a damaged page and a file server that
-  /// hangs do not affect the agent.
-  func take(in directory: DataDirectory, logger: Logger, mustStop: @escaping @Sendable () -> Bool)
-    async -> String?
-  {
-    let thread = NIOThreadPool(numberOfThreads: 1)
-    thread.start()
-    defer { thread.shutdownGracefully { _ in } }
-    let limit = Duration.seconds(3600).nanoseconds
-    let process = HookProcess(
-      program: "/proc/self/exe",
-      arguments: [
-        "backup", folder, "--keep", "\(kept)",
-        "--data-dir", DataDirectory.absolute(directory.path),
-      ], environment: ChildProcess.environment(), input: [],
-      limit: limit)
-    let result = await process.run(on: thread, onStart: { _ in }, mustStop: mustStop)
-    let output = String(decoding: result.output, as: UTF8.self)
-    if result.end == .timedOut { return "it was not done after an hour" }
-    guard let problem = result.end.problem(limit: limit) else {
-      for line in output.split(separator: "\n") { logger.info("backup: \(line)") }
-      return nil
-    }
-    guard let error = output.firstRange(of: "error: ") else { return problem }
-    return String(output[error.upperBound...].prefix { $0 != "\n" })
+  /// Takes one backup, and logs what that prints.
+  func take(in directory: DataDirectory, logger: Logger) async throws {
+    var options = ProgramOptions(limit: BackupProgram.limit, inheritsEnvironment: true)
+    options.grace = .seconds(5)
+    let lines = try await BackupProgram.run([folder, "--keep", "\(kept)"], of: directory, options)
+    for line in lines { logger.info("backup: \(line)") }
   }
 }

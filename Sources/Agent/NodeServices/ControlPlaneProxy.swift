@@ -33,6 +33,7 @@ struct ControlPlaneProxy: NodeService {
     if context.settings.apiserverEndpoint == nil, !context.settings.isArbiter {
       options.checkInterval = .seconds(10)
     }
+    // Without credentials, the proxy checks the servers anonymously.
     let proxy = ProxyFactory.make(
       context.group, logger: context.logger, options: options,
       credentials: try? ClientCredentials(context.identity),

@@ -1,4 +1,5 @@
 import Membership
+import NodeKit
 import NodeRuntime
 import Platform
 

@@ -1,5 +1,6 @@
 import AgentAPI
 import Membership
+import NodeKit
 import NodeRuntime
 import Platform
 

@@ -58,6 +58,7 @@ extension WorkerNode {
     guard let ownID = context.file.nodeID else { return nil }
     let request = EndpointRefreshed(ownID, as: .worker, settings, isReady: false).request(
       by: settings.name)
+    // Any failure leads to another attempt.
     return (try? await submit(request, timeout: .seconds(30))) ?? .notLeader(leader: nil)
   }
 }

@@ -50,6 +50,7 @@ struct IntentSettler: NodeService {
             logger.warning("\(kind.noun) cannot be finished: \(error)")
           }
           // A problem of this machine, such as a full disk, may end; a refusal is final.
+          // A file that stays is dropped at the next refusal.
           if error.exitCode != .failed { try? intents.drop(kind) }
         } catch {}
       }

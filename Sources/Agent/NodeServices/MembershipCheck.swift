@@ -42,6 +42,7 @@ struct MembershipCheck: NodeService {
   /// Asks the known control-plane nodes until one reports a departure or a demotion.
   private func askPeers() async {
     for peer in peers() {
+      // A peer that does not answer is asked again in the next round.
       guard let answer = try? await client.call(API.standing, at: peer, timeout: .seconds(2)),
         answer.cluster == cluster
       else { continue }

@@ -1,35 +1,40 @@
 import KubernetesClient
 import KubernetesObjects
 import Logging
+import NodeKit
 import Platform
 import Projections
 
 /// Watches this node's own Node, so that its kubelet can register again if that is deleted, and so
 /// that `health` fails while it is under pressure.
-struct OwnNodeWatch: NodeService {
-  let name: String
-  let kubernetes: KubernetesClient
-  let alert: Shared<Alert?>
-  let clock: any ServiceClock
-  let logger: Logger
+struct OwnNodeWatch: Keeper {
+  private static let id: ConditionID = "node-pressure"
+
+  let condition = id
+  let duty = "watch its Node"
+  let cache: ObjectCache
   /// Gets whether the Node exists; nil if that is not known.
   let report: @Sendable (Bool?) -> Void
+  private let changes = VersionSignal()
+  var isWatching = false
 
-  func run() async {
-    let cache = ObjectCache(kubernetes, clock: clock)
-    let query = Node.named(name)
-    let changes = VersionSignal()
-    cache.subscribe(changes, to: [query.erased])
-    while !Task.isCancelled {
-      let version = changes.version
-      let nodes = cache.current[query]
-      report(nodes.map { !$0.isEmpty })
-      alert.replace(by: nodes?[name].flatMap(Self.pressureAlert))
-      if let failure = cache.failure(of: [query.erased]) {
-        logger.debug("the Node \(name) is not watched: \(failure)")
-      }
-      await changes.wait(above: version)
+  var signals: [VersionSignal] { [changes] }
+
+  mutating func pass(_ pass: inout KeeperPass) async throws {
+    let query = Node.named(pass.node)
+    if !exchange(&isWatching, with: true) { cache.subscribe(changes, to: [query.erased]) }
+    let nodes = cache.current[query]
+    report(nodes.map { !$0.isEmpty })
+    if let alert = nodes?[pass.node].flatMap(Self.pressureAlert) { pass.report(alert) }
+    guard nodes == nil else { return }
+    if let refusal = cache.failure(of: [query.erased]) as? RefusedRequest, !refusal.mayPass {
+      throw Failure.unanswered(refusal)
     }
+    // If no API server answers this node, its Node turns NotReady, which fails `health`.
+    pass.skip()
+  }
+
+  func stop() async {
     cache.subscribe(changes, to: [])
     report(nil)
   }
@@ -48,7 +53,7 @@ struct OwnNodeWatch: NodeService {
     }
     let name = node.metadata.name
     return Alert(
-      kind: Alert.kubernetes,
+      id, of: name,
       text: "\(name) lacks \(pressure.lack) (\(pressure.condition)), so its kubelet evicts pods, "
         + "and refuses new ones until five minutes after the lack has ended",
       fix: "on \(name): \(pressure.look)")

@@ -2,40 +2,38 @@ import AgentAPI
 import Logging
 import Membership
 import NodeFiles
+import NodeKit
 import NodeRuntime
 import Platform
+import Projections
 
 /// Keeps the other control-plane nodes in a file beside the log. Without it, a node whose log is
 /// damaged before they joined would take itself for the only one.
-struct PeerRecorder: NodeService {
+struct PeerRecorder: Keeper {
+  let condition: ConditionID = "peer-file"
+  let duty = "note the other control-plane nodes"
+  let spacing = Duration.seconds(1)
   let ownID: NodeID
   let log: any ClusterLog
   let directory: DataDirectory
-  let clock: any ServiceClock
-  let logger: Logger
+  var isCurrent = false
+  var recorded: [MemberAddress]?
 
-  private static let pause = Duration.seconds(1)
+  var signals: [VersionSignal] { [log.applied] }
 
-  func run() async {
+  mutating func pass(_ pass: inout KeeperPass) async throws {
     // A log that is being fetched again has only the members of the past.
-    while await !log.confirm(within: .seconds(5)) {
-      guard await clock.sleep(Self.pause) else { return }
+    if !isCurrent { isCurrent = await log.confirm(within: .seconds(5)) }
+    guard isCurrent else {
+      pass.again(after: spacing)
+      return pass.skip()
     }
-    var recorded: [MemberAddress]?
-    var lastError = ""
-    repeat {
-      let version = log.applied.version
-      let members = log.memberDirectory
-      let peers = members.controlPlane.filter { $0.id != ownID }.compactMap(MemberAddress.init)
-      do {
-        if peers != recorded, members.contains(ownID) { try record(peers) }
-        recorded = peers
-        await log.applied.wait(above: version)
-      } catch {
-        if "\(error)" != lastError { logger.warning("the other nodes are not noted: \(error)") }
-        lastError = "\(error)"
-      }
-    } while await clock.sleep(Self.pause)
+    let members = log.memberDirectory
+    let peers = members.controlPlane.filter { $0.id != ownID }.compactMap(MemberAddress.init)
+    if peers != recorded, members.contains(ownID) {
+      try await LocalMachine.change(directory.introductions) { [self] _ in try record(peers) }
+    }
+    recorded = peers
   }
 
   private func record(_ peers: [MemberAddress]) throws {

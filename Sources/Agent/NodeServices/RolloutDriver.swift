@@ -1,13 +1,17 @@
 import AgentAPI
 import Logging
 import Membership
+import NodeKit
 import NodeRuntime
 import Platform
 import Projections
 
 /// Takes the steps of a rollout while this node leads. It remembers nothing that matters: the next
 /// leader repeats the step that the log has, which every step allows.
-struct RolloutDriver: NodeService {
+struct RolloutDriver: Keeper {
+  let condition: ConditionID = "rollout"
+  let duty = "go on with the rollout"
+  let spacing = Duration.milliseconds(250)
   let log: any ClusterLog
   /// Returns the state and what this node observes; nil unless it leads.
   let leading: @Sendable () async -> (cluster: Cluster, health: ObservedHealth)?
@@ -19,10 +23,11 @@ struct RolloutDriver: NodeService {
   let beginWithSecrets: @Sendable () async throws -> Void
   let append: @Sendable (RolloutPosition) async throws -> Void
   let clock: any ServiceClock
-  let logger: Logger
+  var step = StepProgress(index: 0, since: 0)
+  var backoff = ControllerBackoff()
 
   /// How far this leader is with the current step.
-  private struct StepProgress {
+  struct StepProgress {
     let index: UInt64
     var since: UInt64
     var isDrained = false
@@ -32,38 +37,27 @@ struct RolloutDriver: NodeService {
     var outcome = StepOutcome.pending
   }
 
-  func run() async {
-    var (progress, lastError) = (StepProgress(index: 0, since: 0), "")
-    var backoff = ControllerBackoff()
-    repeat {
-      let version = log.applied.version
-      let setup = await log.cluster().setup
-      backoff.observe(setup.rollout, at: clock.time)
-      let isMoving = setup.rollout?.isMoving == true
-      guard isMoving || setup.continuesWithSecrets, let (cluster, health) = await leading() else {
-        await log.applied.wait(above: version)
-        continue
-      }
-      do {
-        guard let rollout = cluster.setup.rollout, rollout.isMoving else {
-          if cluster.setup.continuesWithSecrets { try await beginWithSecrets() }
-          continue
-        }
-        if progress.index != rollout.positionIndex {
-          progress = StepProgress(index: rollout.positionIndex, since: clock.now)
-        }
-        progress.mustDelayDrain = backoff.mayBeBehind(at: clock.time) && !rollout.plan.isForced
-        if let next = await position(after: rollout, cluster, health, &progress) {
-          try await append(next)
-        }
-      } catch {
-        if "\(error)" != lastError, !Task.isCancelled {
-          logger.warning("a rollout waits: \(error)")
-        }
-        lastError = "\(error)"
-        await clock.sleep(.seconds(2))
-      }
-    } while await clock.sleep(.milliseconds(250))
+  var signals: [VersionSignal] { [log.applied] }
+
+  mutating func pass(_ pass: inout KeeperPass) async throws {
+    let setup = await log.cluster().setup
+    backoff.observe(setup.rollout, at: clock.time)
+    let isMoving = setup.rollout?.isMoving == true
+    guard isMoving || setup.continuesWithSecrets, let (cluster, health) = await leading() else {
+      return
+    }
+    pass.again(after: spacing)
+    guard let rollout = cluster.setup.rollout, rollout.isMoving else {
+      if cluster.setup.continuesWithSecrets { try await beginWithSecrets() }
+      return
+    }
+    var progress =
+      step.index == rollout.positionIndex
+      ? step : StepProgress(index: rollout.positionIndex, since: clock.now)
+    progress.mustDelayDrain = backoff.mayBeBehind(at: clock.time) && !rollout.plan.isForced
+    let next = await position(after: rollout, cluster, health, &progress)
+    step = progress
+    if let next { try await append(next) }
   }
 
   /// Works on the current step for some seconds. Returns the next position once it is due.

@@ -7,6 +7,7 @@ import Logging
 package import Membership
 import NodeCommands
 import NodeFiles
+package import NodeKit
 import NodeOptions
 package import NodeRuntime
 package import Platform
@@ -18,6 +19,7 @@ import Schema
 /// type here that sees the whole node: each service gets what it reads.
 package struct Services: Sendable {
   let agent: RunningNode
+  private let features: [any AgentFeature]
   private let notify: NoticeHandler
   private let isListening: @Sendable () -> Bool
   let clock = SystemClock()
@@ -25,12 +27,22 @@ package struct Services: Sendable {
 
   /// - Parameter isListening: returns whether the cluster port is open.
   package init(
-    _ agent: RunningNode, notify: @escaping NoticeHandler,
+    _ agent: RunningNode, features: [any AgentFeature], notify: @escaping NoticeHandler,
     isListening: @escaping @Sendable () -> Bool
   ) {
     self.agent = agent
+    self.features = features
     self.notify = notify
     self.isListening = isListening
+  }
+
+  private func loop(_ keeper: any Keeper) -> any NodeService {
+    KeeperLoop(keeper, on: agent.settings.name, board: agent.board, logger: logger)
+  }
+
+  /// Returns the loops of some keepers of the node's own life, and those of the features.
+  func loops(_ own: [(any Keeper)?], for lifetime: KeeperLifetime) -> [(any NodeService)?] {
+    (own.compactMap(\.self) + features.flatMap { $0.keepers(for: lifetime) }).map(loop)
   }
 
   /// For as long as the agent serves, in any role.
@@ -47,13 +59,15 @@ package struct Services: Sendable {
         settings: agent.settings, addresses: { ThisMachine.addresses() }, moved: moved, clock: clock
       ),
       agent.settings.backup.map { schedule in
-        BackupScheduler(
-          schedule: schedule, records: agent.backups, changed: agent.changed,
-          log: { try? agent.controlPlane("take backups") },
-          takeBackup: {
-            await schedule.take(in: agent.directory, logger: logger) { agent.isStopping }
-          }, clock: clock, logger: logger)
+        loop(
+          BackupScheduler(
+            schedule: schedule, records: agent.backups, changed: agent.changed,
+            log: { try? agent.controlPlane("take backups") },
+            takeBackup: { try await schedule.take(in: agent.directory, logger: logger) }))
       },
+      ConditionReporter(
+        board: agent.board, servers: { agent.otherServers }, client: { agent.client }, clock: clock,
+        logger: logger),
       isManaged
         ? ServiceStatus(line: statusLine, send: { ServiceNotification.send($0) }, clock: clock)
         : nil,
@@ -65,6 +79,7 @@ package struct Services: Sendable {
     let (state, file, settings, client) = (
       node.appliedState, agent.file, agent.settings, agent.client
     )
+    // Without that file, the machines of an earlier cluster are only not invited.
     let predecessor = (try? Succession.load(agent.directory)).flatMap {
       $0.proof.cluster == file.cluster ? $0 : nil
     }
@@ -92,25 +107,6 @@ package struct Services: Sendable {
           },
           client: client, clock: clock, logger: logger)
       },
-      RivalWatch(
-        log: node, client: client, hosts: settings.peers, rivals: agent.rivals, clock: clock,
-        logger: logger),
-      AuthorityFollower(
-        ownID: file.nodeID, log: node, resume: { try await Rotating(agent).resumeRotation(node) },
-        adopt: { try await Rotating(agent).adoptRotation() }, clock: clock, logger: logger),
-      file.nodeID.map {
-        PeerRecorder(ownID: $0, log: node, directory: agent.directory, clock: clock, logger: logger)
-      },
-      rolloutDriver(node),
-      file.nodeID.map { objectArchiver(node, as: $0) },
-      UndoDriver(
-        log: node, isLeading: { await node.driver.withReplica(\.isLeader) },
-        carryOut: Undoing(agent).carryOut,
-        append: { try await Configuring(agent).append(.archive($0), actor: settings.name) },
-        clock: clock, logger: logger),
-      RestoredVolumes(agent).areAwaited
-        ? VolumeRestorer(bringBack: RestoredVolumes(agent).bringBack, clock: clock, logger: logger)
-        : nil,
       EndpointReporter(
         announcements: agent.announcements, after: agent.announcements.version,
         report: {
@@ -120,26 +116,46 @@ package struct Services: Sendable {
           return await node.report(agent.settings, isReady: nil, timeout: .seconds(30))
         }, pause: { .milliseconds(100) }, refusal: "this node's addresses were not recorded",
         clock: clock, logger: logger),
+    ] + loops(keepers(of: node), for: .controlPlane(node))
+  }
+
+  private func reloadComponents() async {
+    // The supervisor itself reports a component that does not come back.
+    try? await agent.supervisor.value?.reloadFiles()
+  }
+
+  private func keepers(of node: ControlPlane) -> [(any Keeper)?] {
+    [
+      RivalWatch(log: node, client: agent.client, hosts: agent.settings.peers),
+      AuthorityFollower(
+        ownID: agent.file.nodeID, log: node,
+        resume: { try await Rotating(agent).resumeRotation(node) },
+        adopt: {
+          try await Rotating(agent).adoptFiles()
+          await reloadComponents()
+        }),
+      agent.file.nodeID.map { PeerRecorder(ownID: $0, log: node, directory: agent.directory) },
+      rolloutDriver(node),
+      WorkloadWatch(log: node, check: WorkloadCheck(agent).alert),
     ]
   }
 
   /// For as long as a worker runs.
   package func ofWorker(_ worker: WorkerNode) -> [(any NodeService)?] {
-    [
-      ArchiveRemover(directory: agent.directory, logger: logger),
-      WorkerAuthorityFollower(
-        notice: { worker.endpoints.rotation }, listChanges: worker.listChanges,
-        fetch: { try await worker.ask(API.authority).certificate },
-        files: KubernetesFiles(agent.directory),
-        changed: {
-          try agent.settings.writeKubeconfig(as: .worker)
-          try? await agent.supervisor.value?.reloadFiles()
-        }, clock: clock, logger: logger),
+    let authority = WorkerAuthorityFollower(
+      notice: { worker.endpoints.rotation }, listChanges: worker.listChanges,
+      fetch: { try await worker.ask(API.authority).certificate },
+      files: KubernetesFiles(agent.directory),
+      changed: {
+        try agent.settings.writeKubeconfig(as: .worker)
+        await reloadComponents()
+      })
+    return loops([authority], for: .worker) + [
       EndpointReporter(
         announcements: agent.announcements, after: agent.announcements.version,
         report: { await worker.report(agent.settings) },
         pause: { .milliseconds(1000 + Random.number() % 4000) },
-        refusal: "this worker's address was not recorded", clock: clock, logger: logger),
+        refusal: "this worker's address was not recorded", clock: clock, logger: logger)
     ]
   }
 
@@ -185,15 +201,6 @@ package struct Services: Sendable {
     ]
   }
 
-  private func objectArchiver(_ node: ControlPlane, as id: NodeID) -> ObjectArchiver {
-    let directory = agent.directory
-    return ObjectArchiver(
-      node: id, name: agent.settings.name, directory: directory, folderName: agent.file.cluster,
-      desk: agent.archive,
-      log: node, host: Archiving(agent), space: { DiskSpace(at: directory.path) }, clock: clock,
-      logger: logger)
-  }
-
   private func rolloutDriver(_ node: ControlPlane) -> RolloutDriver {
     let name = agent.settings.name
     return RolloutDriver(
@@ -203,17 +210,7 @@ package struct Services: Sendable {
       rewriteSecrets: Administering(agent).rewriteSecrets,
       beginWithSecrets: { try await RollingOut(agent).beginWithSecrets(actor: name) { _ in } },
       append: { try await Configuring(agent).append(.rolloutAdvanced($0), actor: name) },
-      clock: clock, logger: logger)
-  }
-
-  func otherControlPlaneNodes() -> [NodeAddress] {
-    let list: EndpointsAnswer? =
-      switch agent.mode {
-      case .controlPlane(let node): node.memberDirectory.endpoints
-      case .worker(let worker): worker.endpoints
-      case .starting, .departed: nil
-      }
-    return (list?.servers ?? []).filter { $0.node != agent.file.node }.compactMap(NodeAddress.init)
+      clock: clock)
   }
 
   private func statusLine() async -> String {

@@ -96,7 +96,7 @@ package struct DatastoreCondition: Codable, Hashable, Sendable {
   /// The lasting problems as alerts, which is how programs of release 0.2.0 read them.
   package var alerts: [Alert] {
     problems.filter { $0.level != .pending }.map {
-      Alert(kind: Alert.datastore, text: $0.text, fix: $0.fix ?? "muster status")
+      Alert(ConditionID(kind: Alert.datastore), text: $0.text, fix: $0.fix ?? "muster status")
     }
   }
 }

@@ -66,12 +66,20 @@ package struct FailedProbe: Codable, Hashable, Sendable {
     }
   }
 
+  private var condition: ConditionID {
+    switch ProbeStep(rawValue: step) {
+    case .start: .startProbe
+    case .kubelet, .agent: .memberProbe
+    default: .networkProbe
+    }
+  }
+
   /// Returns the alert about it.
   /// - Parameter other: the id of the other end, whose doctor then learns of it.
   package func alert(_ reason: String, about other: NodeID? = nil) -> Alert {
     let isEitherEnd = step == ProbeStep.pods.rawValue
     var alert = Alert(
-      kind: Alert.kubernetes, node: other?.description, text: "\(sentence): \(reason)",
+      condition, of: from, node: other?.description, text: "\(sentence): \(reason)",
       fix: "on \(isEitherEnd ? "\(from) and on " : "")\(to): muster doctor")
     alert.probe = self
     return alert

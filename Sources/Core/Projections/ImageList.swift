@@ -14,7 +14,7 @@ package struct ImageList: Encodable, Sendable {
   var images: [Row]
 
   package init(_ cluster: Cluster) {
-    let archives = StoredArchive.all(in: cluster.setup.settings.mapValues(\.value))
+    let archives = Tarball.all(in: cluster.setup.settings.mapValues(\.value))
     images = archives.filter { $0.key.hasPrefix(SettingKey.image) }.map { key, archive in
       Row(
         name: String(key.trimmingPrefix(SettingKey.image)), archive: "\(archive.digest)",
@@ -30,7 +30,7 @@ package struct ImageList: Encodable, Sendable {
     let rows = images.map { row in
       [
         escapedForDisplay(row.name), row.architectures.joined(separator: ","),
-        String(row.archive.prefix(12)), StoredArchive.text(ofSize: row.size),
+        String(row.archive.prefix(12)), Tarball.text(ofSize: row.size),
       ]
     }
     return TextTable(header: ["IMAGE", "PROCESSORS", "ARCHIVE", "SIZE"], rows: rows).render()

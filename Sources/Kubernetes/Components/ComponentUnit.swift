@@ -3,7 +3,6 @@ import Platform
 
 /// The transient unit of systemd in which a component runs.
 struct ComponentUnit {
-  private static let systemctl = ["/usr/bin/env", "systemctl"]
 
   private let component: Component
   private let name: String
@@ -34,7 +33,7 @@ struct ComponentUnit {
   /// Starts the unit, and returns the id of its process; 0 if that has ended already.
   func start(_ command: [String]) async throws -> Int32 {
     // The last unit of this name may still be ending. Usually there is none, and this fails.
-    _ = try? await ChildProcess.run(Self.systemctl + ["stop", name])
+    _ = try? await LocalMachine.run(["systemctl", "stop", name])
     let unit = hasLastingChildren ? name + "-" + hex(Random.bytes(4)) : name
     let properties = [
       // At a shutdown, the components stop while the datastore still serves.
@@ -42,14 +41,18 @@ struct ComponentUnit {
       "TimeoutStopSec=10", "LimitNOFILE=524288", "TasksMax=infinity", "OOMScoreAdjust=-900",
     ]
     var words = [
-      "/usr/bin/env", "systemd-run", "--quiet", "--collect", "--unit", unit,
+      "systemd-run", "--quiet", "--collect", "--unit", unit,
       "--description", "\(component.rawValue), run by muster",
     ]
     words += (properties + ownProperties).map { "--property=\($0)" }
     words += command.map { $0.replacing("$", with: "$$") }
-    try await ChildProcess.run(words)
+    try await LocalMachine.run(words)
     let query = ["show", "--property=MainPID", "--value", unit]
-    return Int32(try await ChildProcess.run(Self.systemctl + query).last ?? "") ?? 0
+    let lines = try await LocalMachine.run(["systemctl"] + query).split(separator: "\n")
+    guard let pid = lines.compactMap({ Int32($0) }).last else {
+      throw Failure("systemctl names no process of \(unit)")
+    }
+    return pid
   }
 
   var outputCommand: String {
@@ -58,9 +61,11 @@ struct ComponentUnit {
 
   /// Returns no lines if the journal is unreadable. They only illustrate a problem.
   func lastLines() async -> [String] {
-    let journal = ["/usr/bin/env", "journalctl", "--quiet"]
-    _ = try? await ChildProcess.run(journal + ["--sync"])
+    let journal = ["journalctl", "--quiet"]
+    _ = try? await LocalMachine.run(journal + ["--sync"])
     let query = ["--output=cat", "--lines=5", "--identifier", identifier]
-    return (try? await ChildProcess.run(journal + query)) ?? []
+    // The problem is reported without them, too.
+    let text = try? await LocalMachine.run(journal + query)
+    return ChildProcess.lastLines(in: Array((text ?? "").utf8))
   }
 }

@@ -41,7 +41,8 @@ enum OwnRuntime {
   }
 
   /// The archive of that image, which the package has; nil beside a program that was only built.
-  static var pauseArchive: String? {
+  static var pauseTarball: String? {
+    // Only a machine without /proc lacks that link, and it runs no pods.
     let program = try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
     let path = FileSystem.parent(of: FileSystem.parent(of: program ?? "")) + "/lib/muster/pause.tar"
     return FileStatus(path) == nil ? nil : path
@@ -74,7 +75,7 @@ enum OwnRuntime {
       [plugins."io.containerd.internal.v1.opt"]
       path = \(quoted(directory.containers + "/opt"))
       [\(cri)]
-      \(pauseArchive == nil ? "" : "sandbox_image = \"\(pauseImage)\"")
+      \(pauseTarball == nil ? "" : "sandbox_image = \"\(pauseImage)\"")
       image_pull_with_sync_fs = true
       restrict_oom_score_adj = \(!mayProtectFromOOM)
       [\(cri).cni]
@@ -137,10 +138,11 @@ struct RuntimeFacts: Equatable, Sendable {
   /// Asks the machine's containerd, which knows the files that its configuration imports. The
   /// kubelet needs the same cgroup driver, and can only ask containerd 2 for it.
   static func ofMachine() async -> RuntimeFacts {
-    let dump = try? await ChildProcess.tool(["containerd", "config", "dump"])
+    // The machine may have another runtime, or a containerd outside the standard folders.
+    let dump = try? await LocalMachine.run(["containerd", "config", "dump"])
     return RuntimeFacts(
       configuration: dump ?? file,
-      version: (try? await ChildProcess.tool(["containerd", "--version"])) ?? "")
+      version: (try? await LocalMachine.run(["containerd", "--version"])) ?? "")
   }
 
   /// Says if containerd's makers do not list this version for a release.

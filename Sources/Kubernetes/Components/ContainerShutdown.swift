@@ -32,10 +32,25 @@ struct ContainerShutdown {
   let limit: Duration
   let warn: @Sendable (String) -> Void
 
+  /// Ends and deletes all containers.
+  /// - Throws: if one is left.
+  func run() async throws {
+    await terminate(try await LocalMachine.names(in: root))
+    try await tryAll(LocalMachine.names(in: root)) { id in
+      // The first attempt may meet the container's shim at the same work.
+      if (try? await tool("delete", "--force", id)) != nil { return }
+      do { _ = try await tool("delete", "--force", id) } catch {
+        throw Failure(
+          "the container \(id.prefix(12)) does not end (\(error)). It may wait for a disk or a "
+            + "file server. Bring that back and repeat the command, or reboot")
+      }
+    }
+  }
+
   /// Returns once every container has ended, or was killed at the end of its time.
-  func run() async {
+  private func terminate(_ ids: [String]) async {
     var ending: [(id: String, pid: Int32, deadline: Deadline)] = []
-    for id in FileSystem.names(in: root) {
+    for id in ids {
       do {
         let state = try JSON.decode(State.self, Array(try await tool("state", id).utf8))
         guard let grace = state.grace else { continue }
@@ -57,7 +72,7 @@ struct ContainerShutdown {
   }
 
   private func tool(_ arguments: String...) async throws -> String {
-    try await ChildProcess.tool([runc, "--root", root] + arguments)
+    try await LocalMachine.run([runc, "--root", root] + arguments)
   }
 
   /// A process that has ended has no namespaces, even before its parent has waited for it.

@@ -7,40 +7,57 @@ import PodNetwork
 
 extension ImageImport {
   private var pluginFolder: String { NetworkPlugins().programs }
-  /// Has the archive's digest, and then the plugins that came from it.
+  /// Has the tarball's digest, and then the plugins that came from it.
   private var pluginNote: String { directory.containers + "/cni-plugins" }
-  private var notedPlugins: [String] {
-    FileSystem.text(of: pluginNote).split(separator: "\n").map(String.init)
+  private func notedPlugins() throws -> [String] {
+    (try PathReading.text(of: pluginNote) ?? "").split(separator: "\n").map(String.init)
   }
 
-  var pluginArchive: Digest? { notedPlugins.first.flatMap { Digest($0) } }
+  var pluginTarball: Digest? {
+    get throws { try notedPlugins().first.flatMap { Digest($0) } }
+  }
 
   func installPlugins(from path: String, digest: Digest) async throws {
     let staging = pluginFolder + "/.muster-new"
-    try directory.removeTree(staging)
-    try directory.makeFolder(staging)
-    try await ChildProcess.tool(["tar", "-xzf", path, "-C", staging, "--no-same-owner"], .patient)
-    try await ChildProcess.tool(["sync", "--file-system", staging], .patient)
+    try await LocalMachine.change(staging) { folder in
+      try directory.removeTree(folder)
+      try directory.makeFolder(folder)
+    }
+    try await LocalMachine.run(["tar", "-xzf", path, "-C", staging, "--no-same-owner"], .patient)
+    try await LocalMachine.run(["sync", "--file-system", staging], .patient)
+    // The earlier ones go only now that their successors are whole.
+    try await removePlugins()
+    try await LocalMachine.change(staging) { try movePlugins(from: $0, digest: digest) }
+  }
+
+  private func movePlugins(from staging: String, digest: Digest) throws {
+    let pluginFolder = FileSystem.parent(of: staging)
     // `loopback` is never removed, since muster's own network needs it, too.
-    let missing = FileSystem.names(in: staging).filter { name in
-      guard let file = FileStatus("\(staging)/\(name)"), name != "loopback" else { return false }
-      return file.kind == .file && file.mode & 0o100 != 0
-        && FileStatus("\(pluginFolder)/\(name)") == nil
+    let missing = try PathReading.names(in: staging).filter { name in
+      guard let file = try PathReading.status(of: "\(staging)/\(name)"), name != "loopback" else {
+        return false
+      }
+      return try file.kind == .file && file.mode & 0o100 != 0
+        && !PathReading.exists("\(pluginFolder)/\(name)")
     }
     func note(_ head: String) throws {
       try directory.write(Array(([head] + missing).joined(separator: "\n").utf8), to: pluginNote)
     }
     try note("unfinished")
     for name in missing { try directory.move("\(staging)/\(name)", to: "\(pluginFolder)/\(name)") }
-    if FileStatus(pluginFolder + "/loopback") == nil, directory.exists(staging + "/loopback") {
+    if try PathReading.status(of: pluginFolder + "/loopback") == nil,
+      directory.exists(staging + "/loopback")
+    {
       try directory.move(staging + "/loopback", to: pluginFolder + "/loopback")
     }
     try directory.removeTree(staging)
     try note("\(digest)")
   }
 
-  func removePlugins() throws {
-    for name in notedPlugins.dropFirst() { try directory.remove("\(pluginFolder)/\(name)") }
+  func removePlugins() async throws {
+    for name in try notedPlugins().dropFirst() {
+      try await LocalMachine.remove("\(pluginFolder)/\(name)")
+    }
     try directory.remove(pluginNote)
   }
 }

@@ -2,45 +2,47 @@ package import Membership
 import NodeFiles
 import Platform
 
-/// Imports image archives into a container runtime: the pause image, those in `images/`, and the
+/// Imports image tarballs into a container runtime: the pause image, those in `images/`, and the
 /// cluster's.
 package protocol ImageImporter: Sendable {
   /// Writes the program of the pause image again where a power cut has left it empty.
   func mendPauseImage() async throws
   /// Imports the pause image unless the runtime has it.
   func ensurePauseImage() async throws
-  /// The archives that are new or have changed, each with a text that changes with it.
-  var waiting: [(name: String, mark: String)] { get }
-  /// Imports a waiting archive.
+  /// The tarballs that are new or have changed, each with a text that changes with it.
+  var waiting: [(name: String, mark: String)] { get async throws }
+  /// Imports a waiting tarball.
   func add(_ name: String, mark: String) async throws
-  /// Makes the archives wait again whose images have gone from the runtime.
+  /// Makes the tarballs wait again whose images have gone from the runtime.
   func findLostImages() async throws
 
   /// Returns the names of all images.
   func names() async throws -> Set<String>
-  /// Imports the archive at a path, which is not compressed.
+  /// Imports the tarball at a path, which is not compressed.
   func load(_ path: String) async throws
   /// Removes an image. Its running containers go on.
   func remove(_ name: String) async throws
   /// As `SharedImages.imported`.
-  var sharedImages: [String: String] { get }
+  var sharedImages: [String: String] { get throws }
   /// Stores that.
   func note(sharedImages: [String: String]) throws
 
-  /// The archive from which the standard CNI plugins were installed.
-  var pluginArchive: Digest? { get }
-  /// Installs those that the machine lacks.
+  /// The tarball from which the standard CNI plugins were installed.
+  var pluginTarball: Digest? { get throws }
+  /// Installs those that the machine lacks, in place of those that were installed.
   func installPlugins(from path: String, digest: Digest) async throws
   /// Removes those that were installed.
-  func removePlugins() throws
+  func removePlugins() async throws
 }
 
 /// Imports into muster's own containerd.
 struct ImageImport: ImageImporter {
   let directory: DataDirectory
   private let ctr: [String]
+  var pauseTarball = OwnRuntime.pauseTarball
   /// Keeps the kubelet from collecting an image as garbage.
-  private static let pinned = "io.cri-containerd.pinned=pinned"
+  private static let pinLabel = "io.cri-containerd.pinned"
+  private static let pinned = pinLabel + "=pinned"
   private static let archiveLabel = "muster-archive"
   /// containerd unpacks the compressed ones.
   private static let suffixes = [".tar", ".tar.gz", ".tgz", ".tar.zst"]
@@ -54,62 +56,76 @@ struct ImageImport: ImageImporter {
   /// No pod starts without it, and containerd 1.6 lets the kubelet collect it as garbage.
   func ensurePauseImage() async throws {
     let name = OwnRuntime.pauseImage
-    guard let archive = OwnRuntime.pauseArchive,
-      try await list("name==" + name).isEmpty
+    guard let tarball = pauseTarball,
+      try await list("name==\(quoted(name)),labels.\(quoted(Self.pinLabel))==pinned").isEmpty
     else { return }
-    try await ChildProcess.tool(ctr + ["import", archive], .patient)
-    try await ChildProcess.tool(ctr + ["label", name, Self.pinned])
+    try await LocalMachine.run(ctr + ["import", tarball], .patient)
     try await sync()
+    // The label comes last, since it says that nothing is left to do.
+    try await LocalMachine.run(ctr + ["label", name, Self.pinned])
   }
 
   /// A new import would not help: containerd keeps what it has unpacked while a pod refers to it.
   func mendPauseImage() async throws {
-    guard let archive = OwnRuntime.pauseArchive else { return }
+    guard let tarball = pauseTarball else { return }
     let outer = directory.containers + "/pause-layer.tar"
-    for layer in Self.emptiedPauseLayers(in: directory.containers) {
+    for layer in try await LocalMachine.read(directory.containers, Self.emptiedPauseLayers) {
       let rename = "--transform=s/^/pause-/"
-      try await ChildProcess.tool([
-        "tar", "-xf", archive, "-C", directory.containers, rename, "layer.tar",
+      try await LocalMachine.run([
+        "tar", "-xf", tarball, "-C", directory.containers, rename, "layer.tar",
       ])
-      try await ChildProcess.tool(["tar", "-xf", outer, "-C", layer, "--overwrite", "pause"])
+      try await LocalMachine.run(["tar", "-xf", outer, "-C", layer, "--overwrite", "pause"])
       try directory.remove(outer)
       try await sync()
     }
   }
 
   /// Returns the unpacked layers that have nothing but an empty file `pause`.
-  static func emptiedPauseLayers(in root: String) -> [String] {
+  static func emptiedPauseLayers(in root: String) throws -> [String] {
     let snapshots = root + "/io.containerd.snapshotter.v1.overlayfs/snapshots"
-    return FileSystem.names(in: snapshots).map { "\(snapshots)/\($0)/fs" }.filter { layer in
-      guard let file = FileStatus(layer + "/pause"), file.kind == .file else { return false }
-      return file.size == 0 && file.mode & 0o111 != 0 && FileSystem.names(in: layer) == ["pause"]
+    return try PathReading.names(in: snapshots).map { "\(snapshots)/\($0)/fs" }.filter { layer in
+      guard let file = try PathReading.status(of: layer + "/pause"), file.kind == .file else {
+        return false
+      }
+      return try file.size == 0 && file.mode & 0o111 != 0
+        && PathReading.names(in: layer) == ["pause"]
     }
   }
 
   /// containerd does not sync what it unpacks at an import.
   private func sync() async throws {
-    try await ChildProcess.tool(["sync", "--file-system", directory.containers], .patient)
+    try await LocalMachine.run(["sync", "--file-system", directory.containers], .patient)
   }
 
-  // MARK: The archives in `images/`
+  // MARK: The tarballs in `images/`
 
   var waiting: [(name: String, mark: String)] {
-    let names = FileSystem.names(in: directory.images)
-    return names.filter { Self.suffixes.contains(where: $0.hasSuffix) }.compactMap { name in
-      guard let file = FileStatus("\(directory.images)/\(name)", followingLinks: true) else {
-        return nil
+    // The operator may have linked the folder or its files to a share.
+    get async throws { try await LocalMachine.read(directory.images) { _ in try readWaiting() } }
+  }
+
+  private func readWaiting() throws -> [(name: String, mark: String)] {
+    let names = try PathReading.names(in: directory.images)
+    return try names.filter { Self.suffixes.contains(where: $0.hasSuffix) }.compactMap { name in
+      let status: FileStatus?
+      do {
+        status = try PathReading.status(of: "\(directory.images)/\(name)", followingLinks: true)
+      } catch {
+        // Its import then fails and is reported, and the other files go on.
+        return (name, "unreadable")
       }
+      guard let file = status else { return nil }
       let mark = "\(file.size) \(file.seconds) \(file.nanoseconds)"
-      return note(of: name).first == mark ? nil : (name, mark)
+      return try note(of: name).first == mark ? nil : (name, mark)
     }
   }
 
   /// They lie with the images, so that both are deleted together.
   private var notes: String { directory.containers + "/imported" }
 
-  /// Returns the mark of an archive when it was imported, and then the names of its images.
-  private func note(of name: String) -> [String] {
-    FileSystem.text(of: "\(notes)/\(name)").split(separator: "\n").map(String.init)
+  /// Returns the mark of a tarball when it was imported, and then the names of its images.
+  private func note(of name: String) throws -> [String] {
+    (try PathReading.text(of: "\(notes)/\(name)") ?? "").split(separator: "\n").map(String.init)
   }
 
   func add(_ name: String, mark: String) async throws {
@@ -123,11 +139,11 @@ struct ImageImport: ImageImporter {
   }
 
   func findLostImages() async throws {
-    let archives = FileSystem.names(in: notes)
-    guard !archives.isEmpty else { return }
+    let tarballs = try await LocalMachine.names(in: notes)
+    guard !tarballs.isEmpty else { return }
     let present = try await names()
-    for archive in archives where !present.isSuperset(of: note(of: archive).dropFirst()) {
-      try directory.remove("\(notes)/\(archive)")
+    for tarball in tarballs where try !present.isSuperset(of: note(of: tarball).dropFirst()) {
+      try directory.remove("\(notes)/\(tarball)")
     }
   }
 
@@ -137,7 +153,7 @@ struct ImageImport: ImageImporter {
 
   /// Returns the names of the images that match. Lines with blanks are ctr's warnings.
   private func list(_ filters: String...) async throws -> [String] {
-    let listing = try await ChildProcess.tool(ctr + ["list", "--quiet"] + filters)
+    let listing = try await LocalMachine.run(ctr + ["list", "--quiet"] + filters)
     return listing.split(separator: "\n").filter { !$0.contains(" ") }.map(String.init)
   }
 
@@ -145,36 +161,38 @@ struct ImageImport: ImageImporter {
 
   private func load(_ path: String, isPlain: Bool, labels: [String]) async throws {
     // containerd 1.6 knows neither of these options, nor the label that pins an image.
-    let help = try await ChildProcess.tool(ctr + ["import", "--help"])
+    let help = try await LocalMachine.run(ctr + ["import", "--help"])
     var options: [String] = []
     if help.firstRange(of: "--label") != nil {
       options += ([Self.pinned] + labels).flatMap { ["--label", $0] }
     }
     // That takes a third less time than containerd's transfer service, but unpacks no gzip.
     if isPlain, help.firstRange(of: "--local") != nil { options.append("--local") }
-    try await ChildProcess.run(ctr + ["import"] + options + [path], .init(limit: Self.importLimit))
+    try await LocalMachine.run(ctr + ["import"] + options + [path], .init(limit: Self.importLimit))
     try await sync()
   }
 
   /// The runtime also knows an image by its id, and frees it only without that name, too.
   func remove(_ name: String) async throws {
-    let row = try await ChildProcess.tool(ctr + ["list", "name==\(quoted(name))"])
+    let row = try await LocalMachine.run(ctr + ["list", "name==\(quoted(name))"])
     guard
       let digest = row.split(whereSeparator: \.isWhitespace).last(where: { $0.hasPrefix("sha256:") }
       )
     else { return }
     let others = try await list("target.digest==\(digest)").filter { $0 != name }
     let ids = others.allSatisfy { $0.hasPrefix("sha256:") } ? others : []
-    try await ChildProcess.tool(ctr + ["remove", name] + ids, .patient)
+    try await LocalMachine.run(ctr + ["remove", name] + ids, .patient)
   }
 
   private var sharedNote: String { directory.containers + "/shared-images" }
 
   var sharedImages: [String: String] {
-    let lines = FileSystem.text(of: sharedNote).split(separator: "\n").map {
-      $0.split(separator: " ")
+    get throws {
+      let lines = (try PathReading.text(of: sharedNote) ?? "").split(separator: "\n").map {
+        $0.split(separator: " ")
+      }
+      return lines.filter { $0.count == 2 }.reduce(into: [:]) { $0[String($1[0])] = String($1[1]) }
     }
-    return lines.filter { $0.count == 2 }.reduce(into: [:]) { $0[String($1[0])] = String($1[1]) }
   }
 
   func note(sharedImages: [String: String]) throws {

@@ -1,4 +1,4 @@
-import Membership
+package import Membership
 import NodeFiles
 import Platform
 package import PodNetwork
@@ -9,26 +9,36 @@ package struct NetworkDemand: Sendable {
   /// The folder of the programs, and whether muster has fetched it.
   let folder: String
   let isManaged: Bool
+  /// Whether the network is to stay as it is for now.
+  var isSuspended = false
 
   /// Whether this node is to have muster's network; nil while that is not known.
   package var isWanted: Bool? {
+    if isSuspended { return nil }
     if records.hasNoPods == true { return false }
     if records.awaitsSettings == true { return nil }
     return records.has(.network)
   }
 
+  /// The pods' ranges; nil unless the network is wanted.
+  package var ranges: PodRanges? {
+    isWanted == true ? PodRanges(records.settings(of: .kubelet)[SettingKey.podRange]) : nil
+  }
+
+  /// The settings `network-policy` and `probes`.
+  package var hasPolicies: Bool { records.has(.networkPolicy) }
+  package var hasProbes: Bool { records.settings(of: .kubelet)[SettingKey.probes] == "on" }
+
   /// Returns the network to set up; nil unless it is wanted and has a range.
   package func wish() async -> NetworkWish? {
     let settings = records.settings(of: .kubelet)
-    guard isWanted == true, let ranges = PodRanges(settings[SettingKey.podRange]) else {
-      return nil
-    }
+    guard let ranges else { return nil }
     var wish = NetworkWish(
       ranges, alwaysTunnels: settings[AddOn.network.rawValue] == AddOn.alwaysTunnel,
       plugins: await NetworkPlugins.of(folder, isManaged: isManaged))
     wish.services = settings[SettingKey.serviceRange].flatMap(AddressRange.list) ?? []
-    wish.hasPolicies = records.has(.networkPolicy)
-    wish.hasProbes = settings[SettingKey.probes] == "on"
+    wish.hasPolicies = hasPolicies
+    wish.hasProbes = hasProbes
     wish.mtu = settings[SettingKey.podMTU].flatMap { Int($0) }
     return wish
   }
@@ -36,7 +46,7 @@ package struct NetworkDemand: Sendable {
   /// Throws why this machine cannot have muster's network.
   func requirePossible(in directory: DataDirectory) async throws {
     let plugins = await NetworkPlugins.of(folder, isManaged: isManaged)
-    if let why = await NodeNetwork.obstacle(plugins, in: directory) {
+    if let why = try await NodeNetwork.obstacle(plugins, in: directory) {
       throw Failure(why, .refused)
     }
   }

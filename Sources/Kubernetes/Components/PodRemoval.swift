@@ -21,63 +21,100 @@ package enum PodRemoval {
   package static let graceOfChange: Duration = .seconds(30)
 
   /// Call it once the components have stopped. It can be repeated.
+  /// - Parameter warn: gets the mounts, routes and rules that stay.
+  /// - Throws: if a container may still run. All the rest is removed first.
   package static func run(
     in directory: DataDirectory, longestGrace: Duration, warn: @escaping @Sendable (String) -> Void
-  ) async {
+  ) async throws {
     let hasRuntime = isComplete(in: directory)
     guard hasRuntime || NodeNetwork.exists(in: directory) else { return }
-    // A task of its own, since a cancelled one runs no program.
-    await Task {
-      if hasRuntime, OwnRuntime.otherOwner(than: directory) == nil {
+    // A cancelled task runs no program.
+    try await uncancelled {
+      func remove(_ what: String, _ work: () async throws -> Void) async {
+        do { try await work() } catch { warn("cannot remove all of \(what): \(error)") }
+      }
+      var failure: (any Error)?
+      if hasRuntime, try await ownsRuntime(directory) {
         let runc = directory.programFolder.map { $0 + "/runc" } ?? "runc"
-        await endContainers(runc: runc, longestGrace: longestGrace, warn: warn)
-        NodeNetwork.releaseAddresses(directory)
+        let root = OwnRuntime.runcRoot + "/k8s.io"
+        do {
+          try await ContainerShutdown(runc: runc, root: root, limit: longestGrace, warn: warn).run()
+          await remove("the pods' addresses") { try await NodeNetwork.releaseAddresses(directory) }
+        } catch { failure = error }
+        await remove("the runtime", removeRuntime)
+        await remove("the pods' namespaces", removeNamespaces)
       }
-      await NodeNetwork.remove(from: directory, warn: warn)
-      guard directory.exists(mark(in: directory)) else { return }
-      defer { try? directory.remove(mark(in: directory)) }
-      if hasRuntime { await unmount(["/var/lib/kubelet/pods/", "/var/lib/kubelet/plugins/"]) }
-      for tool in ["iptables", "ip6tables"] {
-        guard let saved = try? await ChildProcess.tool([tool + "-save"]) else { continue }
-        _ = try? await ChildProcess.tool(
-          [tool + "-restore", "--wait", "--noflush"], .init(input: removal(ofRulesIn: saved)))
+      await remove("the pods' network") { try await NodeNetwork.remove(from: directory) }
+      if directory.exists(mark(in: directory)) {
+        await remove("the kubelet's mounts") {
+          if hasRuntime {
+            try await unmount(["/var/lib/kubelet/pods/", "/var/lib/kubelet/plugins/"])
+          }
+        }
+        await remove("the kubelet's rules") {
+          try await removeRules()
+          try directory.remove(mark(in: directory))
+        }
       }
-      // Those of a kube-proxy with --proxy-mode=nftables.
-      for family in ["ip", "ip6"] {
-        _ = try? await ChildProcess.tool(["nft", "delete", "table", family, "kube-proxy"])
-      }
-    }.value
+      if let failure { throw Failure("not all pods are stopped: \(failure)") }
+    }
   }
 
-  private static func endContainers(
-    runc: String, longestGrace: Duration, warn: @escaping @Sendable (String) -> Void
-  ) async {
-    let root = OwnRuntime.runcRoot + "/k8s.io"
-    await ContainerShutdown(runc: runc, root: root, limit: longestGrace, warn: warn).run()
-    for id in FileSystem.names(in: root) {
-      _ = try? await ChildProcess.tool([runc, "--root", root, "delete", "--force", id])
-    }
-    for pid in FileSystem.names(in: "/proc").compactMap({ Int32($0) }) {
-      let words = (ProcFiles.text("/proc/\(pid)/cmdline") ?? "").split(separator: "\0")
-      if words.first?.hasSuffix("/containerd-shim-runc-v2") == true,
-        words.contains(OwnRuntime.socket[...])
-      {
-        kill(pid, SIGKILL)
-      }
-    }
-    await unmount([OwnRuntime.folder + "/"])
-    // Those of another runtime have processes.
-    for name in FileSystem.names(in: "/run/netns") where name.hasPrefix("cni-") {
-      guard (try? await ChildProcess.tool(["ip", "netns", "pids", name])) == "" else { continue }
-      _ = try? await ChildProcess.tool(["ip", "netns", "delete", name])
-    }
-    UsualSocket().remove()
-    for file in [OwnRuntime.socket, OwnRuntime.ownerFile] { unlink(file) }
+  private static func ownsRuntime(_ directory: DataDirectory) async throws -> Bool {
+    let owner = try await LocalMachine.text(of: OwnRuntime.ownerFile) ?? ""
+    return owner.isEmpty || owner == directory.canonical.path
   }
 
-  private static func unmount(_ folders: [String]) async {
-    for path in mounts(below: folders, in: ProcFiles.text("/proc/self/mounts") ?? "") {
-      _ = try? await ChildProcess.tool(["umount", "--lazy", "--", path])
+  private static func removeRuntime() async throws {
+    try await LocalMachine.change("/proc") { processes in
+      for pid in try PathReading.names(in: processes).compactMap({ Int32($0) }) {
+        let words = (ProcFiles.text("\(processes)/\(pid)/cmdline") ?? "").split(separator: "\0")
+        if words.first?.hasSuffix("/containerd-shim-runc-v2") == true,
+          words.contains(OwnRuntime.socket[...])
+        {
+          kill(pid, SIGKILL)
+        }
+      }
+    }
+    try await LocalMachine.change(UsualSocket().path) { UsualSocket(path: $0).remove() }
+    for file in [OwnRuntime.socket, OwnRuntime.ownerFile] { try await LocalMachine.remove(file) }
+    try await unmount([OwnRuntime.folder + "/"])
+  }
+
+  private static func removeNamespaces() async throws {
+    let names = try await LocalMachine.names(in: "/run/netns").filter { $0.hasPrefix("cni-") }
+    try await tryAll(names) { name in
+      // Those of another runtime have processes.
+      let lines = try await LocalMachine.run(["ip", "netns", "pids", name]).split(separator: "\n")
+      guard lines.allSatisfy({ Int($0) == nil }) else { return }
+      try await LocalMachine.run(["ip", "netns", "delete", name])
+    }
+  }
+
+  private static func removeRules() async throws {
+    try await tryAll(["iptables", "ip6tables", "nft"].filter { LocalMachine.find($0) != nil }) {
+      tool in
+      guard tool != "nft" else {
+        // Those of a kube-proxy with --proxy-mode=nftables.
+        let lines = ["ip", "ip6"].map { "table \($0) kube-proxy\ndelete table \($0) kube-proxy\n" }
+        try await LocalMachine.run([tool, "-f", "/dev/stdin"], .init(input: lines.joined()))
+        return
+      }
+      let saved = try await LocalMachine.run([tool + "-save"])
+      try await LocalMachine.run(
+        [tool + "-restore", "--wait", "--noflush"], .init(input: removal(ofRulesIn: saved)))
+    }
+  }
+
+  private static func unmount(_ folders: [String]) async throws {
+    func mounted() async throws -> [String] {
+      mounts(below: folders, in: try await LocalMachine.text(of: "/proc/self/mounts") ?? "")
+    }
+    try await tryAll(mounted()) { path in
+      do { try await LocalMachine.run(["umount", "--lazy", "--", path]) } catch {
+        // It may have gone with another one.
+        if try await mounted().contains(path) { throw error }
+      }
     }
   }
 

@@ -59,14 +59,14 @@ extension Supervisor {
 
   /// The machine's own runtime is left alone, since it would pull its image from the internet.
   private var runtimeTarget: ProbeDemand.Target<any PodStarter> {
-    guard OwnRuntime.pauseArchive != nil, node.hasManagedPrograms else { return .absent }
+    guard OwnRuntime.pauseTarball != nil, node.hasManagedPrograms else { return .absent }
     guard programs.main != nil, let kubelet = states[.kubelet]?.plan else { return .starting }
     guard let folder = machine.ownRuntime, kubelet.runtime == OwnRuntime.socket else {
       return .absent
     }
     let hasNetwork = records.has(.network)
-    guard isReady(.containerd), isReady(.kubelet), conditions.hasPauseImage,
-      !hasNetwork || conditions.network.address != nil
+    guard isReady(.containerd), isReady(.kubelet), prerequisites.hasPauseImage,
+      !hasNetwork || prerequisites.network.address != nil
     else { return .starting }
     var plugins = NetworkPlugins()
     plugins.source = folder
@@ -76,6 +76,7 @@ extension Supervisor {
         socket: OwnRuntime.socket,
         usesSystemd: driver.map { $0 == "systemd" } ?? machine.usesSystemdCgroups,
         hasOwnNetwork: hasNetwork,
-        files: ProgramSet.runtimeTools.map { "\(folder)/\($0)" } + plugins.files, clock: clock))
+        files: ProgramSet.runtimeTools.map { "\(folder)/\($0)" } + plugins.files,
+        configurations: plugins.configurations, clock: clock))
   }
 }

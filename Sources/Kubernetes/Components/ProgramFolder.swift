@@ -50,8 +50,8 @@ struct ProgramFolder: Sendable {
   func requireKnown(_ flags: ComponentFlags, by component: Component) async throws {
     guard !flags.all.isEmpty else { return }
     let program = "\(path)/\(component.rawValue)"
-    let answer = try await ChildProcess.output(of: [program] + flags.arguments + ["--version"])
-    guard answer.status != 0 else { return }
+    let answer = try await LocalMachine.attempt([program] + flags.arguments + ["--version"])
+    guard answer.code != 0 else { return }
     let lines = answer.complaint.split(separator: "\n")
     let line = lines.last { $0.hasPrefix("Error: ") || $0.contains(" err=") } ?? lines.last ?? ""
     let subject = "\(component.rawValue) \(release)"
@@ -63,7 +63,7 @@ struct ProgramFolder: Sendable {
     func name(_ text: Substring) -> String {
       String(text.prefix { $0.isLetter || $0.isNumber || $0 == "-" })
     }
-    let known = try await ChildProcess.output(of: [program, "--help"]).text.split(separator: "\n")
+    let known = try await LocalMachine.attempt([program, "--help"]).text.split(separator: "\n")
       .map { $0.drop(while: \.isWhitespace) }.filter { $0.hasPrefix("-") }
       .compactMap { line in line.firstRange(of: "--").map { name(line[$0.upperBound...]) } }
     let typed = name(line[unknown.upperBound...])

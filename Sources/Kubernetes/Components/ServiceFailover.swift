@@ -25,19 +25,20 @@ package struct ServiceFailover: Equatable, Sendable {
   /// - Throws: `Failure` if the program conntrack is missing or fails.
   package static func resetConnections(to server: HostPort) async throws {
     // Without its entry, the next packet of a connection reaches another server, which resets it.
-    let answer = try await ChildProcess.output(of: [
-      "/usr/bin/env", "conntrack", "--delete", "--family",
+    let answer = try await LocalMachine.attempt([
+      "conntrack", "--delete", "--family",
       server.host.contains(":") ? "ipv6" : "ipv4", "--proto", "tcp", "--dst-nat", "--reply-src",
       server.host, "--reply-port-src", "\(server.port)",
     ])
-    guard answer.status == 0 || answer.errors.contains("flow entries") else {
-      throw Failure("conntrack \(ChildProcess.ending(answer.status))")
+    guard answer.code == 0 || answer.errors.contains("flow entries") else {
+      throw answer.failure(of: "conntrack")
     }
     // That packet may be many seconds away. Most kernels can end the socket at once.
     guard let filter = socketFilter(for: answer.text) else { return }
     for place in [[], ["ip", "-all", "netns", "exec"]] {
-      _ = try? await ChildProcess.run(
-        ["/usr/bin/env"] + place + ["ss", "--kill", "--tcp", "--numeric", filter])
+      // On the other kernels, the connection ends with its next packet.
+      _ = try? await LocalMachine.run(
+        place + ["ss", "--kill", "--tcp", "--numeric", filter])
     }
   }
 

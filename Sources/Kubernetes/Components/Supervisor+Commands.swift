@@ -26,15 +26,20 @@ extension Supervisor {
     case .stopPods:
       records.isStopped = true
       records.hasNoPods = true
+      isRemovingPods = true
+      defer { isRemovingPods = false }
       try await nextRound()
-      try saveRecords()
-      await PodRemoval.run(in: node.directory, longestGrace: PodRemoval.graceOfStop) {
+      // A full disk does not keep the pods running.
+      let saving = Result { try saveRecords() }
+      try await PodRemoval.run(in: node.directory, longestGrace: PodRemoval.graceOfStop) {
         [logger] in logger.warning("\($0)")
       }
+      try saving.get()
       result = Self.stoppedText(in: node.directory)
     case .start:
       records.isStopped = false
       records.hasNoPods = nil
+      changes.raise()
       programs.problem = nil
       for state in states.values { state.retryNow() }
       try await settle(Component.allCases, report)

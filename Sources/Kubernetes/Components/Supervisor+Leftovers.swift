@@ -35,11 +35,13 @@ extension Supervisor {
     await launcher.stopAll(launcher.running(), hasDatastore: false)
     var records = ComponentRecords.load(directory)
     records.isStopped = true
+    if withPods { records.hasNoPods = true }
+    // A full disk does not keep the pods running.
+    let saving = Result { try records.save(directory) }
     if withPods {
-      await PodRemoval.run(in: directory, longestGrace: PodRemoval.graceOfStop, warn: warn)
-      records.hasNoPods = true
+      try await PodRemoval.run(in: directory, longestGrace: PodRemoval.graceOfStop, warn: warn)
     }
-    try records.save(directory)
+    try saving.get()
   }
 
   /// Kills an API server that has outlived its agent, if another one is ready. Its clients then

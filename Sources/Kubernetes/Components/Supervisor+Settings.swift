@@ -10,7 +10,9 @@ extension Supervisor {
 
   /// What the settings ask of the pods' network on this node.
   package var networkDemand: NetworkDemand {
-    NetworkDemand(records: records, folder: folder, isManaged: node.hasManagedPrograms)
+    NetworkDemand(
+      records: records, folder: folder, isManaged: node.hasManagedPrograms,
+      isSuspended: isRemovingPods)
   }
 
   /// Notes why the settings are not known yet.

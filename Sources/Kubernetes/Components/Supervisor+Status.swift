@@ -30,7 +30,7 @@ extension Supervisor {
       rules.containerd.trouble(on: self), rules.coreDNS.trouble(on: self),
       rules.kubelet.trouble(on: self), rules.kubeProxy.trouble(on: self),
     ]
-    answer.troubles = conditions.troubles + troubles.compactMap(\.self)
+    answer.troubles = troubles.compactMap(\.self)
     answer.notes = [rules.kubelet.note(on: self), rules.coreDNS.note(on: self)].compactMap(\.self)
     return answer
   }

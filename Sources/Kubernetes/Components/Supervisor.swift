@@ -22,7 +22,8 @@ package actor Supervisor {
   package nonisolated let node: ComponentNode
   /// Grows when the records have changed.
   package nonisolated let changes = VersionSignal()
-  let conditions: LocalConditions
+  /// What keepers have found out for the components.
+  package nonisolated let prerequisites: Prerequisites
   let host: any ComponentHost
   let launcher: any ComponentLauncher
   let probe: any ComponentProbe
@@ -46,6 +47,10 @@ package actor Supervisor {
   private(set) var isInRound = false
   /// Whether a command runs.
   var isChanging = false
+  /// Whether `muster stop` waits for the pods, which keep their network and its rules meanwhile.
+  var isRemovingPods = false {
+    didSet { changes.raise() }
+  }
   private var began = Duration.zero
   private var task: Task<Void, Never>?
 
@@ -58,22 +63,22 @@ package actor Supervisor {
   /// Creates a supervisor of real processes. It does nothing before `begin`.
   /// - Parameter folder: the folder of programs that the agent's option names.
   package init(
-    _ node: ComponentNode, folder: String, conditions: LocalConditions, host: any ComponentHost,
+    _ node: ComponentNode, folder: String, prerequisites: Prerequisites, host: any ComponentHost,
     group: any EventLoopGroup, logger: Logger
   ) {
     self.init(
-      node, folder: folder, conditions: conditions, host: host,
+      node, folder: folder, prerequisites: prerequisites, host: host,
       launcher: SystemLauncher(node.directory), probe: SystemProbe(node.directory, group: group),
       clock: SystemClock(), logger: logger)
   }
 
   init(
-    _ node: ComponentNode, folder: String, conditions: LocalConditions, host: any ComponentHost,
+    _ node: ComponentNode, folder: String, prerequisites: Prerequisites, host: any ComponentHost,
     launcher: any ComponentLauncher, probe: any ComponentProbe, clock: any ServiceClock,
     logger: Logger
   ) {
     self.node = node
-    self.conditions = conditions
+    self.prerequisites = prerequisites
     self.host = host
     self.launcher = launcher
     self.probe = probe
@@ -113,7 +118,7 @@ package actor Supervisor {
   }
 
   /// Ends the pause between two rounds. Has no effect during a round.
-  func wake() { conditions.wakeups.raise() }
+  func wake() { prerequisites.wakeups.raise() }
 
   private func runRounds() async {
     while !Task.isCancelled {
@@ -123,7 +128,8 @@ package actor Supervisor {
       rounds += 1
       let isCalm = !isChanging && !states.values.contains(where: \.isStarting)
       let pause = isCalm ? Self.longPause : Self.shortPause
-      await clock.wait(for: conditions.wakeups, above: conditions.wakeups.version, atMost: pause)
+      await clock.wait(
+        for: prerequisites.wakeups, above: prerequisites.wakeups.version, atMost: pause)
     }
   }
 

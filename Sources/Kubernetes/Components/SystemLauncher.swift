@@ -30,7 +30,7 @@ struct SystemLauncher: ComponentLauncher {
     guard (FileStatus(program, followingLinks: true)?.mode ?? 0) & 0o111 != 0 else {
       throw Failure("\(program) is not executable; run: chmod +x \(shellQuoted(program))")
     }
-    let lines = try await ChildProcess.run([program, "--version"], .patient)
+    let lines = try await LocalMachine.run([program, "--version"], .patient).split(separator: "\n")
     let releases = lines.compactMap { KubernetesRelease($0.trimmingPrefix("Kubernetes v")) }
     guard let release = releases.last else {
       throw Failure(

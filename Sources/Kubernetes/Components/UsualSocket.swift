@@ -12,7 +12,7 @@ struct UsualSocket {
 
   /// Whether the machine has a program that would take the link for its own containerd.
   static var isSpokenFor: Bool {
-    ["containerd", "dockerd"].contains { ChildProcess.find($0) != nil }
+    ["containerd", "dockerd"].contains { LocalMachine.find($0) != nil }
   }
 
   /// Makes the link, unless something is there.

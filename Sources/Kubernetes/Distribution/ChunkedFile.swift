@@ -1,7 +1,6 @@
 import Crypto
 import Glibc
 import Membership
-import NIOPosix
 import Platform
 
 /// A large file on its way from one node to another.
@@ -42,13 +41,14 @@ enum ChunkedFile {
 
   /// Computes the digest on a thread that may wait for the disk.
   static func digestAside(of path: String) async throws -> Membership.Digest? {
-    try await NIOThreadPool.singleton.runIfActive { try digest(of: path) }
+    try await LocalMachine.read(path, within: .seconds(3600), digest)
   }
 
   /// Returns nil if there is no such file.
   static func digest(of path: String) throws -> Membership.Digest? {
     let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else { return nil }
+    if descriptor < 0, errno == ENOENT { return nil }
+    guard descriptor >= 0 else { throw Failure.system("read", path) }
     defer { close(descriptor) }
     var hash = SHA256()
     var bytes = [UInt8](repeating: 0, count: 1 << 20)

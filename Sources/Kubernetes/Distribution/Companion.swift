@@ -31,7 +31,7 @@ package enum Companion: String, CaseIterable, Sendable {
   func version(in folder: String) async throws -> ProgramVersion? {
     let path = "\(folder)/\(self == .plugins ? "ptp" : rawValue)"
     guard FileStatus(path) != nil else { return nil }
-    let answer = try await ChildProcess.output(of: [path, "--version"], .patient)
+    let answer = try await LocalMachine.attempt([path, "--version"], .patient)
     // A CNI plugin prints its version on standard error.
     let line = (self == .plugins && answer.text.isEmpty ? answer.errors : answer.text).prefix {
       $0 != "\n"

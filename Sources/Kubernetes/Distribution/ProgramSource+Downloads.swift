@@ -54,7 +54,7 @@ extension ProgramSource {
       }
       // Otherwise the disk would begin to write only once all programs are here.
       let paths = file.programs.map { "\(ready)/\($0)" }
-      try await ChildProcess.tool(["sync", "--"] + paths, .patient)
+      try await LocalMachine.run(["sync", "--"] + paths, .patient)
       guard let original else {
         if file != candidates[0] {
           warn("the source lacks \(candidates[0].address), so an older version is taken")
@@ -82,17 +82,17 @@ extension ProgramSource {
   }
 
   private func curlOnce(_ address: String, _ words: [String]) async throws -> Transfer {
-    guard let program = ChildProcess.find("curl") else {
+    guard let program = LocalMachine.find("curl") else {
       throw Failure("curl is not installed; run: apt-get install curl ca-certificates")
     }
-    let answer = try await ChildProcess.output(
-      of: [
+    let answer = try await LocalMachine.attempt(
+      [
         program, "--silent", "--show-error", "--fail", "--globoff", "--netrc-optional",
         "--location", "--proto-redir", text.hasPrefix("http:") ? "=http,https" : "=https",
         "--connect-timeout", "15", "--speed-limit", "100", "--speed-time", "30",
       ] + words + ["--url", url(address)], .init(limit: .seconds(86_400), inheritsEnvironment: true)
     )
-    let code = ChildProcess.exitCode(of: answer.status)
+    let code = answer.code
     return Transfer(code: code, output: code == 0 ? answer.text : answer.errors)
   }
 
@@ -170,7 +170,7 @@ extension ProgramSource {
     try store.directory.makeFolder(folder)
     let words = ["tar", "-xzf", path, "-C", folder, "--no-same-owner", "--no-recursion"]
     do {
-      try await ChildProcess.tool(words + file.members, .init(limit: .seconds(3600)))
+      try await LocalMachine.run(words + file.members, .init(limit: .seconds(3600)))
     } catch let failure as Failure {
       throw Failure("cannot unpack \(file.name): \(failure). Take the official archive", .damaged)
     }

@@ -21,7 +21,7 @@ extension ProgramStore {
   }
 
   /// Gets restic from a control-plane node, which has verified it.
-  package func fetchRestic(from read: ArchiveStore.Reader) async throws {
+  package func fetchRestic(from read: TarballStore.Reader) async throws {
     let lock = try lock()
     defer { close(lock) }
     let part = restic + ".part"
@@ -42,7 +42,7 @@ extension ProgramSource {
         throw Failure(
           "the programs came from \(text), which lacks helm. Put it there, or into PATH")
       }
-      try await ChildProcess.tool(["install", "--", text + "/helm", staging], .patient)
+      try await LocalMachine.run(["install", "--", text + "/helm", staging], .patient)
     } else {
       let file = Download.helm(for: ProgramStore.architecture)
       try await unpack(file, at: try await verified(file, showing: progress), to: staging)
@@ -63,14 +63,14 @@ extension ProgramSource {
           "the programs came from \(text), which lacks restic. Put its release "
             + "\(Download.resticVersion) there")
       }
-      try await ChildProcess.tool(["install", "--", text + "/restic", staging], .patient)
+      try await LocalMachine.run(["install", "--", text + "/restic", staging], .patient)
     } else {
-      guard ChildProcess.find("bzip2") != nil else {
+      guard LocalMachine.find("bzip2") != nil else {
         throw Failure("restic is compressed with bzip2. Run: apt-get install bzip2")
       }
       let path = try await verified(.restic(for: ProgramStore.architecture), showing: progress)
       try store.directory.move(path, to: program + ".bz2")
-      try await ChildProcess.tool(["bzip2", "-d", "-f", program + ".bz2"], .patient)
+      try await LocalMachine.run(["bzip2", "-d", "-f", program + ".bz2"], .patient)
     }
     try store.install(program, as: store.restic)
     try store.directory.removeTree(staging)
@@ -78,8 +78,8 @@ extension ProgramSource {
 
   /// Gets the archive of all CNI plugins, of which a set has four.
   package func fetchPlugins(
-    like set: ProgramSet, into archives: ArchiveStore, progress: FetchProgress.Handler
-  ) async throws -> StoredArchive {
+    like set: ProgramSet, into archives: TarballStore, progress: FetchProgress.Handler
+  ) async throws -> Tarball {
     guard !isUnpacked else {
       throw Failure(
         "the programs came from \(text), which has only muster's own plugins. Put the others into "

@@ -149,7 +149,7 @@ package struct ProgramSource: Sendable {
   }
 
   private static func release(in folder: String) async throws -> KubernetesRelease {
-    let words = try await ChildProcess.tool([folder + "/kubelet", "--version"], .patient)
+    let words = try await LocalMachine.run([folder + "/kubelet", "--version"], .patient)
     guard let release = KubernetesRelease(words.trimmingPrefix("Kubernetes v")) else {
       throw Failure("that kubelet names no release of Kubernetes; take the official one")
     }
@@ -181,7 +181,7 @@ package struct ProgramSource: Sendable {
     for (place, (name, path)) in paths.sorted(by: { $0.key < $1.key }).enumerated() {
       progress(FetchProgress(name: name, done: place, total: paths.count, bytes: 0))
       try store.requireRoom()
-      try await ChildProcess.tool(["install", "--", path, ready], .init(limit: .seconds(3600)))
+      try await LocalMachine.run(["install", "--", path, ready], .init(limit: .seconds(3600)))
     }
   }
 }

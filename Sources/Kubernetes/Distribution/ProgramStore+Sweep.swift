@@ -6,7 +6,7 @@ import Platform
 
 extension ProgramStore {
   /// The time after an upgrade in which an operator may still go back without a download.
-  private static let keepingTime: Int64 = 86_400
+  package static let keepingTime: Int64 = 86_400
 
   /// Returns the sets that came before the current one, if that has been in use for a day. A set
   /// that came later is waiting for an upgrade.
@@ -14,19 +14,24 @@ extension ProgramStore {
     guard let current, let link = FileStatus(directory.programs + "/current"),
       now.milliseconds / 1000 - link.seconds >= Self.keepingTime
     else { return [] }
-    func arrival(of set: ProgramSet) -> Int64 {
-      FileStatus(folder(of: set) + "/list")?.seconds ?? 0
+    func arrival(of set: ProgramSet) -> Int64? { FileStatus(folder(of: set) + "/list")?.seconds }
+    return all.filter {
+      $0.name != current.name && arrival(of: $0) ?? .max < arrival(of: current) ?? .min
     }
-    return all.filter { $0.name != current.name && arrival(of: $0) < arrival(of: current) }
   }
 
   /// Deletes a set unless a process runs from it, as the shim of every pod does that began with it.
   /// - Returns: whether it did.
-  package func removeIfUnused(_ set: ProgramSet) throws -> Bool {
-    let lock = try lock()
+  package func removeIfUnused(_ set: ProgramSet) async throws -> Bool {
+    let lock: Int32
+    do { lock = try self.lock() } catch let failure as Failure where failure.exitCode.mayPass {
+      // A download has the lock, and may take programs from this set.
+      return false
+    }
     defer { close(lock) }
     let prefix = URL(filePath: folder(of: set)).resolvingSymlinksInPath().path + "/"
-    let isUsed = FileSystem.names(in: "/proc").filter { Int32($0) != nil }.contains { pid in
+    let isUsed = try await LocalMachine.names(in: "/proc").filter { Int32($0) != nil }.contains {
+      pid in
       // A process that has ended, or a thread of the kernel, has no program.
       let program = try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/\(pid)/exe")
       return program?.hasPrefix(prefix) == true

@@ -101,7 +101,7 @@ package struct ProgramStore: Sendable {
           } progress: {
             progress(FetchProgress(name: name, done: place, total: set.digests.count, bytes: $0))
           }
-          guard try ChunkedFile.digest(of: path + ".part") == digest else {
+          guard try await ChunkedFile.digestAside(of: path + ".part") == digest else {
             unlink(path + ".part")
             throw Failure("\(name) has another digest than the cluster's log says", .damaged)
           }

@@ -6,7 +6,7 @@ import Platform
 enum Firewalld {
   /// Returns its rules; nil unless it runs with nftables.
   static func rules() async throws -> String? {
-    guard ChildProcess.find("firewall-cmd") != nil, ChildProcess.find("nft") != nil else {
+    guard LocalMachine.find("firewall-cmd") != nil, LocalMachine.find("nft") != nil else {
       return nil
     }
     return try await KernelNetwork.listing(ofNft: ["list", "table", "inet", "firewalld"])
@@ -31,16 +31,16 @@ enum Firewalld {
       return []
     }
     let additions = additions(for: pods, zone: try await zone(of: link), to: rules)
-    for options in additions { try await ChildProcess.tool(["firewall-cmd"] + options) }
+    for options in additions { try await LocalMachine.run(["firewall-cmd"] + options) }
     return additions
   }
 
   private static func zone(of link: String?) async throws -> String? {
-    guard let link, let program = ChildProcess.find("firewall-cmd") else { return nil }
-    let answer = try await ChildProcess.output(of: [program, "--get-zone-of-interface=\(link)"])
+    guard let link, let program = LocalMachine.find("firewall-cmd") else { return nil }
+    let answer = try await LocalMachine.attempt([program, "--get-zone-of-interface=\(link)"])
     // The exit code is 2 if the link is in no zone.
-    if ChildProcess.exitCode(of: answer.status) == 2 { return nil }
-    guard answer.status == 0 else { throw answer.failure(of: "firewall-cmd") }
+    if answer.code == 2 { return nil }
+    guard answer.code == 0 else { throw answer.failure(of: "firewall-cmd") }
     return answer.text.split(separator: "\n").last.map(String.init)
   }
 
@@ -49,7 +49,7 @@ enum Firewalld {
     guard !additions.isEmpty, try await rules() != nil else { return }
     for options in additions {
       let removal = options.map { $0.replacing("--add-", with: "--remove-") }
-      try await ChildProcess.tool(["firewall-cmd"] + removal)
+      try await LocalMachine.run(["firewall-cmd"] + removal)
     }
   }
 }

@@ -47,9 +47,11 @@ package struct FloatingAddress: Hashable, Sendable {
 
   /// Returns whether this machine has it.
   package func isSet() async throws -> Bool {
-    try await !ChildProcess.tool(["ip", "address", "show", "dev", link, "to", "\(host)"]).isEmpty
+    try await LocalMachine.run(["ip", "address", "show", "dev", link, "to", "\(host)"]).contains(
+      " inet")
   }
 
+  /// If this fails, the kernel removes the address at the end of its lifetime.
   package func remove() { _ = try? request(21, flags: 0) { [] } }
 
   private static func attribute(_ type: UInt16, _ value: [UInt8]) -> [UInt8] {
@@ -123,13 +125,13 @@ package struct FloatingAddress: Hashable, Sendable {
   /// Returns whether another machine on the link answers for the address. It takes a second.
   package func isAnsweredByAnother() async throws -> Bool {
     let entry = ["to", "\(host)", "dev", link]
-    try await ChildProcess.tool(["ip", "neighbour", "flush"] + entry)
+    try await LocalMachine.run(["ip", "neighbour", "flush"] + entry)
     let any: Host = host.isIPv6 ? .ipv6(high: 0, low: 0) : .ipv4(0)
     // The kernel asks the link before it sends this to the port "discard".
     if let target = Address(host: host, port: 9) {
       DatagramSocket(on: any, port: 0)?.send([], to: target)
     }
     try await Task.sleep(for: .milliseconds(1100))
-    return try await ChildProcess.tool(["ip", "neighbour", "show"] + entry).contains("lladdr")
+    return try await LocalMachine.run(["ip", "neighbour", "show"] + entry).contains("lladdr")
   }
 }

@@ -23,24 +23,25 @@ enum HostPorts {
     for pod in try await lost() where suspects.contains(pod.containerId) {
       try await run("ADD", for: pod, with: plugins)
       // The rule of a pod that has ended meanwhile would keep the port from the next one.
-      if !running().contains(pod.containerId) { try await run("DEL", for: pod, with: plugins) }
+      if try await !running().contains(pod.containerId) {
+        try await run("DEL", for: pod, with: plugins)
+      }
     }
   }
 
-  private static func running() -> Set<String> { Set(PodAttachment.running().values) }
+  private static func running() async throws -> Set<String> {
+    Set(try await PodAttachment.running().values)
+  }
 
   private static func lost() async throws -> [PodAttachment] {
-    let texts = running().map(PodAttachment.text)
-    let pods = try texts.filter { $0.firstRange(of: #""HostPort":"#) != nil }.map {
-      try JSON.decode(PodAttachment.self, Array($0.utf8))
-    }.filter(\.hasPorts)
-    guard !pods.isEmpty, let iptables = ChildProcess.find("iptables") else { return [] }
+    let pods = try await PodAttachment.read(running(), having: #""HostPort":"#).filter(\.hasPorts)
+    guard !pods.isEmpty, let iptables = LocalMachine.find("iptables") else { return [] }
     let hasIPv4 = pods[0].result.ips.contains { !$0.address.contains(":") }
     let tool = hasIPv4 ? iptables : iptables.replacing("iptables", with: "ip6tables")
     // The exit code is 1 if the chain is gone.
-    let rules = try await ChildProcess.output(
-      of: [tool, "--wait", "-t", "nat", "-S", "CNI-HOSTPORT-DNAT"])
-    guard ChildProcess.exitCode(of: rules.status) <= 1 else { throw rules.failure(of: tool) }
+    let rules = try await LocalMachine.attempt(
+      [tool, "--wait", "-t", "nat", "-S", "CNI-HOSTPORT-DNAT"])
+    guard rules.code <= 1 else { throw rules.failure(of: tool) }
     return pods.filter { rules.text.firstRange(of: $0.containerId) == nil }
   }
 
@@ -50,7 +51,7 @@ enum HostPorts {
     let input = Input(
       cniVersion: pod.result.cniVersion, runtimeConfig: pod.capabilityArgs, prevResult: pod.result)
     let namespace = pod.result.interfaces.compactMap(\.sandbox).first ?? ""
-    try await ChildProcess.tool(
+    try await LocalMachine.run(
       [
         "env", "CNI_COMMAND=\(command)", "CNI_CONTAINERID=\(pod.containerId)",
         "CNI_NETNS=\(namespace)", "CNI_IFNAME=\(pod.ifName)", "CNI_PATH=\(plugins.programs)",

@@ -15,8 +15,6 @@ enum KernelNetwork {
     var address: String?
     var flags: [String]?
     var assigned: [Assigned]?
-    /// The address from which a tunnel sends.
-    var source: Host?
 
     enum CodingKeys: String, CodingKey {
       case ifname, mtu, address, flags
@@ -48,17 +46,23 @@ enum KernelNetwork {
   private static func host(_ text: String?) -> Host? { text.flatMap { try? Host(parsing: $0) } }
 
   private static func read<Value: Decodable>(_ command: String) async throws -> Value {
-    let text = try await ChildProcess.tool(command.split(separator: " ").map(String.init))
-    do { return try JSON.decode(Value.self, Array((text.isEmpty ? "[]" : text).utf8)) } catch {
+    let text = try await LocalMachine.run(command.split(separator: " ").map(String.init))
+    do { return try JSON.decode(Value.self, json(in: text.isEmpty ? "[]" : text)) } catch {
       throw Failure("the output of `\(command)` cannot be read: \(error)")
     }
   }
 
+  /// Leaves out notices before and after the JSON.
+  private static func json(in text: String) -> [UInt8] {
+    let lines = text.split(separator: "\n").filter { $0.first?.isLetter == false }
+    return Array(lines.joined().utf8)
+  }
+
   /// Returns what `nft` lists; nil only if the kernel lacks that table or chain.
   static func listing(ofNft words: [String]) async throws -> String? {
-    guard let nft = ChildProcess.find("nft") else { throw Failure("nft is not installed") }
-    let answer = try await ChildProcess.output(of: [nft] + words)
-    if answer.status == 0 { return answer.text }
+    guard let nft = LocalMachine.find("nft") else { throw Failure("nft is not installed") }
+    let answer = try await LocalMachine.attempt([nft] + words)
+    if answer.code == 0 { return answer.text }
     let absences = ["No such file or directory", "does not exist"]
     if absences.contains(where: { answer.errors.firstRange(of: $0) != nil }) { return nil }
     throw answer.failure(of: "nft")
@@ -69,13 +73,15 @@ enum KernelNetwork {
   /// Returns nil only if the kernel says that there is no such device.
   static func tunnel() async throws -> Link? {
     let device = NetworkLayout.device
-    let index = if_nametoindex(device)
-    if index == 0, errno == ENODEV { return nil }
-    guard index != 0 else { throw Failure.system("look for the device", device) }
+    guard try LocalMachine.device(device) != nil else { return nil }
     let links: [Link] = try await read("ip -json address show dev \(device)")
-    guard var link = links.first else { throw Failure("ip does not show the device \(device)") }
-    link.source = try TunnelSource.read(ofLink: index)
+    guard let link = links.first else { throw Failure("ip does not show the device \(device)") }
     return link
+  }
+
+  /// Returns the address from which the tunnel sends; nil if it has none.
+  static func tunnelSource() throws -> Host? {
+    try LocalMachine.device(NetworkLayout.device).flatMap(TunnelSource.read)
   }
 
   /// Returns the link with an address; nil behind NAT.
@@ -87,7 +93,7 @@ enum KernelNetwork {
   static func run(_ tool: String, _ lines: [String]) async throws {
     guard !lines.isEmpty else { return }
     let words = tool == "nft" ? [tool, "-f", "/dev/stdin"] : [tool, "-force", "-batch", "-"]
-    try await ChildProcess.tool(words, .init(input: lines.joined(separator: "\n") + "\n"))
+    try await LocalMachine.run(words, .init(input: lines.joined(separator: "\n") + "\n"))
   }
 
   /// Tries all commands, and throws the first failure.
@@ -157,7 +163,7 @@ enum KernelNetwork {
   /// or has a form that muster does not write.
   static func table() async throws -> (members: [NetworkEntry], rules: Int)? {
     guard let text = try await listing(ofNft: ["--json", "list", "table", "inet", "muster"]),
-      let table = try? JSON.decode(Table.self, Array(text.utf8))
+      let table = try? JSON.decode(Table.self, json(in: text))
     else { return nil }
     let hosts = table.nftables.flatMap { $0.set?.elem ?? [] }.compactMap(host)
     return (hosts.map(NetworkEntry.member), table.nftables.count { $0.rule != nil })
@@ -168,50 +174,16 @@ enum KernelNetwork {
   /// Makes these the only rules of muster in the filter table.
   static func setExceptions(_ wanted: [String: String], isIPv6: Bool) async throws {
     let tool = isIPv6 ? "ip6tables" : "iptables"
-    let listing = try await ChildProcess.tool([tool, "--wait", "-S"])
+    let listing = try await LocalMachine.run([tool, "--wait", "-S"])
     let lines = FirewallExceptions.changes(toHave: wanted, in: listing)
     guard !lines.isEmpty else { return }
-    try await ChildProcess.tool(
+    try await LocalMachine.run(
       [tool + "-restore", "--wait", "--noflush"],
       .init(input: "*filter\n\(lines.joined(separator: "\n"))\nCOMMIT\n"))
   }
 
-  // MARK: Settings
-
-  static func forward(isIPv6: Bool) throws {
-    let base = "/proc/sys/net/"
-    let path = base + (isIPv6 ? "ipv6/conf/all/forwarding" : "ipv4/ip_forward")
-    guard ProcFiles.text(path) != "1\n" else { return }
-    // A router ignores the advertisements from which it has its default route, unless told not to.
-    for link in isIPv6 ? FileSystem.names(in: base + "ipv6/conf") : [] where link != "default" {
-      let setting = base + "ipv6/conf/\(link)/accept_ra"
-      if ProcFiles.text(setting) == "1\n" { try set(setting, "2") }
-    }
-    try set(path, "1")
-  }
-
-  /// Each device has its own switch for IPv4, which a new one takes from `default`.
-  static func forwardFromPods() throws {
-    let base = "/proc/sys/net/ipv4/conf"
-    for link in FileSystem.names(in: base) where link == "default" || link.hasPrefix("veth") {
-      let setting = "\(base)/\(link)/forwarding"
-      if ProcFiles.text(setting) == "0\n" { try set(setting, "1") }
-    }
-  }
-
-  /// A connection that a dead pod never answered leads the next one from the same port to that pod
-  /// again, for two minutes by default. An operator's own value stays.
-  static func forgetUnansweredConnectionsSoon() {
-    let path = "/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_syn_sent"
-    if ProcFiles.text(path) == "120\n" { try? set(path, "4") }
-  }
-
-  private static func set(_ path: String, _ value: String) throws {
-    let descriptor = open(path, O_WRONLY | O_CLOEXEC)
-    guard descriptor >= 0 else { throw Failure.system("write", path) }
-    defer { close(descriptor) }
-    guard FileSystem.write(Array(value.utf8), to: descriptor) else {
-      throw Failure.system("write", path)
-    }
+  /// Returns whether an error of nft or iptables says that the kernel lacks a part of nftables.
+  static func lacksSupport(_ error: any Error) -> Bool {
+    "\(error)".firstRange(of: " not supported") != nil
   }
 }

@@ -18,10 +18,10 @@ package struct NetworkPlugins: Codable, Equatable, Sendable {
   /// Copies have names of their own, so that no other plugin's files are replaced.
   var prefix: String { source == nil ? "" : "muster-" }
 
-  /// The configuration of another plugin, unless muster's is there already.
-  package var rival: String? {
-    guard FileStatus(file) == nil else { return nil }
-    return FileSystem.names(in: configurations).first { name in
+  /// Returns the configuration of another plugin, unless muster's is there already.
+  package func rival() async throws -> String? {
+    guard try await LocalMachine.status(of: file) == nil else { return nil }
+    return try await LocalMachine.names(in: configurations).first { name in
       [".conf", ".conflist", ".json"].contains(where: name.hasSuffix)
         && !["podman", "nerdctl"].contains { name.firstRange(of: $0) != nil }
     }.map { escapedForDisplay("\(configurations)/\($0)") }
@@ -32,32 +32,45 @@ package struct NetworkPlugins: Codable, Equatable, Sendable {
 
   private var policyPlugin: String { "\(programs)/\(PolicyPlugin.name)" }
 
-  /// The plugins, and all configurations among which the runtime chooses.
-  package var files: [String] {
-    ProgramSet.networkPlugins.map(path) + [policyPlugin]
-      + FileSystem.names(in: configurations).map { "\(configurations)/\($0)" }
-  }
+  /// The paths of the plugins.
+  package var files: [String] { ProgramSet.networkPlugins.map(path) + [policyPlugin] }
 
-  var missing: [String] {
-    source == nil ? ProgramSet.networkPlugins.filter { FileStatus("\(programs)/\($0)") == nil } : []
+  /// Returns whether the machine has the plugins, or muster brings them.
+  func areAvailable() async throws -> Bool {
+    guard source == nil else { return true }
+    return Set(try await LocalMachine.names(in: programs)).isSuperset(of: ProgramSet.networkPlugins)
   }
 
   /// Installs the plugins, and has the runtime call a chain of them.
   func install(_ chain: [JSONValue], withPolicies: Bool, _ directory: DataDirectory) async throws {
     try await copyPrograms()
+    let installed = try await LocalMachine.read(programs) { folder in
+      try PathReading.names(in: folder).filter { access("\(folder)/\($0)", X_OK) == 0 }
+    }
     var own = chain
     if withPolicies {
       let script = try PolicyPlugin.script(for: directory)
-      if FileSystem.text(of: policyPlugin) != script || access(policyPlugin, X_OK) != 0 {
-        try directory.write(Array(script.utf8), to: policyPlugin, mode: 0o700)
+      if try await LocalMachine.text(of: policyPlugin) != script
+        || !installed.contains(PolicyPlugin.name)
+      {
+        try await LocalMachine.change(policyPlugin) {
+          try directory.write(Array(script.utf8), to: $0, mode: 0o700)
+        }
       }
       own.append(["type": .string(PolicyPlugin.name)])
     }
-    // A file that cannot be read is replaced.
-    let old = try? JSON.decode(JSONValue.self, Array(FileSystem.text(of: file).utf8))
-    let new = Self.configuration(of: own, after: old) { access("\(programs)/\($0)", X_OK) == 0 }
-    if new != old { try directory.write(try JSON.encode(new, pretty: true) + [10], to: file) }
-    if !withPolicies { unlink(policyPlugin) }
+    let text = try await LocalMachine.text(of: file) ?? ""
+    // A file that is no JSON is replaced.
+    let old = try? JSON.decode(JSONValue.self, Array(text.utf8))
+    let new = Self.configuration(of: own, after: old, isInstalled: installed.contains)
+    if new != old {
+      try await LocalMachine.change(file) {
+        try directory.write(try JSON.encode(new, pretty: true) + [10], to: $0)
+      }
+    }
+    if !withPolicies, installed.contains(PolicyPlugin.name) {
+      try await LocalMachine.remove(policyPlugin)
+    }
   }
 
   /// Returns the configuration with muster's plugins. Those that others have added, as a service
@@ -75,27 +88,31 @@ package struct NetworkPlugins: Codable, Equatable, Sendable {
 
   private func copyPrograms() async throws {
     for name in ProgramSet.networkPlugins {
-      guard let source, let original = FileStatus("\(source)/\(name)", followingLinks: true) else {
+      guard let source,
+        let original = try await LocalMachine.status(of: "\(source)/\(name)", followingLinks: true)
+      else {
         continue
       }
       let path = path(of: name)
-      if let copy = FileStatus(path), copy.size > 0,
+      if let copy = try await LocalMachine.status(of: path), copy.size > 0,
         name == "loopback" || (copy.size, copy.seconds) == (original.size, original.seconds)
       {
         continue
       }
-      try await ChildProcess.tool(["install", "-Dp", "--", "\(source)/\(name)", path + ".new"])
-      try await ChildProcess.tool(["sync", "--", path + ".new"], .patient)
-      guard rename(path + ".new", path) == 0, FileSystem.syncFolder(programs) == nil else {
-        throw Failure.system("make", path)
+      try await LocalMachine.run(["install", "-Dp", "--", "\(source)/\(name)", path + ".new"])
+      try await LocalMachine.run(["sync", "--", path + ".new"], .patient)
+      try await LocalMachine.change(path) { path in
+        guard rename(path + ".new", path) == 0,
+          FileSystem.syncFolder(FileSystem.parent(of: path)) == nil
+        else {
+          throw Failure.system("make", path)
+        }
       }
     }
   }
 
-  func remove() {
-    unlink(file)
-    unlink(policyPlugin)
-    guard source != nil else { return }
-    for name in ProgramSet.networkPlugins { unlink("\(programs)/\(prefix)\(name)") }
+  func remove() async throws {
+    let copies = source == nil ? [] : ProgramSet.networkPlugins.map { "\(programs)/\(prefix)\($0)" }
+    for path in [file, policyPlugin] + copies { try await LocalMachine.remove(path) }
   }
 }

@@ -25,7 +25,7 @@ package struct NetworkWish: Equatable, Sendable {
 /// The network of the pods on this machine.
 package struct NodeNetwork: Sendable {
   /// `components/network.json`. With it, a node has its network before it reaches its cluster.
-  private struct Record: Codable, Equatable {
+  struct Record: Codable, Equatable {
     var cluster: String
     var plugins: NetworkPlugins
     var table: RangeTable
@@ -56,14 +56,15 @@ package struct NodeNetwork: Sendable {
   package var own: NodeRange? { table.ranges.values.first { $0.node == node } }
 
   package init(_ wish: NetworkWish, of node: NodeID, in cluster: String, _ directory: DataDirectory)
+    throws
   {
     (self.directory, self.wish, self.node) = (directory, wish, node)
-    saved = Self.record(in: directory)
+    saved = try Self.record(in: directory)
     let known = saved?.cluster == cluster ? saved : nil
     record = Record(
       cluster: cluster, plugins: wish.plugins, table: known?.table ?? RangeTable(),
       pathMTU: wish.mtu == nil ? known?.pathMTU : nil, firewalld: saved?.firewalld)
-    if let own, if_nametoindex(NetworkLayout.device) != 0 {
+    if let own, try LocalMachine.device(NetworkLayout.device) != nil {
       let earlier = NetworkLayout(own, in: wish.ranges, alwaysTunnels: wish.alwaysTunnels)
       inheritedAddress = earlier?.addresses[0]
     }
@@ -78,12 +79,13 @@ package struct NodeNetwork: Sendable {
   /// Has the next repair keep the pods' packets to a size.
   package mutating func limitPackets(to size: Int) { record.pathMTU = size }
 
-  private static func path(in directory: DataDirectory) -> String {
+  static func path(in directory: DataDirectory) -> String {
     directory.components + "/network.json"
   }
 
-  private static func record(in directory: DataDirectory) -> Record? {
-    try? JSON.decode(Record.self, directory.read(path(in: directory)) ?? [])
+  static func record(in directory: DataDirectory) throws -> Record? {
+    // A damaged one is written anew, from what the cluster says.
+    try directory.read(path(in: directory)).flatMap { try? JSON.decode(Record.self, $0) }
   }
 
   /// Returns whether this node has set up a network.
@@ -118,7 +120,14 @@ package struct NodeNetwork: Sendable {
     let isNew = new != layout
     entries = Dictionary(
       table.ranges.values.flatMap(new.entries).map { ($0, 1) }, uniquingKeysWith: +)
-    var found = try await repairFirewall(new, isNew: isNew)
+    var found: [NetworkEntry]
+    do { found = try await repairFirewall(new, isNew: isNew) } catch
+      where KernelNetwork.lacksSupport(error)
+    {
+      throw Failure(
+        "\(error). The kernel \(try await KernelSettings.release()) lacks a part of nftables: "
+          + "install its modules, or boot a kernel with NF_TABLES_INET, NFT_NAT and NFT_COMPAT")
+    }
     let link = try await KernelNetwork.link(with: new.host)
     let newSizes = PacketSizes(
       fitting: new.mtu(onLinkWith: link?.mtu ?? 1500), path: record.pathMTU, chosen: wish.mtu)
@@ -126,10 +135,10 @@ package struct NodeNetwork: Sendable {
     let isResized = exchange(&sizes, with: nil) != newSizes
     try await repairTunnel(new, on: link, mtu: newSizes.tunnel)
     layout = new
-    KernelNetwork.forgetUnansweredConnectionsSoon()
+    try await KernelSettings.forgetUnansweredConnectionsSoon()
     found += try await KernelNetwork.tunnelEntries()
     for range in wish.ranges.whole {
-      try KernelNetwork.forward(isIPv6: range.isIPv6)
+      try await KernelSettings.forward(isIPv6: range.isIPv6)
       found += try await KernelNetwork.routes(isIPv6: range.isIPv6)
     }
     try await wish.plugins.install(
@@ -157,12 +166,21 @@ package struct NodeNetwork: Sendable {
   private mutating func checkRoutes(as number: Int) async throws {
     let routes = try await KernelNetwork.routes(in: wish.ranges.whole[0])
     try await PodRoutes.restore(beside: routes)
-    try KernelNetwork.forwardFromPods()
+    try await KernelSettings.forwardFromPods()
     guard wish.hasProbes else { return }
     let numbers = table.ranges.keys
     let ranges = wish.ranges
     conflict =
       routes.compactMap { $0.conflict(in: ranges, ownNumber: number, numbers: numbers) }.first
+  }
+
+  /// Removes the network, also what a repair has made after another process removed the record.
+  package mutating func remove() async throws {
+    if saved != nil, !Self.exists(in: directory) {
+      saved = nil
+      try save()
+    }
+    try await Self.remove(from: directory)
   }
 
   /// On a full disk the network goes on, if a record says that it has to be removed one day.
@@ -206,8 +224,10 @@ package struct NodeNetwork: Sendable {
     let tunnel = try await KernelNetwork.tunnel()
     var lines: [String] = []
     // Peers take packets only from the node's address. While the link lacks that, nothing changes.
-    let isRight =
-      tunnel.map { $0.hosts == Set(layout.addresses) && (link == nil || $0.source == layout.host) }
+    let actualSource = link == nil ? nil : try KernelNetwork.tunnelSource()
+    let isRight = tunnel.map {
+      $0.hosts == Set(layout.addresses) && (link == nil || actualSource == layout.host)
+    }
     if isRight != true {
       let source = link != nil ? " local \(layout.host)" : layout.host.isIPv6 ? " local ::" : ""
       lines = tunnel == nil ? [] : ["link del \(device)"]
@@ -224,64 +244,6 @@ package struct NodeNetwork: Sendable {
     try await KernelNetwork.run("ip", lines)
   }
 
-  private static let kind = "type vxlan id 1 dstport \(NetworkLayout.port) nolearning"
+  static let kind = "type vxlan id 1 dstport \(NetworkLayout.port) nolearning"
 
-  // MARK: The machine
-
-  /// Returns why this machine cannot have the network, and what to do; nil if it can.
-  package static func obstacle(_ plugins: NetworkPlugins, in directory: DataDirectory) async
-    -> String?
-  {
-    if let rival = plugins.rival {
-      return "another network plugin has \(rival). Remove that plugin and its file"
-    }
-    let packages = [
-      "ip": "iproute2", "bridge": "iproute2", "nft": "nftables", "iptables": "iptables",
-    ]
-    var missing = Set(packages.filter { ChildProcess.find($0.key) == nil }.values)
-    if !plugins.missing.isEmpty { missing.insert("containernetworking-plugins") }
-    guard missing.isEmpty else {
-      return "programs for the pods' network are missing. Run: apt-get install "
-        + missing.sorted().joined(separator: " ")
-    }
-    let device = NetworkLayout.device
-    guard !exists(in: directory), if_nametoindex(device) == 0 else { return nil }
-    do { try await KernelNetwork.run("ip", ["link add \(device) \(kind)"]) } catch {
-      return "the kernel makes no VXLAN device (\(error)). Run muster as root, and install the "
-        + "module vxlan; on Ubuntu for a Raspberry Pi, that is linux-modules-extra-raspi"
-    }
-    let isFree = (try? await KernelNetwork.run("ip", ["link set \(device) up"])) != nil
-    try? await KernelNetwork.run("ip", ["link del \(device)"])
-    return isFree
-      ? nil
-      : "UDP port \(NetworkLayout.port) is in use. Stop the program that `ss -lunp` shows there"
-  }
-
-  /// Removes all that this node has set up. Forwarding stays on, since others may need it.
-  package static func remove(from directory: DataDirectory, warn: (String) -> Void) async {
-    guard exists(in: directory) else { return }
-    do {
-      try TunnelChoice(directory).set(false)
-      try await ProbePlaces.remove()
-      try await KernelPolicyFirewall(directory).remove()
-      try await Firewalld.close(record(in: directory)?.firewalld ?? [])
-    } catch {
-      warn("not all of the pods' network is removed: \(error)")
-    }
-    (record(in: directory)?.plugins ?? NetworkPlugins()).remove()
-    try? await KernelNetwork.run("ip", ["link del \(NetworkLayout.device)"])
-    try? await KernelNetwork.run("nft", ["delete table inet muster"])
-    for isIPv6 in [false, true] {
-      let routes = (try? await KernelNetwork.routes(isIPv6: isIPv6)) ?? []
-      try? await KernelNetwork.run(NetworkCommands(adding: [], removing: Set(routes)))
-      try? await KernelNetwork.setExceptions([:], isIPv6: isIPv6)
-    }
-    // Otherwise some commands have not run.
-    if !Task.isCancelled { try? directory.remove(path(in: directory)) }
-  }
-
-  /// Frees the addresses of all pods, once none runs.
-  package static func releaseAddresses(_ directory: DataDirectory) {
-    try? directory.removeTree(NetworkLayout.leases)
-  }
 }

@@ -4,7 +4,7 @@ import Platform
 /// The pods that run on this machine, as its network knows them.
 package protocol OwnPods: Sendable {
   /// Their IPv4 addresses, sorted.
-  var addresses: [Host] { get }
+  var addresses: [Host] { get async throws }
   /// Has the kernel ask anew for a pod's hardware address, with the next packet to it.
   func forget(_ address: Host) async throws
   /// Returns whether the kernel has asked for that in vain.
@@ -16,8 +16,10 @@ package struct LeasedPods: OwnPods {
   package init() {}
 
   package var addresses: [Host] {
-    FileSystem.names(in: NetworkLayout.leases + "/muster").sorted()
-      .compactMap { AddressRange($0 + "/32")?[0] }.filter { !$0.isIPv6 }
+    get async throws {
+      try await LocalMachine.names(in: NetworkLayout.leases + "/muster")
+        .compactMap { AddressRange($0 + "/32")?[0] }.filter { !$0.isIPv6 }
+    }
   }
 
   package func forget(_ address: Host) async throws {

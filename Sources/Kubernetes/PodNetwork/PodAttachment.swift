@@ -37,26 +37,26 @@ struct PodAttachment: Decodable {
   var hasPorts: Bool { capabilityArgs?.portMappings?.isEmpty == false }
 
   /// Returns the ids of the pods that have an address, by that address.
-  static func running() -> [String: String] {
-    let folder = NetworkLayout.leases + "/muster"
-    return FileSystem.names(in: folder).reduce(into: [:]) { ids, address in
-      let id = FileSystem.text(of: "\(folder)/\(address)").prefix(while: \.isHexDigit)
-      if id.count == 64 { ids[address] = String(id) }
+  static func running() async throws -> [String: String] {
+    try await LocalMachine.read(NetworkLayout.leases + "/muster") { folder in
+      try PathReading.names(in: folder).reduce(into: [:]) { ids, address in
+        let id = (try PathReading.text(of: "\(folder)/\(address)") ?? "").prefix(
+          while: \.isHexDigit)
+        if id.count == 64 { ids[address] = String(id) }
+      }
     }
   }
 
-  /// Returns the file of a pod; it is empty until the plugins have set the pod up.
-  static func text(of id: String) -> String {
-    FileSystem.text(of: "/var/lib/cni/results/muster-\(id)-eth0")
-  }
-}
-
-extension PodAttachment {
-  /// Returns nil until the runtime has written all of a pod's file.
-  init?(id: String) {
-    guard let attachment = try? JSON.decode(Self.self, Array(Self.text(of: id).utf8)) else {
-      return nil
+  /// Returns the files of some pods, as far as the plugins have set them up.
+  /// - Parameter word: what a file must have to be worth decoding.
+  static func read(_ ids: Set<String>, having word: String = "{") async throws -> [PodAttachment] {
+    guard !ids.isEmpty else { return [] }
+    return try await LocalMachine.read("/var/lib/cni/results") { folder in
+      let texts = try ids.compactMap { try PathReading.text(of: "\(folder)/muster-\($0)-eth0") }
+      // The runtime may be writing a file just now.
+      return texts.filter { $0.firstRange(of: word) != nil }.compactMap {
+        try? JSON.decode(Self.self, Array($0.utf8))
+      }
     }
-    self = attachment
   }
 }

@@ -9,16 +9,14 @@ enum PodRoutes {
   /// Brings back the ways to the running pods that have an IPv4 address.
   /// - Parameter routes: those that the kernel has.
   static func restore(beside routes: [KernelRoute]) async throws {
-    let running = PodAttachment.running().filter { !$0.key.contains(":") }
+    let running = try await PodAttachment.running().filter { !$0.key.contains(":") }
     guard !running.isEmpty else { return }
     let routed = Set(routes.map(\.destination))
     for (address, id) in running where !routed.contains(address) {
-      let text = PodAttachment.text(of: id)
-      guard !text.isEmpty else { continue }
-      let result = try JSON.decode(PodAttachment.self, Array(text.utf8)).result
+      guard let result = try await PodAttachment.read([id]).first?.result else { continue }
       guard let device = result.interfaces.first(where: { $0.sandbox == nil })?.name,
         let gateway = result.ips.first(where: { $0.address.hasPrefix(address + "/") })?.gateway,
-        if_nametoindex(device) != 0
+        try LocalMachine.device(device) != nil
       else { continue }
       try await KernelNetwork.run(
         "ip",

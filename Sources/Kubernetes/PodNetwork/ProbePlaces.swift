@@ -32,16 +32,16 @@ package enum ProbePlaces {
     let gateway = range[0]
     for (place, device) in devices {
       let address = place == pod ? address(in: range) : outsideAddress
-      if !isNew, isMounted(place), try await KernelNetwork.hasRoute(to: address, over: device) {
-        continue
-      }
-      if !isMounted(place) {
-        try directory.write([], to: place)
-        try await ChildProcess.tool(["unshare", "--net=\(place)", "true"])
+      // A full repair reads it, too. Otherwise a retry would hide that this reading keeps failing.
+      let hasRoute = try await KernelNetwork.hasRoute(to: address, over: device)
+      if !isNew, hasRoute, try await isMounted(place) { continue }
+      if try await !isMounted(place) {
+        try await LocalMachine.change(place) { try directory.write([], to: $0) }
+        try await LocalMachine.run(["unshare", "--net=\(place)", "true"])
       }
       try await KernelNetwork.run(
         "ip",
-        (if_nametoindex(device) == 0 ? [] : ["link del \(device)"]) + [
+        (try LocalMachine.device(device) == nil ? [] : ["link del \(device)"]) + [
           "link add \(device) mtu \(mtu) type veth peer name eth0 mtu \(mtu) netns \(place)",
           "address add \(gateway)/32 dev \(device)", "link set \(device) up",
           "route replace \(address)/32 dev \(device) proto static",
@@ -51,21 +51,25 @@ package enum ProbePlaces {
           "link set lo up", "address add \(address)/32 dev eth0", "link set eth0 up",
           "route add \(gateway)/32 dev eth0",
         ] + (place == pod ? ["route add default via \(gateway)"] : [])
-      try await ChildProcess.tool(
+      try await LocalMachine.run(
         ["nsenter", "--net=\(place)", "ip", "-batch", "-"],
         .init(input: inside.joined(separator: "\n") + "\n"))
     }
   }
 
-  private static func isMounted(_ place: String) -> Bool {
-    FileStatus(place)?.device == FileStatus("/proc/self/ns/net", followingLinks: true)?.device
+  private static func isMounted(_ place: String) async throws -> Bool {
+    guard let file = try await LocalMachine.status(of: place) else { return false }
+    return try await file.device
+      == LocalMachine.status(of: "/proc/self/ns/net", followingLinks: true)?.device
   }
 
   static func remove() async throws {
     for (place, device) in devices {
-      if if_nametoindex(device) != 0 { try await KernelNetwork.run("ip", ["link del \(device)"]) }
-      if isMounted(place) { try await ChildProcess.tool(["umount", "--lazy", place]) }
-      unlink(place)
+      if try LocalMachine.device(device) != nil {
+        try await KernelNetwork.run("ip", ["link del \(device)"])
+      }
+      if try await isMounted(place) { try await LocalMachine.run(["umount", "--lazy", place]) }
+      try await LocalMachine.remove(place)
     }
   }
 }

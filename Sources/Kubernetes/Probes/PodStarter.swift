@@ -11,12 +11,12 @@ package import Platform
 /// A container runtime, as the probes use it. Each call throws why it has failed.
 package protocol PodStarter: Sendable {
   /// Differs after a change of one of the programs with which pods start.
-  var mark: String { get }
+  var mark: String { get async throws }
   /// Asks the runtime for its version.
   func greet() async throws
   /// Checks, without starting anything, that the kubelet can make the folders of a pod, and that
   /// the pods' cgroup is not frozen.
-  func checkMachine() throws
+  func checkMachine() async throws
   /// Starts a pod with nothing but its first container, and removes it.
   func startPod() async throws
 }
@@ -27,6 +27,7 @@ package struct RuntimeClient: PodStarter {
   private let cgroup: String
   private let hasOwnNetwork: Bool
   private let files: [String]
+  private let configurations: String
   private let clock: any ServiceClock
 
   private static let kubeletFolders = [
@@ -38,28 +39,42 @@ package struct RuntimeClient: PodStarter {
   /// - Parameters:
   ///   - hasOwnNetwork: false for the machine's. Other network plugins ask the API for each pod.
   ///   - files: those that the runtime needs to start a pod.
+  ///   - configurations: the folder in which it looks for the network's configuration.
   package init(
-    socket: String, usesSystemd: Bool, hasOwnNetwork: Bool, files: [String],
+    socket: String, usesSystemd: Bool, hasOwnNetwork: Bool, files: [String], configurations: String,
     clock: any ServiceClock
   ) {
     self.socket = socket
     cgroup = usesSystemd ? "/kubepods.slice/kubepods-besteffort.slice" : "/kubepods/besteffort"
     self.hasOwnNetwork = hasOwnNetwork
     self.files = files
+    self.configurations = configurations
     self.clock = clock
   }
 
   package var mark: String {
-    (files + [socket]).map { path in
-      FileStatus(path, followingLinks: true).map {
-        "\($0.inode) \($0.mode) \($0.size) \($0.seconds) \($0.nanoseconds)"
-      } ?? "none"
-    }.joined(separator: ",")
+    get async throws {
+      try await LocalMachine.read(configurations) { folder in
+        try (files + [socket] + PathReading.names(in: folder).map { "\(folder)/\($0)" }).map(
+          Self.mark
+        ).joined(separator: ",")
+      }
+    }
+  }
+
+  private static func mark(of path: String) throws -> String {
+    try PathReading.status(of: path, followingLinks: true).map {
+      "\($0.inode) \($0.mode) \($0.size) \($0.seconds) \($0.nanoseconds)"
+    } ?? "none"
   }
 
   package func greet() async throws { _ = try await call("Version", [], seconds: 4) }
 
-  package func checkMachine() throws {
+  package func checkMachine() async throws {
+    try await LocalMachine.read(Self.kubeletFolders[0]) { _ in try checkFiles() }
+  }
+
+  private func checkFiles() throws {
     if let (file, thawed) = frozenCgroup {
       throw Failure("all pods are frozen. Run there: echo \(thawed) >\(file)")
     }

@@ -23,17 +23,12 @@ package struct ClusterSnapshot: Sendable {
     let data = SavedData(SavedData.cluster, at: .now)
     try directory.removeTree(directory.backupInTransit)
     try directory.makeFolder(directory.backupInTransit)
-    let backup = [Workshop.muster, "backup", Self.file, "--unrecorded", "--key-file", "-"]
-    let output = try await Workshop.run(
-      backup + ["--data-dir", directory.path], in: directory.path, limit: .seconds(3600), input: key
-    )
-    guard output.code == 0 else {
-      let error = output.errors.first { $0.hasPrefix("error: ") }?.dropFirst(7)
-      throw Failure(error.map(String.init) ?? output.lastWords)
-    }
+    try await BackupProgram.run(
+      [Self.file, "--unrecorded", "--key-file", "-"], of: directory,
+      .bulk(in: directory.path, limit: BackupProgram.limit, input: key))
     let set = directory.managedPrograms?.split(separator: "/").last.map { "programs/\($0)" }
-    let paths = [Self.file, set, Self.images].compactMap(\.self).filter {
-      directory.exists("\(directory.path)/\($0)")
+    let paths = try [Self.file, set, Self.images].compactMap(\.self).filter {
+      try PathReading.exists("\(directory.path)/\($0)")
     }
     try await repository.save(
       paths, in: directory.path, as: data, of: cluster,
@@ -55,14 +50,14 @@ package struct ClusterSnapshot: Sendable {
   /// - Returns: the path of the file for `muster restore`.
   package func fetch(_ snapshot: String, isWhole: Bool, to folder: String) async throws -> String {
     try await repository.restore(snapshot, only: isWhole ? nil : Self.file, to: folder)
-    if isWhole { try await Workshop.sync(folder) }
+    if isWhole { try await VolumeFolders.sync(folder) }
     return "\(folder)/\(Self.file)"
   }
 
   /// Moves the fetched programs and images to where the agent looks for them.
   package func install(from folder: String) throws {
     for kind in ["programs", Self.images] {
-      for name in FileSystem.names(in: "\(folder)/\(kind)") {
+      for name in try PathReading.names(in: "\(folder)/\(kind)") {
         let place = "\(directory.path)/\(kind)/\(name)"
         try directory.removeTree(place)
         try directory.move("\(folder)/\(kind)/\(name)", to: place)

@@ -22,10 +22,11 @@ package struct FolderDigest {
 
   /// Has `muster digest-folder` compute it, so that the agent's threads and memory stay free.
   static func inChild(of folder: String) async throws -> String {
-    let output = try await Workshop.run(
-      [Workshop.muster, "digest-folder", folder], limit: Workshop.longest)
-    guard output.code == 0, let digest = output.lines.last else {
-      throw Failure("\(folder) cannot be verified: \(output.lastWords)")
+    let output = try await LocalMachine.attempt(
+      [ChildProcess.muster, "digest-folder", folder], .bulk())
+    guard output.code == 0, let digest = output.lines.last(where: { $0.allSatisfy(\.isHexDigit) })
+    else {
+      throw Failure("\(folder) cannot be verified: \(output.summary)")
     }
     return String(digest)
   }

@@ -26,7 +26,7 @@ struct PodCommand {
   }
 
   func run() async throws {
-    let listed = try await ChildProcess.tool(runc + ["list", "--format=json"])
+    let listed = try await LocalMachine.run(runc + ["list", "--format=json"])
     let line = listed.split(separator: "\n").last { $0.hasPrefix("[") } ?? "[]"
     let container = try JSON.decode([Container].self, Array(line.utf8)).first { container in
       let names = ["sandbox-namespace", "sandbox-name", "container-name"].compactMap {
@@ -39,11 +39,15 @@ struct PodCommand {
       throw Failure("the container for the dump command of \(dump.pod) does not run")
     }
     // The command may have a password, so it is no argument. What it prints is not recorded either.
-    let output = try await Workshop.run(
-      runc + ["exec", container.id, "sh"], limit: Self.limit,
-      input: "{\n\(dump.command)\n} </dev/null >/dev/null 2>&1\n")
+    let output = await LocalMachine.outcome(
+      of:
+        runc + ["exec", container.id, "sh"],
+      .bulk(
+        limit: Self.limit,
+        input: "{\n\(dump.command)\n} </dev/null >/dev/null 2>&1\n"))
     guard output.code != 0 else { return }
-    let end = output.hasTimedOut ? "took more than an hour" : "ended with exit code \(output.code)"
+    let end =
+      output.ending == .timedOut ? "took more than an hour" : "ended with exit code \(output.code)"
     throw Failure("the dump command of \(dump.pod) \(end); try it with muster kubectl exec")
   }
 }

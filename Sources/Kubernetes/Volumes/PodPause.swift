@@ -15,21 +15,23 @@ package struct PodPause: Sendable {
     var control: String { folder + (isVersion2 ? "/cgroup.freeze" : "/freezer.state") }
     var thawWord: String { isVersion2 ? "0" : "THAWED" }
 
-    var isFrozen: Bool {
-      let state = ProcFiles.text(isVersion2 ? folder + "/cgroup.events" : control) ?? ""
-      return state.split(separator: "\n").contains(isVersion2 ? "frozen 1" : "FROZEN")
+    func isFrozen() async throws -> Bool {
+      let state = try await LocalMachine.text(of: isVersion2 ? folder + "/cgroup.events" : control)
+      return (state ?? "").split(separator: "\n").contains(isVersion2 ? "frozen 1" : "FROZEN")
     }
 
-    func freeze() throws { try write(isVersion2 ? "1" : "FROZEN") }
-    func thaw() throws { try write(thawWord) }
+    func freeze() async throws { try await write(isVersion2 ? "1" : "FROZEN") }
+    func thaw() async throws { try await write(thawWord) }
 
-    private func write(_ word: String) throws {
-      let descriptor = open(control, O_WRONLY | O_TRUNC | O_CLOEXEC)
-      // The pod has ended.
-      if descriptor < 0, errno == ENOENT { return }
-      defer { if descriptor >= 0 { close(descriptor) } }
-      guard descriptor >= 0, FileSystem.write(Array((word + "\n").utf8), to: descriptor) else {
-        throw Failure.system("write", control)
+    private func write(_ word: String) async throws {
+      try await LocalMachine.change(control) { control in
+        let descriptor = open(control, O_WRONLY | O_TRUNC | O_CLOEXEC)
+        // The pod has ended.
+        if descriptor < 0, errno == ENOENT { return }
+        defer { if descriptor >= 0 { close(descriptor) } }
+        guard descriptor >= 0, FileSystem.write(Array((word + "\n").utf8), to: descriptor) else {
+          throw Failure.system("write", control)
+        }
       }
     }
   }
@@ -44,8 +46,11 @@ package struct PodPause: Sendable {
   package init() {}
 
   /// Returns the UIDs of the pods that have mounted a volume.
-  package func users(of volume: String) -> Set<String> {
-    let lines = (ProcFiles.text(mountTable) ?? "").split(separator: "\n")
+  package func users(of volume: String) async throws -> Set<String> {
+    guard let table = try await LocalMachine.text(of: mountTable) else {
+      throw Failure("\(mountTable) is missing")
+    }
+    let lines = table.split(separator: "\n")
     let points = lines.compactMap { $0.split(separator: " ").dropFirst().first }
     return points.reduce(into: []) { pods, point in
       let parts = point.split(separator: "/").suffix(4).map(String.init)
@@ -58,8 +63,8 @@ package struct PodPause: Sendable {
   /// - Parameter body: gets the time that is left.
   /// - Throws: also if a pod has run meanwhile.
   func whilePaused(_ pods: Set<String>, _ body: (Duration) async throws -> Void) async throws {
-    let freezers = try freezers(of: pods)
-    guard !freezers.isEmpty else { return try await body(Workshop.longest) }
+    let freezers = try await LocalMachine.read(cgroups) { try Self.freezers(of: pods, in: $0) }
+    guard !freezers.isEmpty else { return try await body(ProgramOptions.longest) }
     // The watchdog is only for the case that this process does not get to thaw them.
     let deadline = Deadline(after: limit - limit / 20)
     let stopWatchdog = try await startWatchdog(for: freezers)
@@ -67,42 +72,52 @@ package struct PodPause: Sendable {
     do {
       try await freeze(freezers, until: deadline)
       try await body(deadline.remaining)
-      guard freezers.allSatisfy(\.isFrozen) else { throw Failure("a pod went on during the copy") }
+      guard try await running(among: freezers).isEmpty else {
+        throw Failure("a pod went on during the copy")
+      }
     } catch {
       failure = error
     }
-    // If this fails, the watchdog stays.
-    for freezer in freezers { try freezer.thaw() }
-    try await uncancelled(stopWatchdog)
+    try await uncancelled {
+      // If this fails, the watchdog stays.
+      for freezer in freezers { try await freezer.thaw() }
+      try await stopWatchdog()
+    }
     if let failure { throw failure }
   }
 
   private func freeze(_ freezers: [Freezer], until deadline: Deadline) async throws {
-    while case let running = freezers.filter({ !$0.isFrozen }), !running.isEmpty {
+    while case let running = try await running(among: freezers), !running.isEmpty {
       guard deadline.remaining > limit / 2 else { throw Failure("a pod cannot be paused") }
-      for freezer in running { try freezer.freeze() }
+      for freezer in running { try await freezer.freeze() }
       try await Task.sleep(for: .milliseconds(2))
     }
   }
 
+  private func running(among freezers: [Freezer]) async throws -> [Freezer] {
+    var running: [Freezer] = []
+    for freezer in freezers where try await !freezer.isFrozen() { running.append(freezer) }
+    return running
+  }
+
   /// A pod without a cgroup has no processes.
-  private func freezers(of pods: Set<String>) throws -> [Freezer] {
+  private static func freezers(of pods: Set<String>, in cgroups: String) throws -> [Freezer] {
     guard !pods.isEmpty else { return [] }
-    let isVersion2 = FileStatus(cgroups + "/cgroup.controllers") != nil
-    func groups(in folder: String) -> [String] {
-      FileSystem.names(in: folder).map { "\(folder)/\($0)" }.filter {
-        FileStatus($0)?.kind == .folder
+    let isVersion2 = try PathReading.exists(cgroups + "/cgroup.controllers")
+    func groups(in folder: String) throws -> [String] {
+      try PathReading.names(in: folder).map { "\(folder)/\($0)" }.filter {
+        try PathReading.status(of: $0)?.kind == .folder
       }
     }
     func name(_ path: String) -> String { String(path.split(separator: "/").last ?? "") }
     // The kubelet's option cgroup-root puts them one level deeper.
-    let top = groups(in: isVersion2 ? cgroups : cgroups + "/freezer")
-    let roots = (top + top.flatMap(groups)).filter {
+    let top = try groups(in: isVersion2 ? cgroups : cgroups + "/freezer")
+    let roots = try (top + top.flatMap(groups)).filter {
       name($0) == "kubepods" || name($0).hasSuffix("kubepods.slice")
     }
     guard !roots.isEmpty else { throw Failure("the pods have no cgroups of their own") }
-    let classes = roots.flatMap(groups)
-    return (classes + classes.flatMap(groups)).filter { path in
+    let classes = try roots.flatMap(groups)
+    return try (classes + classes.flatMap(groups)).filter { path in
       // systemd's names have underscores in place of hyphens.
       let plain = name(path).replacing("_", with: "-").replacing(".slice", with: "")
       return pods.contains { plain.hasSuffix("pod\($0)") }
@@ -118,20 +133,33 @@ package struct PodPause: Sendable {
     let thaws = freezers.map { "echo \($0.thawWord) >\(shellQuoted($0.control))" }
     let seconds = Double(limit.nanoseconds) / 1e9
     let shell = ["/bin/sh", "-c", (["sleep \(seconds)"] + thaws).joined(separator: "; ")]
-    guard ServiceNotification.isRunBySystemd else {
-      let child = try ChildProcess.spawn(shell, output: STDERR_FILENO)
-      return {
-        kill(-child, SIGKILL)
-        _ = ChildProcess.wait(for: child)
-      }
-    }
+    guard ServiceNotification.isRunBySystemd else { return try await startChild(shell) }
     let unit = "muster-thaw-\(hex(Random.bytes(4)))"
-    try await ChildProcess.tool(
+    try await LocalMachine.run(
       [
         "systemd-run", "--quiet", "--collect", "--unit", unit, "--property=Type=exec",
         "--property=OOMScoreAdjust=-1000", "--description=thaws pods after a backup's copy",
       ] + shell)
     // That fails if the unit has ended by itself.
-    return { _ = try await ChildProcess.output(of: ["/usr/bin/env", "systemctl", "stop", unit]) }
+    return { _ = try await LocalMachine.attempt(["systemctl", "stop", unit]) }
+  }
+
+  /// Returns once a program runs, with what ends it.
+  private func startChild(_ words: [String]) async throws -> @Sendable () async throws -> Void {
+    let (starts, feed) = AsyncStream<Void>.makeStream()
+    var options = ProgramOptions(limit: limit * 2)
+    options.onStart = { _ in feed.yield() }
+    let child = Task { [options] in
+      defer { feed.finish() }
+      return await LocalMachine.outcome(of: words, options)
+    }
+    for await _ in starts {
+      return {
+        child.cancel()
+        _ = await child.value
+      }
+    }
+    child.cancel()
+    throw await child.value.failure(of: words[0])
   }
 }

@@ -18,12 +18,12 @@ struct ResticReport {
   /// Why it has left out files, one text for each.
   private let reasons: [String]
 
-  init(_ output: Workshop.Output) throws {
+  init(_ output: ProgramOutput) throws {
     guard let summary = output.lines.last(where: { $0.firstRange(of: "snapshot_id") != nil }) else {
-      throw Failure("restic names no snapshot: \(output.lastWords)")
+      throw Failure("restic names no snapshot: \(output.summary)")
     }
     snapshot = try JSON.decode(Summary.self, Array(summary.utf8)).id
-    reasons = output.errors.filter { $0.hasPrefix(#"{"message_type":"error""#) }.map { line in
+    reasons = output.errorLines.filter { $0.hasPrefix(#"{"message_type":"error""#) }.map { line in
       // A line of another form is a reason as it stands.
       (try? JSON.decode(ReadError.self, Array(line.utf8)))?.error.message ?? String(line)
     }

@@ -107,7 +107,7 @@ package struct ResticRepository: Sendable {
     if output.code == Code.noRepository { return [] }
     try check(output)
     guard let line = output.lines.last(where: { $0.hasPrefix("[") }) else {
-      throw Failure("restic gives no list of backups: \(output.lastWords)")
+      throw Failure("restic gives no list of backups: \(output.summary)")
     }
     let all = try JSON.decode([Listed].self, Array(line.utf8)).compactMap { listed -> Snapshot? in
       guard let time = Timestamp(rfc3339: listed.time) else { return nil }
@@ -126,7 +126,7 @@ package struct ResticRepository: Sendable {
   package func restore(_ snapshot: String, only: String? = nil, to folder: String) async throws {
     var words = ["restore", "--no-lock", "--sparse", "--target", folder]
     if let only { words += ["--include", "/" + only] }
-    try check(try await run(words + ["--", snapshot], limit: Workshop.longest))
+    try check(try await run(words + ["--", snapshot], limit: ProgramOptions.longest))
   }
 
   // MARK: Writing
@@ -141,9 +141,23 @@ package struct ResticRepository: Sendable {
   /// mounted, and a backup would land on this machine's own.
   package func requireSharedFolder() async throws {
     let sign = target.repository(of: SavedData.cluster) + "/config"
-    guard target.isFolder, try await !SharedFolder.has(sign) else { return }
+    guard target.isFolder, try await !Self.targetHas(sign) else { return }
     throw Failure(
       "\(target) lacks the cluster's backups. Mount the same shared folder there on every node")
+  }
+
+  /// Returns whether a path exists in a target that is a folder. A child process looks: unlike a
+  /// thread, it can be ended if the share's server is gone for good.
+  package static func targetHas(_ path: String) async throws -> Bool {
+    let output = await LocalMachine.outcome(of: ["stat", "--format=%i", "--", path], .init())
+    if output.code == 0 { return true }
+    let absences = [": No such file or directory", ": Not a directory"]
+    let complaint = output.errorLines.last { $0.firstRange(of: "stat: ") != nil } ?? ""
+    if absences.contains(where: complaint.hasSuffix) { return false }
+    let problem =
+      output.ending == .timedOut
+      ? "\(escapedForDisplay(path)) gives no answer in time" : output.summary
+    throw Failure("\(problem). Check that folder's mount and its server", .unreachable)
   }
 
   /// Saves some paths of a folder as one backup.
@@ -160,7 +174,7 @@ package struct ResticRepository: Sendable {
       ["backup", "--host", host, "--group-by=", "--time", String(time), "--one-file-system"]
       + ([data.kind.rawValue] + tags).flatMap { ["--tag", $0] } + options + ["--"] + paths
     let output = try await unlocking {
-      try await run(words, in: folder, limit: Workshop.longest, wrapper: wrapper)
+      try await run(words, in: folder, limit: ProgramOptions.longest, wrapper: wrapper)
     }
     let lacksFiles = output.code == Code.someFilesMissing
     if !lacksFiles { try check(output) }
@@ -182,8 +196,8 @@ package struct ResticRepository: Sendable {
     let output = try await run(words, limit: Self.confirmationLimit)
     try check(output)
     // restic exits with 0 if it cannot load the draft.
-    if output.errors.contains(where: { $0.hasPrefix("Ignoring ") }) {
-      throw Failure("restic cannot read its new snapshot: \(output.lastWords)")
+    if output.errorLines.contains(where: { $0.hasPrefix("Ignoring ") }) {
+      throw Failure("restic cannot read its new snapshot: \(output.summary)")
     }
     // A lock or the target's rights may prevent this. The thinning tries again, and reports that.
     _ = try await run(["forget", draft], limit: Self.answerLimit)
@@ -206,14 +220,14 @@ package struct ResticRepository: Sendable {
   }
 
   /// Runs a command that needs the exclusive lock.
-  private func change(_ words: [String], limit: Duration = Workshop.longest) async throws {
+  private func change(_ words: [String], limit: Duration = ProgramOptions.longest) async throws {
     try check(try await unlocking { try await run(words, limit: limit) })
   }
 
   /// Repeats a command after removing the locks that restic itself finds stale: those of a process
   /// of this machine that has ended, and others after half an hour.
-  private func unlocking(_ command: () async throws -> Workshop.Output) async throws
-    -> Workshop.Output
+  private func unlocking(_ command: () async throws -> ProgramOutput) async throws
+    -> ProgramOutput
   {
     let first = try await command()
     guard first.code == Code.locked else { return first }
@@ -227,25 +241,28 @@ package struct ResticRepository: Sendable {
 
   private func run(
     _ words: [String], in folder: String = "/", limit: Duration, wrapper: [String] = []
-  ) async throws -> Workshop.Output {
+  ) async throws -> ProgramOutput {
     var options = ["--json", "--quiet"]
     options +=
       hasCache ? ["--cleanup-cache", "--cache-dir", directory.resticCache] : ["--no-cache"]
     if usesSSH {
-      guard ChildProcess.find("ssh") != nil else {
+      guard LocalMachine.find("ssh") != nil else {
         throw Failure("ssh is not installed. Run: apt-get install openssh-client")
       }
       options += ["--option", "sftp.args=-oBatchMode=yes"]
     }
-    return try await Workshop.run(
-      wrapper + [program] + options + words, in: folder, limit: limit, variables: variables)
+    var work = ProgramOptions.bulk(in: folder, limit: limit)
+    work.variables = variables
+    let output = await LocalMachine.outcome(of: wrapper + [program] + options + words, work)
+    try Task.checkCancellation()
+    return output
   }
 
-  private func check(_ output: Workshop.Output) throws {
+  private func check(_ output: ProgramOutput) throws {
     guard output.code != 0 else { return }
     let shown = escapedForDisplay(target.description)
-    if output.hasTimedOut {
-      let retry = output.errors.first { !$0.hasPrefix("{") }?.split(separator: ": ").last
+    if output.ending == .timedOut {
+      let retry = output.errorLines.first { !$0.hasPrefix("{") }?.split(separator: ": ").last
       let reason = retry.map { " (\(escapedForDisplay(String($0.prefix(200)))))" } ?? ""
       throw Failure("\(shown) gives no useful answer in time\(reason)", .unreachable)
     }
@@ -257,12 +274,14 @@ package struct ResticRepository: Sendable {
         "another restic has locked \(escapedForDisplay(target.repository(of: name))); a stale lock "
           + "ends after half an hour", .timedOut)
     default:
-      let message = output.errors.last.flatMap { try? JSON.decode(Message.self, Array($0.utf8)) }
+      let message = output.errorLines.last { $0.hasPrefix("{") }.flatMap {
+        try? JSON.decode(Message.self, Array($0.utf8))
+      }
       let first = message?.message.split(whereSeparator: \.isNewline).first
       let reason = first.map { escapedForDisplay(String($0.trimmingPrefix("Fatal: ").prefix(300))) }
       // ssh says why it has failed, and restic only that it has.
-      let ofSSH = output.errors.first { $0.hasPrefix("subprocess ssh: ") }?.dropFirst(11)
-      let words = ofSSH.map { escapedForDisplay(String($0)) } ?? reason ?? output.lastWords
+      let ofSSH = output.errorLines.first { $0.hasPrefix("subprocess ssh: ") }?.dropFirst(11)
+      let words = ofSSH.map { escapedForDisplay(String($0)) } ?? reason ?? output.summary
       let hint = usesSSH ? ". See whether root reaches that server with ssh" : ""
       throw Failure("restic: \(words)\(hint)")
     }

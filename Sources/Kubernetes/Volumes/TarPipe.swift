@@ -1,11 +1,9 @@
-import CLinux
 import Glibc
 import Membership
-import NIOPosix
 import Platform
 
-/// A running tar at the other end of a pipe. A thread of its own does the calls that block.
-package final class TarPipe: Sendable {
+/// A running tar at the other end of a pipe.
+package struct TarPipe: Sendable {
   /// The size of the pipe, and of what is read from it at a time.
   package static let partSize: Int = 1 << 20
   /// Owners, modes, links, attributes and holes are kept. SELinux's labels belong to the machine.
@@ -14,19 +12,19 @@ package final class TarPipe: Sendable {
     "--blocking-factor=2048",
   ]
 
-  private let thread = NIOThreadPool(numberOfThreads: 1)
-  private let end: Int32
-  /// Has what tar says.
-  private let messages: Int32
-  private let child: Int32
+  /// How long tar may take for one part, as when it looks for the holes of a large file.
+  private static let partLimit = Duration.seconds(3600)
+
+  private let end: Descriptor
+  /// The folder that tar reads or writes.
+  private let folder: String
 
   /// Runs `body` with a tar that writes the archive of a folder.
   static func packing(_ folder: String, _ body: (TarPipe) async throws -> Void) async throws {
     let words = ["--create", "--format=posix", "--sparse", "--one-file-system"]
     let name = String(folder.split(separator: "/").last ?? "")
-    let pipe = try TarPipe(
-      words + options + ["--file=-", name], in: FileSystem.parent(of: folder), isSource: true)
-    try await pipe.run(body)
+    try await run(
+      words + options + ["--file=-", name], in: FileSystem.parent(of: folder), isSource: true, body)
   }
 
   /// Runs `body` with a tar that unpacks an archive into a folder. GNU tar follows no link of the
@@ -35,73 +33,60 @@ package final class TarPipe: Sendable {
     let words = [
       "--extract", "--same-permissions", "--read-full-records", "--warning=no-timestamp",
     ]
-    try await TarPipe(words + options + ["--file=-"], in: folder, isSource: false).run(body)
+    try await run(words + options + ["--file=-"], in: folder, isSource: false, body)
   }
 
-  private init(_ words: [String], in folder: String, isSource: Bool) throws {
-    var ends: [Int32] = [0, 0]
-    guard clinux_pipe(&ends, Int32(Self.partSize)) == 0 else { throw Failure.system("run", "tar") }
-    // tar and the thread both wait for the pipe.
-    for end in ends { _ = fcntl(end, F_SETFL, 0) }
-    end = ends[isSource ? 0 : 1]
-    let other = ends[isSource ? 1 : 0]
-    defer { close(other) }
-    messages = clinux_memory_file("tar")
-    // A child's output and its errors share one descriptor, so the archive uses that of its input.
-    let redirection = isSource ? " >&0" : ""
-    let script = "exec tar \"$@\"\(redirection)"
-    let command = Workshop.command(["sh", "-c", script, "sh"] + words, in: folder)
-    let variables = command.variables.map { "\($0)=\($1)" } + [ChildProcess.searchPath]
-    guard
-      let started = ChildProcess.start(
-        command.words[0], command.words, environment: variables, input: other, output: messages,
-        .ownGroup(openFiles: 0))
-    else {
-      let failure = Failure.system("run", "tar")
-      close(end)
-      close(messages)
-      throw failure
+  private static func run(
+    _ words: [String], in folder: String, isSource: Bool, _ body: (TarPipe) async throws -> Void
+  ) async throws {
+    guard let (reading, writing) = Descriptor.pipe(size: partSize) else {
+      throw Failure.system("run", "tar")
     }
-    child = started
-    thread.start()
-  }
+    let hasFailed = Shared(false)
+    // A slow link may take days. A tar that stalls ends at `partLimit`.
+    var work = ProgramOptions.bulk(in: folder, limit: ProgramOptions.longest * 30)
+    if isSource { work.outputPipe = writing } else { work.inputPipe = reading }
+    // After a complaint, as of a full disk, tar would go on to the archive's end.
+    work.mustStop = {
+      hasFailed.value || !isSource && complaint(in: String(decoding: $0, as: UTF8.self)) != nil
+    }
+    async let tar = { [work] in
+      defer { (isSource ? writing : reading).close() }
+      return await LocalMachine.outcome(of: ["tar"] + words, work)
+    }()
 
-  private func run(_ body: (TarPipe) async throws -> Void) async throws {
-    defer {
-      thread.shutdownGracefully { _ in }
-      close(messages)
-    }
+    let pipe = TarPipe(end: isSource ? reading : writing, folder: folder)
     var failure: (any Error)?
     do {
-      try await withTaskCancellationHandler {
-        try await body(self)
-      } onCancel: {
-        kill(-child, SIGKILL)
-      }
+      try await body(pipe)
+      pipe.end.close()
     } catch {
       failure = error
-      kill(-child, SIGKILL)
+      hasFailed.replace(by: true)
     }
-    close(end)
-    let status = try await uncancelled {
-      try await self.thread.runIfActive { ChildProcess.wait(for: self.child) }
-    }
+    let output = await tar
     try Task.checkCancellation()
     // If tar has given up, it knows better why than the broken pipe does.
-    if status != 0, let line = ChildProcess.lastLines(of: messages).first {
+    if output.code != 0, let line = complaint(in: output.errors) {
       let isFull = ["Wrote only", "No space left"].contains { line.firstRange(of: $0) != nil }
       throw Failure(isFull ? "the disk of its volumes is full" : line)
     }
-    if let failure { throw failure }
-    guard status == 0 else { throw Failure("tar \(ChildProcess.ending(status))") }
+    if let failure, output.code == 0 || output.ending == .stopped { throw failure }
+    guard output.code == 0 else { throw output.failure(of: "tar") }
+  }
+
+  /// Returns tar's first whole line. Other lines are notices, as of the dynamic linker.
+  private static func complaint(in errors: String) -> String? {
+    let lines = errors.split(separator: "\n", omittingEmptySubsequences: false).dropLast()
+    return lines.first { $0.hasPrefix("tar: ") }.map { escapedForDisplay(String($0.prefix(400))) }
   }
 
   /// Returns the next part of the archive; nil at its end.
   package func next() async throws -> [UInt8]? {
-    try await thread.runIfActive { [end] in
+    try await LocalMachine.read(folder, within: Self.partLimit) { _ in
       var bytes = [UInt8](repeating: 0, count: Self.partSize)
-      var count = read(end, &bytes, bytes.count)
-      while count < 0, errno == EINTR { count = read(end, &bytes, bytes.count) }
+      var count = read(end.number, &bytes, bytes.count)
+      while count < 0, errno == EINTR { count = read(end.number, &bytes, bytes.count) }
       guard count >= 0 else { throw Failure.system("read from", "tar") }
       bytes.removeLast(bytes.count - count)
       return bytes.isEmpty ? nil : bytes
@@ -109,11 +94,9 @@ package final class TarPipe: Sendable {
   }
 
   /// Passes a part of the archive on.
-  /// - Throws: also if tar complains, as of a full disk. It would go on to the archive's end.
   package func write(_ bytes: [UInt8]) async throws {
-    try await thread.runIfActive { [end, messages] in
-      guard FileSystem.write(bytes, to: end) else { throw Failure.system("write to", "tar") }
-      guard FileStatus(descriptor: messages)?.size == 0 else { throw Failure("tar has failed") }
+    try await LocalMachine.change(folder, within: Self.partLimit) { _ in
+      guard FileSystem.write(bytes, to: end.number) else { throw Failure.system("write to", "tar") }
     }
   }
 }

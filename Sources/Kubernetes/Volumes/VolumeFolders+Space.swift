@@ -11,14 +11,19 @@ extension VolumeFolders {
   /// The kubelet begins to evict pods when this percentage of its disk is free.
   package static let evictionPercent: Int = 15
 
-  /// Has the copies and the arriving folders of this process. Those of others are left over.
+  /// Has the copies and the arriving folders. Those that no job uses are left over.
   private var workFolders: String { directory.volumes + "/work" }
-  private static let ownWork = hex(Random.bytes(8))
+  private static let usedWork = Shared<Set<String>>([])
 
-  /// The bytes that can be written without an eviction of pods; nil if that is not known.
-  var room: Int64? {
-    let folder = directory.exists(directory.volumes) ? directory.volumes + "/" : directory.path
-    guard let space = DiskSpace(at: folder) else { return nil }
+  /// The bytes that can be written without an eviction of pods.
+  func room() async throws -> Int64 {
+    try await LocalMachine.read(directory.volumes) { _ in try readRoom() }
+  }
+
+  private func readRoom() throws -> Int64 {
+    let folder =
+      try PathReading.exists(directory.volumes) ? directory.volumes + "/" : directory.path
+    let space = try LocalMachine.space(at: folder)
     let disks = ["/var/lib/kubelet", directory.containers, directory.path].map {
       FileStatus($0, followingLinks: true)?.device
     }
@@ -27,27 +32,34 @@ extension VolumeFolders {
     return Int64(max(0, space.free - reserve))
   }
 
-  /// Returns the bytes that folders take on the disk, as far as they are measured in time.
-  func sizes(of paths: [String], within limit: Duration) async throws -> [String: Int64] {
+  /// Returns the bytes that folders take on the disk.
+  /// - Parameter needsAll: false to leave out those that are not measured in time.
+  func sizes(of paths: [String], within limit: Duration, needsAll: Bool = true) async throws
+    -> [String: Int64]
+  {
     guard !paths.isEmpty else { return [:] }
     let du = ["du", "--summarize", "--one-file-system", "--block-size=1", "--"]
-    let output = try await Workshop.run(du + paths, limit: limit)
+    let output = await LocalMachine.outcome(of: du + paths, .bulk(limit: limit))
     // A file that vanishes meanwhile makes du fail, but it still gives the sum.
-    return output.lines.reduce(into: [:]) { sizes, line in
+    let sizes: [String: Int64] = output.lines.reduce(into: [:]) { sizes, line in
       let columns = line.split(separator: "\t", maxSplits: 1)
       if columns.count == 2 { sizes[String(columns[1])] = Int64(columns[0]) }
     }
+    if needsAll, paths.contains(where: { sizes[$0] == nil }) { throw output.failure(of: "du") }
+    return sizes
   }
 
   /// - Parameter volume: the only one to measure; nil for all, and the trash.
   package func inventory(of volume: String?, at now: Timestamp) async throws -> VolumeInventory {
-    var inventory = VolumeInventory(folder: directory.volumes, room: room)
-    let present = FileSystem.names(in: directory.volumes).filter { $0.hasPrefix("pvc-") }
+    var inventory = VolumeInventory(folder: directory.volumes, room: try await room())
+    let present = try await LocalMachine.names(in: directory.volumes).filter {
+      $0.hasPrefix("pvc-")
+    }
     let names = present.filter { volume == nil || $0 == volume }
-    let trashed = volume == nil ? entries : []
+    let trashed = volume == nil ? try await trashEntries() : []
     let sizes = try await sizes(
       of: names.map { "\(directory.volumes)/\($0)" } + trashed.map(\.path),
-      within: .seconds(volume == nil ? 5 : 600))
+      within: .seconds(volume == nil ? 5 : 600), needsAll: volume != nil)
     for name in names { inventory.sizes[name] = sizes["\(directory.volumes)/\(name)"] }
     inventory.trash = trashed.map { entry in
       var row = VolumeList.Trashed(
@@ -61,19 +73,28 @@ extension VolumeFolders {
 
   /// Gives `body` an empty folder on the disk of the volumes, and deletes that afterwards.
   func withWorkFolder<Value>(_ body: (String) async throws -> Value) async throws -> Value {
-    let folder = "\(workFolders)/\(Self.ownWork)-\(hex(Random.bytes(4)))"
-    try directory.makeFolder(folder)
-    try closeToUsers()
+    let folder = "\(workFolders)/\(hex(Random.bytes(8)))"
+    Self.usedWork.withLock { _ = $0.insert(folder) }
+    defer { Self.usedWork.withLock { _ = $0.remove(folder) } }
+    try await LocalMachine.change(workFolders) { _ in
+      try directory.makeFolder(folder)
+      try closeToUsers()
+    }
     let result: Result<Value, any Error>
     do { result = .success(try await body(folder)) } catch { result = .failure(error) }
-    try await uncancelled { try await remove(folder) }
+    // The work counts even if this fails. `removeLeftovers` tries again, and reports that.
+    try? await uncancelled { try await remove(folder) }
     return try result.get()
   }
 
-  /// Deletes what an earlier start of the agent was working on.
+  /// Closes the folder of the volumes to other users, if it is open.
+  package func secure() async throws {
+    try await LocalMachine.change(directory.volumes) { _ in try closeToUsers() }
+  }
+
+  /// Deletes what jobs have left, also those of an earlier start of the agent.
   package func removeLeftovers() async throws {
-    for name in FileSystem.names(in: workFolders) where !name.hasPrefix(Self.ownWork) {
-      try await remove("\(workFolders)/\(name)")
-    }
+    let folders = try await LocalMachine.names(in: workFolders).map { "\(workFolders)/\($0)" }
+    for folder in folders where !Self.usedWork.value.contains(folder) { try await remove(folder) }
   }
 }

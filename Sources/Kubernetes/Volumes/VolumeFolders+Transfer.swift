@@ -27,7 +27,7 @@ extension VolumeFolders {
     try await arrive(volume, confirm: confirm) { work in
       async let expected = digest()
       try await TarPipe.unpacking(into: work, archive)
-      async let synced: Void = Workshop.sync(work)
+      async let synced: Void = VolumeFolders.sync(work)
       guard try await FolderDigest.inChild(of: "\(work)/\(volume)") == expected else {
         throw Failure("the copy differs from the original", .damaged)
       }
@@ -42,7 +42,7 @@ extension VolumeFolders {
   ) async throws {
     try await arrive(volume, confirm: confirm) { work in
       try await repository.restore(snapshot, to: work)
-      try await Workshop.sync(work)
+      try await VolumeFolders.sync(work)
     }
   }
 
@@ -53,7 +53,10 @@ extension VolumeFolders {
     try await withWorkFolder { work in
       try await fill(work)
       try await confirm()
-      try install("\(work)/\(volume)", as: volume, at: .now)
+      // A late swap could come after the pods have started, so this waits long.
+      try await LocalMachine.change("\(work)/\(volume)", within: Self.limit) {
+        try install($0, as: volume, at: .now)
+      }
     }
   }
 }

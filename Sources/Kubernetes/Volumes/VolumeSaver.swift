@@ -29,7 +29,11 @@ package struct VolumeSaver: Sendable {
   /// A volume that fails holds up no other, unless the target is away.
   package func save(_ volumes: [VolumeToSave]) async -> VolumeJobResult {
     var result = VolumeJobResult()
-    for group in groups(of: volumes) {
+    let groups: [[VolumeToSave]]
+    do { groups = try await self.groups(of: volumes) } catch {
+      return VolumeJobResult(problem: "\(error)")
+    }
+    for group in groups {
       do {
         try await save(group, into: &result)
       } catch {
@@ -43,10 +47,10 @@ package struct VolumeSaver: Sendable {
   }
 
   /// Volumes that share a pod are copied in one pause, as are a database's files and its log.
-  func groups(of volumes: [VolumeToSave]) -> [[VolumeToSave]] {
+  func groups(of volumes: [VolumeToSave]) async throws -> [[VolumeToSave]] {
     var groups: [(pods: Set<String>, volumes: [VolumeToSave])] = []
     for volume in volumes {
-      let pods = pause.users(of: volume.name)
+      let pods = try await pause.users(of: volume.name)
       let related = groups.filter { !$0.pods.isDisjoint(with: pods) }
       groups.removeAll { !$0.pods.isDisjoint(with: pods) }
       groups.append((pods.union(related.flatMap(\.pods)), related.flatMap(\.volumes) + [volume]))
@@ -56,13 +60,15 @@ package struct VolumeSaver: Sendable {
 
   private func save(_ group: [VolumeToSave], into result: inout VolumeJobResult) async throws {
     let paths = try group.map { try folders.path(of: $0.name) }
-    guard paths.allSatisfy(folders.directory.exists) else { throw Failure("its folder is missing") }
+    for volume in group where try await !folders.has(volume.name) {
+      throw Failure("its folder is missing")
+    }
     // No pod is paused for a target that is away.
     for volume in group {
       try await repository(volume.name).requireSharedFolder()
       try await repository(volume.name).prepare()
     }
-    let sizes = try await folders.sizes(of: paths, within: VolumeFolders.limit)
+    let sizes = try await folders.sizes(of: paths, within: VolumeFolders.limit, needsAll: false)
     var failure: (any Error)?
     do {
       let obstacle = try await saveCopy(of: group, sizes, into: &result)
@@ -87,14 +93,17 @@ package struct VolumeSaver: Sendable {
     of group: [VolumeToSave], _ sizes: [String: Int64], into result: inout VolumeJobResult
   ) async throws -> String? {
     guard group.allSatisfy(\.mayPause) else { return "its claim says so" }
+    // A copy of an unknown size could fill the disk.
+    guard sizes.count == group.count else { return "du has not measured it" }
     let size = sizes.values.reduce(0, +)
     let mark = "\(folders.directory.resticCache)/slow-\(group[0].name)"
-    if let marked = FileStatus(mark)?.seconds, let slowSize = Int64(FileSystem.text(of: mark)),
+    if let marked = FileStatus(mark)?.seconds,
+      let slowSize = Int64(try PathReading.text(of: mark) ?? ""),
       abs(Timestamp.now.milliseconds / 1000 - marked) < Self.slowCopyMemory, size >= slowSize / 2
     {
       return Self.tooSlow
     }
-    guard folders.room != 0 else { return "there is no room for a copy" }
+    guard try await folders.room() != 0 else { return "there is no room for a copy" }
     return try await folders.withWorkFolder { work in
       let time = Timestamp.now
       if let obstacle = try await copy(group, of: size, to: work) {
@@ -115,24 +124,28 @@ package struct VolumeSaver: Sendable {
 
   /// - Returns: why there is no copy of one moment; nil if there is.
   func copy(_ group: [VolumeToSave], of size: Int64, to work: String) async throws -> String? {
-    func users() -> Set<String> { Set(group.flatMap { pause.users(of: $0.name) }) }
+    func users() async throws -> Set<String> {
+      var pods: Set<String> = []
+      for volume in group { pods.formUnion(try await pause.users(of: volume.name)) }
+      return pods
+    }
     // Some file systems share the blocks of a copy, which then needs no room.
-    let hasRoom = size <= folders.room ?? .max
+    let hasRoom = try await size <= folders.room()
     let cp = ["cp", "--archive", "--one-file-system", "--reflink=\(hasRoom ? "auto" : "always")"]
     let paths = try group.map { try folders.path(of: $0.name) }
-    let pods = users()
+    let pods = try await users()
     var isInTime = true
     do {
       try await pause.whilePaused(pods) { time in
         let deadline = Deadline(after: time)
         defer { isInTime = !deadline.hasPassed }
-        try await ChildProcess.tool(cp + ["--"] + paths + [work], .init(limit: time))
+        try await LocalMachine.run(cp + ["--"] + paths + [work], .init(limit: time))
       }
     } catch {
       try Task.checkCancellation()
       return !hasRoom ? "there is no room for a copy" : isInTime ? "\(error)" : Self.tooSlow
     }
-    return users().isSubset(of: pods) ? nil : "a pod started during the copy"
+    return try await users().isSubset(of: pods) ? nil : "a pod started during the copy"
   }
 
   private func saveLive(

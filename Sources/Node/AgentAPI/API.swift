@@ -135,8 +135,8 @@ package enum API {
 
   package static let program = Route<ProgramRequest, [UInt8]>(
     .POST, "/v1/programs", .anyKey, on: .cluster)
-  /// A part of a `StoredArchive`, from the parameter `offset` on.
-  package static let archive = Get<[UInt8]>(.GET, "/v1/archives/:digest", .member, on: .cluster)
+  /// A part of a `Tarball`, from the parameter `offset` on.
+  package static let tarball = Get<[UInt8]>(.GET, "/v1/archives/:digest", .member, on: .cluster)
   /// Waits until the caller's rules differ from the parameter `version`; nil if they have not.
   package static let policyRules = Get<PolicyUpdate?>(
     .GET, "/v1/network-policy/rules", .member, on: .cluster)

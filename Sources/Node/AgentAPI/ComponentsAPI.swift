@@ -68,6 +68,9 @@ package struct ComponentsAnswer: Codable, Sendable {
   /// Nil if the setting `probes` is off.
   package var probes: Probes?
 
+  /// The other conditions that fail on this node; nil if none does.
+  package var conditions: [Alert]?
+
   package init(folder: String) { self.folder = folder }
 
   /// Why this node's API server cannot yet stand in for another; nil if it can, or none is to run.
@@ -84,7 +87,7 @@ package struct ComponentsAnswer: Codable, Sendable {
   package func alerts(on node: String) -> [Alert] {
     func alert(_ text: String, _ fix: String?) -> Alert {
       Alert(
-        kind: Alert.kubernetes, text: text,
+        .components, of: node, text: text,
         fix: "on \(node): \(fix ?? "muster kubernetes status")")
     }
     if let problem { return [alert("Kubernetes is not started on \(node): \(problem)", nil)] }
@@ -112,7 +115,7 @@ package struct ComponentsAnswer: Codable, Sendable {
       text += "\n\(row.name): \(problem)\n" + row.lastLines.map { "    \($0)\n" }.joined()
       if let fix = row.fix { text += "next: \(fix)\n" }
     }
-    let problems = (troubles ?? []) + (probes?.failures.map(\.text) ?? [])
+    let problems = (troubles ?? []) + ((probes?.failures ?? []) + (conditions ?? [])).map(\.text)
     for line in problems + (notes ?? []).map({ "note: \($0)" }) { text += "\n\(line)\n" }
     return text
   }

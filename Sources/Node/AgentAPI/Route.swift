@@ -24,7 +24,9 @@ package enum Access: Sendable {
 package enum Ports: Sendable { case socket, cluster, both }
 
 /// The body or the answer of a route that has none.
-package struct Nothing: Codable, Sendable {}
+package struct Nothing: Codable, Sendable {
+  package init() {}
+}
 
 /// A route of an agent, and a request for it. `String` and `[UInt8]` travel as they are, other
 /// types as JSON. An answer of `ProgressLine` is a stream of them.

@@ -2,19 +2,12 @@
 // every event, and end with success for those that they do not know.
 
 package import Membership
-import NIOPosix
 package import NodeFiles
 import Platform
 
 /// The file `fence` in the data directory.
 package struct FenceHook: Sendable {
   package let path: String
-
-  private static let threads: NIOThreadPool = {
-    let pool = NIOThreadPool(numberOfThreads: 2)
-    pool.start()
-    return pool
-  }()
 
   /// Returns nil if there is no such program.
   package init?(_ directory: DataDirectory) {
@@ -33,12 +26,7 @@ package struct FenceHook: Sendable {
     let process = HookProcess(
       program: path, environment: ChildProcess.environment(setting: variables), input: [],
       limit: limit.nanoseconds)
-    let isCancelled = Shared(false)
-    let result = await withTaskCancellationHandler {
-      await process.run(on: Self.threads, onStart: { _ in }, mustStop: { isCancelled.value })
-    } onCancel: {
-      isCancelled.replace(by: true)
-    }
+    let result = await process.run(onStart: { _ in }, mustStop: { false })
     guard result.end != .exit(0) else { return nil }
     return result.end.problem(limit: limit.nanoseconds) ?? "it has vanished"
   }

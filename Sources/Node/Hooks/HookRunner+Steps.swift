@@ -229,10 +229,13 @@ extension HookRunner {
       program: program.path,
       environment: context.environment(trigger, inherited: ProcessInfo.processInfo.environment),
       input: Array(trigger.input.utf8), limit: timeout)
-    let outcome = await process.run { pid in
-      _ = self.update { $0.child = HookChild(pid) }
-    } mustStop: {
-      self.mustKill
+    // Only `mustKill` ends a hook that has begun.
+    let outcome = await uncancelled {
+      await process.run { pid in
+        _ = self.update { $0.child = HookChild(pid) }
+      } mustStop: {
+        self.mustKill
+      }
     }
     state.withLock { $0.ledger?.child = nil }
     for line in Self.lastLines(of: outcome.output) { logger.info("\(title): \(line)") }

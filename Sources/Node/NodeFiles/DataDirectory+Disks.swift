@@ -34,13 +34,15 @@ extension DataDirectory {
   /// - Throws: `Failure` if a disk is missing, or if the copy needs more room than there is.
   package func requireRoomToArchive() throws(Failure) {
     try requireDisks()
-    guard staysInPlace(log), let space = DiskSpace(at: exists(archive) ? archive : path) else {
+    guard staysInPlace(log), let space = DiskSpace(at: exists(retiredData) ? retiredData : path)
+    else {
       return
     }
     let needed = size(of: log)
     guard space.free < needed else { return }
     throw Failure(
-      "the old log needs \(needed >> 20 + 1) MiB in \(archive), but only \(space.free >> 20) MiB "
+      "the old log needs \(needed >> 20 + 1) MiB in \(retiredData), but only "
+        + "\(space.free >> 20) MiB "
         + "are free, so nothing was changed. Make room, and repeat the command")
   }
 

@@ -42,7 +42,8 @@ package struct DataDirectory: Sendable {
   package var components: String { path + "/components" }
   package var socket: String { path + "/agent.sock" }
   package var lock: String { path + "/agent.lock" }
-  package var archive: String { path + "/archive" }
+  /// Has the logs and datastores that this node has given up.
+  package var retiredData: String { path + "/archive" }
   /// Has the archive of Kubernetes's objects, in a folder that is named after the cluster.
   package var objectHistory: String { path + "/history" }
   package var auditLog: String { components + "/audit/audit.log" }
@@ -185,10 +186,10 @@ package struct DataDirectory: Sendable {
   /// Moves a folder into `archive/`, under an unused name that begins with `name`.
   /// - Returns: the new path; nil if the folder has no content.
   @discardableResult
-  package func archive(_ folder: String, as name: String) throws(Failure) -> String? {
+  package func retire(_ folder: String, as name: String) throws(Failure) -> String? {
     try finishMove()
     guard hasContent(folder) else { return nil }
-    let target = unusedPath("\(archive)/\(name)")
+    let target = unusedPath("\(retiredData)/\(name)")
     try move(folder, to: target)
     return target
   }

@@ -234,11 +234,10 @@ package struct HistoryReader: Sendable {
   }
 
   /// Returns the claims whose data is on a node; none if no agent runs.
-  package func claims(on node: String) async -> [String] {
+  package func claims(on node: String) async throws -> [String] {
     guard let directory, position != nil else { return [] }
     let route = API.claims.query("node=\(percentEncoded(node))")
-    // An agent that fails or is late names no claims either.
-    return (try? await LocalClient(directory).call(route, timeout: .seconds(3))) ?? []
+    return try await LocalClient(directory).call(route, timeout: .seconds(3))
   }
 
   /// Returns what the loss of a node costs of its volumes; nil if it has none, or no agent runs.

@@ -175,7 +175,7 @@ extension CheckedBackup {
           "\(place) is of another cluster than the backup, and nothing was changed. Move "
             + "\(directory.kubernetes) aside, and restore again", .dangerous)
       }
-      let aside = "\(directory.archive)/restored/\(name)"
+      let aside = "\(directory.retiredData)/restored/\(name)"
       report("note: \(place) stays as it is; that of the backup is in \(aside)")
       moves.append((source, aside))
     }

@@ -1,6 +1,8 @@
 // Alerts that running nodes report and that are not in the log: members that run twice, and other
 // clusters that continue the same history.
 
+import AgentAPI
+import NodeFiles
 import Projections
 
 extension DoctorCheck {
@@ -11,10 +13,30 @@ extension DoctorCheck {
     DoctorCheck("ID-06", "other clusters with this history") { facts in
       facts.alertVerdict([Alert.successor, Alert.predecessor, Alert.rival]) { .warn($0, fix: $1) }
     },
+    DoctorCheck("K8S-17", "the agent's work in the background") { facts in
+      guard facts.agentStatus != nil || facts.components != nil else {
+        return .skip("the agent reports no status")
+      }
+      // Those have checks of their own.
+      let found = facts.ownAlerts.filter {
+        $0.probe == nil
+          && !$0.isOne(of: .components, .podNetwork, .localImages, .policyRules, .policyUpdates)
+      }
+      guard !found.isEmpty else { return .pass("nothing keeps failing") }
+      return .fail(found.map(\.text).joined(separator: "\n  "), next: facts.muster("status"))
+    },
   ]
 }
 
 extension DoctorFacts {
+  /// The conditions of this node that fail `health`.
+  var ownAlerts: [Alert] {
+    let all = (components?.answer.conditions ?? []) + alerts
+    return all.distinct.filter {
+      $0.kind == Alert.kubernetes && $0.subject != nil && $0.subject == node.value?.name
+    }
+  }
+
   fileprivate func alertVerdict(
     _ kinds: [String], _ verdict: (String, String) -> DoctorCheck.Verdict
   ) -> DoctorCheck.Verdict {

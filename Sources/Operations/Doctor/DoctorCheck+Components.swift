@@ -116,10 +116,7 @@ extension DoctorCheck {
       return .warn(notes.joined(separator: "\n  "), next: facts.muster("kubernetes status"))
     },
     componentCheck("K8S-13", "network policies") { facts, _ in
-      let name = facts.node.value?.name ?? ""
-      let own = facts.alerts.first { alert in
-        alert.text.hasPrefix(Alert.policies) && alert.fix.hasPrefix("on \(name): ")
-      }
+      let own = facts.ownAlerts.first { $0.isOne(of: .policyRules, .policyUpdates) }
       if let own { return .fail(own.text, next: "nft list ruleset") }
       return facts.alerts.first { $0.kind == Alert.networkPolicy }
         .map { .warn($0.text, fix: $0.fix) } ?? .pass("none is known to be ignored")

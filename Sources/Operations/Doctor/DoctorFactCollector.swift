@@ -32,7 +32,9 @@ struct DoctorFactCollector: Sendable {
   let directory: DataDirectory
 
   func facts() async -> DoctorFacts {
-    guard var facts = await TimeLimit.runBlocking(.seconds(3), { gatherLocalFacts() })
+    guard
+      var facts = await TimeLimit.runBlocking(
+        .seconds(3), for: "the node's files", { gatherLocalFacts() })
     else {
       var facts = DoctorFacts(directory: directory.path, user: geteuid(), now: .now)
       facts.files = [.init(path: "", kind: .folder, mode: 0o700, owner: geteuid(), size: 0)]
@@ -50,11 +52,11 @@ struct DoctorFactCollector: Sendable {
     async let backup = askAgent(API.backup)
     if facts.isControlPlane {
       (facts.log, facts.state) =
-        await TimeLimit.runBlocking(.milliseconds(1500)) { readLog() }
+        await TimeLimit.runBlocking(.milliseconds(1500), for: "the log") { readLog() }
         ?? (.unreadable("it could not be read in time"), nil)
       if facts.agent == nil {
         facts.datastoreDamage =
-          await TimeLimit.runBlocking(.milliseconds(1500)) {
+          await TimeLimit.runBlocking(.milliseconds(1500), for: "the datastore's files") {
             // If the examination fails or is late, LOG-06 does not pass: it has no agent to ask.
             try? LogExamination.datastoreDamage(of: directory, isWhole: false)
           } ?? nil
@@ -77,7 +79,9 @@ struct DoctorFactCollector: Sendable {
 
   /// Returns the listeners with the processes that hold `ports`; nil if that takes too long.
   private func listeners(on ports: [Int]) async -> [DoctorFacts.ListeningPort]? {
-    await TimeLimit.runBlocking(.seconds(2)) { DoctorProcesses.listeners(withProcessesOf: ports) }
+    await TimeLimit.runBlocking(.seconds(2), for: "the listeners") {
+      DoctorProcesses.listeners(withProcessesOf: ports)
+    }
   }
 
   private func gatherLocalFacts() -> DoctorFacts {

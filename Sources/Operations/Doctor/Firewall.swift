@@ -115,12 +115,13 @@ struct FirewallFacts: Sendable {
 
   /// Reads them. What cannot be read stays empty, and the doctor then names no firewall.
   static func ofMachine() async -> FirewallFacts {
-    let quick = ChildProcess.Options(limit: .seconds(1))
-    async let iptables = try? ChildProcess.tool(["iptables", "--wait", "-S"], quick)
-    async let nftables = try? ChildProcess.tool(["nft", "--terse", "list", "ruleset"], quick)
+    let quick = ProgramOptions(limit: .seconds(1))
+    // Without a listing, the doctor still reports the failed probe, but names no firewall.
+    async let iptables = try? LocalMachine.run(["iptables", "--wait", "-S"], quick)
+    async let nftables = try? LocalMachine.run(["nft", "--terse", "list", "ruleset"], quick)
     var facts = FirewallFacts(iptables: await iptables ?? "", nftables: await nftables ?? "")
     facts.hasUFW = facts.iptables.firstRange(of: "-A INPUT -j ufw-before-input") != nil
-    facts.hasFirewalld = ChildProcess.find("firewall-cmd") != nil
+    facts.hasFirewalld = LocalMachine.find("firewall-cmd") != nil
     return facts
   }
 }

@@ -103,14 +103,15 @@ package final class PastServer {
     if let configuration = settings.encryptionConfiguration {
       flags.append("--encryption-provider-config=\(try path(of: configuration))")
     }
-    guard let setpriv = ChildProcess.find("setpriv") else {
+    guard let setpriv = LocalMachine.find("setpriv") else {
       throw Failure("the program setpriv is missing. Install the package util-linux")
     }
     let command = [setpriv, "--pdeathsig", "KILL", "\(programs)/kube-apiserver"]
-    var options = ChildProcess.Options()
+
     // It lives for seconds, and half of its start would be garbage collection.
-    options.variables = ["GOGC": "400"]
-    return try ChildProcess.spawn(command + flags + settings.arguments, output: output, options)
+    let variables = ["GOGC": "400"]
+    return try ChildProcess.spawn(
+      command + flags + settings.arguments, output: output, variables: variables)
   }
 
   private func awaitReadiness(of child: Int32, output: Int32) throws {
@@ -151,10 +152,10 @@ package final class PastServer {
     let output = clinux_memory_file("output")
     guard output >= 0 else { throw Failure.system("keep the output of", "kubectl") }
     defer { close(output) }
-    var options = ChildProcess.Options()
-    options.variables = variables
+
     let command = ["\(programs)/kubectl", "--request-timeout=60s"] + words
-    let status = ChildProcess.wait(for: try ChildProcess.spawn(command, output: output, options))
+    let status = ChildProcess.wait(
+      for: try ChildProcess.spawn(command, output: output, variables: variables))
     lseek(output, 0, SEEK_SET)
     return (status == 0, FileSystem.read(output) ?? [])
   }

@@ -16,6 +16,7 @@ package enum OpenFiles {
 
   /// Returns the open descriptors of this process.
   package static func descriptors() -> [Int32] {
+    // Only a machine without /proc lacks that list.
     ((try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")) ?? [])
       .compactMap { Int32($0) }
   }

@@ -64,9 +64,15 @@ extension ServiceClock {
   /// Waits until a signal is above `version`, but no longer than `limit`.
   package func wait(for signal: VersionSignal, above version: UInt64, atMost limit: Duration) async
   {
+    await wait(for: [(signal, version)], atMost: limit)
+  }
+
+  /// Waits until one of some signals is above its version.
+  /// - Parameter limit: nil for none.
+  package func wait(for signals: [(VersionSignal, UInt64)], atMost limit: Duration?) async {
     await withTaskGroup { race in
-      race.addTask { _ = await signal.wait(above: version) }
-      race.addTask { _ = await sleep(limit) }
+      for (signal, version) in signals { race.addTask { _ = await signal.wait(above: version) } }
+      if let limit { race.addTask { _ = await sleep(limit) } }
       await race.next()
       race.cancelAll()
     }

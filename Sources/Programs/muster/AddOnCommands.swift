@@ -46,7 +46,7 @@ struct AddOnOptions: ParsableArguments {
       return []
     }
     let source = try ProgramSource(set.source, into: store)
-    let archives = ArchiveStore(agent.directory)
+    let archives = TarballStore(agent.directory)
     let archive = try await FetchDisplay.run {
       try await source.fetchPlugins(like: set, into: archives, progress: $0)
     }

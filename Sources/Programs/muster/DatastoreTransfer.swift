@@ -312,7 +312,7 @@ extension LocalAgent {
     let path = directory.newArchivePath("objects-before-import")
     Terminal.note("the objects that are replaced stay in \(escapedForDisplay(path))")
     do {
-      try directory.makeFolder(directory.archive)
+      try directory.makeFolder(directory.retiredData)
       let file = try NewFile(path)
       _ = try await DatastoreExport.write(datastore) { try file.write($0) }
       try file.finish()

@@ -43,13 +43,13 @@ struct Images: AsyncParsableCommand {
     func run() async throws {
       let source = try open()
       try await agent.requireArchiveServer()
-      let store = ArchiveStore(agent.directory)
+      let store = TarballStore(agent.directory)
       let names: [ImageName]
-      let archive: StoredArchive
+      let archive: Tarball
       do {
         let path = try store.takeIn(from: source)
         defer { unlink(path) }
-        let content = try await ImageArchive(at: path)
+        let content = try await ImageTarball(at: path)
         try requireOwnProcessor(content)
         names = content.names
         archive =
@@ -83,7 +83,7 @@ struct Images: AsyncParsableCommand {
       return descriptor
     }
 
-    private func requireOwnProcessor(_ content: ImageArchive) throws {
+    private func requireOwnProcessor(_ content: ImageTarball) throws {
       let own = ProgramStore.architecture
       guard !content.architectures.contains(own), !options.force else { return }
       throw Failure(

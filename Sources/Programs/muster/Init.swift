@@ -118,10 +118,10 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
     if let why = MemoryCgroup.obstacle { throw Failure("nothing was changed: \(why)", .refused) }
     var plugins = NetworkPlugins()
     plugins.source = ""
-    if let rival = plugins.rival {
+    if let rival = try await plugins.rival() {
       return Terminal.note("note: muster's network stays off, since another plugin has \(rival)")
     }
-    if let why = await NodeNetwork.obstacle(plugins, in: agent.directory) {
+    if let why = try await NodeNetwork.obstacle(plugins, in: agent.directory) {
       throw Failure("nothing was changed: \(why)", .refused)
     }
   }
@@ -180,7 +180,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
   private func admitsPods() async -> Bool {
     let account = "/api/v1/namespaces/default/serviceaccounts/default"
     let command = ["/proc/self/exe", "kubectl", "--data-dir", agent.directory.path]
-    do { try await ChildProcess.tool(command + ["get", "--raw", account]) } catch {
+    do { try await LocalMachine.run(command + ["get", "--raw", account]) } catch {
       return !"\(error)".contains("(NotFound)")
     }
     return true
@@ -244,8 +244,8 @@ struct AgentUnit {
     guard directory.hasService, geteuid() == 0 else { return false }
     Terminal.note("start the agent")
     do {
-      try await ChildProcess.tool(["systemctl", "enable", "muster"], .patient)
-      try await ChildProcess.tool(["systemctl", anew ? "restart" : "start", "muster"], .patient)
+      try await LocalMachine.run(["systemctl", "enable", "muster"], .patient)
+      try await LocalMachine.run(["systemctl", anew ? "restart" : "start", "muster"], .patient)
     } catch {
       throw Failure("the agent does not start: \(error). See: journalctl -eu muster")
     }

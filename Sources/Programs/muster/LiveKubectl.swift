@@ -16,9 +16,9 @@ struct LiveKubectl {
 
   /// Returns its output.
   func run(_ words: [String], input: String = "") async throws -> String {
-    let answer = try await ChildProcess.output(
-      of: [program] + words, .init(input: input, inheritsEnvironment: true))
-    guard answer.status == 0 else {
+    let answer = try await LocalMachine.attempt(
+      [program] + words, .init(input: input, inheritsEnvironment: true))
+    guard answer.code == 0 else {
       let words = TypedValue.trimmed(answer.complaint.suffix(600))
       let isAway = words.hasPrefix("Unable to connect") || words.hasPrefix("The connection to")
       throw Failure(

@@ -31,7 +31,9 @@ struct ProbeWait {
       }
       if !exchange(&hasSpoken, with: true) { Terminal.note("try a pod") }
       let isStarting = answer.components.contains { $0.state == .starting }
-      let alert = probes.failures.first ?? (isStarting ? nil : answer.alerts(on: "this node").first)
+      let ofProbe =
+        probes.failures.first ?? answer.conditions?.first { $0.isOne(of: .networkProbe) }
+      let alert = ofProbe ?? (isStarting ? nil : answer.alerts(on: "this node").first)
       patience = alert == nil ? nil : patience ?? Deadline(after: Self.patience)
       if let alert, patience?.hasPassed == true { return "\(alert.text)\nnext: \(alert.fix)" }
       try await Task.sleep(for: .milliseconds(250))

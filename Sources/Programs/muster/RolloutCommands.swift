@@ -100,9 +100,9 @@ struct UpgradeCommand: AsyncParsableCommand {
     if !options.dryRun, !noBackup {
       plan.isForced = options.force
       try await agent.follow(RolloutRequest(.check(plan)))
-      if backup == nil { try agent.directory.makeFolder(agent.directory.archive) }
+      if backup == nil { try agent.directory.makeFolder(agent.directory.retiredData) }
       var command = try BackupCommand.parse([
-        "--data-dir", agent.directory.path, "--", backup ?? agent.directory.archive,
+        "--data-dir", agent.directory.path, "--", backup ?? agent.directory.retiredData,
       ])
       command.secret = secret
       try await command.run()

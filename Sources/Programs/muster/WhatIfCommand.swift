@@ -43,7 +43,11 @@ struct WhatIfCommand: AsyncParsableCommand {
         try WhatIf(change, on: state, basis: "as recorded at index \(state.lastIndex)")
       }
     for node in finding.lostNodes where moment.at == nil {
-      let claims = await reader.claims(on: node)
+      var claims: [String] = []
+      do { claims = try await reader.claims(on: node) } catch {
+        finding.steps.append(
+          "WARNING: the agent does not say whether \(node) has volumes: \(error)")
+      }
       guard !claims.isEmpty else { continue }
       finding.steps.append(WhatIf.warning(of: shortList(claims), on: node))
       if let stake = await reader.stake(on: node) { finding.steps.append(stake) }

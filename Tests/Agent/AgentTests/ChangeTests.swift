@@ -203,8 +203,10 @@ struct ChangeTests {
 
   /// Returns whether the first cluster's events are in the node's log or in its archive.
   private func hasFirstEvents(_ directory: DataDirectory) -> Bool {
-    let archived = (try? FileManager.default.contentsOfDirectory(atPath: directory.archive)) ?? []
-    return ([directory.log] + archived.map { "\(directory.archive)/\($0)" }).contains { folder in
+    let archived =
+      (try? FileManager.default.contentsOfDirectory(atPath: directory.retiredData)) ?? []
+    return ([directory.log] + archived.map { "\(directory.retiredData)/\($0)" }).contains {
+      folder in
       guard let log = try? EventLog.open(directory: folder, mode: .readOnly) else { return false }
       defer { log.close() }
       return log.identity.cluster == 0xa && log.lastIndex > 0

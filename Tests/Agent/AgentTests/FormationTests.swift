@@ -22,9 +22,9 @@ struct FormationTests {
 
   /// Returns the content of `data.mdb` in each folder of the archive whose name has that prefix.
   private func archivedLogs(_ prefix: String, _ directory: DataDirectory) throws -> [[UInt8]?] {
-    try FileManager.default.contentsOfDirectory(atPath: directory.archive)
+    try FileManager.default.contentsOfDirectory(atPath: directory.retiredData)
       .filter { $0.hasPrefix(prefix) }
-      .map { try directory.read("\(directory.archive)/\($0)/data.mdb") }
+      .map { try directory.read("\(directory.retiredData)/\($0)/data.mdb") }
   }
 
   @Test("A complete new identity replaces the old one, even if some of its files are missing")
@@ -58,7 +58,7 @@ struct FormationTests {
     var file = NodeFile(
       cluster: "000000000000000a", node: "00000000000000aa", name: "n1", role: .controlPlane,
       address: "127.0.0.1", clusterPort: 25000, datastorePort: 19001, apiserverPort: 16443)
-    let archived = directory.archive + "/log-000000000000000a/data.mdb"
+    let archived = directory.retiredData + "/log-000000000000000a/data.mdb"
     try write("old", step == .named ? directory.log + "/data.mdb" : archived)
     if step.rawValue < FormationStep.unnamed.rawValue { try file.save(directory) }
     if step.rawValue < FormationStep.removed.rawValue {
@@ -122,7 +122,7 @@ struct FormationTests {
       cluster: "a", node: "00000000000000aa", name: "n1", role: .worker, address: "127.0.0.1",
       clusterPort: 25000, datastorePort: 19001, apiserverPort: 16443, roleIndex: 7)
     try file.save(directory)
-    let archived = directory.archive + "/log-a/data.mdb"
+    let archived = directory.retiredData + "/log-a/data.mdb"
     try write("old", step == 0 ? directory.log + "/data.mdb" : archived)
     try write("ca", directory.kubernetes + "/ca.crt")
     if step < 2 { try write("key", directory.kubernetes + "/ca.key") }

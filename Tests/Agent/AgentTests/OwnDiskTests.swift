@@ -71,14 +71,14 @@ struct OwnDiskTests {
     try machine.fill(directory.log, with: "old")
     try machine.fill(directory.newLog, with: "new")
     let crashes =
-      try machine.crashes(moving: directory.log, to: directory.archive + "/log-a")
+      try machine.crashes(moving: directory.log, to: directory.retiredData + "/log-a")
       + machine.crashes(moving: directory.newLog, to: directory.log) + [machine]
     defer { for crash in crashes { crash.remove() } }
     var outcomes: Set<[String?]> = []
     for crash in crashes {
       let directory = crash.directory
       try Formation.settle(directory)
-      let (log, kept) = (try crash.texts(directory.log), directory.archive + "/log-a")
+      let (log, kept) = (try crash.texts(directory.log), directory.retiredData + "/log-a")
       outcomes.insert(log)
       #expect(try crash.texts(kept).allSatisfy { $0 == (log[0] == "new" ? "old" : nil) })
       #expect(!directory.hasUnfinishedChange)

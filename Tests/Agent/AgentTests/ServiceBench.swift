@@ -1,5 +1,6 @@
 // What a test of a service needs: a clock that the test moves, a log, and other nodes.
 
+import NodeKit
 import Testing
 
 @testable import AgentAPI

@@ -1,5 +1,6 @@
 // The services of the agent, each alone on a test clock.
 
+import NodeKit
 import Testing
 
 @testable import AgentAPI
@@ -60,30 +61,6 @@ struct ServiceTests {
       line.replace(by: "b")
       await clock.pass(seconds: 20)
       #expect(sent.value == ["STATUS=a", "STATUS=b"])
-    }
-  }
-
-  @Test("A failed backup is tried again after growing pauses, and a good one after the period")
-  func backups() async throws {
-    try await withDataDirectory { settings in
-      let (clock, log, changed, times) = (
-        TestClock(), TestLog(), VersionSignal(), Shared<[UInt64]>([])
-      )
-      let records = BackupRecords(settings.dataDirectory, raising: changed)
-      let scheduler = BackupScheduler(
-        schedule: try BackupSchedule(parsing: "every 1h, keep 3, to /backups"), records: records,
-        changed: changed,
-        log: { log },
-        takeBackup: {
-          times.withLock { $0.append(clock.now / 1_000_000_000) }
-          return times.value.count < 3 ? "the disk is full" : nil
-        }, clock: clock, logger: quietLogger)
-      await running(scheduler, on: clock) {
-        await clock.pass(seconds: 10)
-        #expect(records.ledger(of: ClusterID(7).description).failure == "the disk is full")
-        await clock.pass(seconds: 3700)
-        #expect(times.value == [1, 5, 21, 3621])
-      }
     }
   }
 
@@ -173,35 +150,6 @@ struct ServiceTests {
     #expect(found.value == (areTwo ? 3 : 0) && nodes.requests.value.count == (areTwo ? 6 : 2))
   }
 
-  @Test(
-    "A lost node that still answers is a rival until it is silent; without one, nothing is asked")
-  func rivals() async {
-    let (log, rivals, answers) = (TestLog(), Shared<[Alert]>([]), Shared(true))
-    let clock = TestClock(idleAt: log.applied)
-    let nodes = TestNodes { _ in
-      answers.value ? SelfAnswer(standing: "member", cluster: ClusterID(7).description) : nil
-    }
-    log.admit(2)
-    await running(
-      RivalWatch(
-        log: log, client: nodes, hosts: [:], rivals: rivals, clock: clock, logger: quietLogger),
-      on: clock
-    ) {
-      await clock.pass(seconds: 60)
-      #expect(nodes.requests.value.isEmpty && !clock.hasTimer)
-      log.append(
-        .clusterRecovered(
-          .init(
-            incarnation: 2, voter: NodeID(1), followers: [], lost: [NodeID(2)],
-            index: log.applied.version)))
-      await clock.pass(seconds: 5)
-      #expect(rivals.value.map(\.text) == ["n2 still runs as a member from before the recovery"])
-      answers.replace(by: false)
-      await clock.pass(seconds: 5)
-      #expect(rivals.value.isEmpty)
-    }
-  }
-
   @Test("A worker of the old cluster that asks for it is invited, ever more rarely")
   func predecessor() async throws {
     let text = """
@@ -243,61 +191,6 @@ struct ServiceTests {
     }
   }
 
-  @Test("A node follows a rotation at once after its start, and else leaves the command 15 minutes")
-  func authority() async {
-    let (log, adoptions) = (TestLog(), Shared(0))
-    let clock = TestClock(idleAt: log.applied)
-    let rotation = AuthorityRotation(
-      stage: .trusted, certificate: Digest(words: [1, 1, 1, 1]),
-      previous: Digest(words: [2, 2, 2, 2]), expires: Timestamp(milliseconds: 9))
-    log.append(.kubernetesCARotated(rotation))
-    let follower = AuthorityFollower(
-      ownID: NodeID(1), log: log, resume: {}, adopt: { adoptions.withLock { $0 += 1 } },
-      clock: clock, logger: quietLogger)
-    await running(follower, on: clock) {
-      await clock.pass(seconds: 0)
-      #expect(adoptions.value == 1 && !clock.hasTimer)
-      log.append(.kubernetesCARotated(rotation.at(.signing)))
-      await clock.pass(seconds: 900)
-      #expect(adoptions.value == 1)
-      await clock.pass(seconds: 10)
-      #expect(adoptions.value == 2)
-    }
-  }
-
-  @Test("A worker asks until it gets the new CA, and drops the old one when that is retired")
-  func workerAuthority() async throws {
-    try await withDataDirectory { settings in
-      let (old, new) = (try KubernetesAuthority.generate(), try KubernetesAuthority.generate())
-      let (files, changes, theirs) = (
-        KubernetesFiles(settings.dataDirectory), VersionSignal(), Shared(old.certificatePEM)
-      )
-      let rotation = AuthorityRotation(
-        stage: .trusted, certificate: try #require(Digest(new.fingerprint)),
-        previous: try #require(Digest(old.fingerprint)), expires: Timestamp(milliseconds: 9))
-      let (notice, clock) = (Shared(RotationNotice(rotation)), TestClock(idleAt: changes))
-      try files.store(certificate: old.certificatePEM, key: nil)
-      func trusted() -> Int {
-        KubernetesAuthority.certificates(inPEM: (try? files.authorityPEM())?.certificate ?? "")
-          .count
-      }
-      let follower = WorkerAuthorityFollower(
-        notice: { notice.value }, listChanges: changes, fetch: { theirs.value }, files: files,
-        changed: {}, clock: clock, logger: quietLogger)
-      await running(follower, on: clock) {
-        await clock.pass(seconds: 10)
-        #expect(trusted() == 1)
-        theirs.replace(by: old.certificatePEM + "\n" + new.certificatePEM)
-        await clock.pass(seconds: 10)
-        #expect(trusted() == 2)
-        notice.replace(by: RotationNotice(rotation.at(.finished)))
-        changes.raise()
-        await clock.pass(seconds: 10)
-        #expect(trusted() == 1 && !clock.hasTimer)
-      }
-    }
-  }
-
   @Test("An API server's change is recorded once it has lasted ten seconds, and a flap never")
   func apiServerWatch() async {
     struct Probe: ReadinessProbe {
@@ -325,22 +218,24 @@ struct ServiceTests {
     }
   }
 
-  @Test("Problems of components are sent every five seconds, their end once, and else nothing")
+  @Test("Failing conditions are sent every five seconds, their end once, and else nothing")
   func componentProblems() async {
-    let (clock, problems, known) = (TestClock(), Shared<[Alert]>([]), Shared(ComponentAlerts()))
+    let clock = TestClock()
+    let board = ConditionBoard(clock: clock)
     let (nodes, server) = (TestNodes { _ in "" }, TestLog.record(2))
-    let reporter = ComponentReporter(
-      ownID: NodeID(1), problems: { problems.value }, known: known,
+    let reporter = ConditionReporter(
+      board: board,
       servers: { [NodeAddress("n2", at: server.endpoints.cluster, key: server.key)] },
-      client: nodes, clock: clock, logger: quietLogger)
+      client: { nodes }, clock: clock, logger: quietLogger)
     await running(reporter, on: clock) {
       await clock.pass(seconds: 30)
       #expect(nodes.requests.value.isEmpty)
-      problems.replace(by: [Alert(kind: Alert.kubernetes, text: "the kubelet ended", fix: "")])
+      board.post(
+        [Condition(failing: Alert(.components, text: "it ended", fix: ""))], from: .components)
       await clock.pass(seconds: 11)
       #expect(
-        nodes.requests.value.count == 3 && known.withLock { $0.current(at: clock.now) }.count == 1)
-      problems.replace(by: [])
+        nodes.requests.value.count == 3)
+      board.post([], from: .components)
       await clock.pass(seconds: 30)
       #expect(nodes.requests.value.count == 4)
     }

@@ -138,7 +138,7 @@ extension ControllerCase {
 
   @Test("Images are refused before the settings outgrow one event")
   func roomForImages() {
-    let archive = StoredArchive(
+    let archive = Tarball(
       digest: Digest(words: [1, 2, 3, 4]), size: 1, architectures: ["amd64"])
     let images = (1...250).map {
       Setting("image.registry.example/shop/service-\($0):1.0", "\(archive)")

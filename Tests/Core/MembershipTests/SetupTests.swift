@@ -103,7 +103,7 @@ private struct SetupDice {
     func holders(in cluster: Cluster) -> Int {
       cluster.nodes.count { cluster.setup.settings(of: .containerd, on: $0)[key] != nil }
     }
-    let archive = StoredArchive(
+    let archive = Tarball(
       digest: Digest(words: [1, 2, 3, 4]), size: 1, architectures: ["amd64"])
     try harness.set(Setting(key, "\(archive)"))
     let rollout = try #require(harness.cluster.setup.openRollout)

@@ -84,7 +84,9 @@ struct NextStepTests {
       report(builder, hindered: [3: .disk]).next
         == "make room on the disk of n3 (muster doctor there says where)")
     var dead = report(builder, silent: [3: 12_000], hindered: [3: .disk])
-    dead.add([Alert(kind: Alert.kubernetes, text: "the kubelet ends on n3", fix: "look on n3")])
+    dead.add([
+      Alert(ConditionID(kind: Alert.kubernetes), text: "the kubelet ends on n3", fix: "look on n3")
+    ])
     #expect(dead.next?.hasPrefix("bring n3 back") == true)
   }
 

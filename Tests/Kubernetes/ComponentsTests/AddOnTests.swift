@@ -10,46 +10,48 @@ import Volumes
 @testable import Components
 
 @Suite struct AddOnTests {
-  @Test("A deleted folder stays in the trash for a week, and no name leads elsewhere")
+  @Test("A deleted folder goes to the trash, and no name leads elsewhere")
   func trash() async throws {
     let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
     defer { try? FileManager.default.removeItem(atPath: base) }
     let folders = VolumeFolders(DataDirectory(base + "/data"))
     let now = Timestamp.now
-    #expect(throws: Failure.self) { try folders.perform(.init(.make, "pvc-1/../.."), at: now) }
-    #expect(try folders.perform(.init(.find, "pvc-1"), at: now) == "")
-    #expect(try folders.perform(.init(.make, "pvc-1"), at: now).hasSuffix("/data-volumes/pvc-1"))
-    for _ in 0..<2 { #expect(try folders.perform(.init(.trash, "pvc-1"), at: now) == "") }
-    for (days, left) in [(6, 1), (8, 0)] as [(Int64, Int)] {
-      try await folders.emptyTrash(at: now.adding(seconds: days * 86_400))
-      #expect(FileSystem.names(in: base + "/data-volumes/trash").count == left)
+    await #expect(throws: Failure.self) {
+      try await folders.perform(.init(.make, "pvc-1/../.."), at: now)
     }
+    #expect(try await folders.perform(.init(.find, "pvc-1"), at: now) == "")
+    #expect(
+      try await folders.perform(.init(.make, "pvc-1"), at: now).hasSuffix("/data-volumes/pvc-1"))
+    for _ in 0..<2 { #expect(try await folders.perform(.init(.trash, "pvc-1"), at: now) == "") }
+    #expect(try await folders.trashEntries().map(\.volume) == ["pvc-1"])
   }
 
   @Test("A volume that is looked for comes back from the trash, as it was last deleted")
-  func backFromTrash() throws {
+  func backFromTrash() async throws {
     let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
     defer { try? FileManager.default.removeItem(atPath: base) }
     let folders = VolumeFolders(DataDirectory(base + "/data"))
     for (seconds, file) in [(999, "older"), (1000, "newer")] as [(Int64, String)] {
       let time = Timestamp(milliseconds: seconds * 1000)
-      let path = try folders.perform(.init(.make, "pvc-1"), at: time)
+      let path = try await folders.perform(.init(.make, "pvc-1"), at: time)
       try Data().write(to: URL(fileURLWithPath: "\(path)/\(file)"))
-      _ = try folders.perform(.init(.trash, "pvc-1"), at: time)
+      _ = try await folders.perform(.init(.trash, "pvc-1"), at: time)
     }
-    #expect(try folders.perform(.init(.find, "pvc-11"), at: .now) == "")
-    #expect(FileSystem.names(in: try folders.perform(.init(.find, "pvc-1"), at: .now)) == ["newer"])
-    #expect(folders.trashContent.count == 1)
+    #expect(try await folders.perform(.init(.find, "pvc-11"), at: .now) == "")
+    #expect(
+      FileSystem.names(in: try await folders.perform(.init(.find, "pvc-1"), at: .now)) == ["newer"])
+    #expect(try await folders.trashEntries().count == 1)
   }
 
   @Test("Other users cannot enter the volumes, whatever mode their disk came with")
-  func closed() throws {
+  func closed() async throws {
     let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
     defer { try? FileManager.default.removeItem(atPath: base) }
     try FileManager.default.createDirectory(
       atPath: base + "/data-volumes", withIntermediateDirectories: true,
       attributes: [.posixPermissions: 0o755])
-    _ = try VolumeFolders(DataDirectory(base + "/data")).perform(.init(.make, "pvc-1"), at: .now)
+    _ = try await VolumeFolders(DataDirectory(base + "/data")).perform(
+      .init(.make, "pvc-1"), at: .now)
     #expect(FileStatus(base + "/data-volumes").map { $0.mode & 0o777 } == 0o700)
   }
 

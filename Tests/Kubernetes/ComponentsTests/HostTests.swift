@@ -73,7 +73,7 @@ struct HostTests {
     try directory.write([], to: layers + "/3/fs/pause")
     try directory.write([], to: layers + "/4/fs/pause", mode: 0o700)
     try directory.write([], to: layers + "/4/fs/play")
-    #expect(ImageImport.emptiedPauseLayers(in: directory.path) == [layers + "/1/fs"])
+    #expect(try ImageImport.emptiedPauseLayers(in: directory.path) == [layers + "/1/fs"])
   }
 
   @Test("Pressure on a Node is an alert, and its absence is none", arguments: ["True", "False"])

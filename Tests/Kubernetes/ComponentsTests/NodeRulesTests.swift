@@ -13,11 +13,11 @@ struct NodeRulesTests {
     try await SupervisorBench.run { bench in
       try await bench.begin(["failover": "on", "dns": "on"])
       try await bench.clock.pass(seconds: 5)
-      bench.conditions.noteComeback(.refused("n1 is fenced"))
+      bench.prerequisites.noteComeback(.refused("n1 is fenced"))
       try await bench.clock.pass(seconds: 5)
       #expect(Set(bench.machine.alive.value.keys) == [.apiserver, .controllers, .scheduler])
       #expect(await bench.supervisor.answer.troubles == ["the kubelet waits: n1 is fenced"])
-      bench.conditions.noteComeback(.allowed)
+      bench.prerequisites.noteComeback(.allowed)
       try await bench.clock.pass(seconds: 0)
       #expect(
         bench.machine.takeEvents().suffix(3) == [
@@ -33,14 +33,14 @@ struct NodeRulesTests {
         FileSystem.text(of: ComponentFile.kubeconfig(.kubelet).path(in: bench.node.directory))
       }
       try await bench.begin(["failover": "on", "kubelet.pod-manifest-path": "/pods"])
-      bench.conditions.noteComeback(.refused("no leader answers"))
+      bench.prerequisites.noteComeback(.refused("no leader answers"))
       try await bench.clock.pass { bench.machine.runs(.kubelet) }
       try await bench.clock.pass(seconds: 120)
       #expect(kubeconfig.contains("https://127.0.0.1:1\n") && !bench.machine.runs(.proxy))
       #expect(await bench.supervisor.awaitsComeback)
 
       _ = bench.machine.takeEvents()
-      bench.conditions.noteComeback(.allowed)
+      bench.prerequisites.noteComeback(.allowed)
       try await bench.clock.pass { bench.machine.runs(.proxy) }
       #expect(bench.machine.takeEvents() == ["stop kubelet", "start kubelet", "start kube-proxy"])
       #expect(!kubeconfig.contains("https://127.0.0.1:1\n"))
@@ -62,10 +62,10 @@ struct NodeRulesTests {
     try await SupervisorBench.run { bench in
       try await bench.beginSettled()
       for exists in [false, true, nil] {
-        bench.conditions.noteNode(exists: exists)
+        bench.prerequisites.noteNode(exists: exists)
         try await bench.clock.pass(seconds: 8)
       }
-      bench.conditions.noteNode(exists: false)
+      bench.prerequisites.noteNode(exists: false)
       try await bench.clock.pass(seconds: 2)
       #expect(bench.machine.takeEvents().isEmpty)
       try await bench.clock.pass(seconds: 20)
@@ -155,10 +155,10 @@ struct NodeRulesTests {
       try await bench.begin(["dns": "on", "network": "on"])
       try await bench.clock.pass(seconds: 5)
       #expect(!bench.machine.runs(.dns))
-      bench.conditions.noteNetwork(NetworkCondition(address: .ipv4(0x0af4_0100)))
+      bench.prerequisites.noteNetwork(NetworkProgress(address: .ipv4(0x0af4_0100)))
       try await bench.clock.pass { bench.machine.runs(.dns) }
       bench.cluster.reachesServer.replace(by: false)
-      bench.conditions.noteNetwork(NetworkCondition(address: .ipv4(0x0af4_0200)))
+      bench.prerequisites.noteNetwork(NetworkProgress(address: .ipv4(0x0af4_0200)))
       try await bench.clock.pass(seconds: 2)
       #expect(bench.machine.starts(of: .dns).count == 1)
       bench.cluster.reachesServer.replace(by: true)
@@ -172,10 +172,10 @@ struct NodeRulesTests {
   func networkTurn() async throws {
     try await SupervisorBench.run { bench in
       try await bench.beginSettled(["network": "on"])
-      bench.conditions.noteNetwork(NetworkCondition(problem: "no VXLAN"))
+      bench.prerequisites.noteNetwork(NetworkProgress(problem: "no VXLAN"))
       let words = await failure { _ = try await bench.take(.set, of: .kubelet) }
       #expect(words == "the network of the pods: no VXLAN")
-      bench.conditions.noteNetwork(NetworkCondition(address: .ipv4(0x0af4_0100)))
+      bench.prerequisites.noteNetwork(NetworkProgress(address: .ipv4(0x0af4_0100)))
       #expect(try await bench.take(.set, of: .kubelet) == .done)
     }
   }

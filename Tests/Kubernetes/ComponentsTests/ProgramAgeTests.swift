@@ -37,7 +37,7 @@ struct ProgramAgeTests {
   }
 
   @Test("Only earlier programs go, a day after the upgrade, and not while a process runs from them")
-  func sweep() throws {
+  func sweep() async throws {
     let directory = ComponentNode.temporary().directory
     defer { try? FileManager.default.removeItem(atPath: directory.path) }
     let store = ProgramStore(directory)
@@ -56,10 +56,10 @@ struct ProgramAgeTests {
     #expect(store.superseded(at: Timestamp.now.adding(seconds: 90_000)) == [sets[0]])
     let program = store.folder(of: sets[0]) + "/runc"
     let user = try #require(ChildProcess.start(program, ["sleep", "300"], environment: []))
-    #expect(try !store.removeIfUnused(sets[0]))
+    #expect(try await !store.removeIfUnused(sets[0]))
     kill(user, SIGKILL)
     _ = ChildProcess.wait(for: user)
-    #expect(try store.removeIfUnused(sets[0]))
+    #expect(try await store.removeIfUnused(sets[0]))
     #expect(Set(store.all) == Set(sets[1...]))
   }
 }

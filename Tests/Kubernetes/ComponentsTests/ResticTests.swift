@@ -41,11 +41,11 @@ final class ResticTests: Sendable {
   /// Runs a script in the folder of the volumes, where `../restic` opens the repository.
   @discardableResult
   private func shell(_ script: String) async throws -> String {
-    var options = ChildProcess.Options.patient
+    var options = ProgramOptions.patient
     options.variables = [
       "RESTIC_REPOSITORY": base + "/target/volumes/pvc-1", "RESTIC_PASSWORD": "x", "HOME": base,
     ]
-    return try await ChildProcess.tool(
+    return try await LocalMachine.run(
       ["sh", "-ec", "cd \(base)/data-volumes; \(script)"], options)
   }
 

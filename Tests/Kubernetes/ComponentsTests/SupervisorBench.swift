@@ -23,7 +23,7 @@ extension ComponentNode {
 final class SupervisorBench {
   let clock = SteppedClock()
   let cluster = FakeCluster()
-  let conditions = LocalConditions(logger: quietLogger)
+  let prerequisites = Prerequisites()
   let machine: FakeMachine
   var node = ComponentNode.temporary()
   private(set) var supervisor: Supervisor!
@@ -58,9 +58,10 @@ final class SupervisorBench {
   /// - Parameter settings: those of every component; nil if they do not arrive.
   func begin(_ settings: [String: String]? = [:], release: String = "1.34.0") async throws {
     supervisor = Supervisor(
-      node, folder: try folder(release), conditions: conditions, host: cluster, launcher: machine,
+      node, folder: try folder(release), prerequisites: prerequisites, host: cluster,
+      launcher: machine,
       probe: machine, clock: clock, logger: quietLogger)
-    clock.wakeups.replace(by: conditions.wakeups)
+    clock.wakeups.replace(by: prerequisites.wakeups)
     if let settings { try await adopt(settings) }
     await supervisor.begin()
     try await clock.pass(seconds: 0)

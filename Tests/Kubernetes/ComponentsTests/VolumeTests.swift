@@ -16,7 +16,7 @@ import Testing
   deinit { try? FileManager.default.removeItem(atPath: base) }
 
   private func shell(_ script: String) async throws {
-    try await ChildProcess.tool(["sh", "-ec", "cd \(base); \(script)"])
+    try await LocalMachine.run(["sh", "-ec", "cd \(base); \(script)"])
   }
 
   /// Makes the pods 1 and 2, of which the first has the volumes a and b, and the second c.
@@ -56,7 +56,8 @@ import Testing
 
     var saver = VolumeSaver(folders, of: "1") { _ in throw CancellationError() }
     saver.pause = pause
-    let groups = saver.groups(of: ["a", "c", "d", "b"].map { .init(name: "pvc-\($0)", claim: $0) })
+    let groups = try await saver.groups(
+      of: ["a", "c", "d", "b"].map { .init(name: "pvc-\($0)", claim: $0) })
     #expect(Set(groups.map { $0.map(\.claim) }) == [["a", "b"], ["c"], ["d"]])
   }
 
@@ -121,13 +122,13 @@ import Testing
   @Test(
     "What a restore replaces, and what has moved away, stays in the trash and does not come back")
   func replacing() async throws {
-    let path = try folders.perform(.init(.make, "pvc-1"), at: .now)
+    let path = try await folders.perform(.init(.make, "pvc-1"), at: .now)
     try await shell("touch \(path)/old; mkdir new; touch new/new; ln -s /etc link")
     #expect(throws: Failure.self) { try folders.install(base + "/link", as: "pvc-1", at: .now) }
     try folders.install(base + "/new", as: "pvc-1", at: .now)
     #expect(FileSystem.names(in: path) == ["new"])
-    try folders.discard("pvc-1", because: .moved, at: .now)
-    #expect(try folders.perform(.init(.find, "pvc-1"), at: .now) == "")
+    try await folders.discard("pvc-1", because: .moved, at: .now)
+    #expect(try await folders.perform(.init(.find, "pvc-1"), at: .now) == "")
     let trash = try await folders.inventory(of: nil, at: .now).trash
     let found = trash.map { "\($0.reason) \(FileSystem.names(in: $0.path).joined())" }
     #expect(found.sorted() == ["moved new", "replaced old"])
@@ -138,7 +139,7 @@ import Testing
     let digits = String(repeating: "0f", count: 32)
     let key = try #require(BackupKey(Array(" \(digits)\r\n".utf8)))
     let access = key.access(to: try #require(BackupTarget("/b")), credentials: nil, for: ["pvc-1"])
-    let derived = try await ChildProcess.tool(
+    let derived = try await LocalMachine.run(
       ["sh", "-c", "printf \(digits)pvc-1 | sha256sum | cut -c1-64 | tr -d '\n'"])
     #expect(access.passwords == ["pvc-1": derived])
     #expect(BackupKey(Array("a long passphrase".utf8)) == nil)
@@ -184,22 +185,4 @@ import Testing
     #expect(choice(["data": data], nil) == "3")
   }
 
-  @Test("A job is done once however often it is asked for, and a later one ends it first")
-  func jobs() async throws {
-    let table = JobTable()
-    let tasks = OwnedTasks()
-    let steps = Shared<[String]>([])
-    func ask(_ index: UInt64, waiting limit: Duration) async throws -> VolumeJobResult? {
-      try await table.result(of: .saveCluster(round: index), in: "1", among: tasks, waiting: limit)
-      {
-        while index == 2, !Task.isCancelled { await Task.yield() }
-        steps.withLock { $0.append("end \(index)") }
-        return VolumeJobResult(problem: "\(index)")
-      }
-    }
-    #expect(try await ask(2, waiting: .zero) == nil)
-    await #expect(throws: Failure.self) { try await ask(1, waiting: .zero) }
-    for _ in 0..<2 { #expect(try await ask(3, waiting: .seconds(600))?.problem == "3") }
-    #expect(steps.value == ["end 2", "end 3"])
-  }
 }

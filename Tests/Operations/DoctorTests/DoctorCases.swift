@@ -30,14 +30,22 @@ extension DoctorTests {
     DoctorCase("K8S-11", .warn) { $0.agentStatus?.differences = ["kubelet.max-pods on n2"] },
     DoctorCase("K8S-12", .warn) { $0.components?.answer.notes = ["containerd is old"] },
     DoctorCase("K8S-13", .warn) {
-      $0.agentStatus?.alerts = [Alert(kind: Alert.networkPolicy, text: "none", fix: "disable")]
+      $0.agentStatus?.alerts = [
+        Alert(ConditionID(kind: Alert.networkPolicy), text: "none", fix: "disable")
+      ]
     },
     DoctorCase("K8S-13", .fail) {
-      let fix = "on \($0.node.value?.name ?? ""): muster doctor"
-      $0.agentStatus?.alerts = [Alert(kind: Alert.kubernetes, text: Alert.policies, fix: fix)]
+      let alert = Alert(.policyRules, of: $0.node.value?.name ?? "", text: "no table", fix: "")
+      $0.agentStatus?.alerts = [alert]
+    },
+    DoctorCase("K8S-17", .fail) {
+      let alert = Alert("trash", of: $0.node.value?.name ?? "", text: "rm fails", fix: "")
+      $0.components?.answer.conditions = [alert]
     },
     DoctorCase("K8S-14", .warn) {
-      $0.agentStatus?.alerts = [Alert(kind: Alert.failover, text: "none", fix: "disable")]
+      $0.agentStatus?.alerts = [
+        Alert(ConditionID(kind: Alert.failover), text: "none", fix: "disable")
+      ]
     },
     DoctorCase("K8S-15", .fail) {
       let probe = FailedProbe(.start, from: $0.node.value?.name ?? "")
@@ -107,7 +115,9 @@ extension DoctorTests {
       $0.agentStatus?.datastore = .init(problems: [.init(.lostObjects, on: "n1", "it fetches")])
     },
     DoctorCase("LOG-06", .warn) {
-      $0.agentStatus?.alerts = [Alert(kind: Alert.datastore, text: "from 0.2.0", fix: "wait")]
+      $0.agentStatus?.alerts = [
+        Alert(ConditionID(kind: Alert.datastore), text: "from 0.2.0", fix: "wait")
+      ]
     },
     DoctorCase("DISK-04", .warn) {
       $0.agentStatus?.datastore = .init(problems: [.init(.slowDisk, on: "n2", "it is slow")])
@@ -129,11 +139,13 @@ extension DoctorTests {
     },
     DoctorCase("ID-05", .fail) {
       $0.agentStatus?.alerts = [
-        Alert(kind: Alert.duplicateAgents, text: "n2 runs twice", fix: "end one")
+        Alert(ConditionID(kind: Alert.duplicateAgents), text: "n2 runs twice", fix: "end one")
       ]
     },
     DoctorCase("ID-06", .warn) {
-      $0.agentStatus?.alerts = [Alert(kind: Alert.successor, text: "n9 went on", fix: "leave")]
+      $0.agentStatus?.alerts = [
+        Alert(ConditionID(kind: Alert.successor), text: "n9 went on", fix: "leave")
+      ]
     },
     DoctorCase("HOOK-01", .fail) {
       $0.hooks = HookFolder(programs: [.init(name: "a", path: "/a", refusal: "open to others")])

@@ -39,21 +39,36 @@ enum Architecture {
     let advice: String
   }
 
-  static let confinements = [
-    Confinement(
-      words: ["Task {", "Task(", "Task.detached"], within: "Sources/Agent/",
-      except: ["/HTTPServer.swift"],
-      advice: "a task needs an owner: a service, a task group or OwnedTasks"),
-    Confinement(
-      words: ["RunningNode", "SystemClock", "MonotonicClock", "Task.sleep"],
-      within: "Sources/Agent/NodeServices/",
-      except: ["/Services.swift", "/Services+Failover.swift"],
-      advice: "a service gets what it reads, and a clock"),
-    Confinement(
-      words: ["\"/v1/"], within: "Sources/", except: ["/AgentAPI/API.swift"],
-      looksIntoStrings: true,
-      advice: "routes are declared in API.swift"),
-  ]
+  static let confinements =
+    [
+      Confinement(
+        words: ["Task {", "Task(", "Task.detached"], within: "Sources/Agent/",
+        except: ["/HTTPServer.swift"],
+        advice: "a task needs an owner: a service, a task group or OwnedTasks"),
+      Confinement(
+        words: ["RunningNode", "SystemClock", "MonotonicClock", "Task.sleep"],
+        within: "Sources/Agent/NodeServices/",
+        except: ["/Services.swift", "/Services+Failover.swift"],
+        advice: "a service gets what it reads, and a clock"),
+      Confinement(
+        words: ["\"/v1/"], within: "Sources/", except: ["/AgentAPI/API.swift"],
+        looksIntoStrings: true,
+        advice: "routes are declared in API.swift"),
+      Confinement(
+        words: ["ChildProcess.start", "ChildProcess.spawn", "waitpid"], within: "Sources/Agent/",
+        except: [],
+        advice: "the agent runs programs through LocalMachine"),
+    ]
+    + (features.map { "Sources/Agent/\($0)/" }
+    + ["Volumes", "PodNetwork"].map { "Sources/Kubernetes/\($0)/" }).map {
+      Confinement(
+        words: ["FileSystem.names", "FileSystem.text", "ProcFiles.text", "NIOThreadPool"],
+        within: $0, except: [],
+        advice: "LocalMachine tells what is not there from what could not be read, in time")
+    }
+
+  /// The targets that each have one feature of the agent.
+  static let features = targets.map(\.name).filter { $0.hasSuffix("Feature") }
 
   /// The most lines of a type with all its extensions, and of a target without generated code.
   static let (typeLimit, targetLimit) = (1500, 8000)
@@ -89,6 +104,8 @@ enum Architecture {
     "Sources/Platform/Platform/RouteNotices.swift": "bind(2) takes a pointer",
     "Sources/Platform/Platform/DatagramSocket.swift": "bind(2) takes a pointer",
     "Sources/Kubernetes/PodNetwork/FloatingAddress.swift": "passes structures to the kernel",
+    "Sources/Platform/Platform/Machine/OwnThread.swift": "pthread_create takes a pointer",
+    "Sources/Platform/Platform/Machine/PathReading.swift": "readdir(3) returns a pointer",
     "Sources/Platform/Platform/FileSystem.swift": "write(2) takes a pointer",
     "Sources/Network/Proxy/Socket.swift": "the proxy's system calls take pointers",
     "Sources/Network/Proxy/ProxyReactor+Bytes.swift":

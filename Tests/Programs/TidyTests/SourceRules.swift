@@ -111,6 +111,17 @@ enum SourceRules {
     }
   }
 
+  /// A sleep fails only if its task is cancelled.
+  static func droppedErrors(_ file: SourceFile) -> [RuleViolation] {
+    guard file.target != nil else { return [] }
+    return file.lines.filter { line in
+      line.code.contains("try? await") && !line.code.contains("Task.sleep")
+        && file.lines[..<line.number].suffix(5).allSatisfy(\.comment.isEmpty)
+    }.map {
+      RuleViolation(file, $0.number, "say in a comment above it why this error may be dropped")
+    }
+  }
+
   static func pointers(_ file: SourceFile) -> [RuleViolation] {
     guard let target = file.target, Architecture.wrappers[target] == nil,
       Architecture.pointerFiles[file.path] == nil

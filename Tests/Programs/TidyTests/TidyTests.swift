@@ -155,6 +155,25 @@ import Testing
     }
   }
 
+  @Test("No feature uses another one, or the running node")
+  func featuresAreApart() {
+    #expect(Architecture.features.count >= 4)
+    for target in Architecture.targets where Architecture.features.contains(target.name) {
+      #expect(
+        target.uses.isDisjoint(with: Architecture.features + ["NodeRuntime"]), "\(target.name)")
+    }
+  }
+
+  @Test("An error of a call that waits is dropped only with a reason")
+  func droppedErrorsHaveReasons() {
+    let code = "try? await ask()\n// It is asked again.\ntry? await ask()"
+    let planted = SourceFile(path: "Sources/Agent/NodeServices/Planted.swift", text: code)
+    #expect(SourceRules.droppedErrors(planted).map(\.line) == [1])
+    for violation in PackageFiles.swiftFiles.flatMap(SourceRules.droppedErrors) {
+      Issue.record("\(violation)")
+    }
+  }
+
   @Test("No type and no target is too large")
   func sizesAreLimited() {
     let code = "package final class A {\n  struct B {\n  }\n}\nfunc f() {\n}\nextension A.B {\n}\n"

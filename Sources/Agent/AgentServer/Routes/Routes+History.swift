@@ -8,6 +8,7 @@ import Hooks
 import Membership
 import NIOPosix
 import NodeFiles
+import NodeKit
 import NodeOptions
 import NodeRuntime
 import Platform
@@ -73,7 +74,7 @@ extension Routes {
       name: agent.settings.name, applied: applied, hash: hash?.description,
       digests: digests, version: Version.program, clock: Timestamp.now.milliseconds,
       fill: space?.fill, diskFree: space?.diskFree, polls: node.appliedState.polls,
-      verified: examination?.intactThrough, damage: damage, alerts: agent.alerts)
+      verified: examination?.intactThrough, damage: damage, alerts: agent.board.alerts)
   }
 
   /// Compares all replicas at the lowest index that each answering node has applied.

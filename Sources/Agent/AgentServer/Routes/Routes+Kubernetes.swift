@@ -8,6 +8,8 @@ import Logging
 import Membership
 import NodeCommands
 import NodeFiles
+import NodeKit
+import NodeOptions
 import NodeRuntime
 import Platform
 import Replication
@@ -39,7 +41,7 @@ extension Routes {
       },
       perform(API.alerts) { call in
         let (id, alerts) = (try call.member.id, try await call.body)
-        agent.componentAlerts.withLock { $0.note(alerts, from: id, at: MonotonicClock.now()) }
+        agent.board.note(alerts, from: id)
       },
       perform(API.withdraw) { await Drain(agent).setWithdrawn($0.query.flag("on")) },
       answer(API.authority) { call in
@@ -75,7 +77,8 @@ extension Routes {
       answer(API.components) { call in
         let supervisor = try cluster.requireSupervisor()
         var answer = await supervisor.answer
-        if await supervisor.mayHaveProbes { answer.probes = agent.probes.summary }
+        if await supervisor.mayHaveProbes { answer.probes = agent.board.probes }
+        agent.board.addFailures(to: &answer, on: agent.settings.name)
         if call.query.flag("brief") {
           if case .controlPlane(let node) = agent.mode, let own = agent.file.nodeID {
             answer.isListed = await node.driver.withReplica { $0.cluster.node(own)?.apiserverReady }

@@ -5,6 +5,7 @@ import AgentAPI
 import Certificates
 import HTTPTypes
 import History
+import HistoryFeature
 import Hooks
 import Hummingbird
 import Membership
@@ -27,7 +28,10 @@ extension Routes {
         let after =
           try call.request.headers[.lastEventID].flatMap { UInt64($0) } ?? call.query.number(
             "after") ?? 0
-        return PageStream(agent: agent, node: node, after: after) { try call.check() }.response()
+        let history = features.lazy.compactMap { $0 as? ObjectHistory }.first
+        return PageStream(agent: agent, history: history, node: node, after: after) {
+          try call.check()
+        }.response()
       },
       answer(API.pageLink) { _ in
         _ = try agent.controlPlane("show history")

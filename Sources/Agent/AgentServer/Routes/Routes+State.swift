@@ -10,12 +10,14 @@ import NIOCore
 import NIOHTTP1
 import NodeCommands
 import NodeFiles
+import NodeKit
 import NodeOptions
 import NodeRuntime
 import Platform
 import Projections
 import Replication
 import Reports
+import StorageFeature
 
 extension Routes {
   var health: [ServedRoute] {
@@ -152,7 +154,7 @@ extension Routes {
     var report = view.report(realAPIServers: agent.settings.apiserverEndpoint != nil)
     report.problems += ownProblems
     report.problems += await remoteProblems
-    report.add(agent.alerts, datastore: condition)
+    report.add(agent.board.alerts, datastore: condition)
     // On a terminal, the outage comes before the lines that programs read.
     let isVoter = report.nodes.rows.contains { $0.isHere && $0.datastoreRole == .voter }
     let linked = node.appliedState.links.peers(respondingOnly: isVoter)
@@ -161,7 +163,7 @@ extension Routes {
       report.address(toWorker: callerID)
     }
     report.backup = await agent.backupStatus(node)?.report
-    report.stakes = await VolumeQueries(agent).known?.stakes ?? []
+    report.stakes = await VolumeQueries(AgentAccess(agent)).known?.stakes ?? []
     let text = try Rendering.status(report, format: format, on: query.screen)
     return (outage.map { $0 + "\n" } ?? "") + text
   }
@@ -225,7 +227,7 @@ extension Routes {
   /// Returns the health of the cluster, from this node's view and the answers of its peers.
   private func clusterHealth() async throws -> Response {
     if case .worker(let worker) = agent.mode {
-      let text = try await worker.ask(API.health, as: String.self)
+      let text = try await worker.ask(API.health, as: String.self, timeout: .seconds(8))
       guard worker.isPinned else { return AgentResponse.text(text) }
       var answer = try JSON.decode(HealthAnswer.self, Array(text.utf8))
       answer.note("\(agent.settings.name)'s own list is pinned", at: "workers")
@@ -241,13 +243,11 @@ extension Routes {
     if let address = view.state.sharedAPIAddress {
       facts.reachesAPIAddress = await Floating(agent).reachesAPI(at: address)
     }
-    // Another failure would be the cause of these.
-    if Health(facts).isGood {
-      async let ofLease = LeaseCheck(agent).alert(in: view.state)
-      async let ofPods = PendingPodCheck(agent).alert(in: view.state)
-      if let alert = await [ofLease, ofPods].compactMap(\.self).first {
-        facts.alerts.append(alert)
-      }
+    // The leader looks at the workloads only now and then, and a gate needs the present.
+    facts.alerts.removeAll { $0.isOne(of: .workloads) }
+    // Another failure would be the cause of this one.
+    if Health(facts).isGood, let alert = await WorkloadCheck(agent).alert(in: view.state) {
+      facts.alerts.append(alert)
     }
     return try AgentResponse.json(HealthAnswer(Health(facts)))
   }

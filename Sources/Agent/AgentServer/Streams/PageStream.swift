@@ -4,12 +4,14 @@
 
 import AgentAPI
 import History
+import HistoryFeature
 import Hooks
 import Hummingbird
 import Membership
 import NIOCore
 import NodeCommands
 import NodeFiles
+import NodeKit
 import NodeOptions
 import NodeRuntime
 import ObjectArchive
@@ -19,6 +21,7 @@ import Reports
 
 struct PageStream: Sendable {
   let agent: RunningNode
+  let history: ObjectHistory?
   let node: ControlPlane
   /// The last index that the page has received.
   let after: UInt64
@@ -120,16 +123,9 @@ struct PageStream: Sendable {
   private func sendObjects(
     after known: inout ArchivePosition?, to writer: inout any ResponseBodyWriter
   ) async throws {
-    guard let archive = agent.archive.reader.value, let end = archive.catalog.runs.last?.end,
-      end != known
-    else { return }
-    do {
-      let changes = try archive.timeline(after: known)
-      try await send("event: objects\ndata: \(changes.line)\n", to: &writer)
-      known = end
-    } catch let damage as DamagedArchive {
-      agent.archive.suspects.withLock { _ = $0.insert(damage.name) }
-    }
+    guard let (line, end) = try await history?.timeline(after: known) else { return }
+    try await send("event: objects\ndata: \(line)\n", to: &writer)
+    known = end
   }
 
   /// Whether this node still runs as the control-plane node that the page was opened on.
@@ -160,7 +156,7 @@ struct PageStream: Sendable {
     }
     let (cluster, health) = await node.observed()
     var report = StatusReport(cluster, now: .now, observedHealth: health, basis: .confirmed)
-    report.add(agent.alerts, datastore: datastore)
+    report.add(agent.board.alerts, datastore: datastore)
     let (availability, rows) = (report.highAvailability, report.nodes.rows)
     let isVoter = cluster.voters.contains(health.observer)
     let linked = node.appliedState.links.peers(respondingOnly: isVoter)

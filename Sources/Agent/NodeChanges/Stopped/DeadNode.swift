@@ -85,7 +85,7 @@ extension Seeding {
       report(
         "note: this node's own cluster ends. Its log and objects"
           + (authority == nil ? "" : ", and its Kubernetes CA with the key,")
-          + " move to \(directory.archive)")
+          + " move to \(directory.retiredData)")
     }
     if dead?.identity == nil {
       report(

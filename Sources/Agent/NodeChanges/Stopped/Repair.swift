@@ -61,7 +61,7 @@ package struct Repair: Sendable {
     if let owner = directory.foreignLogDescription(for: file) {
       throw Failure(
         "cannot repair: \(owner). Nothing was changed; put this node's own log in its place, "
-          + "from \(directory.archive) or from a backup. If there is none: "
+          + "from \(directory.retiredData) or from a backup. If there is none: "
           + Self.rejoinAdvice(file, directory), .damaged)
     }
     examination = try LogExamination.run(directory.log, isWhole: true)

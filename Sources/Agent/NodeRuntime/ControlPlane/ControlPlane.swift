@@ -9,6 +9,7 @@ import Logging
 import Membership
 import NIOCore
 import NodeFiles
+package import NodeKit
 import NodeOptions
 package import Platform
 import Raft

@@ -68,7 +68,7 @@ struct DuplicateAgents: Sendable {
   private static func alert(_ node: NodeID, _ name: String, at addresses: [String]) -> Alert {
     let location = addresses.isEmpty ? "" : ", at \(joinedList(addresses, "and"))"
     return Alert(
-      kind: Alert.duplicateAgents, node: node.description,
+      ConditionID(kind: Alert.duplicateAgents), of: name, node: node.description,
       text: "two agents run as \(name) at once\(location), as after its disk was copied",
       fix: "on the machine that has the copy, stop the agent, move its data dir aside and start it"
         + " again: it is a new node then, which can join. After that, restart the agent of \(name)")

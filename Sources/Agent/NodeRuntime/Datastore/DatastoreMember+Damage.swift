@@ -87,7 +87,7 @@ extension DatastoreMember {
   }
 
   private func archiveFiles(_ cause: String = "damaged") throws(Failure) -> String? {
-    try context.directory.archive(
+    try context.directory.retire(
       context.directory.datastore, as: "datastore-\(cause)-\(Timestamp.now.compact)")
   }
 
@@ -142,7 +142,7 @@ extension DatastoreMember {
 
   /// The newest folder with objects that a majority outvoted; nil if the operator removed all.
   package var outvotedObjects: String? {
-    let archive = context.directory.archive
+    let archive = context.directory.retiredData
     // The folder is missing until something is archived.
     let names = (try? FileManager.default.contentsOfDirectory(atPath: archive)) ?? []
     return names.filter { $0.hasPrefix("datastore-\(Self.diverged)-") }.max().map {

@@ -3,6 +3,7 @@
 package import AgentAPI
 package import Membership
 import NodeFiles
+import NodeKit
 import NodeOptions
 import Platform
 import Proxy
@@ -11,7 +12,7 @@ import Synchronization
 import Transport
 import WorkerProxy
 
-extension WorkerNode {
+extension WorkerNode: WorkerAccess {
 
   func isItself(_ server: EndpointsAnswer.ListedServer) -> Bool {
     server.node == context.file.node
@@ -75,8 +76,9 @@ extension WorkerNode {
       }
     }
     try Task.checkCancellation()
+    let reasons = problems.sorted().joined(separator: "; ")
     throw Failure(
-      "no control-plane node could be asked: \(problems.joined(separator: "; ")). This worker goes "
+      "no control-plane node could be asked: \(reasons). This worker goes "
         + "on with what it knows; muster doctor here says what is wrong on the way to them",
       .unreachable)
   }

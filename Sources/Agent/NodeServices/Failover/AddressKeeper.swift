@@ -1,6 +1,7 @@
 import AgentAPI
 import Membership
 import NodeCommands
+import NodeKit
 import NodeRuntime
 import Platform
 import Projections
@@ -73,6 +74,7 @@ struct AddressKeeper: NodeService {
         calls.addTask {
           // One that gives an address up first dismisses its clients.
           let limit = AddressPlacement.answerLimit * (former[member.id] == nil ? 1 : 2)
+          // No answer counts as no renewal.
           let answer = try? await nodes.renew(on: member, ended: ended, timeout: limit)
           reports.withLock { reports in
             reports.placement.note(member.id, hasRenewed: answer != nil, askedAt: start)
@@ -117,7 +119,10 @@ struct AddressKeeper: NodeService {
         move.node = await firstFit(for: host, of: successors.compactMap(cluster.node))
         if move.node == nil, old == nil && !eligible.isEmpty || problem != nil {
           let text = "no node can hold the address \(host): \(problem ?? "none is on its link")"
-          alerts.append(Alert(kind: Alert.failover, text: text, fix: "muster get"))
+          alerts.append(
+            Alert(
+              ConditionID("floating-address", kind: Alert.failover), of: "\(host)", text: text,
+              fix: "muster get"))
         }
         guard move.node != nil else { continue }
       }

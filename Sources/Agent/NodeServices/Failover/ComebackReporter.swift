@@ -4,7 +4,7 @@ import Platform
 
 /// Asks the cluster whether this node may start its kubelet, until it may.
 struct ComebackReporter: NodeService {
-  let conditions: LocalConditions
+  let prerequisites: Prerequisites
   /// Returns whether the kubelet waits for the answer.
   let isAwaited: @Sendable () async -> Bool
   /// Grows when the settings have changed.
@@ -17,7 +17,7 @@ struct ComebackReporter: NodeService {
   private static let retryInterval = Duration.seconds(1)
 
   func run() async {
-    while conditions.comeback != .allowed {
+    while prerequisites.comeback != .allowed {
       let version = changes.version
       guard await isAwaited() else {
         await clock.wait(for: changes, above: version, atMost: Self.checkInterval)
@@ -26,9 +26,9 @@ struct ComebackReporter: NodeService {
       }
       do {
         try await comeBack()
-        conditions.noteComeback(.allowed)
+        prerequisites.noteComeback(.allowed)
       } catch {
-        conditions.noteComeback(.refused("\(error)"))
+        prerequisites.noteComeback(.refused("\(error)"))
         guard await clock.sleep(Self.retryInterval) else { return }
       }
     }

@@ -2,6 +2,7 @@ import AgentAPI
 import Components
 import Logging
 import Membership
+import NodeKit
 import NodeOptions
 import NodeRuntime
 import Platform

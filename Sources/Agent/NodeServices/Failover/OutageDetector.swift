@@ -1,5 +1,6 @@
 import Logging
 import Membership
+import NodeKit
 import NodeRuntime
 import Platform
 import Replication

@@ -5,6 +5,7 @@ import Logging
 import Membership
 import NodeCommands
 import NodeFiles
+import NodeKit
 import NodeOptions
 import NodeRuntime
 import Platform

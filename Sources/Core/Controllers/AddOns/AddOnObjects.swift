@@ -88,7 +88,7 @@ struct AddOnObjects {
   /// Returns an alert whose advice shows the pods.
   func alert(_ text: String, _ pass: ControllerPass) -> Alert {
     Alert(
-      kind: Alert.kubernetes, text: escapedForDisplay(text),
+      "add-on", of: name, text: escapedForDisplay(text),
       fix: "\(pass.kubectl) -n \(Self.namespace) describe pods -l app.kubernetes.io/name=\(name)")
   }
 }

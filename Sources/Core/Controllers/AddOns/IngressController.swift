@@ -76,7 +76,7 @@ package struct IngressController: Controller {
       if !given.isEmpty { return .works("The ingress has an address from your load balancer.") }
       return .fails(
         Alert(
-          kind: Alert.kubernetes, text: "the ingress has no address",
+          "ingress-address", text: "the ingress has no address",
           fix: "muster set load-balancer=on \(SettingKey.pool)=FIRST-LAST"))
     }
     let reply = pass.ask(

@@ -48,7 +48,7 @@ package struct NetworkPolicyController: Controller {
 
   private static func alert(ignoring names: [String]) -> Alert {
     Alert(
-      kind: Alert.networkPolicy,
+      ConditionID("policy-enforcement", kind: Alert.networkPolicy),
       text: "muster's network enforces no NetworkPolicy, so nothing comes of " + shortList(names),
       fix: "muster enable network-policy --force")
   }
@@ -58,7 +58,7 @@ package struct NetworkPolicyController: Controller {
       let place = policy.replacing("/", with: " ")
       pass.alerts.append(
         Alert(
-          kind: Alert.networkPolicy,
+          ConditionID("policy-syntax", kind: Alert.networkPolicy), of: policy,
           text: "a part of the NetworkPolicy \(policy) allows nothing: \(reason)",
           fix: "\(pass.kubectl) edit networkpolicy -n \(place)"))
     }
@@ -70,7 +70,7 @@ package struct NetworkPolicyController: Controller {
     guard !lacking.isEmpty else { return }
     pass.alerts.append(
       Alert(
-        kind: Alert.kubernetes,
+        "policy-support",
         text: "no NetworkPolicy guards the pods on \(shortList(lacking))",
         fix: "install muster \(since) or later there"))
   }

@@ -189,7 +189,9 @@ struct OutageResponse: Sendable {
     }
     let command = "muster fence \(member.name)"
     pass.alerts.append(
-      Alert(kind: Alert.failover, text: "\(text). If it is: \(command)", fix: command))
+      Alert(
+        ConditionID("fence", kind: Alert.failover), text: "\(text). If it is: \(command)",
+        fix: command))
   }
 
   private func warnOfVolumes(_ pass: inout ControllerPass) {
@@ -204,6 +206,7 @@ struct OutageResponse: Sendable {
     {
       fix += "; if it is gone for good, go back to the backup: \(command)"
     }
-    pass.alerts.append(Alert(kind: Alert.failover, text: text, fix: fix))
+    pass.alerts.append(
+      Alert(ConditionID("volume-reach", kind: Alert.failover), text: text, fix: fix))
   }
 }

@@ -123,7 +123,7 @@ package struct LoadBalancerController: Controller {
     if members.isEmpty, !excluded.isEmpty, !services.isEmpty {
       pass.alerts.append(
         Alert(
-          kind: Alert.failover,
+          ConditionID("service-address", kind: Alert.failover),
           text: "no Service has an address, since the nodes are excluded from load balancers",
           fix: "\(pass.kubectl) label node \(excluded.sorted()[0]) \(Self.exclusionLabel)-"))
     }
@@ -171,7 +171,8 @@ package struct LoadBalancerController: Controller {
     for (name, problem) in plan.problems.sorted(by: { $0.key < $1.key }).prefix(Self.alertLimit) {
       pass.alerts.append(
         Alert(
-          kind: Alert.failover, text: "the Service \(name) \(problem)",
+          ConditionID("service-address", kind: Alert.failover), of: name,
+          text: "the Service \(name) \(problem)",
           fix: "muster set \(SettingKey.pool)=FIRST-LAST"))
     }
   }

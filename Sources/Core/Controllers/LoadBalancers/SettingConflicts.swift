@@ -12,7 +12,7 @@ extension KubernetesSetup {
   }
 
   private func excess(after changes: [Setting]) -> String? {
-    guard changes.contains(where: { StoredArchive($0) != nil && self[$0.key] == nil }) else {
+    guard changes.contains(where: { Tarball($0) != nil && self[$0.key] == nil }) else {
       return nil
     }
     var next = settings.mapValues(\.value)

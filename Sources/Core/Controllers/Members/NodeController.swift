@@ -48,7 +48,7 @@ struct NodeController: Controller {
     let harm = waiting.isEmpty ? "may put pods there" : "keeps pods there: \(shortList(waiting))"
     pass.alerts.append(
       Alert(
-        kind: Alert.kubernetes,
+        "node-object", of: name,
         text: escapedForDisplay(
           "\(name) has not joined the restored cluster, but Kubernetes \(harm)"),
         fix: "join \(name) again; if it is gone for good: \(pass.kubectl) delete node \(name)"))

@@ -93,7 +93,7 @@ package enum ChangeFailure: Equatable, Sendable, CustomStringConvertible {
       case .other: "remove that cause"
       }
     return Alert(
-      kind: Alert.kubernetes, text: escapedForDisplay(text),
+      "controllers", text: escapedForDisplay(text),
       fix: fix + "; muster tries again by itself")
   }
 }

@@ -109,13 +109,13 @@ struct BackupController: Controller {
       let parts = nodes.map(RoundOutcome.part)
       pass.alerts.append(
         Alert(
-          kind: Alert.kubernetes, text: "the backup of \(shortList(parts)) failed: \(problem)",
+          "backup", text: "the backup of \(shortList(parts)) failed: \(problem)",
           fix: fix))
     }
     guard !overdue.isEmpty, problems.isEmpty else { return }
     pass.alerts.append(
       Alert(
-        kind: Alert.kubernetes, text: "the backup of \(shortList(overdue)) is overdue",
+        "backup-age", text: "the backup of \(shortList(overdue)) is overdue",
         fix: isRunning
           ? "wait for the one that is under way; if the target is too slow, raise backup.every"
           : "muster backup"))

@@ -50,7 +50,8 @@ struct TransferController: Controller {
     let way = transfer.isRestore ? "restored on \(target)" : "moved to \(target)"
     pass.alerts.append(
       Alert(
-        kind: Alert.kubernetes, text: "the pods of \(transfer.claim) wait while it is \(way)",
+        "volume-transfer", of: transfer.claim,
+        text: "the pods of \(transfer.claim) wait while it is \(way)",
         fix: "wait for that"))
   }
 

@@ -230,7 +230,7 @@ struct VolumeController: Controller {
         ?? "give the data up: \(commandToGiveUp(first, &pass))"
       let fix = "\(wayBack(of: node, pass)) \(lastResort)"
       pass.alerts.append(
-        Alert(kind: Alert.kubernetes, text: escapedForDisplay(text), fix: escapedForDisplay(fix)))
+        Alert("volume-data", of: node, text: escapedForDisplay(text), fix: escapedForDisplay(fix)))
     }
   }
 
@@ -253,7 +253,7 @@ struct VolumeController: Controller {
         "the data of \(shortList(claims)) is on the arbiter \(member.name), which runs no pods"
       pass.alerts.append(
         Alert(
-          kind: Alert.kubernetes, text: escapedForDisplay(text),
+          "volume-node", of: member.name, text: escapedForDisplay(text),
           fix: "muster role \(member.name) control-plane"))
     }
   }

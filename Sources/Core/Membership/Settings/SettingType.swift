@@ -170,12 +170,12 @@ extension SettingType<ProgramSet?> {
   }
 }
 
-extension SettingType<StoredArchive?> {
+extension SettingType<Tarball?> {
   static func archive(madeBy command: String) -> Self {
     let syntax = SettingSyntax(summary: "set by \(command)") { key, value in
-      StoredArchive(value) == nil ? "\(escapedForDisplay(key)) is set by: \(command)" : nil
+      Tarball(value) == nil ? "\(escapedForDisplay(key)) is set by: \(command)" : nil
     }
-    return Self(syntax: syntax) { $0.flatMap(StoredArchive.init) }
+    return Self(syntax: syntax) { $0.flatMap(Tarball.init) }
   }
 }
 

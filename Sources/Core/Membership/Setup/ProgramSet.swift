@@ -67,7 +67,7 @@ extension RolloutPlan {
 extension Setting {
   /// The value, without the digests of programs and archives.
   package var summary: String {
-    if let archive = StoredArchive(self) { return archive.summary }
+    if let archive = Tarball(self) { return archive.summary }
     return (key == SettingKey.programs ? value.flatMap(ProgramSet.init)?.summary : nil) ?? value
       ?? ""
   }

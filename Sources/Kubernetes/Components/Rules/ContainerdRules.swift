@@ -42,16 +42,16 @@ final class ContainerdRules: ComponentRules {
   /// Its turn lasts until the node has the images.
   override func confirmSettings(on supervisor: isolated Supervisor) async throws {
     try await supervisor.wait {
-      supervisor.conditions.archives.applied == supervisor.wantedArchives ?? [:]
+      supervisor.prerequisites.tarballs.applied == supervisor.wantedTarballs ?? [:]
     }
-    if let problem = supervisor.conditions.archives.problem { throw Failure(problem) }
+    if let problem = supervisor.prerequisites.tarballs.problem { throw Failure(problem) }
   }
 }
 
 extension Supervisor {
   /// The archives among the settings, by their keys; nil while those are not known.
-  package var wantedArchives: [String: StoredArchive]? {
-    awaitsSettings ? nil : StoredArchive.all(in: records.settings(of: .containerd))
+  package var wantedTarballs: [String: Tarball]? {
+    awaitsSettings ? nil : Tarball.all(in: records.settings(of: .containerd))
   }
 
   /// Imports images into muster's own containerd; nil unless that listens.

@@ -14,10 +14,11 @@ final class CoreDNSRules: ComponentRules {
 
   /// It waits for its address, and is planned anew when the network has changed.
   override func mayPlan(_ state: ComponentState, on supervisor: isolated Supervisor) -> Bool {
-    let version = supervisor.conditions.networkVersion
+    let version = supervisor.prerequisites.networkVersion
     if version != networkVersion { state.nextCheck = .zero }
     networkVersion = version
-    let awaitsAddress = supervisor.records.has(.network) && supervisor.conditions.network.isPending
+    let awaitsAddress =
+      supervisor.records.has(.network) && supervisor.prerequisites.network.isPending
     return !awaitsAddress
   }
 

@@ -44,7 +44,7 @@ final class KubeletRules: ComponentRules {
   /// Has the kubelet restarted if its Node is gone. A kubelet that has never registered keeps
   /// trying by itself.
   private func checkRegistration(_ state: ComponentState, on supervisor: isolated Supervisor) {
-    let exists = supervisor.conditions.hasNode
+    let exists = supervisor.prerequisites.hasNode
     if exists == true, supervisor.hasAttachedKubelet { mayBeRegistered = true }
     guard exists == false, mayBeRegistered else {
       unregisteredSince = nil
@@ -76,11 +76,11 @@ final class KubeletRules: ComponentRules {
   override func mayPlan(_ state: ComponentState, on supervisor: isolated Supervisor) -> Bool {
     if supervisor.hasAttachedKubelet {
       // The cluster is asked only before the first start.
-      supervisor.conditions.noteComeback(.allowed)
+      supervisor.prerequisites.noteComeback(.allowed)
       return true
     }
     if supervisor.awaitsComeback {
-      guard case .refused = supervisor.conditions.comeback, hasStaticPods(on: supervisor) else {
+      guard case .refused = supervisor.prerequisites.comeback, hasStaticPods(on: supervisor) else {
         return false
       }
     } else if state.inputs?.hasSuffix(ComponentProcess.detachedMark) == true {
@@ -142,10 +142,10 @@ final class KubeletRules: ComponentRules {
   override func confirmSettings(on supervisor: isolated Supervisor) async throws {
     let deadline = supervisor.now + Self.networkLimit
     try await supervisor.wait {
-      let isPending = supervisor.records.has(.network) && supervisor.conditions.network.isPending
+      let isPending = supervisor.records.has(.network) && supervisor.prerequisites.network.isPending
       return !isPending || supervisor.now > deadline
     }
-    let network = supervisor.conditions.network
+    let network = supervisor.prerequisites.network
     if supervisor.records.has(.network), network.address == nil {
       throw Failure("the network of the pods: \(network.problem ?? "this node got no range")")
     }
@@ -154,7 +154,8 @@ final class KubeletRules: ComponentRules {
   // MARK: Status
 
   func trouble(on supervisor: isolated Supervisor) -> String? {
-    guard supervisor.awaitsComeback, case .refused(let why) = supervisor.conditions.comeback else {
+    guard supervisor.awaitsComeback, case .refused(let why) = supervisor.prerequisites.comeback
+    else {
       return nil
     }
     return "the kubelet waits: \(why)"
@@ -170,7 +171,7 @@ extension Supervisor {
   /// Whether the kubelet has to wait until the cluster allows its start.
   package var awaitsComeback: Bool {
     let hasFailover = records.settings(of: .kubelet)[SettingKey.failover] == "on"
-    return hasFailover && conditions.comeback != .allowed && !hasAttachedKubelet
+    return hasFailover && prerequisites.comeback != .allowed && !hasAttachedKubelet
   }
 
   /// Whether a kubelet runs that calls the cluster's API servers.

@@ -6,7 +6,7 @@ import Platform
 /// What the keeper of the NetworkPolicies needs from its machine.
 package protocol PolicyFirewall: Sendable {
   /// Whether the cluster had a policy when this node last heard from it; nil if it never has.
-  var hasPolicies: Bool? { get }
+  var hasPolicies: Bool? { get throws }
   /// Stores that, so that it outlasts a reboot.
   func note(hasPolicies: Bool) throws
   /// Returns whether the kernel has the table.
@@ -17,9 +17,11 @@ package protocol PolicyFirewall: Sendable {
   func load(_ table: String) async throws
   /// Deletes the table, if there is one.
   func unload() async throws
+  /// Deletes the table and the note, if there is a note.
+  func remove() async throws
   /// Returns the pods that have an address, by the ids of their sandboxes.
   /// - Parameter known: those that need not be read again.
-  func pods(known: [String: LocalPod]) throws -> [String: LocalPod]
+  func pods(known: [String: LocalPod]) async throws -> [String: LocalPod]
   /// Ends the connections that an earlier pod had with an address.
   func forgetConnections(of address: Host) async throws
 }
@@ -32,7 +34,9 @@ package struct KernelPolicyFirewall: PolicyFirewall {
 
   private var note: String { directory.components + "/has-policies" }
 
-  package var hasPolicies: Bool? { Bool(FileSystem.text(of: note)) }
+  package var hasPolicies: Bool? {
+    get throws { try PathReading.text(of: note).flatMap(Bool.init) }
+  }
 
   package func note(hasPolicies: Bool) throws {
     try directory.write(Array("\(hasPolicies)".utf8), to: note)
@@ -54,33 +58,33 @@ package struct KernelPolicyFirewall: PolicyFirewall {
       "nft", ["table", "delete table"].map { "\($0) \(PolicyTable.name)" })
   }
 
-  /// Removes the table and the note.
   package func remove() async throws {
-    guard directory.exists(note) else { return }
+    guard try PathReading.exists(note) else { return }
     try await unload()
     try directory.remove(note)
   }
 
-  package func pods(known: [String: LocalPod]) throws -> [String: LocalPod] {
-    var pods: [String: LocalPod] = [:]
-    for id in Set(PodAttachment.running().values) {
-      // The runtime may be writing the file just now. The pod is closed until the next look.
-      pods[id] = known[id] ?? PodAttachment(id: id).flatMap(LocalPod.init)
+  package func pods(known: [String: LocalPod]) async throws -> [String: LocalPod] {
+    let ids = Set(try await PodAttachment.running().values)
+    var pods = known.filter { ids.contains($0.key) }
+    // A pod whose file is not whole yet is closed until the next look.
+    for attachment in try await PodAttachment.read(ids.subtracting(known.keys)) {
+      pods[attachment.containerId] = LocalPod(attachment)
     }
     return pods
   }
 
   package func forgetConnections(of address: Host) async throws {
-    guard let conntrack = ChildProcess.find("conntrack") else { return }
+    guard let conntrack = LocalMachine.find("conntrack") else { return }
     for side in ["--orig-src", "--reply-src"] {
       // The exit code is 1 if there is none.
-      _ = try await ChildProcess.output(of: [conntrack, "--delete", side, "\(address)"])
+      _ = try await LocalMachine.attempt([conntrack, "--delete", side, "\(address)"])
     }
   }
 
   /// Throws unless a new pod is guarded as the policies say, or closed.
   package func requireGuard() async throws {
-    guard let hasPolicies else {
+    guard let hasPolicies = try hasPolicies else {
       throw Failure("this node has not got the NetworkPolicies yet; see: muster status")
     }
     if hasPolicies, try await !isLoaded() {

@@ -11,8 +11,10 @@ enum PolicyProbe {
 
   /// Returns whether such a connection gets through. It does not where the probes have no place.
   static func findsLeak() async -> Bool {
+    // The probe of the network reports a place that takes no socket.
     let attempts = [sentPort, receivedPort].compactMap { try? begin(at: $0) }
     guard (try? await Task.sleep(for: patience)) != nil else { return false }
+    // A connection that fails is what the table should bring about.
     return attempts.contains { (try? $0.client.isConnected()) == true }
   }
 

@@ -1,0 +1,100 @@
+import AgentAPI
+import Components
+import KubernetesClient
+import Logging
+import Membership
+import NIOCore
+import NodeFiles
+import NodeKit
+import NodeOptions
+import Platform
+import PodNetwork
+
+/// What the keepers of the network ask of other nodes, from any role.
+struct NetworkCalls: FeatureOperation {
+  let agent: any NodeAccess
+  let shared: NetworkExchange
+
+  /// Waits for a change of the nodes' ranges; nil if none comes for a while.
+  func change(after table: RangeTable) async throws -> RangeTable? {
+    try await agent.longPoll(API.ranges.query(table.query)) {
+      try await ranges(since: table.version)
+    }
+  }
+
+  /// Does the same on this control-plane node. It also returns nil if the node stops.
+  func ranges(since known: [UInt64]) async throws -> RangeTable? {
+    let log = try agent.controlPlane("list ranges")
+    let deadline = Deadline(after: agent.longestPoll)
+    while true {
+      let version = log.applied.version
+      if let change = RangeTable(await log.cluster(), since: known) { return change }
+      guard await log.applied.wait(above: version, timeout: deadline.remaining) > version else {
+        return nil
+      }
+    }
+  }
+
+  /// Has the log give this node a number, or record its address, unless `known` is right.
+  func claim(_ known: NodeRange?, in ranges: PodRanges, for components: any ComponentAccess)
+    async throws
+  {
+    guard let id = file.nodeID else { return }
+    let node = components.node
+    let tunnel = TunnelChoice(directory)
+    let hasProbes = await components.networkDemand.hasProbes
+    if hasProbes { try await tunnel.followFirewall() }
+    let alone = "\(node.address)/\(node.address.isIPv6 ? 128 : 32)"
+    let address = hasProbes && tunnel.isTaken ? alone : ThisMachine.withPrefix(node.address)
+    var wish = NodeRange(node: id, number: nil, address: address)
+    guard wish.address != known?.address else { return }
+    // A Node from before the network keeps its range.
+    if known == nil { wish.number = try await podRange(of: components).flatMap(ranges.number) }
+    try await agent.append(.rangeAssigned(wish), actor: settings.name)
+  }
+
+  private func podRange(of components: any ComponentAccess) async throws -> AddressRange? {
+    let name = components.node.name
+    do {
+      return try await TimeLimit.require(.seconds(2), of: "the API server") {
+        try await agent.kubernetesAsNode.podRange(of: name)
+      }
+    } catch  where components.prerequisites.hasNode != true {
+      // A new cluster has no API server yet, and its network does not wait for one.
+      logger.debug("it is not known whether the Node \(name) has a range: \(error)")
+      return nil
+    }
+  }
+
+  /// Returns the name of a node if its probes should answer those of this one; else nil.
+  func nameIfExpected(_ id: NodeID) async -> String? {
+    guard let own = file.nodeID else { return nil }
+    do {
+      let route = API.probePeer.query("node=\(id)")
+      let found = try await agent.askControlPlane(route, timeout: .seconds(2)) {
+        try await name(ofProbed: id, by: own)
+      }
+      return found.isEmpty ? nil : found
+    } catch {
+      // `RangeFollower` reports a control plane that does not answer.
+      logger.debug("it is not known whether the node \(id) should answer probes: \(error)")
+      return nil
+    }
+  }
+
+  /// Does the same for any caller, on the control plane, with an empty name in place of nil.
+  func name(ofProbed id: NodeID, by caller: NodeID) async throws -> String {
+    let cluster = try await agent.controlPlane("ask for probes").cluster()
+    guard let member = cluster.node(id), member.isActive else { return "" }
+    do {
+      let route = API.probesAnswer.query("node=\(caller)")
+      let answers = try await agent.call(route, at: member, timeout: .milliseconds(1500)) {
+        shared.answers(caller)
+      }
+      return answers ? member.name : ""
+    } catch {
+      logger.debug("\(member.name) is down, or has no probes: \(error)")
+      return ""
+    }
+  }
+}

@@ -1,0 +1,49 @@
+import AgentAPI
+import Membership
+import Platform
+import PodNetwork
+
+/// What the keeper of the pods' network, the follower of the ranges and the probe tell each other.
+final class NetworkExchange: Sendable {
+  /// What the probe asks of the keeper.
+  struct Orders {
+    /// Whether to compare everything with the kernel now.
+    var repair = false
+    var mtu: Int?
+  }
+
+  /// The changes of the nodes' ranges on their way to one network.
+  final class Feed: Sendable {
+    let ranges: PodRanges
+    /// What that network began with.
+    let first: RangeTable
+    let pending = Shared<[RangeTable]>([])
+
+    init(_ ranges: PodRanges, after first: RangeTable) {
+      self.ranges = ranges
+      self.first = first
+    }
+  }
+
+  /// Nil while the node has no network.
+  let feed = Shared<Feed?>(nil)
+  /// They grow when the feed is replaced, and when it gets a change.
+  let newFeeds = VersionSignal()
+  let arrivals = VersionSignal()
+
+  /// Nil while the probes have no places.
+  let network = Shared<ProbedNetwork?>(nil)
+  let orders = Shared(Orders())
+  /// The same network, while the probes' port is open.
+  let answering = Shared<ProbedNetwork?>(nil)
+
+  /// Returns whether the probes of a node should get through to this one.
+  func answers(_ node: NodeID) -> Bool { answering.value?.peers[node] != nil }
+
+  /// Begins or ends a network.
+  func replaceFeed(by new: Feed?) {
+    network.replace(by: nil)
+    feed.replace(by: new)
+    newFeeds.raise()
+  }
+}

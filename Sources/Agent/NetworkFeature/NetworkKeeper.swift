@@ -1,0 +1,126 @@
+import Components
+import Membership
+import NodeFiles
+import NodeKit
+import Platform
+import PodNetwork
+import Projections
+
+/// Keeps the network of the pods on this machine in line with the log, and repairs it.
+struct NetworkKeeper: Keeper {
+  /// Catches what the kernel sends no notice of, such as a firewall that was reloaded.
+  private static let repairInterval = Duration.seconds(30)
+  private static let noticeInterval = Duration.seconds(1)
+  private static let obstacleInterval = Duration.seconds(5)
+
+  let condition = ConditionID.podNetwork
+  let duty = "keep the network of the pods"
+  private let node: NodeID
+  private let cluster: String
+  private let components: any ComponentAccess
+  private let shared: NetworkExchange
+
+  /// What the settings of one version ask for.
+  private var version: UInt64?
+  private var wish: NetworkWish?
+  /// Nil until the machine is known to be fit for that.
+  private var network: NodeNetwork?
+  /// The last one that was given up, and not removed.
+  private var former: NodeNetwork?
+  private var notices: RouteNotices?
+  private var nextRepair = Duration.zero
+
+  init(node: NodeID, cluster: String, components: any ComponentAccess, shared: NetworkExchange) {
+    self.node = node
+    self.cluster = cluster
+    self.components = components
+    self.shared = shared
+  }
+
+  var signals: [VersionSignal] { [components.changes, shared.arrivals] }
+  private var directory: DataDirectory { components.node.directory }
+
+  func alert(about reason: String, on node: String) -> Alert {
+    .trouble(condition, on: node, "the network of the pods: \(reason)")
+  }
+
+  func stop() async { shared.replaceFeed(by: nil) }
+
+  mutating func pass(_ pass: inout KeeperPass) async throws {
+    do {
+      try await followSettings()
+      guard let wish else { return pass.skip() }
+      let problem = try await keep(wish, &pass)
+      if let problem { pass.report(alert(about: problem, on: pass.node)) }
+      note(problem)
+    } catch {
+      nextRepair = .zero
+      // The kubelet and DNS wait for the network until then.
+      if pass.hasLastingFailure { note("\(error)") }
+      throw error
+    }
+  }
+
+  private func note(_ problem: String?) {
+    components.prerequisites.noteNetwork(
+      NetworkProgress(address: network?.address, problem: problem))
+  }
+
+  /// Gives up a network that the settings no longer ask for.
+  private mutating func followSettings() async throws {
+    let current = components.changes.version
+    guard current != version else { return }
+    let demand = await components.networkDemand
+    if case let new = await demand.wish(), new != wish {
+      wish = new
+      shared.replaceFeed(by: nil)
+      former = exchange(&network, with: nil) ?? former
+    }
+    if demand.isWanted == false {
+      try await former?.remove()
+      former = nil
+      try await NodeNetwork.remove(from: directory)
+      note(nil)
+    }
+    version = current
+  }
+
+  /// Returns what only the operator can mend.
+  private mutating func keep(_ wish: NetworkWish, _ pass: inout KeeperPass) async throws -> String?
+  {
+    if network == nil {
+      pass.again(after: Self.obstacleInterval)
+      if let obstacle = try await NodeNetwork.obstacle(wish.plugins, in: directory) {
+        return obstacle
+      }
+      let new = try NodeNetwork(wish, of: node, in: cluster, directory)
+      network = new
+      notices = RouteNotices(isIPv6: components.node.isIPv6)
+      nextRepair = .zero
+      shared.replaceFeed(by: NetworkExchange.Feed(wish.ranges, after: new.table))
+    }
+    pass.again(after: Self.noticeInterval)
+
+    let orders = shared.orders.replace(by: NetworkExchange.Orders())
+    if let mtu = orders.mtu { network?.limitPackets(to: mtu) }
+    if takeNotices() || orders.repair { nextRepair = .zero }
+    while let change = shared.feed.value?.pending.withLock({ $0.isEmpty ? nil : $0.removeFirst() })
+    {
+      try await network?.apply(change)
+      shared.network.replace(by: network?.probed)
+      // The routes that this change has deleted need no repair.
+      _ = takeNotices()
+    }
+    if pass.clock.time >= nextRepair {
+      try await network?.repair()
+      shared.network.replace(by: network?.probed)
+      nextRepair =
+        pass.clock.time + (network?.conflict == nil ? Self.repairInterval : Self.obstacleInterval)
+    }
+    return network?.conflict
+  }
+
+  private func takeNotices() -> Bool {
+    notices?.take(of: NetworkLayout.routeProtocol, link: NetworkLayout.device) == true
+  }
+}

@@ -1,0 +1,95 @@
+import AgentAPI
+import Components
+import Membership
+import NetworkPolicies
+import NodeFiles
+package import NodeKit
+import NodeOptions
+import Platform
+import PodNetwork
+import Probes
+
+/// The network of the pods, NetworkPolicies, and the probes that try both.
+package struct Networking: AgentFeature {
+  private let agent: any NodeAccess
+  private let shared = NetworkExchange()
+  private let starting = StartingPods()
+
+  package init(_ agent: any NodeAccess) { self.agent = agent }
+
+  private var calls: NetworkCalls { NetworkCalls(agent: agent, shared: shared) }
+
+  package func keepers(for lifetime: KeeperLifetime) -> [any Keeper] {
+    guard case .components(let components) = lifetime, let id = agent.file.nodeID else { return [] }
+    let policies = PolicyCalls(agent)
+    let policy = Shared<NodePolicy?>(nil)
+    return [
+      NetworkKeeper(node: id, cluster: agent.file.cluster, components: components, shared: shared),
+      RangeFollower(node: id, shared: shared, poll: calls.change) {
+        try await calls.claim($0, in: $1, for: components)
+      },
+      PolicyFollower(components: components, policy: policy, starting: starting) {
+        try await policies.update(after: $0)
+      },
+      PolicyKeeper(
+        components: components, firewall: KernelPolicyFirewall(components.node.directory),
+        policy: policy, starting: starting, publish: policies.publish),
+    ] + probes(of: id, beside: components)
+  }
+
+  /// Returns the keepers that find out whether pods work on this node.
+  private func probes(of id: NodeID, beside components: any ComponentAccess) -> [any Keeper] {
+    let machine = SystemProbeSender(in: nil, clock: agent.clock)
+    let pods = WaitingPods(
+      on: components.node.name, kubernetes: agent.kubernetesAsKubelet, clock: agent.clock,
+      logger: agent.logger)
+    let own: [any Keeper] = [
+      PodStartProbe(
+        demand: { await components.probeDemand }, waitingPods: pods.withoutSandbox,
+        endWatch: pods.stop),
+      PodNetworkProbe(
+        components: components, calls: calls,
+        pod: SystemProbeSender(in: ProbePlaces.pod, clock: agent.clock), machine: machine,
+        ownPods: OwnPodsProbe(name: components.node.name, pods: LeasedPods(), machine: machine)),
+    ]
+    // A worker calls no kubelets.
+    guard let node = try? agent.controlPlane("try members") else { return own }
+    let members = MemberProbe(
+      ownID: id, log: node,
+      isPresent: {
+        !agent.missesHeartbeats(of: $0.id) && node.observation?.isUnready($0.name) != true
+      },
+      address: { NodeAddress($0).preferring(agent.settings.peers).address }, sender: machine)
+    return own + [members]
+  }
+
+  package func routes<Server: RouteServer>(on server: Server) -> [Server.Served] {
+    [
+      server.answer(API.ranges) { call in
+        let change = try await calls.ranges(since: ["incarnation", "after"].map(call.number))
+        _ = try call.member
+        return change
+      },
+      server.answer(API.probePeer) { call in
+        guard let id = call.text("node").flatMap({ NodeID($0) }) else { return "" }
+        return try await calls.name(ofProbed: id, by: call.member.id)
+      },
+      server.answer(API.probesAnswer) { call in
+        call.text("node").flatMap { NodeID($0) }.map(shared.answers) ?? false
+      },
+      server.answer(API.policyRules) { call in
+        let known = call.text("version") ?? ""
+        let update = try await PolicyCalls(agent).update(of: call.member.name, after: known)
+        _ = try call.member
+        return update
+      },
+      server.answer(API.guardPod) { call in
+        try await starting.hold(call.body)
+        return Nothing()
+      },
+      server.answer(API.policyVerdict) {
+        try await PolicyCalls(agent).verdict(from: $0.text("from") ?? "", to: $0.text("to") ?? "")
+      },
+    ]
+  }
+}

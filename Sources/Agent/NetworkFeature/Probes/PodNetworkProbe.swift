@@ -1,0 +1,131 @@
+import AgentAPI
+import Components
+import Logging
+import Membership
+import NodeKit
+import Platform
+import PodNetwork
+import Probes
+import Projections
+
+/// Keeps trying what a pod of this node does in the network. At a failure it has the network
+/// repaired, and then tries the tunnel or smaller packets.
+struct PodNetworkProbe: Keeper {
+  let condition = ConditionID.networkProbe
+  let duty = "try the network of the pods"
+  /// A pass that fails has the whole network repaired.
+  let spacing = Duration.seconds(1)
+  let components: any ComponentAccess
+  let calls: NetworkCalls
+  let pod: any ProbeSender
+  let machine: any ProbeSender
+  var ownPods: OwnPodsProbe
+  var state = State()
+
+  /// A search for the size takes some seconds, and a path does not change often.
+  private static let searchInterval = Duration.seconds(30)
+
+  /// What lasts from one pass to the next.
+  struct State {
+    var ledger = ProbeLedger()
+    var turns = ProbeTurns(share: 2)
+    var tunnel = TunnelAttempt()
+    var ports = ProbePorts()
+    var nextSearch = Duration.zero
+  }
+
+  private var shared: NetworkExchange { calls.shared }
+  private var clock: any ServiceClock { calls.agent.clock }
+  private var logger: Logger { calls.logger }
+
+  func stop() async { shared.answering.replace(by: nil) }
+
+  mutating func pass(_ pass: inout KeeperPass) async throws {
+    let demand = await components.probeDemand
+    var isWaiting = demand?.hasNetwork == true
+    defer {
+      pass.report(state.ledger, as: condition, isWaiting: isWaiting)
+      if demand == nil { pass.skip() }
+      pass.again(after: state.ledger.pause(isWaiting: isWaiting))
+    }
+    guard let demand, isWaiting, let network = shared.network.value else { return closePorts() }
+    do { try await state.ports.keepOpen() } catch {
+      closePorts()
+      shared.orders.withLock { $0.repair = true }
+      throw Failure("the probes cannot open their port: \(error)", .unreachable)
+    }
+    shared.answering.replace(by: network)
+    await play(
+      NetworkRound(
+        name: pass.node, network: network, demand: demand, pod: pod, machine: machine,
+        nameIfExpected: calls.nameIfExpected))
+    note(try await ownPods.attempt(), of: .init(.ownPods))
+    isWaiting = demand.isNetworkStarting || state.tunnel.isOpen
+  }
+
+  private mutating func closePorts() {
+    shared.answering.replace(by: nil)
+    state.ledger = ProbeLedger()
+    state.ports = ProbePorts()
+  }
+
+  private mutating func note(_ outcome: ProbeOutcome, of subject: ProbeLedger.Subject) {
+    if state.ledger.note(outcome, of: subject, at: clock.time) {
+      shared.orders.withLock { $0.repair = true }
+    }
+  }
+
+  private mutating func play(_ round: NetworkRound) async {
+    let network = round.network
+    let peers = state.turns.choose(among: network.order, failing: state.ledger.failingNodes)
+    var findings = TunnelAttempt.Findings()
+    for (subject, outcome) in await round.outcomes(with: peers) {
+      note(outcome, of: subject)
+      guard let peer = subject.node.flatMap({ network.peers[$0] }), outcome != .skipped else {
+        continue
+      }
+      let isReached = outcome.failedStep != .pods
+      if peer.isDirect {
+        findings.directPasses = findings.directPasses || isReached
+        findings.directFails = findings.directFails || !isReached
+      } else {
+        findings.tunnelPasses = findings.tunnelPasses || isReached
+      }
+      let attempts = state.ledger.streaks[subject]?.attempts ?? 0
+      if outcome.failedStep == .fullSize, attempts > 1, clock.time >= state.nextSearch {
+        await fitPackets(to: peer, round)
+        state.nextSearch = clock.time + Self.searchInterval
+      }
+    }
+    // If this machine forwards nothing, the tunnel is no better.
+    if state.ledger.streaks[.init(.outside)] != nil { findings.directFails = false }
+    if let decision = state.tunnel.decide(findings, at: clock.time) {
+      await carryOut(decision, as: network.own)
+    }
+  }
+
+  private func fitPackets(to peer: ProbedNetwork.Peer, _ round: NetworkRound) async {
+    guard !round.network.smallerMTUs.isEmpty else { return }
+    let size = await PathSize.largest(in: round.network.smallerMTUs) {
+      await round.echoes(peer.address, size: $0, limit: .milliseconds(400))
+    }
+    guard let size else { return }
+    logger.warning("the way to other nodes loses larger packets, so pods now send \(size) bytes")
+    shared.orders.replace(by: NetworkExchange.Orders(repair: true, mtu: size))
+  }
+
+  private func carryOut(_ decision: TunnelAttempt.Decision, as own: NodeRange) async {
+    switch decision {
+    case .take: logger.warning("no direct route reaches other nodes' pods; the tunnel is tried")
+    case .keep: return logger.info("the tunnel works, and this node keeps it")
+    case .giveUp: logger.warning("the tunnel does not work either; routes are direct again")
+    }
+    do {
+      try TunnelChoice(calls.directory).set(decision == .take)
+      guard let ranges = await components.networkDemand.ranges else { return }
+      try await calls.claim(own, in: ranges, for: components)
+    } catch {
+      logger.warning("the choice of the tunnel is not recorded yet: \(error)")
+    }
+  }
+}

@@ -1,0 +1,67 @@
+import AgentAPI
+import Components
+import Logging
+import NodeKit
+import Platform
+import Probes
+import Projections
+
+/// Starts a pod on this node: when the agent starts, when a program for pods has changed, and when
+/// a real pod gets no sandbox. In between, it only asks whether the runtime answers.
+struct PodStartProbe: Keeper {
+  let condition = ConditionID.startProbe
+  let duty = "start a pod"
+  /// A start that takes longer is reported while it goes on.
+  let longestPass = Duration.seconds(15)
+  let demand: @Sendable () async -> ProbeDemand?
+  /// Returns the UIDs of this node's pods that have no sandbox.
+  let waitingPods: @Sendable () -> Set<String>
+  var endWatch: @Sendable () -> Void = {}
+  var ledger = ProbeLedger()
+  /// With what a pod has last started, and which pods were waiting then.
+  var proof: (mark: String, waiting: Set<String>)?
+  /// The pods that waited in the last pass.
+  var earlier: Set<String> = []
+
+  /// Each attempt writes to the runtime's log.
+  private static let retryInterval = Duration.seconds(10)
+  private static let subject = ProbeLedger.Subject(.start)
+
+  func alert(about reason: String, on node: String) -> Alert {
+    FailedProbe(.start, from: node).alert(reason)
+  }
+
+  func stop() async { endWatch() }
+
+  mutating func pass(_ pass: inout KeeperPass) async {
+    let runtime = await demand()?.runtime
+    var outcome = ProbeOutcome.skipped
+    if case .ready(let starter) = runtime {
+      do {
+        try await attempt(with: starter)
+        outcome = .passed
+      } catch {
+        proof = nil
+        outcome = .failed(alert(about: "\(error)", on: pass.node))
+      }
+    }
+    ledger.note(outcome, of: Self.subject, at: pass.clock.time)
+
+    let isWaiting = if case .starting = runtime { true } else { false }
+    pass.report(ledger, as: condition, isWaiting: isWaiting)
+    if runtime == nil { pass.skip() }
+    pass.again(
+      after: ledger.alerts.isEmpty ? ledger.pause(isWaiting: isWaiting) : Self.retryInterval)
+  }
+
+  private mutating func attempt(with starter: any PodStarter) async throws {
+    let waiting = waitingPods()
+    let stuck = waiting.intersection(exchange(&earlier, with: waiting))
+    let mark = try await starter.mark
+    do { try await starter.greet() } catch { throw Failure("containerd does not answer: \(error)") }
+    try await starter.checkMachine()
+    if let proof, proof.mark == mark, stuck.isSubset(of: proof.waiting) { return }
+    try await starter.startPod()
+    proof = (mark, stuck)
+  }
+}

@@ -1,0 +1,26 @@
+import Platform
+import PodNetwork
+
+/// Keeps the port open at which the probes knock, in both of their places.
+struct ProbePorts {
+  private var sockets: [String: (namespace: UInt64, socket: ProbeSocket)] = [:]
+
+  /// Opens it again in a place that was made anew.
+  mutating func keepOpen() async throws {
+    let ports = [
+      ProbePlaces.pod: ProbePlaces.podPort, ProbePlaces.outside: ProbePlaces.outsidePort,
+    ]
+    for (place, port) in ports {
+      guard let namespace = try await LocalMachine.status(of: place)?.inode else {
+        throw Failure("\(place) is missing")
+      }
+      if let open = sockets[place], open.namespace == namespace {
+        open.socket.dropConnections()
+        continue
+      }
+      let socket = try ProbeSocket(.tcp, in: place)
+      try socket.listen(port: port)
+      sockets[place] = (namespace, socket)
+    }
+  }
+}

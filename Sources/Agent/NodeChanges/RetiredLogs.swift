@@ -1,0 +1,45 @@
+// Old logs in `archive/`. A folder's name says which cluster the log is of, why it was replaced and
+// when: `log-CLUSTER-before-rejoin-20261024T031200Z`.
+
+import FoundationEssentials
+import Membership
+import NodeFiles
+import Platform
+
+/// A change that replaces a node's log.
+package enum LogChange: String, Codable, Sendable {
+  case join, leave, rejoin, recovery, demotion
+  case newCluster = "new-cluster"
+}
+
+extension DataDirectory {
+  /// Returns an unused path in `archive/` that has a name and the time.
+  package func newArchivePath(_ name: String) -> String {
+    unusedPath("\(retiredData)/\(name)-\(Timestamp.now.compact)")
+  }
+
+  /// Moves the log with its datastore into `archive/`.
+  /// - Parameter keepsAuthority: whether the Kubernetes CA is copied there with its key.
+  /// - Returns: the folder; nil if there was nothing to keep.
+  @discardableResult
+  func archiveLog(
+    of cluster: String, before change: LogChange, keepsAuthority: Bool = false
+  ) throws(Failure) -> String? {
+    let name = "log-\(cluster)-before-\(change.rawValue)-\(Timestamp.now.compact)"
+    let archived = try retire(log, as: name)
+    // The archived Secrets may be encrypted with them.
+    if let archived, keepsAuthority || change == .join {
+
+      for name in try PathReading.names(in: settingFiles) {
+        try write(try read("\(settingFiles)/\(name)") ?? [], to: "\(archived)/files/\(name)")
+      }
+    }
+    guard keepsAuthority, let key = try read(kubernetes + "/ca.key") else { return archived }
+    let folder = archived ?? unusedPath("\(retiredData)/\(name)")
+    try write(key, to: folder + "/ca.key")
+    if let certificate = try read(kubernetes + "/ca.crt") {
+      try write(certificate, to: folder + "/ca.crt")
+    }
+    return folder
+  }
+}

@@ -1,0 +1,63 @@
+package import AgentAPI
+import Components
+package import KubernetesClient
+package import Logging
+package import Membership
+package import NodeFiles
+package import NodeKit
+package import NodeOptions
+package import NodeRuntime
+package import Platform
+import Replication
+
+/// The running node, as the features get it.
+package struct AgentAccess: NodeAccess {
+  private let agent: RunningNode
+
+  package init(_ agent: RunningNode) { self.agent = agent }
+
+  package var settings: Settings { agent.settings }
+  package var file: NodeFile { agent.file }
+  package var key: Digest? { agent.context.key }
+  package var logger: Logger { agent.logger }
+  package var clock: any ServiceClock { agent.board.clock }
+  package var jobs: JobTable { agent.jobs }
+  package var kubernetes: KubernetesClient { agent.kubernetes }
+  package var kubernetesAsNode: KubernetesClient { agent.kubernetesAsNode }
+  package var kubernetesAsKubelet: KubernetesClient { agent.kubernetesAsKubelet }
+  package var otherServers: [NodeAddress] { Random.shuffled(agent.otherServers) }
+  package var caller: any StreamingCaller { agent.client }
+
+  package var worker: (any WorkerAccess)? {
+    if case .worker(let worker) = agent.mode { worker } else { nil }
+  }
+
+  package func controlPlane(_ verb: String) throws -> any ControlPlaneAccess {
+    try agent.controlPlane(verb)
+  }
+
+  package func missesHeartbeats(of member: NodeID) -> Bool {
+    agent.failover.signs.withLock { $0.missesAgent(member, at: clock.time) }
+  }
+
+  package func append(_ event: SetupEvent, actor: String, reason: String) async throws {
+    try await Configuring(agent).append(event, actor: actor, reason: reason)
+  }
+
+  package func refreshSettings() async throws -> NodeSettings {
+    try await Configuring(agent).refresh()
+  }
+
+  package func settingFile(_ digest: Digest) async throws -> [UInt8] {
+    let configuring = Configuring(agent)
+    try await configuring.fetch([digest], in: agent.controlPlane("read settings").cluster())
+    guard let bytes = configuring.files.read(digest) else {
+      throw Failure("cannot read \(configuring.files.path(digest))")
+    }
+    return bytes
+  }
+
+  package func beginKubernetes(from folder: String) {
+    Provisioning(agent).beginKubernetes(from: folder)
+  }
+}

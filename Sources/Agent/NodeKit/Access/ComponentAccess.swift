@@ -1,0 +1,25 @@
+package import Components
+package import Membership
+package import Platform
+
+/// The Kubernetes that muster runs on a node, as features use it. `Supervisor` has the details.
+package protocol ComponentAccess: Sendable {
+  /// The node's name and address in Kubernetes.
+  var node: ComponentNode { get }
+  /// Grows when the node's settings change.
+  var changes: VersionSignal { get }
+  /// Takes what the components wait for.
+  var prerequisites: Prerequisites { get }
+  /// What the settings ask of the pods' network.
+  var networkDemand: NetworkDemand { get async }
+  /// Nil while nothing is to be tried.
+  var probeDemand: ProbeDemand? { get async }
+  /// Nil while muster's containerd does not listen.
+  var imageImporter: (any ImageImporter)? { get async }
+  /// By the keys of their settings; nil while those are not known.
+  var wantedTarballs: [String: Tarball]? { get async }
+  /// The last known value of the setting `trash-gives-way`.
+  var trashGivesWay: Bool { get async }
+}
+
+extension Supervisor: ComponentAccess {}

@@ -1,0 +1,34 @@
+package import Logging
+package import NodeFiles
+package import NodeOptions
+
+/// One feature of the agent, with its routes, keepers and commands. Each has a target of its own,
+/// which knows the node only as a `NodeAccess`, and no other feature.
+package protocol AgentFeature: Sendable {
+  /// Returns the routes that it serves.
+  func routes<Server: RouteServer>(on server: Server) -> [Server.Served]
+  /// Returns new keepers for a lifetime that begins.
+  func keepers(for lifetime: KeeperLifetime) -> [any Keeper]
+}
+
+/// For how long keepers run. A node has one of the first two, and one of the others.
+package enum KeeperLifetime: Sendable {
+  case controlPlane(any ControlPlaneAccess)
+  case worker
+  /// While muster runs Kubernetes on the node.
+  case components(any ComponentAccess)
+  case noComponents
+}
+
+/// A command or a question of a feature.
+package protocol FeatureOperation: Sendable {
+  /// The node that carries it out.
+  var agent: any NodeAccess { get }
+}
+
+extension FeatureOperation {
+  package var settings: Settings { agent.settings }
+  package var directory: DataDirectory { agent.directory }
+  package var file: NodeFile { agent.file }
+  package var logger: Logger { agent.logger }
+}

@@ -1,0 +1,110 @@
+import AgentAPI
+package import Logging
+import Membership
+package import Platform
+import Projections
+
+/// Runs one keeper: wakes it, repeats a pass that throws, and posts its condition on the board.
+package struct KeeperLoop: NodeService {
+  /// When the next pass begins.
+  package struct Wakeup: Sendable {
+    /// Each with its version before the last pass.
+    package let signals: [(VersionSignal, UInt64)]
+    /// Counted from the end of that pass. Without a latest time, only a signal wakes the keeper.
+    package let earliest: Duration
+    package let latest: Duration?
+  }
+
+  package private(set) var keeper: any Keeper
+  /// A join can give the node another name.
+  private let name: @Sendable () -> String
+  private let board: ConditionBoard
+  private let logger: Logger
+  private var retries: Retries?
+  /// What the last pass has found, and what follows from its error.
+  private var findings: [Condition] = []
+  private var failure: Condition?
+  private var logged: Set<String> = []
+  private var nextWarning = Duration.zero
+
+  package init(
+    _ keeper: any Keeper, on name: @autoclosure @escaping @Sendable () -> String,
+    board: ConditionBoard, logger: Logger
+  ) {
+    self.keeper = keeper
+    self.name = name
+    self.board = board
+    self.logger = logger
+  }
+
+  private var node: String { name() }
+  private var clock: any ServiceClock { board.clock }
+
+  package func run() async {
+    var loop = self
+    while !Task.isCancelled {
+      let wakeup = await loop.makePass()
+      if wakeup.earliest > .zero { await clock.sleep(wakeup.earliest) }
+      let rest = wakeup.latest.map { $0 - wakeup.earliest }
+      if wakeup.signals.isEmpty, rest == nil {
+        await VersionSignal().wait(above: 0)
+      } else if rest != .zero {
+        await clock.wait(for: wakeup.signals, atMost: rest)
+      }
+    }
+    await loop.keeper.stop()
+    board.post([], from: keeper.condition)
+  }
+
+  /// Makes one pass, and posts its outcome.
+  package mutating func makePass() async -> Wakeup {
+    let signals = keeper.signals.map { ($0, $0.version) }
+    var pass = KeeperPass(
+      node: node, clock: clock, logger: logger, isRetry: retries != nil,
+      hasLastingFailure: failure?.failure(at: clock.time) != nil)
+    let limit = keeper.longestPass
+    let late = keeper.alert(
+      about: "an attempt has not ended within \(limit.components.seconds) s", on: node)
+    board.awaitPost(
+      from: keeper.condition, else: Condition(unknown: late, since: clock.time, patience: limit))
+    do {
+      try await keeper.pass(&pass)
+      findings = pass.findings.map { $0.following(findings) }
+      retries = nil
+      failure = nil
+    } catch {
+      // A pass that ended early says nothing about the problems that it has not reached.
+      if !pass.findings.isEmpty { findings = pass.findings.map { $0.following(findings) } }
+      note(error)
+    }
+    if !Task.isCancelled { post(isSkipped: pass.isSkipped) }
+
+    let earliest = max(keeper.spacing, retries == nil ? .zero : Retries.shortestPause)
+    let pause = retries?.pause(at: clock.time, atMost: keeper.longestPause) ?? pass.pause
+    return Wakeup(signals: signals, earliest: earliest, latest: pause.map { max($0, earliest) })
+  }
+
+  private mutating func note(_ error: any Error) {
+    let alert = keeper.alert(about: "\(error)", on: node)
+    logger.debug("\(alert.text)")
+    retries = retries ?? Retries(since: clock.time)
+    let now = clock.time
+    failure = retries?.note(alert, isSilence: error.exitStatus.mayPass, at: now)
+  }
+
+  private mutating func post(isSkipped: Bool) {
+    let problems = findings + [failure].compactMap(\.self)
+    let holds = problems.isEmpty && !isSkipped
+    board.post(holds ? [Condition(keeper.condition, of: node)] : problems, from: keeper.condition)
+
+    let texts = Set(problems.compactMap { $0.failure(at: clock.time)?.text })
+    // A text that changes with each attempt is logged once a minute.
+    guard texts != logged, texts.count != logged.count || clock.time >= nextWarning else { return }
+    nextWarning = clock.time + .seconds(60)
+    for text in texts.subtracting(logged) { logger.warning("\(text)") }
+    if texts.isEmpty {
+      logger.info("the condition \(keeper.condition.name) has stopped failing")
+    }
+    logged = texts
+  }
+}

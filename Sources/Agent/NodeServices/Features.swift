@@ -1,0 +1,15 @@
+import HistoryFeature
+import NetworkFeature
+package import NodeKit
+import SoftwareFeature
+import StorageFeature
+
+extension NodeAccess {
+  /// Creates all features of an agent.
+  package func makeFeatures() -> [any AgentFeature] {
+    [
+      Networking(self), Software(self), Storage(self),
+      ObjectHistory(self, volumes: VolumeCalls(self).perform),
+    ]
+  }
+}

@@ -1,0 +1,84 @@
+package import AgentAPI
+package import Distribution
+import Logging
+package import Membership
+import NodeFiles
+package import NodeKit
+import Platform
+
+/// Brings the cluster's programs to this node, and hands them to others.
+package struct ProgramSupply: FeatureOperation {
+  package let agent: any NodeAccess
+  /// Asked before each part of a program.
+  package var mustStop: @Sendable () -> Bool = { false }
+
+  package init(_ agent: any NodeAccess) { self.agent = agent }
+
+  private var store: ProgramStore { ProgramStore(directory) }
+
+  /// Returns a part of a program for a member, or for a node with an invitation.
+  func chunk(for call: any RouteCall<ProgramRequest>) async throws -> [UInt8] {
+    let request = try await call.body
+    let cluster = try await agent.controlPlane("hand out programs").cluster()
+    let token = request.token.flatMap { cluster.token(secret: Digest(secret: $0))?.token }
+    if token?.state(at: .now, recorded: cluster.lastTime) != .active { _ = try call.member }
+    return try await LocalMachine.read(directory.programs) { _ in
+      try store.chunk(of: request.name, inSet: request.set, at: request.offset)
+    }
+  }
+
+  /// Returns the folder with the programs of an upgrade, after fetching them if necessary.
+  package func folder(of set: ProgramSet) async throws -> String {
+    try await fetch(set, from: agent.otherServers, token: nil) { _ in }
+  }
+
+  /// Does the same, but turns to the source in the log if no other node has the programs.
+  func obtain(_ set: ProgramSet) async throws -> String {
+    do {
+      return try await folder(of: set)
+    } catch  where set.architecture == ProgramStore.architecture && !Task.isCancelled {
+      logger.info("the programs come from their source, since no node gives them: \(error)")
+    }
+    let source = try ProgramSource(set.source, into: store)
+    let fetched = try await source.fetch("\(set.release)", after: set, isCopy: true) { _ in }
+    let changed = set.digests.filter { fetched.digests[$0.key] != $0.value }.keys.sorted()
+    guard changed.isEmpty else {
+      throw Failure("the source has another \(joinedList(changed, "and")) than the log", .damaged)
+    }
+    return store.folder(of: fetched)
+  }
+
+  /// Fetches a set from some servers, and returns its folder.
+  /// - Parameter token: the invitation of a node that is no member yet.
+  package func fetch(
+    _ set: ProgramSet, from servers: [NodeAddress], token: String?,
+    progress: @escaping FetchProgress.Handler
+  ) async throws -> String {
+    guard set.architecture == ProgramStore.architecture else {
+      if let own = store.all.first(where: { $0.release == set.release }) {
+        return store.folder(of: own)
+      }
+      do {
+        let source = try ProgramSource(set.source, into: store)
+        return store.folder(
+          of: try await source.fetch("\(set.release)", after: set, isCopy: true, progress: progress)
+        )
+      } catch {
+        throw Failure(
+          "this machine needs programs for \(ProgramStore.architecture): \(error). To give it "
+            + "another source: muster init --fetch-only --version \(set.release) --from SOURCE")
+      }
+    }
+    if store.set(in: store.folder(of: set)) == nil {
+      let readers = servers.map { server -> ProgramStore.Reader in
+        { name, offset in
+          if mustStop() { throw CancellationError() }
+          let request = ProgramRequest(token: token, set: set.name, name: name, offset: offset)
+          return try await agent.call(API.program(request), at: server, timeout: .seconds(60))
+        }
+      }
+      try await store.fetch(set, from: readers, progress: progress)
+    }
+    return store.folder(of: set)
+  }
+}

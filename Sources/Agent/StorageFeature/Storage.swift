@@ -1,0 +1,106 @@
+import AgentAPI
+import Logging
+package import NodeKit
+import Platform
+import Projections
+import Volumes
+
+/// Volumes, their trash, their way between nodes, and their backups.
+package struct Storage: AgentFeature {
+  private let agent: any NodeAccess
+
+  package init(_ agent: any NodeAccess) { self.agent = agent }
+
+  private var folders: VolumeFolders { VolumeFolders(agent.directory) }
+
+  package func keepers(for lifetime: KeeperLifetime) -> [any Keeper] {
+    switch lifetime {
+    case .controlPlane: [VolumeRestorer(agent)]
+    case .components(let components):
+      [
+        TrashKeeper(
+          folders: folders, ages: TrashAges(agent.directory),
+          givesWay: { await trashGivesWay(components) })
+      ]
+    case .worker, .noComponents: []
+    }
+  }
+
+  /// Asks the cluster, since a worker follows a setting that restarts nothing a minute late. The
+  /// full disk may be why the cluster does not answer.
+  private func trashGivesWay(_ components: any ComponentAccess) async -> Bool {
+    do { _ = try await agent.refreshSettings() } catch {
+      agent.logger.debug("the last known value of trash-gives-way counts: \(error)")
+    }
+    return await components.trashGivesWay
+  }
+
+  package func routes<Server: RouteServer>(on server: Server) -> [Server.Served] {
+    commands(on: server) + work(on: server)
+  }
+
+  /// The routes of operators.
+  private func commands<Server: RouteServer>(on server: Server) -> [Server.Served] {
+    [
+      server.answer(API.claims) { call in
+        let node = try agent.controlPlane("list volumes")
+        return node.observation?.claims(on: call.text("node") ?? "", in: await node.cluster()) ?? []
+      },
+      server.answer(API.volumeStake) {
+        await VolumeQueries(agent).known?.stake(on: $0.text("node") ?? "") ?? ""
+      },
+      server.answer(API.volumeList) { try await VolumeQueries(agent).list($0.text("claim")) },
+      server.progress(API.changeVolumes) {
+        try await VolumeMoving(agent).run($0, actor: $1, report: $2)
+      },
+      server.progress(API.backUp) { try await BackingUp(agent).run($0, actor: $1, report: $2) },
+    ]
+  }
+
+  /// The routes of other nodes.
+  private func work<Server: RouteServer>(on server: Server) -> [Server.Served] {
+    [
+      server.answer(API.volume) { try await folders.perform($0.body, at: .now) },
+      server.answer(API.volumeInventory) {
+        try await folders.inventory(of: $0.text("volume"), at: .now)
+      },
+      server.answer(API.volumeJob) {
+        try await VolumeWork(agent).take($0.body(upTo: JobRequest.sizeLimit))
+      },
+      server.answer(API.volumePlace) {
+        try await VolumeWork(agent).place(of: $0.text("volume") ?? "")
+      },
+      server.answer(API.volumeDigest) { call in
+        let digest = try await folders.digest(of: sendableVolume(call))
+        // No pod may have mounted it meanwhile.
+        _ = try await sendableVolume(call)
+        return digest
+      },
+      server.stream(API.volumeContent) { content(of: try await sendableVolume($0)) },
+      server.answer(API.restic) { call in
+        let offset = Int64(clamping: try call.number("offset"))
+        return try await ResticSupply(agent).chunk(of: call.text("name") ?? "", at: offset)
+      },
+    ]
+  }
+
+  private func sendableVolume(_ call: any RouteCall<Nothing>) async throws -> String {
+    let volume = call.text("volume") ?? ""
+    _ = try folders.path(of: volume)
+    try await VolumeWork(agent).requireSendable(volume, to: call.key)
+    return volume
+  }
+
+  private func content(of volume: String) -> StreamedAnswer {
+    { send in
+      do {
+        try await folders.pack(volume) { tar in
+          while let part = try await tar.next() { try await send(part) }
+        }
+      } catch {
+        agent.logger.warning("the volume \(volume) was not sent: \(error)")
+        throw error
+      }
+    }
+  }
+}

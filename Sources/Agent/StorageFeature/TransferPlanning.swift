@@ -1,0 +1,211 @@
+import AgentAPI
+import Controllers
+import KubernetesClient
+import KubernetesObjects
+import Membership
+import NodeKit
+import Platform
+import Projections
+import Volumes
+
+/// Finds out what a move or a restore would do, from Kubernetes, the nodes and the target. It
+/// changes nothing.
+struct TransferPlanning: FeatureOperation {
+  /// A transfer that can begin.
+  struct Planned {
+    var transfer: VolumeTransfer
+    var size: Int64?
+    /// What it does, for the operator.
+    var sentence: String
+  }
+
+  let agent: any NodeAccess
+
+  init(_ agent: any NodeAccess) { self.agent = agent }
+
+  private var calls: VolumeCalls { VolumeCalls(agent) }
+
+  func plans(for change: VolumeChange, _ check: TransferCheck) async throws -> [Planned] {
+    try requireResting(check)
+    let plans =
+      change.action == .move
+      ? try await planMove(change, check) : try await planRestore(change, check)
+    for (id, own) in Dictionary(grouping: plans, by: \.transfer.to) {
+      guard let target = check.cluster.node(id) else { continue }
+      try await requireRoom(for: own, on: target, isForced: change.isForced)
+    }
+    let leaving = plans.map(\.transfer).filter { $0.from != check.cluster.name(of: $0.to) }
+    if !leaving.isEmpty, !change.isForced {
+      try await requireFreePods(of: leaving.map(\.claim), in: check.cluster)
+    }
+    return plans
+  }
+
+  private func requireFreePods(of claims: [String], in cluster: Cluster) async throws {
+    for name in try await check(claims, in: cluster).endingPods {
+      let parts = name.split(separator: "/").map(String.init)
+      let pod = try await agent.kubernetes.get(PodOrigin.self, named: parts[1], in: parts[0])
+      guard pod?.namesItsNode == true else { continue }
+      throw Failure(
+        "the pod \(name) cannot follow its volume, since its template has a nodeName. Take that "
+          + "out; to go on all the same, add --force", .refused)
+    }
+  }
+
+  /// Reads what Kubernetes has of some claims.
+  func check(_ claims: [String], in cluster: Cluster) async throws -> TransferCheck {
+    let kubernetes = agent.kubernetes
+    let volumes = try await kubernetes.list(PersistentVolume.all)
+    var pods: [Pod] = []
+    let namespaces = volumes.filter { claims.contains($0.claim) }.map(\.spec.claimRef.namespace)
+    for namespace in Set(namespaces) {
+      pods += try await kubernetes.list(ObjectQuery<Pod>(namespace: namespace))
+    }
+    return try TransferCheck(
+      claims: claims, in: cluster, volumes: volumes, nodes: try await kubernetes.list(Node.all),
+      pods: pods)
+  }
+
+  private func requireResting(_ check: TransferCheck) throws {
+    let transfers = check.cluster.setup.volumes.transfers
+    guard let busy = check.volumes.first(where: { transfers[$0.fullName] != nil }) else { return }
+    throw Failure(
+      "\(busy.claim) is being moved or restored. Wait for that, or end it: muster volume move "
+        + "--cancel \(busy.claim)", .refused)
+  }
+
+  private func transfer(
+    of volume: PersistentVolume, to target: Member, _ origin: VolumeTransfer.Origin,
+    in cluster: Cluster
+  ) -> VolumeTransfer {
+    var transfer = VolumeTransfer(
+      volume: volume.fullName, claim: volume.claim, from: volume.node(in: cluster), to: target.id,
+      origin: origin)
+    transfer.path = volume.spec.path ?? ""
+    transfer.reclaimPolicy = volume.spec.persistentVolumeReclaimPolicy
+    return transfer
+  }
+
+  private func requireRoom(for plans: [Planned], on target: Member, isForced: Bool) async throws {
+    let inventory = try await calls.inventory(of: "none", on: target)
+    if let odd = plans.first(where: { FileSystem.parent(of: $0.transfer.path) != inventory.folder })
+    {
+      throw Failure(
+        "\(target.name) has its volumes in \(inventory.folder), and the path \(odd.transfer.path) "
+          + "cannot change. Choose a node with the same data directory", .refused)
+    }
+    let size = plans.compactMap(\.size).reduce(0, &+)
+    guard let room = inventory.room, room < size, !isForced else { return }
+    throw Failure(
+      "the data takes \(VolumeList.text(ofSize: size)), and \(target.name) has room for "
+        + "\(VolumeList.text(ofSize: room)) in \(inventory.folder). Make room there; to go on all "
+        + "the same, add --force", .refused)
+  }
+
+  // MARK: A move
+
+  private func planMove(_ change: VolumeChange, _ check: TransferCheck) async throws -> [Planned] {
+    let cluster = check.cluster
+    let name = cluster.node(matching: change.node ?? "")?.name
+    let leaving = check.volumes.filter { $0.node(in: cluster) != name || $0.isLost }
+    guard !leaving.isEmpty else { return [] }
+    let target = try check.target(named: change.node ?? "", isForced: change.isForced)
+    var plans: [Planned] = []
+    for volume in leaving {
+      let from = volume.node(in: cluster)
+      guard check.isInReach(volume), let source = Member.named(from, in: cluster) else {
+        plans.append(try await planAdoption(of: volume, by: target, check))
+        continue
+      }
+      guard source.hasVolumeJobs else {
+        throw Failure("\(from) needs muster 0.4.0. See: muster nodes -o wide", .refused)
+      }
+      let size = try await calls.inventory(of: volume.fullName, on: source).sizes[volume.fullName]
+      plans.append(
+        Planned(
+          transfer: transfer(of: volume, to: target, .node(source.id), in: cluster), size: size,
+          sentence: "\(volume.claim) (\(VolumeList.text(ofSize: size))) moves from \(from) to "
+            + target.name))
+    }
+    return plans
+  }
+
+  /// The node that had a volume cannot send it. Another one may have the folder all the same.
+  private func planAdoption(of volume: PersistentVolume, by target: Member, _ check: TransferCheck)
+    async throws -> Planned
+  {
+    try check.requireAbandoned(volume)
+    let from = volume.node(in: check.cluster)
+    let inventory = try await calls.inventory(of: volume.fullName, on: target)
+    guard inventory.sizes[volume.fullName] != nil else {
+      throw Failure(
+        "\(from) cannot send \(volume.claim): it is gone, or has lost the folder. To go back to a "
+          + "backup: muster volume restore \(volume.claim) --node \(target.name)", .refused)
+    }
+    return Planned(
+      transfer: transfer(of: volume, to: target, .alreadyThere, in: check.cluster),
+      sentence: "\(volume.claim) gets the folder that \(target.name) has of it")
+  }
+
+  // MARK: A restore
+
+  private func planRestore(_ change: VolumeChange, _ check: TransferCheck) async throws -> [Planned]
+  {
+    let cluster = check.cluster
+    let targets = try await targets(for: change, check)
+    var backups: [String: [ResticRepository.Snapshot]] = [:]
+    for volume in check.volumes {
+      let repository = try await calls.repository(of: volume.fullName, in: cluster.setup)
+      try await repository.requireSharedFolder()
+      backups[volume.fullName] = try await repository.snapshots()
+    }
+    let latest = change.latest.map { Timestamp(milliseconds: $0) }
+    return try targets.map { volume, target in
+      guard
+        let snapshot = ResticRepository.Snapshot.choose(
+          for: volume.fullName, among: backups, upTo: latest)
+      else {
+        let limit = latest.map { " up to \($0.rfc3339)" } ?? ""
+        throw Failure(
+          "the target has no backup of \(volume.claim)\(limit). See: muster volume list "
+            + volume.claim,
+          .refused)
+      }
+      let span = VolumeList.Backup(at: snapshot.time, snapshot.kind, now: .now).span
+      var sentence =
+        "\(volume.claim) goes back to \(snapshot.time.rfc3339)\(snapshot.kind.mark) on "
+        + "\(target.name), without the writes of the last \(span)"
+      if check.isInReach(volume) { sentence += "; the present folder goes to the trash" }
+      if snapshot.companions.contains(where: { backups[$0] == nil }) {
+        sentence += "\nwarning: its pod has other volumes, which do not go back with it"
+      }
+      return Planned(
+        transfer: transfer(of: volume, to: target, .backup(snapshot: snapshot.id), in: cluster),
+        size: snapshot.size, sentence: sentence)
+    }
+  }
+
+  /// Without `--node`, a volume stays on its node if that is up. The others go to one node.
+  private func targets(for change: VolumeChange, _ check: TransferCheck) async throws
+    -> [(PersistentVolume, Member)]
+  {
+    let cluster = check.cluster
+    let groups = Dictionary(grouping: check.volumes) { volume in
+      let home = Member.named(volume.node(in: cluster), in: cluster)
+      return change.node ?? home.flatMap { cluster.setup.isDown($0) ? nil : $0.name }
+    }
+    var targets: [(PersistentVolume, Member)] = []
+    for (name, volumes) in groups {
+      let own = groups.count == 1 ? check : try await self.check(volumes.map(\.claim), in: cluster)
+      let chosen = name.flatMap { cluster.node(matching: $0) }?.name
+      for volume in volumes where volume.node(in: cluster) != chosen {
+        try own.requireAbandoned(volume)
+      }
+      let target =
+        try name.map { try own.target(named: $0, isForced: change.isForced) }
+        ?? own.bestTarget(isForced: change.isForced)
+      targets += volumes.map { ($0, target) }
+    }
+    return targets.sorted { $0.0.claim < $1.0.claim }
+  }
+}

@@ -1,0 +1,123 @@
+import Logging
+import Membership
+import NodeKit
+import Platform
+import Projections
+import Volumes
+
+/// Deletes the volumes that have been in the trash for long enough. If the trash takes room that
+/// the disk lacks, its oldest volumes give way, or else an alert names it.
+struct TrashKeeper: Keeper {
+  let condition: ConditionID = "trash"
+  let duty = "tidy the folders of the volumes"
+  let longestPass = Duration.seconds(3600)
+  let folders: VolumeFolders
+  var ages: TrashAges
+  /// Returns the setting `trash-gives-way`. It is asked before each deletion.
+  let givesWay: @Sendable () async -> Bool
+  var state = State()
+
+  private static let lookInterval = Duration.seconds(10)
+  private static let sweepInterval = Duration.seconds(3600)
+  /// After a restore, the leader needs this long to take volumes back out of the trash.
+  private static let startDelay = Duration.seconds(600)
+  private static let evictionPercent = VolumeFolders.evictionPercent
+  private static let givingWayPercent = evictionPercent + 2
+  /// A trash below this percentage of the disk is not worth a word, nor the loss of its volumes.
+  private static let notablePercent = 1
+
+  /// The parts of a pass. One that fails holds up no other.
+  private enum Step: CaseIterable { case secure, removeLeftovers, expire, giveWay, warn, saveAges }
+
+  /// What lasts from one pass to the next.
+  struct State {
+    /// Nil before the first pass.
+    var givesWayFrom: Duration?
+    var isSecured = false
+    var nextSweep = Duration.zero
+    /// What has begun to leave early, and is not in the record yet.
+    var unrecorded: VolumeFolders.TrashEntry?
+    /// The size of the trash, for as long as it has these entries.
+    var measured: (entries: [VolumeFolders.TrashEntry], size: Int) = ([], 0)
+  }
+
+  mutating func pass(_ pass: inout KeeperPass) async throws {
+    let now = pass.clock.time
+    if state.givesWayFrom == nil {
+      // What is deleted from now on belongs to no restored cluster.
+      let isEmpty = try await folders.trashEntries().isEmpty
+      state.givesWayFrom = isEmpty ? now : now + Self.startDelay
+    }
+    pass.again(after: Self.lookInterval)
+    let sweeps = now >= state.nextSweep
+    try await tryAll(Step.allCases) { step in
+      switch step {
+      case .secure:
+        if !state.isSecured { try await folders.secure() }
+        state.isSecured = true
+      case .removeLeftovers: if sweeps { try await folders.removeLeftovers() }
+      case .expire: if sweeps { try await expire(at: now) }
+      case .giveWay: if now >= state.givesWayFrom ?? now { try await giveWay(pass) }
+      case .warn:
+        guard let disk = try await crowdedDisk(below: Self.evictionPercent) else { return }
+        pass.report(warning(about: disk, on: pass.node))
+      case .saveAges: try await ages.save()
+      }
+    }
+    if sweeps { state.nextSweep = now + Self.sweepInterval }
+  }
+
+  private mutating func expire(at now: Duration) async throws {
+    let entries = try await folders.trashEntries()
+    try await ages.count(entries, at: now)
+    for entry in entries where folders.isHalfDeleted(entry) || ages.hasExpired(entry) {
+      try await folders.delete(entry)
+    }
+  }
+
+  private mutating func giveWay(_ pass: KeeperPass) async throws {
+    while try await crowdedDisk(below: Self.givingWayPercent) != nil, await givesWay(),
+      let oldest = state.measured.entries.min(by: { $0.deleted < $1.deleted })
+    {
+      if !folders.isHalfDeleted(oldest) {
+        try await recordDeletion(pass)
+        state.unrecorded = oldest
+      }
+      try await folders.delete(oldest)
+    }
+    try await recordDeletion(pass)
+  }
+
+  /// It follows the deletion, since a full disk may have no room for the record before.
+  private mutating func recordDeletion(_ pass: KeeperPass) async throws {
+    guard let entry = state.unrecorded else { return }
+    if try await !folders.trashEntries().contains(entry) {
+      try await folders.recordEarlyDeletion(of: entry.volume, at: pass.clock.wall)
+      pass.logger.notice(
+        "the disk is nearly full, so the deleted volume \(entry.volume) left the trash early")
+    }
+    state.unrecorded = nil
+  }
+
+  /// Returns the disk if less than that percentage is free, and the trash takes a notable part.
+  private mutating func crowdedDisk(below percent: Int) async throws -> DiskSpace? {
+    let disk = try await LocalMachine.read(folders.trash) { path in
+      try PathReading.exists(path) ? LocalMachine.space(at: path) : nil
+    }
+    guard let disk, disk.free < disk.size / 100 * percent else { return nil }
+    let entries = try await folders.trashEntries()
+    if entries != state.measured.entries {
+      state.measured = (entries, try await folders.trashSize())
+    }
+    return state.measured.size > disk.size / 100 * Self.notablePercent ? disk : nil
+  }
+
+  private func warning(about disk: DiskSpace, on node: String) -> Alert {
+    let used = 100 - disk.free / max(disk.size / 100, 1)
+    return Alert(
+      condition, of: node,
+      text: "the disk of the volumes on \(node) is \(used) % full, and deleted volumes take "
+        + "\(state.measured.size >> 20) MiB in its trash",
+      fix: "to delete them for good, on \(node): rm -r \(shellQuoted(folders.trash))")
+  }
+}

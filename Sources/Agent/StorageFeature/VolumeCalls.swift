@@ -1,0 +1,101 @@
+package import AgentAPI
+import Components
+package import Membership
+import NodeFiles
+package import NodeKit
+import Platform
+package import Projections
+import Volumes
+
+/// What a control-plane node asks of the nodes that have volumes.
+package struct VolumeCalls: FeatureOperation {
+  /// How long a node may be silent during a job, as while its agent restarts.
+  private static let silenceLimit = Duration.seconds(30)
+
+  package let agent: any NodeAccess
+
+  package init(_ agent: any NodeAccess) { self.agent = agent }
+
+  /// Has a node act on a volume's folder, and returns its path; empty if there is none.
+  package func perform(_ request: VolumeRequest, on member: Member) async throws -> String {
+    try await agent.call(API.volume(request), at: member, timeout: .seconds(5)) {
+      try await VolumeFolders(directory).perform(request, at: .now)
+    }
+  }
+
+  /// - Parameter volume: the only one to measure; nil for all, and the trash.
+  func inventory(of volume: String?, on member: Member) async throws -> VolumeInventory {
+    let route = volume.map { API.volumeInventory.query("volume=\(percentEncoded($0))") }
+    let timeout = Duration.seconds(volume == nil ? 8 : 620)
+    return try await agent.call(route ?? API.volumeInventory, at: member, timeout: timeout) {
+      try await VolumeFolders(directory).inventory(of: volume, at: .now)
+    }
+  }
+
+  /// Has a node do a job, and returns when that has ended.
+  /// - Throws: if the node stops answering.
+  package func finish(_ job: VolumeJob, on member: Member, in cluster: Cluster) async throws
+    -> VolumeJobResult
+  {
+    var request = JobRequest(job, access: nil)
+    do {
+      let names = Self.repositories(for: job, in: cluster)
+      if !names.isEmpty { request.access = try await access(to: names, in: cluster.setup) }
+    } catch {
+      return VolumeJobResult(problem: "\(error)")
+    }
+    var silence = Deadline(after: Self.silenceLimit)
+    while true {
+      do {
+        let result = try await agent.call(API.volumeJob(request), at: member, timeout: .seconds(15))
+        { try await VolumeWork(agent).take(request) }
+        if let result { return result }
+        silence = Deadline(after: Self.silenceLimit)
+      } catch  where error.exitStatus.mayPass {
+        guard !silence.hasPassed else { throw Failure("\(member.name) does not answer: \(error)") }
+        try await Task.sleep(for: .seconds(1))
+      }
+      try Task.checkCancellation()
+    }
+  }
+
+  private static func repositories(for job: VolumeJob, in cluster: Cluster) -> [String] {
+    switch job {
+    case .saveVolumes(_, let volumes): volumes.map(\.name)
+    case .saveCluster: [SavedData.cluster]
+    case .receive(let volume, _):
+      cluster.setup.volumes.transfers[volume]?.value.isRestore == true ? [volume] : []
+    case .retire: []
+    }
+  }
+
+  /// Returns the secrets for some repositories.
+  func access(to names: [String], in setup: KubernetesSetup) async throws -> TargetAccess {
+    guard let target = setup[\.backupTarget] else {
+      throw Failure(
+        "the cluster has no target for backups. Name one: muster set backup.to=TARGET", .refused)
+    }
+    guard let digest = setup[\.backupKey], let key = BackupKey(try await agent.settingFile(digest))
+    else {
+      throw Failure("backup.to needs backup.key, a file with 64 random hex digits", .refused)
+    }
+    var credentials: BucketCredentials?
+    if let digest = setup[\.backupCredentials] {
+      let text = String(decoding: try await agent.settingFile(digest), as: UTF8.self)
+      credentials = try BucketCredentials(parsing: text)
+    }
+    guard !target.isBucket || credentials != nil else {
+      throw Failure("a bucket also needs backup.credentials, \(BucketCredentials.form)", .usage)
+    }
+    return key.access(to: target, credentials: credentials, for: names)
+  }
+
+  /// Opens a repository on this node.
+  func repository(of name: String, in setup: KubernetesSetup) async throws -> ResticRepository {
+    let access = try await access(to: [name], in: setup)
+    let program = try await ResticSupply(agent).program()
+    var repository = try ResticRepository(name, with: access, program: program, in: directory)
+    repository.hasCache = false
+    return repository
+  }
+}

@@ -1,0 +1,64 @@
+/// A condition that fails, as `status`, `health` and `doctor` report it.
+package struct Alert: Codable, Hashable, Sendable {
+  /// Two agents run as one member, for example after its disk was copied.
+  package static let duplicateAgents = "duplicate-agents"
+  /// Another cluster was started from this one's history.
+  package static let successor = "successor"
+  /// Machines of the preceding cluster still run as its members.
+  package static let predecessor = "predecessor"
+  /// A node that a recovery turned away still runs a control plane.
+  package static let rival: String = "rival"
+  /// The Kubernetes datastore has a problem: see `DatastoreCondition`.
+  package static let datastore = "datastore"
+  /// A Kubernetes component that muster runs has a problem.
+  package static let kubernetes: String = "kubernetes"
+  /// Kubernetes has NetworkPolicies that muster's network does not enforce.
+  package static let networkPolicy: String = "network-policy"
+  /// Pods wait for a fence, or a floating address or a Service for a node.
+  package static let failover: String = "failover"
+
+  /// The subject of a condition that is about no single node or object.
+  package static let wholeCluster: String = "cluster"
+
+  /// One of the kinds above; a newer node may send others.
+  package var kind: String
+  /// The name of its `ConditionID`, and its subject. Nodes before release 0.5.0 send neither.
+  package var condition: String?
+  package var subject: String?
+  /// The affected node's id, if any.
+  package var node: String?
+  /// What was detected, in a sentence without a full stop.
+  package var text: String
+  /// How to fix it.
+  package var fix: String
+  /// The probe that has failed, if one has found this.
+  package var probe: FailedProbe?
+
+  package init(
+    _ id: ConditionID, of subject: String = wholeCluster, node: String? = nil, text: String,
+    fix: String
+  ) {
+    kind = id.kind
+    condition = id.name
+    self.subject = subject
+    self.node = node
+    self.text = text
+    self.fix = fix
+  }
+
+  /// Returns whether it is the failure of one of some conditions.
+  package func isOne(of ids: ConditionID...) -> Bool { ids.contains { $0.name == condition } }
+
+  package var isAboutKubernetes: Bool {
+    [Self.kubernetes, Self.networkPolicy, Self.failover].contains(kind)
+  }
+}
+
+extension [Alert] {
+  /// The alerts without duplicates from several nodes.
+  package var distinct: [Alert] {
+    // An older node passes an alert on without its condition.
+    var seen: Set<[String?]> = []
+    return filter { seen.insert([$0.kind, $0.node, $0.text, $0.fix]).inserted }
+  }
+}

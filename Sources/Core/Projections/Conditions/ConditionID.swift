@@ -1,0 +1,31 @@
+/// Names something that muster keeps true, like `pod-network`. Metrics and JSON have the name, so
+/// it is frozen after a release.
+///
+/// A target declares its own ids. Those below are the ones that several targets read.
+package struct ConditionID: Hashable, Sendable, ExpressibleByStringLiteral {
+  package let name: String
+  /// The `Alert.kind` of its failures, which decides what they mean for `health`.
+  package let kind: String
+
+  package init(_ name: String, kind: String) {
+    self.name = name
+    self.kind = kind
+  }
+
+  /// Creates the id of a condition whose failure fails `health`.
+  package init(stringLiteral name: String) { self.init(name, kind: Alert.kubernetes) }
+
+  /// Creates the id of the only condition of a kind.
+  package init(kind: String) { self.init(kind, kind: kind) }
+
+  package static let components: ConditionID = "components"
+  package static let podNetwork: ConditionID = "pod-network"
+  package static let localImages: ConditionID = "local-images"
+  package static let policyRules: ConditionID = "policy-rules"
+  package static let policyUpdates: ConditionID = "policy-updates"
+  package static let startProbe: ConditionID = "start-probe"
+  package static let networkProbe: ConditionID = "network-probe"
+  package static let memberProbe: ConditionID = "member-probe"
+  /// Kubernetes's controllers are at work, and no pod waits for the cluster.
+  package static let workloads: ConditionID = "workloads"
+}

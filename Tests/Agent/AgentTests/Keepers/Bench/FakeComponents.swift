@@ -1,0 +1,45 @@
+import Membership
+import NodeFiles
+import NodeKit
+import Platform
+
+@testable import Components
+
+/// The components of n1, as a test sets them.
+final class FakeComponents: ComponentAccess {
+  static let network = [
+    "network": "on", "network-policy": "on", "probes": "on", SettingKey.podRange: "10.244.0.0/16",
+  ]
+
+  let node: ComponentNode
+  let changes = VersionSignal()
+  let prerequisites = Prerequisites()
+  let imageImporter: (any ImageImporter)?
+  let trashGivesWay = true
+  let triesNetwork = Shared(false)
+  private let settings = Shared<[String: String]?>([:])
+
+  init(_ directory: DataDirectory = DataDirectory("/nowhere"), importer: (any ImageImporter)? = nil)
+  {
+    let address = Membership.Host.ipv4(0x0a00_0001)
+    node = ComponentNode(
+      directory: directory, id: NodeID(1), name: "n1", role: .controlPlane, address: address,
+      listen: address, scope: "")
+    imageImporter = importer
+  }
+
+  /// - Parameter values: nil for settings that are not known.
+  func set(_ values: [String: String]?) {
+    settings.replace(by: values)
+    changes.raise()
+  }
+
+  var probeDemand: ProbeDemand? { ProbeDemand(hasNetwork: triesNetwork.value) }
+  var wantedTarballs: [String: Tarball]? { settings.value.map(Tarball.all) }
+
+  var networkDemand: NetworkDemand {
+    var records = ComponentRecords(settings: [.kubelet: settings.value ?? [:]])
+    if settings.value == nil { records.forgetReleaseAndSettings() }
+    return NetworkDemand(records: records, folder: node.directory.path + "/bin", isManaged: true)
+  }
+}

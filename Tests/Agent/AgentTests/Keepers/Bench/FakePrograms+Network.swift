@@ -1,0 +1,82 @@
+import Foundation
+import Membership
+import Platform
+
+// As much of ip, bridge, nft and iptables as an IPv4 network needs. A fact has what they list.
+
+extension FakePrograms {
+  func ip() throws -> String {
+    let command = words.dropFirst().joined(separator: " ")
+    guard words.contains("show") else {
+      for line in words.contains("-batch") ? lines : [command] { try change(line) }
+      return ""
+    }
+    var rows: [String] = []
+    if command.contains("address show dev") {
+      let address = self["address muster0"] ?? ""
+      rows = [#"{\#(self["device muster0"] ?? "") "addr_info": [\#(address)]}"#]
+    } else if command.hasSuffix("proto 77") {
+      rows = facts("route").map(\.value).filter { !$0.contains("veth") }
+    } else if words.contains("root") {
+      rows = facts("route").map { $0.value.replacing("/32", with: "") }
+    } else if words.contains("route") {
+      rows = words.last == "default" ? ["{}"] : self["route \(words.last ?? "")"].map { [$0] } ?? []
+    } else if !words.contains("address") {
+      rows = facts(words[2]).map(\.value)
+    }
+    return "[\(rows.joined(separator: ","))]\n"
+  }
+
+  private func change(_ line: String) throws {
+    let words = line.split(separator: " ").map(String.init).filter { $0 != "unreachable" }
+    func value(_ name: String) -> String { words.drop { $0 != name }.dropFirst().first ?? "" }
+    let subject = words[2]
+    switch (words[0], words[1]) {
+    case ("link", "add"):
+      guard self["device \(subject)"] == nil else { throw Failure("File exists") }
+      self["device \(subject)"] = ""
+    case ("link", "del"):
+      machine.facts.withLock {
+        $0 = $0.filter { !$0.hasSuffix(" " + subject) && !$1.contains(#""dev": "\#(subject)""#) }
+      }
+    case ("link", _):
+      guard words.contains("mtu") else { return }
+      self["device \(subject)"] =
+        #""address": "\#(value("address"))", "mtu": \#(value("mtu")), "flags": ["UP"],"#
+    case ("address", _):
+      self["address \(value("dev"))"] = #"{"local": "\#(subject)", "scope": "global"}"#
+    case (let kind, "del"): self["\(kind) \(subject)"] = nil
+    case (let kind, _):
+      let fields = [
+        ("dst", kind == "fdb" ? value("dst") : subject), ("mac", kind == "fdb" ? subject : ""),
+        ("gateway", value("via")), ("dev", value("dev")), ("lladdr", value("lladdr")),
+      ].filter { !$1.isEmpty }.map { #""\#($0)": "\#($1)""# }
+      self["\(kind) \(subject)"] = "{\(fields.joined(separator: ", "))}"
+    }
+  }
+
+  func nft() throws -> String {
+    guard onlyReads else {
+      let fact = lines[0] == "table inet muster" ? "network table" : "policy table"
+      self[fact] = input.contains("{") ? input : nil
+      return ""
+    }
+    guard let table = self[words.contains("--json") ? "network table" : "policy table"] else {
+      throw Failure("No such file or directory")
+    }
+    guard words.contains("--json") else { return table }
+    let items = table.split(separator: "\n").compactMap { line -> String? in
+      if line.contains("dport") || line.contains("masquerade") { return #"{"rule": {}}"# }
+      guard line.hasPrefix("add element") else { return nil }
+      return #"{"set": {"elem": ["\#(line.split(separator: " ")[6])"]}}"#
+    }
+    return #"{"nftables": [\#(items.joined(separator: ","))]}"#
+  }
+
+  func iptables() -> String {
+    for line in lines where line.hasPrefix("-") {
+      self["rule \(line.dropFirst(3))"] = line.hasPrefix("-D") ? nil : ""
+    }
+    return facts("rule").map { "-A \($0.name)\n" }.joined()
+  }
+}

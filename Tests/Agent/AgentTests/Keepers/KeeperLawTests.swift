@@ -1,0 +1,131 @@
+import Foundation
+import Membership
+import NodeKit
+import Platform
+import Projections
+import Testing
+import Volumes
+
+@testable import NodeServices
+@testable import StorageFeature
+
+@Suite("Every call of every keeper fails, hangs and prints noise", .timeLimit(.minutes(20)))
+struct KeeperLawTests {
+  /// Whatever keepers a feature lists: with work, and after its settings were turned off.
+  private static func laws(ofFeature name: String) -> [KeeperLaws] {
+    @Sendable func keepers(_ node: FakeNode, _ lifetimes: KeeperLifetime...) -> [any Keeper] {
+      node.makeFeatures().filter { "\(type(of: $0))" == name }.flatMap {
+        lifetimes.flatMap($0.keepers)
+      }
+    }
+    let first = KeeperLaws(description: name) { node in
+      try node.addWork(for: name)
+      return keepers(node, .controlPlane(node), .components(node.components))
+    }
+    let last = KeeperLaws(description: "\(name), turned off") { node in
+      await KeeperLaws.settle(KeeperBench(try await first.prepare(node), clock: node.machine.clock))
+      node.machine.clock.advance(by: .seconds(86_400))
+      node.components.set([:])
+      return keepers(node, .worker, .components(node.components), .noComponents)
+    }
+    return [first, last]
+  }
+
+  private static let fullDisk = KeeperLaws(description: "a full disk") { node in
+    try node.addWork(for: "Storage")
+    node.machine.isCrowded.replace(by: true)
+    return Storage(node).keepers(for: .components(node.components))
+  }
+
+  /// The keepers of a node's life, which get closures in place of the node.
+  private static let life = KeeperLaws(description: "a node's life") { node in
+    @Sendable func work(_ name: String, isChange: Bool = true) throws {
+      try node.machine.request(name, isChange: isChange)
+      node.machine.facts.withLock { $0[name] = "done" }
+    }
+    let log = TestLog()
+    log.admit(2)
+    let digests = [1, 2].map { Digest(words: [$0, 0, 0, 0]) }
+    log.append(
+      .kubernetesCARotated(
+        AuthorityRotation(
+          stage: .trusted, certificate: digests[0], previous: digests[1],
+          expires: Timestamp(milliseconds: 9))))
+    let settings = SettingsFollower(changes: log.applied, index: { nil }) {
+      try work("settings", isChange: false)
+      return true
+    }
+    return [
+      settings,
+      OwnFlagsReporter(changes: log.applied, flags: { [] }, report: { _ in try work("flags") }),
+      PeerRecorder(ownID: NodeID(1), log: log, directory: node.directory),
+      AuthorityFollower(
+        ownID: NodeID(1), log: log, resume: { try work("resume") }, adopt: { try work("adopt") }),
+    ]
+  }
+
+  /// These make no call of their own, or have it fail in a test of their own.
+  private static let others = [
+    "BackupScheduler", "ComponentWatch", "OwnNodeWatch", "ProgramFetcher", "RivalWatch",
+    "RolloutDriver",
+    "WorkerAuthorityFollower", "WorkloadWatch",
+  ]
+
+  static func all() async throws -> [KeeperLaws] {
+    let names = try await FakeNode.with { $0.makeFeatures().map { "\(type(of: $0))" } }
+    return names.flatMap(laws) + [fullDisk, life]
+  }
+
+  @Test(
+    "It claims no false success, deletes nothing, reports, recovers, and rests", .serialized,
+    arguments: try await all())
+  func keeps(_ laws: KeeperLaws) async throws {
+    let (violations, runs) = try await laws.check()
+    for violation in violations { Issue.record("\(laws): \(violation)") }
+    print("\(laws): \(runs) runs")
+    #expect(runs > 1)
+  }
+
+  @Test("No keeper in the sources stays outside the laws, and no two share a condition")
+  func coverage() async throws {
+    var covered = Set(Self.others)
+    var owners: [ConditionID: Set<String>] = [:]
+    for laws in try await Self.all() {
+      for keeper in try await FakeNode.with(laws.prepare) {
+        covered.insert("\(type(of: keeper))")
+        owners[keeper.condition, default: []].insert("\(type(of: keeper))")
+      }
+    }
+    let root = "/" + #filePath.split(separator: "/").dropLast(5).joined(separator: "/")
+    let found = try await LocalMachine.run(
+      ["grep", "-rhoP", #"\w+(?=: (\w+, )*Keeper\b)"#, root + "/Sources/Agent"], .patient)
+    #expect(Set(found.split(separator: "\n").map(String.init)).symmetricDifference(covered) == [])
+    #expect(owners.values.filter { $0.count > 1 } == [])
+  }
+
+  @Test("The laws find each fault of a careless keeper")
+  func careless() async throws {
+    struct Careless: Keeper {
+      let condition: ConditionID = "careless"
+      let duty = ""
+
+      func pass(_ pass: inout KeeperPass) async throws {
+        pass.again(after: .seconds(1))
+        let isOld = pass.clock.wall > BenchClock.start.adding(seconds: 86_400)
+        if await (try? LocalMachine.text(of: "/wanted")) == nil || isOld {
+          try await LocalMachine.remove("/row")
+        }
+        if pass.clock.time == .seconds(5 * 3600) { try await LocalMachine.run(["sync"]) }
+      }
+    }
+    let laws = KeeperLaws(description: "") { node in
+      for file in ["/wanted", "/row"] { try node.machine.write("", to: file) }
+      return [Careless()]
+    }
+    let violations = try await laws.check().violations
+    for start in ["writes", "deletes after", "deletes /row", "claims", "hides", "does not recover"]
+    {
+      #expect(violations.contains { $0.hasPrefix(start) }, "\(start)")
+    }
+  }
+}

@@ -1,0 +1,108 @@
+import NodeKit
+import Platform
+
+/// Keepers with work to do, and the laws that they must keep. The laws know nothing of that work:
+/// they compare the machine with what an undisturbed run leaves.
+struct KeeperLaws: Sendable, CustomStringConvertible {
+  let description: String
+  /// Prepares a node, and returns the keepers.
+  let prepare: @Sendable (FakeNode) async throws -> [any Keeper]
+
+  /// Each round is an hour, and gives each keeper at most one pass.
+  private static let rounds = 3
+  /// The calls that a keeper does without.
+  private static let dispensable = [
+    // The trial of the device. The real one follows, and fails in the same way if it has to.
+    "Networking: ip link set muster0 up", "Networking: ip -force -batch - link del muster0",
+    // A full disk may be why the cluster is silent, so the last known `trash-gives-way` counts.
+    "a full disk: settings",
+  ]
+
+  private func play<Value>(_ body: (KeeperBench, FakeMachine) async -> Value) async throws -> Value
+  {
+    try await FakeNode.with { node in
+      let bench = KeeperBench(try await prepare(node), clock: node.machine.clock)
+      node.machine.disturb(nil)
+      let value = await body(bench, node.machine)
+      await bench.stop()
+      return value
+    }
+  }
+
+  static func settle(_ bench: KeeperBench, rounds: Int = rounds) async {
+    for _ in 0..<rounds { await bench.leap(by: .seconds(3600)) }
+  }
+
+  /// Returns the broken laws, and the number of runs.
+  func check() async throws -> (violations: [String], runs: Int) {
+    var violations: [String] = []
+    let (goal, calls) = try await play { bench, machine in
+      await Self.settle(bench)
+      let reference = (machine.state, machine.calls.value)
+      violations += bench.alerts.map { "fails undisturbed: \($0)" }
+      violations += await checkIdle(bench, machine)
+      return reference
+    }
+    var runs = 1
+    for (number, call) in calls.enumerated() where violations.count < 8 {
+      for fault in FakeMachine.Fault.allCases where call.isProgram || !fault.isNoise {
+        let found = try await play { await disturb(number, by: fault, $0, $1, goal: goal) }
+        violations += found.map { "\($0), if call \(number) \(fault): \(call.name)" }
+        runs += 1
+      }
+    }
+    return (violations, runs)
+  }
+
+  private func checkIdle(_ bench: KeeperBench, _ machine: FakeMachine) async -> [String] {
+    let before = machine.state
+    machine.disturb(nil)
+    await Self.settle(bench)
+    // A trash with volumes is not idle: it counts their hours.
+    let writes = machine.calls.value.filter { $0.isChange && !$0.name.hasSuffix("trash-ages.json") }
+    var violations = (writes.map(\.name) + machine.differences(to: before)).map {
+      "writes while idle: \($0)"
+    }
+    for days: Int64 in [400, -400, 0] {
+      machine.clock.error.replace(by: days * 86_400)
+      await Self.settle(bench)
+      violations += Set(before.keys).subtracting(machine.state.keys).map {
+        "deletes after a jump: \($0)"
+      }
+    }
+    return violations
+  }
+
+  private func disturb(
+    _ number: Int, by fault: FakeMachine.Fault, _ bench: KeeperBench, _ machine: FakeMachine,
+    goal: [String: String]
+  ) async -> [String] {
+    let kept = Set(machine.state.keys).intersection(goal.keys)
+    machine.disturb((number, fault))
+    await Self.settle(bench, rounds: Self.rounds + 1)
+    var violations = kept.subtracting(machine.state.keys).map { "deletes \($0)" }
+    if bench.alerts.isEmpty, let open = machine.differences(to: goal).first {
+      violations.append("claims success without \(open)")
+    }
+    let words = fault == .fails ? FakeMachine.words : "in time"
+    let name = machine.calls.value.dropFirst(number).first?.name ?? ""
+    if !fault.isNoise, !Self.dispensable.contains("\(self): \(name)"),
+      !bench.alerts.contains(where: { $0.contains(words) })
+    {
+      violations.append("hides the failure behind \(bench.alerts)")
+    }
+    if fault == .warns { violations += bench.alerts.map { "fails at a notice: \($0)" } }
+
+    machine.disturb(nil)
+    await Self.settle(bench)
+    return violations
+      + (bench.alerts + machine.differences(to: goal)).prefix(1).map { "does not recover: \($0)" }
+  }
+}
+
+extension FakeMachine {
+  func differences(to other: [String: String]) -> [String] {
+    let state = state
+    return Set(state.keys).union(other.keys).filter { state[$0] != other[$0] }.sorted()
+  }
+}

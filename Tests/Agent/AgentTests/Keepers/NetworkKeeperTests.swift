@@ -1,0 +1,100 @@
+import AgentAPI
+import NodeKit
+import Platform
+import Projections
+import Testing
+
+@testable import Components
+@testable import Membership
+@testable import NetworkFeature
+
+@Suite(.timeLimit(.minutes(5)))
+struct NetworkKeeperTests {
+  private func withNetwork(_ body: (FakeNode, KeeperBench) async throws -> Void) async throws {
+    try await FakeNode.with { node in
+      try node.addWork(for: "Networking")
+      let keepers = Networking(node).keepers(for: .components(node.components))
+      // The fake node holds no long poll.
+      try await body(
+        node, KeeperBench(keepers.filter { !($0 is PolicyFollower) }, clock: node.machine.clock))
+    }
+  }
+
+  @Test("Another network plugin is reported until muster's network is turned off")
+  func rivalPlugin() async throws {
+    try await withNetwork { node, bench in
+      try node.machine.write("", to: "/etc/cni/net.d/10-calico.conflist")
+      await bench.pass(seconds: 1)
+      var answer = ComponentsAnswer(folder: "")
+      bench.board.addFailures(to: &answer, on: "n1")
+      #expect(answer.troubles?.first?.hasPrefix("the network of the pods: another network") == true)
+      node.components.set([:])
+      await bench.pass(seconds: 1)
+      #expect(bench.alerts == [] && node.components.prerequisites.network.problem == nil)
+    }
+  }
+
+  @Test("The network stays while the settings are not known")
+  func unknownSettings() async throws {
+    try await withNetwork { node, bench in
+      await bench.pass(seconds: 1)
+      let before = node.machine.state
+      node.components.set(nil)
+      await bench.pass(seconds: 5)
+      #expect(before["route 10.244.1.0/24"] != nil && node.machine.differences(to: before) == [])
+    }
+  }
+
+  @Test("A kernel without nftables is named, with all that iptables says")
+  func kernel() async throws {
+    try await withNetwork { node, bench in
+      try node.machine.write("6.1.0\n", to: "/proc/sys/kernel/osrelease")
+      node.machine.facts.withLock {
+        $0["iptables-restore says"] =
+          "v1.8.9 (nf_tables): \nTABLE_ADD failed (Operation not supported)"
+      }
+      await bench.pass(seconds: 10)
+      let problem = node.components.prerequisites.network.problem
+      #expect(problem?.contains("(Operation not supported). The kernel 6.1.0 lacks") == true)
+      #expect(bench.board.alerts.map(\.condition) == ["pod-network"])
+    }
+  }
+
+  @Test("A probe that cannot open its port fails its condition")
+  func closedPort() async throws {
+    try await withNetwork { node, bench in
+      await bench.pass(seconds: 1)
+      node.machine.facts.withLock { $0["iptables says"] = "no repair" }
+      for place in ["pod", "outside"] {
+        try await LocalMachine.remove("/run/muster/probes/\(place)")
+      }
+      node.components.triesNetwork.replace(by: true)
+      await bench.pass(seconds: 40)
+      #expect(
+        bench.alerts.contains { $0.contains("cannot open their port") }
+          && bench.board.probes.isPending)
+    }
+  }
+
+  @Test("Without a majority, only a node that has a range follows the others", arguments: [1, 2])
+  func rangesWithoutMajority(node: UInt64) async throws {
+    var setup = KubernetesSetup()
+    func table(adding id: UInt64) throws -> RangeTable {
+      let range = NodeRange(node: NodeID(id), number: Int(id), address: "10.0.0.\(id)/24")
+      setup.nodeRanges[Int(id)] = .init(range, at: id)
+      let cluster = Cluster(id: ClusterID(1), incarnation: 1, formed: .now, nodes: [], setup: setup)
+      return try #require(RangeTable(cluster, since: []))
+    }
+    let feed = NetworkExchange.Feed(
+      try #require(PodRanges("10.244.0.0/16")), after: try table(adding: 1))
+    let next = try table(adding: 3)
+    let shared = NetworkExchange()
+    shared.replaceFeed(by: feed)
+    let follower = RangeFollower(
+      node: NodeID(node), shared: shared, poll: { _ in next },
+      claim: { _, _ in throw Failure("no majority") })
+    let bench = KeeperBench([follower])
+    await bench.pass(seconds: 10)
+    #expect(feed.pending.value == (node == 1 ? [next] : []) && bench.alerts.count == 1)
+  }
+}
