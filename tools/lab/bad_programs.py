@@ -21,11 +21,21 @@ esac
 echo "ERROR: ld.so: object 'libx.so' cannot be preloaded: ignored." >&2
 exec REAL "$@"
 """
-POLICY = """
+OBJECTS = """
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: all}
 spec: {podSelector: {}, ingress: [{}]}
+---
+apiVersion: v1
+kind: PersistentVolume
+metadata: {name: disk}
+spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: /srv}}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: by-hand}
+spec: {storageClassName: "", volumeName: disk, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
 """
 METRICS = "curl --silent --unix-socket /var/lib/muster/agent.sock http://localhost/metrics"
 ROUTE = "10.244.0.0/16"
@@ -68,9 +78,10 @@ def bad_programs(cluster: Cluster) -> None:
     server = cluster.machines[0]
     notes.deploy(server, "first")
     notes.begin_backups(server)
-    server.shell(f"{notes.KUBECTL} create --validate=false -f -", stdin=POLICY)
+    server.shell(f"{notes.KUBECTL} create --validate=false -f -", stdin=OBJECTS)
     first = container(server)
     wrap(server)
+    expect("a claim that is not saved is named", server, "muster volume list", "NOT SAVED", "notes/by-hand")
 
     with faults(server, ip="hangs", nft="fails", ctr="fails", restic="fails"):
         server.shell(f"/opt/real/ip route flush {ROUTE}")
@@ -79,7 +90,7 @@ def bad_programs(cluster: Cluster) -> None:
         expect("the doctor knows it, too", server, "muster doctor || true", "MU-K8S-13", f"nft {WORDS}")
         server.shell("rm /run/fault-nft /run/fault-restic")
         notes.write(server, "second")
-        expect("a backup does not wait for an ip that hangs", server, "muster backup", "Saved")
+        expect("a backup does not wait for an ip that hangs", server, "muster backup", "Saved", "lacks notes/by-hand")
         expect_failing(server, "pod-network", "ip did not end in time")
         expect_failing(server, "local-images", f"ctr {WORDS}")
     expect("all recovers by itself", server, "muster health")

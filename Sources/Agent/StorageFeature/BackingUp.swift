@@ -71,7 +71,23 @@ package struct BackingUp: FeatureOperation {
       }
       return nil
     }
+    if first.runsKubernetes, let warning = await warningOfOtherClaims() {
+      report(ProgressLine(progress: "warning: \(warning)"))
+    }
     try await conclude(outcome, report)
+  }
+
+  /// Returns nil only if all bound claims are known to have volumes of muster's.
+  private func warningOfOtherClaims() async -> String? {
+    do {
+      let others = try await TimeLimit.require(.seconds(10), of: "the API server") {
+        try await VolumeQueries(agent).objects().others
+      }
+      guard !others.isEmpty else { return nil }
+      return "the backup lacks \(shortList(others)): muster saves only volumes that it has made"
+    } catch {
+      return "it is not known whether claims have volumes that muster does not save: \(error)"
+    }
   }
 
   private func conclude(_ outcome: RoundOutcome, _ report: ProgressHandler) async throws {

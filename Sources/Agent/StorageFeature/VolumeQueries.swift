@@ -19,10 +19,11 @@ package struct VolumeQueries: FeatureOperation {
   func list(_ claim: String?) async throws -> VolumeList {
     let cluster = await (try agent.controlPlane("list volumes")).cluster()
     guard cluster.setup.hasHadAddOns else { return VolumeList([]) }
-    let volumes = try await agent.kubernetes.list(PersistentVolume.allManaged)
-    let claims = ObjectList(try await agent.kubernetes.list(PersistentVolumeClaim.all))
+    let (claims, volumes, others) = try await objects()
     var list = VolumeList(
-      volumes.filter { claim == nil || $0.claim == claim }, claims: claims, cluster, at: .now)
+      volumes.filter { claim == nil || $0.claim == claim }, claims: ObjectList(claims), cluster,
+      at: .now)
+    if claim == nil, !others.isEmpty { list.otherClaims = others }
     if let claim, list.volumes.isEmpty {
       throw Failure(
         "no claim \(quoted(claim)) has a volume of muster's. See: muster volume list", .usage)
@@ -52,6 +53,18 @@ package struct VolumeQueries: FeatureOperation {
       }
     }
     return list
+  }
+
+  /// Returns all claims, muster's volumes, and the names of the claims that have another volume.
+  func objects() async throws -> (
+    claims: [PersistentVolumeClaim], volumes: [PersistentVolume], others: [String]
+  ) {
+    // In this order, so that a claim that is bound meanwhile does not count as another's.
+    let claims = try await agent.kubernetes.list(PersistentVolumeClaim.all)
+    let volumes = try await agent.kubernetes.list(PersistentVolume.allManaged)
+    let own = Set(volumes.map(\.fullName))
+    let others = claims.filter { claim in claim.spec.volumeName.map { !own.contains($0) } ?? false }
+    return (claims, volumes, others.map(\.fullName).sorted())
   }
 
   /// Nodes that do not answer are missing, and their sizes are shown as unknown.

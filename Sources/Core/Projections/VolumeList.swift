@@ -74,6 +74,8 @@ package struct VolumeList: Codable, Sendable {
   package var schemaVersion: Int = 1
   package var volumes: [Row]
   package var trash: [Trashed] = []
+  /// The bound claims whose volumes muster has not made, and so does not save; nil for none.
+  package var otherClaims: [String]?
 
   package init(_ volumes: [Row]) { self.volumes = volumes.sorted { $0.claim < $1.claim } }
 
@@ -126,12 +128,17 @@ package struct VolumeList: Codable, Sendable {
     }
     var tables = [
       rows.isEmpty
-        ? "There are no volumes.\n"
+        ? (otherClaims == nil ? "There are no volumes.\n" : "muster has made no volumes.\n")
         : Self.table(["CLAIM", "NODE", "STATE", "SIZE", "BACKUP", "VOLUME"], rows)
     ]
     if case let backups = volumes.flatMap({ $0.backups ?? [] }), !backups.isEmpty {
       let rows = backups.map { [$0.time, $0.age, String($0.snapshot?.prefix(8) ?? "")] }
       tables.append(Self.table(["BACKUP", "AGE", "SNAPSHOT"], rows))
+    }
+    if let otherClaims {
+      tables.append(
+        Self.table(
+          ["NOT SAVED", "WHY"], otherClaims.map { [$0, "muster did not make its volume"] }))
     }
     if !trash.isEmpty {
       let rows = trash.map { entry in
