@@ -66,7 +66,7 @@ struct NetworkKeeper: Keeper {
       NetworkProgress(address: network?.address, problem: problem))
   }
 
-  /// Gives up a network that the settings no longer ask for.
+  /// Reads the settings after a change, and removes the network if they turn it off.
   private mutating func followSettings() async throws {
     let current = components.changes.version
     guard current != version else { return }
