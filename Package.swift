@@ -65,9 +65,11 @@ let layers: [Target] = [
   // Orders opaque payloads. Never knows a clock, a disk or a socket. A library for other packages,
   // so its public declarations follow semantic versioning.
   library("Sources/Core/Raft"),
+  // Reads what people type, and words what they read. Never knows a cluster.
+  library("Sources/Core/PlainText"),
   // The rules: `Cluster.decide` and `evolve`, `RolePolicy`, `FaultTolerance`. Never knows Raft or
   // views.
-  library("Sources/Core/Membership", ["HashTreeCollections"]),
+  library("Sources/Core/Membership", ["PlainText", "HashTreeCollections"]),
   // Views of a state, like `HighAvailability`. Never knows a log.
   library("Sources/Core/Projections", ["Membership"]),
   // Values to bytes and back. Never knows the rules.
@@ -231,8 +233,8 @@ let layers: [Target] = [
       "Controllers", "KubernetesClient", "KubernetesObjects", "Membership", "Platform",
       "Projections", "Replication", "Logging",
     ]),
-  // Runs the programs of Kubernetes (`Supervisor`). Never knows the log, the datastore or an object,
-  // only a `ComponentHost`.
+  // Runs the programs of Kubernetes (`Supervisor`). Never knows the log, the datastore or an
+  // object, only a `ComponentHost`.
   library(
     "Sources/Kubernetes/Components",
     [

@@ -1,6 +1,6 @@
 // swift-tools-version:6.2
-// The decoders under libFuzzer, built by tools/fuzz alone. Symbolic links lead to the program's own sources,
-// so that package access reaches them.
+// The decoders under libFuzzer, built by tools/fuzz alone. Symbolic links lead to the program's own
+// sources, so that package access reaches them.
 import PackageDescription
 
 let settings: [SwiftSetting] = [
@@ -20,9 +20,12 @@ let package = Package(
   ],
   targets: [
     .target(name: "Raft", swiftSettings: settings),
+    .target(name: "PlainText", swiftSettings: settings),
     .target(
       name: "Membership",
-      dependencies: [.product(name: "HashTreeCollections", package: "swift-collections")],
+      dependencies: [
+        "PlainText", .product(name: "HashTreeCollections", package: "swift-collections"),
+      ],
       swiftSettings: settings),
     .target(
       name: "Schema",

@@ -14,6 +14,7 @@ import moves
 import past
 import policies
 import procedures
+import restores
 import rollouts
 import undo
 from scenes import SCENES
@@ -36,6 +37,6 @@ GROUPS = {
     "failover": scenes_of(failover),
     "hosts": scenes_of(hosts, bad_programs),
     "applications": scenes_of(applications, policies),
-    "volumes": scenes_of(moves, backups, bad_disks),
+    "volumes": scenes_of(moves, backups, restores, bad_disks),
     "history": scenes_of(undo, past),
 }

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import bank
 import mirror
 from bucket import BUCKET, CREDENTIALS, PROGRAMS, SECRET, SERVER, SET, TARGET, restic_script
-from checks import expect, refused
+from checks import expect, refused, require
 from cluster import FULL, TWO_WORKERS, Cluster
 from machines import ROOT, LabError, Machine, wait_until, write
 from page import INVITATION, Command, steps
@@ -17,6 +17,15 @@ from scenes import scene
 
 KEY = "/var/lib/muster/backup.key"
 FROZEN = "find /sys/fs/cgroup -name freezer.state -o -name cgroup.freeze | xargs grep -lx -e FROZEN -e 1 || true"
+# Stops each child of the agent that makes the last pass of a copy.
+STALL = """
+group=$(find /sys/fs/cgroup -path '*/system.slice/muster.service' | head -n 1)
+while :; do
+  while read -r pid; do
+    mapfile -d '' words </proc/$pid/cmdline && [[ ${words[*]} == *isLast?:true* ]] && kill -STOP $pid
+  done <$group/cgroup.procs
+done 2>/dev/null
+"""
 
 
 def begin(cluster: Cluster) -> Machine:
@@ -139,8 +148,8 @@ def no_room(cluster: Cluster, server: Machine) -> None:
         cluster.type(server, f"{move_postgres} {away.name}")
         wait_until("the end of the old folders", lambda: not any(folder.exists() for folder in old))
         bank.wait_for_pods(server)
-    # Otherwise the trash would give way, and make room.
-    node.shell("rm -rf /var/lib/muster-volumes/trash/*; sync --file-system /var")
+    # Otherwise the trash and the copies would give way, and make room.
+    node.shell("rm -rf /var/lib/muster-volumes/trash/* /var/lib/muster-volumes/copies/*; sync --file-system /var")
     free, size = map(int, node.shell("df --block-size 1 --output=avail,size /var/lib | tail -n 1").split())
     dump = "muster/backup-command=sqlite3 -cmd \".timeout 20000\" /data/bank.db \"vacuum into '\\''/data/dump.db'\\''\""
     # The disk's file takes no room for what is only reserved.
@@ -151,6 +160,7 @@ def no_room(cluster: Cluster, server: Machine) -> None:
             raise LabError(f"a backup without room gave: {said}")
         for command in "muster volume list", "muster status", f"muster volume restore {bank.SQLITE} --dry-run --force":
             expect(f"a live backup is marked in: {command}", server, command, "(taken live)")
+        expect("health names the ways out", server, "muster health", "was taken live", code=1)
         refused("a move there is refused", server, f"{move_postgres} {node.name}", "room")
         server.shell(f"muster kubectl annotate pod --selector app=sqlite '{dump}'")
         back_up_until("the pod's dump command runs", server, "(taken live, with a dump)")
@@ -164,10 +174,10 @@ def no_room(cluster: Cluster, server: Machine) -> None:
 
 
 def killed_in_pause(cluster: Cluster, server: Machine) -> None:
-    """A cp that never ends stands for a slow disk."""
+    """A copy that is stopped in the pause stands for a slow disk."""
     node, _ = bank.folder(server, bank.SQLITE)
-    write(slow := node.path("/usr/local/bin/cp"), "#!/bin/sh\nexec sleep 100\n")
-    slow.chmod(0o755)
+    write(node.path("/root/stall"), STALL)
+    node.shell("systemd-run --quiet --collect --unit stall --property CPUWeight=10000 bash /root/stall")
     with ThreadPoolExecutor(1) as threads:
         backup = threads.submit(server.shell, "muster backup 2>&1")
         wait_until("the pause", lambda: node.shell(FROZEN))
@@ -178,9 +188,8 @@ def killed_in_pause(cluster: Cluster, server: Machine) -> None:
         if "a copy takes more than 10 s" not in (said := backup.result()):
             raise LabError(f"a slow copy gave: {said}")
     print("holds: the backup goes on, and a slow copy makes it a live one")
-    slow.unlink()
-    node.shell("rm /var/lib/muster/restic-cache/slow-*")
-    cluster.type(server, "muster backup")
+    node.shell("systemctl stop stall")
+    require("the next one is consistent again", "warning" not in cluster.type(server, "muster backup"))
 
 
 @scene(TWO_WORKERS)
@@ -207,7 +216,7 @@ def lost_volume(cluster: Cluster) -> None:
 
 @scene(FULL)
 def total_loss(cluster: Cluster) -> None:
-    """All machines are scrapped, and the steps of the page Volumes bring the application back."""
+    """All machines are scrapped, and the steps of the page Backups bring the application back."""
     server = begin(cluster)
     bank.mark(server, 200)
     cluster.type(server, "muster backup")
@@ -232,7 +241,7 @@ def total_loss(cluster: Cluster) -> None:
 
 def play_page(cluster: Cluster) -> None:
     """Only the invitation, the bucket's address and the source of restic differ from the page."""
-    page = (ROOT / "Sources/Manual/Volumes.md").read_text()
+    page = (ROOT / "Sources/Manual/Backups.md").read_text()
     section = re.split(r"^## ", page.partition("## All machines are gone")[2], flags=re.MULTILINE)[0]
     invitation = ""
     for command in steps(section):

@@ -15,6 +15,7 @@ from cluster import FULL, TWO_WORKERS, Cluster
 from machines import LabError, Machine, wait_until
 from scenes import scene
 
+TRANSFERS = "/var/lib/muster-volumes/transfers"
 # CAP_NET_BIND_SERVICE, and an ACL that lets the user 70 read.
 CAPABILITY = struct.pack("<5I", 0x2000001, 1 << 10, 0, 0, 0)
 ACL = struct.pack("<I" + "HHi" * 5, 2, 1, 6, -1, 2, 4, 70, 4, 4, -1, 16, 4, -1, 32, 0, -1)
@@ -85,6 +86,7 @@ def moves(cluster: Cluster) -> None:
     key = server.shell("muster get backup.key").strip().removeprefix("sha256:")
     routes = {
         "another node's volume": f"volumes/content?volume={volume}",
+        "its changes": f"volumes/changes?volume={volume}&since=0&pass=1",
         "its digest": f"volumes/digest?volume={volume}",
         "the key": f"settings/files/{key}",
     }
@@ -126,7 +128,7 @@ def move_trouble(cluster: Cluster) -> None:
 
     def cancel(_: Machine, target: Machine) -> None:
         refused("a second move is refused", server, f"muster volume move {bank.SQLITE} n1", "is being moved")
-        expect("health says why the pod waits", server, "muster health", f"the pods of {bank.SQLITE} wait", code=1)
+        expect("health names the move", server, "muster health", f"{bank.SQLITE} gets no backups while", code=1)
         cluster.type(server, f"muster volume move --cancel {bank.SQLITE}")
 
     def kill_all(*_: Machine) -> None:
@@ -151,7 +153,7 @@ def move_trouble(cluster: Cluster) -> None:
         source.shell("sync; tc qdisc add dev eth0 root tbf rate 20mbit burst 256k latency 20ms")
         with ThreadPoolExecutor(1) as threads:
             move = threads.submit(server.shell, f"muster volume move {bank.SQLITE} {target.name} 2>&1 || true")
-            wait_until("the first file", lambda: list(target.path("/var/lib/muster-volumes/work").glob("*/*/*")))  # noqa: B023
+            wait_until("the first file", lambda: list(target.path(TRANSFERS).glob("*/*/*")))  # noqa: B023
             fault(source, target)
             source.shell("tc qdisc delete dev eth0 root 2>/dev/null || true")
             said = move.result().strip().splitlines()
@@ -159,5 +161,5 @@ def move_trouble(cluster: Cluster) -> None:
         bank.require(server, 400)
         cluster.wait_until_whole(server)
         wait_until("one folder", lambda: sum(each.path(path).exists() for each in cluster.machines) == 1)  # noqa: B023
-        wait_until("no leftovers", lambda: not list(target.path("/var/lib/muster-volumes/work").iterdir()))  # noqa: B023
+        wait_until("no leftovers", lambda: not list(target.path(TRANSFERS).iterdir()))  # noqa: B023
         print(f"holds: after {what}, the database is whole on {bank.folder(server, bank.SQLITE)[0].name}", said[2:])

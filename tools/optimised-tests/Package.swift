@@ -21,9 +21,12 @@ let package = Package(
   ],
   targets: [
     .target(name: "Raft", swiftSettings: settings),
+    .target(name: "PlainText", swiftSettings: settings),
     .target(
       name: "Membership",
-      dependencies: [.product(name: "HashTreeCollections", package: "swift-collections")],
+      dependencies: [
+        "PlainText", .product(name: "HashTreeCollections", package: "swift-collections"),
+      ],
       swiftSettings: settings),
     .target(name: "Projections", dependencies: ["Membership"], swiftSettings: settings),
     .target(name: "Datastore", swiftSettings: settings),

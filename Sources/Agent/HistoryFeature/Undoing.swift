@@ -16,6 +16,9 @@ struct Undoing: FeatureOperation {
   /// Whoever deletes the objects again does so at once, as a rule.
   private static let pauseBeforeCheck = Duration.milliseconds(1500)
 
+  /// What the garbage collector takes away is written again.
+  private static let attempts = 3
+
   let agent: any NodeAccess
   let shared: ArchiveExchange
   let volumes: VolumeFinder
@@ -73,14 +76,34 @@ struct Undoing: FeatureOperation {
     guard cluster.setup.archive.undo?.index == index else { return }
     let actor = "\(try node.actor(ofEvent: index)) (undo)"
     try Self.requireSteadyKeys(cluster.setup)
-    var writing = UndoWriting(try await objects(of: undo))
+    guard !undo.keys.isEmpty else { return }
+    let writing = UndoWriting(try await objects(of: undo))
+    shared.undone.replace(by: [:])
+    for _ in 1...Self.attempts {
+      try await write(writing, of: undo, as: actor, on: node, in: cluster)
+      guard try writing.lacksDependents(in: try await node.objects.confirmedSnapshot()) else {
+        break
+      }
+    }
+    let missing = try writing.missing(in: try await node.objects.confirmedSnapshot())
+    guard missing.isEmpty else {
+      throw Failure(
+        "the objects are back, except \(shortList(missing.map(\.description))), which were deleted "
+          + "again or made anew; muster history says by whom", .refused)
+    }
+  }
+
+  private func write(
+    _ plan: UndoWriting, of undo: Undo, as actor: String, on node: any ControlPlaneAccess,
+    in cluster: Cluster
+  ) async throws {
+    var writing = plan
     _ = try writing.next(in: try await node.objects.confirmedSnapshot())
     for (volume, name) in undo.volumes.sorted(by: { $0.key < $1.key }) {
       guard let member = Member.named(name, in: cluster),
         try await !volumes(VolumeRequest(.find, volume), member).isEmpty
       else { throw Failure("\(name) has lost the volume \(volume) meanwhile", .refused) }
     }
-    shared.undone.replace(by: [:])
     while let request = try writing.next(in: try await node.objects.confirmedSnapshot()) {
       if let revision = try await node.objects.apply(transaction: request) {
         shared.undone.withLock { $0[revision] = actor }
@@ -89,12 +112,6 @@ struct Undoing: FeatureOperation {
       try await Task.sleep(for: Self.pauseBetweenWrites)
     }
     try await Task.sleep(for: Self.pauseBeforeCheck)
-    let missing = try writing.missing(in: try await node.objects.confirmedSnapshot())
-    guard missing.isEmpty else {
-      throw Failure(
-        "the objects are back, except \(shortList(missing.map(\.description))), which somebody has "
-          + "deleted again or made anew", .refused)
-    }
   }
 
   private func objects(of undo: Undo) async throws -> [ObjectChange] {

@@ -96,10 +96,12 @@ package struct Previewing: NodeOperation {
       let text = "WARNING: no API server has said yet whether \(member.name) has data of volumes"
       return member.runs(.kubelet) ? (text, false) : nil
     }
-    guard !claims.isEmpty else { return nil }
     let queries = VolumeQueries(access)
+    let stake = await queries.known?.stake(on: member.name)
+    // A released volume, or one that muster has not made, is data too.
+    guard !claims.isEmpty else { return stake.map { ("WARNING: \($0)", true) } }
     var lines = [WhatIf.warning(of: shortList(claims), on: member.name)]
-    if let stake = await queries.known?.stake(on: member.name) { lines.append(stake) }
+    if let stake { lines.append(stake) }
     if offersMove, let command = await queries.commandToMove(claims, off: member, in: cluster) {
       lines.append("to keep all of it, first run on a control-plane node: \(command)")
     }

@@ -176,7 +176,7 @@ package struct RollingOut: NodeOperation {
       }
     }
     if plan.task == .upgrade { try requireFitting(releases, in: cluster) }
-    if withFiles { try await BackingUp(access).check(plan, in: cluster) }
+    if withFiles { notes += try await TargetCheck(access).check(plan, in: cluster) }
     let drained = members.filter {
       turns.contains($0.id) && plan.drains($0, upgradingTo: releases.keys.first)
     }

@@ -118,14 +118,11 @@ extension RunningNode {
     let (cluster, ledger) = (await node.cluster(), backups.ledger(of: file.cluster))
     guard cluster.isFormed else { return nil }
     var status = ledger.status(
-      recorded: cluster.lastBackup, formed: cluster.formed, settings.backup, at: .now)
-    if cluster.setup[\.backupTarget] != nil {
+      recorded: cluster.lastBackup, formed: cluster.formed,
+      cluster.setup.isRehearsal ? nil : settings.backup, at: .now)
+    if cluster.setup.takesBackups {
       status.limitSeconds = min(status.limitSeconds, max(600, 2 * cluster.setup[\.backupInterval]))
-      let outcome = cluster.setup.volumes.lastOutcome
-      let problems = outcome.flatMap {
-        $0.index > cluster.setup.backupTargetIndex ? $0.value.problems : nil
-      }
-      status.failure = status.failure ?? problems?.values.min()
+      status.failure = status.failure ?? cluster.setup.lastRound?.problems.values.min()
     }
     status.optionsFile = settings.options.config.map(DataDirectory.absolute)
     return status

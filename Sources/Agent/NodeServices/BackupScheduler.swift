@@ -30,6 +30,7 @@ struct BackupScheduler: Keeper {
   mutating func pass(_ pass: inout KeeperPass) async {
     guard let log = log() else { return pass.skip() }
     guard log.memberDirectory.isFormed else { return pass.again(after: spacing) }
+    guard await !log.cluster().setup.isRehearsal else { return pass.skip() }
     let ledger = records.ledger(of: log.memberDirectory.cluster.description)
     if let left = ledger.timeUntilDue(schedule, at: pass.clock.wall) {
       // The wall clock may be set meanwhile.

@@ -15,12 +15,13 @@ package struct Storage: AgentFeature {
 
   package func keepers(for lifetime: KeeperLifetime) -> [any Keeper] {
     switch lifetime {
-    case .controlPlane: [VolumeRestorer(agent)]
+    case .controlPlane: [VolumeRestorer(agent), StrayKeeper(agent: agent)]
     case .components(let components):
       [
+        CopyKeeper(agent: agent),
         TrashKeeper(
           folders: folders, ages: TrashAges(agent.directory),
-          givesWay: { await trashGivesWay(components) })
+          givesWay: { await trashGivesWay(components) }),
       ]
     case .worker, .noComponents: []
     }
@@ -46,8 +47,10 @@ package struct Storage: AgentFeature {
         let node = try agent.controlPlane("list volumes")
         return node.observation?.claims(on: call.text("node") ?? "", in: await node.cluster()) ?? []
       },
-      server.answer(API.volumeStake) {
-        await VolumeQueries(agent).known?.stake(on: $0.text("node") ?? "") ?? ""
+      server.answer(API.volumeStake) { call in
+        let list = await VolumeQueries(agent).known
+        let sentences = [list?.stake(on: call.text("node") ?? ""), list?.unknownStake]
+        return sentences.compactMap(\.self).joined(separator: "; ")
       },
       server.answer(API.volumeList) { try await VolumeQueries(agent).list($0.text("claim")) },
       server.progress(API.changeVolumes) {
@@ -68,15 +71,11 @@ package struct Storage: AgentFeature {
         try await VolumeWork(agent).take($0.body(upTo: JobRequest.sizeLimit))
       },
       server.answer(API.volumePlace) {
-        try await VolumeWork(agent).place(of: $0.text("volume") ?? "")
+        try await agent.place(of: $0.text("volume") ?? "")
       },
-      server.answer(API.volumeDigest) { call in
-        let digest = try await folders.digest(of: sendableVolume(call))
-        // No pod may have mounted it meanwhile.
-        _ = try await sendableVolume(call)
-        return digest
-      },
-      server.stream(API.volumeContent) { content(of: try await sendableVolume($0)) },
+      server.answer(API.volumeDigest) { try await VolumeSending(agent).digest($0) },
+      server.stream(API.volumeContent) { try await VolumeSending(agent).archive($0) },
+      server.stream(API.volumeChanges) { try await VolumeSending(agent).changes($0) },
       server.answer(API.restic) { call in
         let offset = Int64(clamping: try call.number("offset"))
         return try await ResticSupply(agent).chunk(of: call.text("name") ?? "", at: offset)
@@ -84,23 +83,4 @@ package struct Storage: AgentFeature {
     ]
   }
 
-  private func sendableVolume(_ call: any RouteCall<Nothing>) async throws -> String {
-    let volume = call.text("volume") ?? ""
-    _ = try folders.path(of: volume)
-    try await VolumeWork(agent).requireSendable(volume, to: call.key)
-    return volume
-  }
-
-  private func content(of volume: String) -> StreamedAnswer {
-    { send in
-      do {
-        try await folders.pack(volume) { tar in
-          while let part = try await tar.next() { try await send(part) }
-        }
-      } catch {
-        agent.logger.warning("the volume \(volume) was not sent: \(error)")
-        throw error
-      }
-    }
-  }
 }

@@ -21,22 +21,54 @@ struct TransferPlanning: FeatureOperation {
 
   let agent: any NodeAccess
 
-  init(_ agent: any NodeAccess) { self.agent = agent }
+  /// Those of `NewClaims`.
+  private let newVolumes: [PersistentVolume]
+
+  init(_ agent: any NodeAccess, adding newVolumes: [PersistentVolume] = []) {
+    self.agent = agent
+    self.newVolumes = newVolumes
+  }
 
   private var calls: VolumeCalls { VolumeCalls(agent) }
 
   func plans(for change: VolumeChange, _ check: TransferCheck) async throws -> [Planned] {
     try requireResting(check)
-    let plans =
+    var plans =
       change.action == .move
       ? try await planMove(change, check) : try await planRestore(change, check)
     for (id, own) in Dictionary(grouping: plans, by: \.transfer.to) {
       guard let target = check.cluster.node(id) else { continue }
-      try await requireRoom(for: own, on: target, isForced: change.isForced)
+      let folder = try await requireRoom(for: own, on: target, isForced: change.isForced)
+      for (place, plan) in plans.enumerated()
+      where plan.transfer.to == id && plan.transfer.path.isEmpty {
+        plans[place].transfer.path = "\(folder)/\(plan.transfer.volume)"
+        plans[place].transfer.from = target.name
+      }
     }
     let leaving = plans.map(\.transfer).filter { $0.from != check.cluster.name(of: $0.to) }
     if !leaving.isEmpty, !change.isForced {
       try await requireFreePods(of: leaving.map(\.claim), in: check.cluster)
+    }
+    return try grouped(plans, in: check.cluster)
+  }
+
+  /// Makes the transfers one group, unless a node of release 0.4.0 would have to take part.
+  private func grouped(_ plans: [Planned], in cluster: Cluster) throws -> [Planned] {
+    var ends = plans.map(\.transfer.to)
+    for case .node(let source) in plans.map(\.transfer.origin) { ends.append(source) }
+    let outdated = Set(
+      (cluster.controlPlane + ends.compactMap { cluster.node($0) }).filter { !$0.hasVolumeGroups }
+        .map(\.name))
+    let need = "muster 0.5.0 on \(shortList(outdated.sorted()))"
+    var plans = plans
+    if outdated.isEmpty {
+      let group = TransferGroup(id: Random.number(), size: plans.count)
+      for place in plans.indices { plans[place].transfer.group = group }
+    } else if plans.contains(where: { $0.transfer.original != nil }) {
+      throw Failure(
+        "the backup of another volume needs \(need). See: muster nodes -o wide", .refused)
+    } else if plans.count > 1 {
+      plans[0].sentence += "\nwarning: without \(need), one claim may arrive although another fails"
     }
     return plans
   }
@@ -55,7 +87,7 @@ struct TransferPlanning: FeatureOperation {
   /// Reads what Kubernetes has of some claims.
   func check(_ claims: [String], in cluster: Cluster) async throws -> TransferCheck {
     let kubernetes = agent.kubernetes
-    let volumes = try await kubernetes.list(PersistentVolume.all)
+    let volumes = try await kubernetes.list(PersistentVolume.all) + newVolumes
     var pods: [Pod] = []
     let namespaces = volumes.filter { claims.contains($0.claim) }.map(\.spec.claimRef.namespace)
     for namespace in Set(namespaces) {
@@ -86,16 +118,20 @@ struct TransferPlanning: FeatureOperation {
     return transfer
   }
 
-  private func requireRoom(for plans: [Planned], on target: Member, isForced: Bool) async throws {
-    let inventory = try await calls.inventory(of: "none", on: target)
-    if let odd = plans.first(where: { FileSystem.parent(of: $0.transfer.path) != inventory.folder })
-    {
+  /// - Returns: the folder of that node's volumes.
+  private func requireRoom(for plans: [Planned], on target: Member, isForced: Bool) async throws
+    -> String
+  {
+    let inventory = try await calls.inventory(of: VolumeInventory.onlyRoom, on: target)
+    if let odd = plans.first(where: {
+      !$0.transfer.path.isEmpty && FileSystem.parent(of: $0.transfer.path) != inventory.folder
+    }) {
       throw Failure(
         "\(target.name) has its volumes in \(inventory.folder), and the path \(odd.transfer.path) "
           + "cannot change. Choose a node with the same data directory", .refused)
     }
     let size = plans.compactMap(\.size).reduce(0, &+)
-    guard let room = inventory.room, room < size, !isForced else { return }
+    guard let room = inventory.room, room < size, !isForced else { return inventory.folder }
     throw Failure(
       "the data takes \(VolumeList.text(ofSize: size)), and \(target.name) has room for "
         + "\(VolumeList.text(ofSize: room)) in \(inventory.folder). Make room there; to go on all "
@@ -113,7 +149,9 @@ struct TransferPlanning: FeatureOperation {
     var plans: [Planned] = []
     for volume in leaving {
       let from = volume.node(in: cluster)
-      guard check.isInReach(volume), let source = Member.named(from, in: cluster) else {
+      guard change.usesFolder != true, check.isInReach(volume),
+        let source = Member.named(from, in: cluster)
+      else {
         plans.append(try await planAdoption(of: volume, by: target, check))
         continue
       }
@@ -130,14 +168,18 @@ struct TransferPlanning: FeatureOperation {
     return plans
   }
 
-  /// The node that had a volume cannot send it. Another one may have the folder all the same.
+  /// Another node than its own may have the folder of a volume, as after the restore of a cluster.
   private func planAdoption(of volume: PersistentVolume, by target: Member, _ check: TransferCheck)
     async throws -> Planned
   {
-    try check.requireAbandoned(volume)
+    if !check.isInReach(volume) { try check.requireAbandoned(volume) }
     let from = volume.node(in: check.cluster)
     let inventory = try await calls.inventory(of: volume.fullName, on: target)
     guard inventory.sizes[volume.fullName] != nil else {
+      if check.isInReach(volume) {
+        throw Failure(
+          "\(target.name) has no folder of \(volume.claim). See: muster volume list", .refused)
+      }
       throw Failure(
         "\(from) cannot send \(volume.claim): it is gone, or has lost the folder. To go back to a "
           + "backup: muster volume restore \(volume.claim) --node \(target.name)", .refused)
@@ -152,46 +194,46 @@ struct TransferPlanning: FeatureOperation {
   private func planRestore(_ change: VolumeChange, _ check: TransferCheck) async throws -> [Planned]
   {
     let cluster = check.cluster
-    let targets = try await targets(for: change, check)
-    var backups: [String: [ResticRepository.Snapshot]] = [:]
-    for volume in check.volumes {
-      let repository = try await calls.repository(of: volume.fullName, in: cluster.setup)
-      try await repository.requireSharedFolder()
-      backups[volume.fullName] = try await repository.snapshots()
+    let existing = try await agent.kubernetes.list(PersistentVolume.allManaged)
+    let choice = try await RestoreChoice(
+      for: change, among: existing,
+      BackupSearch(agent: agent, cluster: cluster))
+    let targets = try await targets(for: change, check) { volume in
+      guard newVolumes.contains(volume) else { return volume.node(in: cluster) }
+      // Its pod may not exist now, but will need these volumes too.
+      let companions = try choice.backup(for: volume.claim).companions
+      return existing.first { companions.contains($0.fullName) }?.node(in: cluster)
     }
-    let latest = change.latest.map { Timestamp(milliseconds: $0) }
     return try targets.map { volume, target in
-      guard
-        let snapshot = ResticRepository.Snapshot.choose(
-          for: volume.fullName, among: backups, upTo: latest)
-      else {
-        let limit = latest.map { " up to \($0.rfc3339)" } ?? ""
-        throw Failure(
-          "the target has no backup of \(volume.claim)\(limit). See: muster volume list "
-            + volume.claim,
-          .refused)
+      let backup = try choice.backup(for: volume.claim)
+      var transfer = transfer(of: volume, to: target, .backup(snapshot: backup.id), in: cluster)
+      let moment = "\(backup.time.rfc3339)\(backup.kind.mark) on \(target.name)"
+      var sentence = "\(volume.claim) goes back to \(moment)"
+      if backup.volume != volume.fullName {
+        transfer.original = backup.volume
+        sentence =
+          "\(volume.claim) gets the data that \(backup.claim) (\(backup.volume)) had at \(moment)"
+      } else if backup.correctedTime == nil {
+        sentence +=
+          ", without the writes of the last "
+          + "\(VolumeList.Backup(backup, for: cluster, now: .now).span)"
       }
-      let span = VolumeList.Backup(at: snapshot.time, snapshot.kind, now: .now).span
-      var sentence =
-        "\(volume.claim) goes back to \(snapshot.time.rfc3339)\(snapshot.kind.mark) on "
-        + "\(target.name), without the writes of the last \(span)"
+      if let size = backup.size { sentence += "; that backup has \(VolumeList.text(ofSize: size))" }
       if check.isInReach(volume) { sentence += "; the present folder goes to the trash" }
-      if snapshot.companions.contains(where: { backups[$0] == nil }) {
-        sentence += "\nwarning: its pod has other volumes, which do not go back with it"
-      }
-      return Planned(
-        transfer: transfer(of: volume, to: target, .backup(snapshot: snapshot.id), in: cluster),
-        size: snapshot.size, sentence: sentence)
+      let lines = [escapedForDisplay(sentence)] + choice.remarks(for: volume.claim)
+      return Planned(transfer: transfer, size: backup.size, sentence: lines.joined(separator: "\n"))
     }
   }
 
   /// Without `--node`, a volume stays on its node if that is up. The others go to one node.
-  private func targets(for change: VolumeChange, _ check: TransferCheck) async throws
+  private func targets(
+    for change: VolumeChange, _ check: TransferCheck, node: (PersistentVolume) throws -> String?
+  ) async throws
     -> [(PersistentVolume, Member)]
   {
     let cluster = check.cluster
-    let groups = Dictionary(grouping: check.volumes) { volume in
-      let home = Member.named(volume.node(in: cluster), in: cluster)
+    let groups = try Dictionary(grouping: check.volumes) { volume in
+      let home = Member.named(try node(volume), in: cluster)
       return change.node ?? home.flatMap { cluster.setup.isDown($0) ? nil : $0.name }
     }
     var targets: [(PersistentVolume, Member)] = []

@@ -76,6 +76,12 @@ struct TrashKeeper: Keeper {
   }
 
   private mutating func giveWay(_ pass: KeeperPass) async throws {
+    // A copy for backups goes first, since it can be made again.
+    if try await crowdedDisk(below: Self.givingWayPercent) != nil, await givesWay(),
+      try await StandingCopies(folders).giveWay()
+    {
+      return
+    }
     while try await crowdedDisk(below: Self.givingWayPercent) != nil, await givesWay(),
       let oldest = state.measured.entries.min(by: { $0.deleted < $1.deleted })
     {

@@ -26,7 +26,7 @@ package struct VolumeCalls: FeatureOperation {
   /// - Parameter volume: the only one to measure; nil for all, and the trash.
   func inventory(of volume: String?, on member: Member) async throws -> VolumeInventory {
     let route = volume.map { API.volumeInventory.query("volume=\(percentEncoded($0))") }
-    let timeout = Duration.seconds(volume == nil ? 8 : 620)
+    let timeout = Duration.seconds([nil, VolumeInventory.onlyNames].contains(volume) ? 8 : 620)
     return try await agent.call(route ?? API.volumeInventory, at: member, timeout: timeout) {
       try await VolumeFolders(directory).inventory(of: volume, at: .now)
     }
@@ -38,14 +38,19 @@ package struct VolumeCalls: FeatureOperation {
     -> VolumeJobResult
   {
     var request = JobRequest(job, access: nil)
+    let names = Self.repositories(for: job, in: cluster)
     do {
-      let names = Self.repositories(for: job, in: cluster)
       if !names.isEmpty { request.access = try await access(to: names, in: cluster.setup) }
     } catch {
       return VolumeJobResult(problem: "\(error)")
     }
     var silence = Deadline(after: Self.silenceLimit)
     while true {
+      switch job {
+      case .saveVolumes(let round, _), .saveCluster(let round):
+        request.terms = BackupTerms(for: names, round: round, in: cluster, at: .now)
+      case .transfer, .receive, .retire: break
+      }
       do {
         let result = try await agent.call(API.volumeJob(request), at: member, timeout: .seconds(15))
         { try await VolumeWork(agent).take(request) }
@@ -65,7 +70,11 @@ package struct VolumeCalls: FeatureOperation {
     case .saveCluster: [SavedData.cluster]
     case .receive(let volume, _):
       cluster.setup.volumes.transfers[volume]?.value.isRestore == true ? [volume] : []
-    case .retire: []
+    case .transfer(let volumes, _, .copying, _):
+      volumes.compactMap { cluster.setup.volumes.transfers[$0]?.value }.filter(\.isRestore).map {
+        $0.original ?? $0.volume
+      }
+    case .transfer, .retire: []
     }
   }
 

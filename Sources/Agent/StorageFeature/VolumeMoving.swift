@@ -18,13 +18,16 @@ struct VolumeMoving: FeatureOperation {
   func run(_ change: VolumeChange, actor: String, report: ProgressHandler) async throws {
     let (node, cluster) = try await agent.confirmed(to: "change volumes")
     if change.action == .cancel {
-      return try await cancel(change, in: cluster, actor: actor, report)
+      return try await TransferCancelling(agent: agent, change: change, actor: actor).run(report)
     }
     let plans: [TransferPlanning.Planned]
     let check: TransferCheck
+    let new: NewClaims
     do {
-      check = try await TransferPlanning(agent).check(change.claims, in: cluster)
-      plans = try await TransferPlanning(agent).plans(for: change, check)
+      new = try await NewClaims(for: change, agent)
+      let planning = TransferPlanning(agent, adding: new.volumes)
+      check = try await planning.check(change.claims, in: cluster)
+      plans = try await planning.plans(for: change, check)
     } catch {
       let isRefusal = error is TransferCheck.Obstacle
       throw Failure("nothing was changed: \(error)", isRefusal ? .refused : error.exitStatus)
@@ -37,26 +40,37 @@ struct VolumeMoving: FeatureOperation {
       lines.append(
         "these pods are deleted, and their successors wait: \(shortList(check.endingPods))")
     }
+    if case let pods = check.endingPodsOfJobs, !pods.isEmpty {
+      lines.append(
+        "warning: the Job of \(shortList(pods)) counts that as a failure, and "
+          + "ends for good at its backoffLimit"
+      )
+    }
     guard !change.isDryRun else {
       return report(ProgressLine(output: lines.joined(separator: "\n")))
     }
     for line in lines { report(ProgressLine(progress: line)) }
+    try await new.create(for: plans)
     for plan in plans {
       try await agent.append(
         .volume(.moving(plan.transfer)), actor: actor, reason: change.reason)
     }
-    try await follow(plans.map(\.transfer), on: node, report)
+    var failures = try await follow(plans.map(\.transfer), on: node, report)
+    guard !failures.isEmpty else { return }
+    do { try await new.withdraw() } catch {
+      failures.append("The new claims are not deleted: \(error)")
+    }
+    throw Failure(failures.joined(separator: "\n") + "\nSee: muster volume list")
   }
 
   // MARK: Transfers that are under way
 
+  /// - Returns: a line for each that has failed.
   private func follow(
     _ transfers: [VolumeTransfer], on node: any ControlPlaneAccess, _ report: ProgressHandler
-  )
-    async throws
-  {
+  ) async throws -> [String] {
     _ = try await agent.confirmed(to: "follow the volumes, which go on")
-    let activity = "the pods are ending, or the data is on its way"
+    let activity = "the data is on its way, or the pods are ending"
     let cluster = try await agent.follow(node, while: activity, report) { cluster in
       let isMoving = transfers.contains { cluster.setup.volumes.transfers[$0.volume]?.value == $0 }
       return isMoving ? nil : cluster
@@ -67,7 +81,8 @@ struct VolumeMoving: FeatureOperation {
         continue
       }
       guard placement.problem.isEmpty else {
-        failures.append("\(transfer.claim) stays on \(placement.node): \(placement.problem)")
+        let state = transfer.isRestore ? "is not restored, and stays" : "stays"
+        failures.append("\(transfer.claim) \(state) on \(placement.node): \(placement.problem)")
         continue
       }
       try await awaitObject(of: placement)
@@ -75,9 +90,7 @@ struct VolumeMoving: FeatureOperation {
       report(
         ProgressLine(output: "\(transfer.claim) \(state) \(placement.node), where its pods start."))
     }
-    guard failures.isEmpty else {
-      throw Failure(failures.joined(separator: "\n") + "\nSee: muster volume list")
-    }
+    return failures
   }
 
   /// Waits some seconds until Kubernetes shows the volume on its node, for the next command.
@@ -90,25 +103,4 @@ struct VolumeMoving: FeatureOperation {
     }
   }
 
-  private func cancel(
-    _ change: VolumeChange, in cluster: Cluster, actor: String, _ report: ProgressHandler
-  ) async throws {
-    let state = cluster.setup.volumes
-    for claim in change.claims {
-      guard let transfer = state.transfers.values.first(where: { $0.value.claim == claim }) else {
-        throw Failure("\(quoted(claim)) is not being moved. See: muster volume list", .refused)
-      }
-      // Only the transfer knows how to finish that.
-      let volume = try await agent.kubernetes.get(
-        PersistentVolume.self, named: transfer.value.volume)
-      guard volume?.followsLabel == true else {
-        throw Failure(
-          "the object of \(claim) is being replaced. Repeat the command in a moment; if that "
-            + "stays, see: muster status", .timedOut)
-      }
-      let end = state.end(of: transfer, in: cluster, problem: "\(actor) cancelled it")
-      try await agent.append(.volume(end), actor: actor, reason: change.reason)
-      report(ProgressLine(output: "\(claim) stays on \(transfer.value.from)."))
-    }
-  }
 }

@@ -11,6 +11,9 @@ import Volumes
 
 /// Answers `muster volume list`, and what `status` and `what-if` say about volumes.
 package struct VolumeQueries: FeatureOperation {
+  /// The list of all volumes has this many deleted ones.
+  private static let deletedLimit = 20
+
   package let agent: any NodeAccess
 
   package init(_ agent: any NodeAccess) { self.agent = agent }
@@ -18,62 +21,98 @@ package struct VolumeQueries: FeatureOperation {
   /// - Parameter claim: the only one to show, with all of its backups; nil for all.
   func list(_ claim: String?) async throws -> VolumeList {
     let cluster = await (try agent.controlPlane("list volumes")).cluster()
-    guard cluster.setup.hasHadAddOns else { return VolumeList([]) }
-    let (claims, volumes, others) = try await objects()
-    var list = VolumeList(
-      volumes.filter { claim == nil || $0.claim == claim }, claims: ObjectList(claims), cluster,
-      at: .now)
-    if claim == nil, !others.isEmpty { list.otherClaims = others }
-    if let claim, list.volumes.isEmpty {
-      throw Failure(
-        "no claim \(quoted(claim)) has a volume of muster's. See: muster volume list", .usage)
+    guard cluster.setup.hasHadAddOns || cluster.runsKubernetes else { return VolumeList([]) }
+    var list = try await current(in: cluster)
+    if let claim { try await narrow(&list, to: claim, in: cluster) }
+    let members = members(of: cluster).filter { member in
+      claim == nil || list.volumes.contains { $0.node == member.name }
     }
-    let members = cluster.nodes.filter { member in
-      member.isActive && member.hasVolumeJobs && !cluster.setup.isDown(member)
-        && (claim == nil || list.volumes.contains { $0.node == member.name })
-    }
-    let inventories = await inventories(of: members)
+    let inventories = await inventories(of: members, volume: nil)
     for (place, row) in list.volumes.enumerated() {
       list.volumes[place].sizeBytes = inventories[row.node]?.sizes[row.volume]
-      guard claim != nil, cluster.setup[\.backupTarget] != nil else { continue }
-      let repository = try await VolumeCalls(agent).repository(of: row.volume, in: cluster.setup)
-      try await repository.requireSharedFolder()
-      let backups = try await repository.snapshots().map { snapshot in
-        var backup = VolumeList.Backup(at: snapshot.time, snapshot.kind, now: .now)
-        backup.snapshot = snapshot.id
-        return backup
-      }
-      list.volumes[place].backups = backups
-      list.volumes[place].backup = backups.first
     }
-    for member in members where claim == nil {
-      for var entry in inventories[member.name]?.trash ?? [] {
-        entry.node = member.name
+    guard claim == nil else { return list }
+    await correctInheritedAges(in: &list, cluster)
+    let state = cluster.setup.volumes
+    let deleted = state.deleted.values.filter { $0.index > cluster.setup.backupTargetIndex }
+    for data in deleted.sorted(by: { $0.index > $1.index }).prefix(Self.deletedLimit).map(\.value) {
+      var row = VolumeList.Row(claim: data.claim, volume: data.name, node: "", state: .deleted)
+      row.backup = .init(at: data.time, data.kind, now: .now)
+      list.deleted.append(row)
+    }
+    for (node, inventory) in inventories.sorted(by: { $0.key < $1.key }) {
+      list.strays += list.strays(in: inventory, on: node, cluster)
+      for var entry in inventory.trash {
+        let name = String(entry.path.split(separator: "/").last?.prefix { $0 != "." } ?? "")
+        entry.node = node
+        entry.claim =
+          list.volumes.first { $0.volume == name }?.claim
+          ?? (state.deleted[name] ?? state.saved[name])?.value.claim
         list.trash.append(entry)
       }
     }
     return list
   }
 
-  /// Returns all claims, muster's volumes, and the names of the claims that have another volume.
-  func objects() async throws -> (
-    claims: [PersistentVolumeClaim], volumes: [PersistentVolume], others: [String]
-  ) {
-    // In this order, so that a claim that is bound meanwhile does not count as another's.
-    let claims = try await agent.kubernetes.list(PersistentVolumeClaim.all)
-    let volumes = try await agent.kubernetes.list(PersistentVolume.allManaged)
-    let own = Set(volumes.map(\.fullName))
-    let others = claims.filter { claim in claim.spec.volumeName.map { !own.contains($0) } ?? false }
-    return (claims, volumes, others.map(\.fullName).sorted())
+  private func narrow(_ list: inout VolumeList, to claim: String, in cluster: Cluster) async throws
+  {
+    let search = BackupSearch(agent: agent, cluster: cluster)
+    list.volumes.removeAll { $0.claim != claim }
+    list.notSaved.removeAll { $0.claim != claim }
+    for (place, row) in list.volumes.enumerated() where cluster.setup[\.backupTarget] != nil {
+      list.volumes[place].show(try await search.backups(of: row.volume), in: cluster)
+    }
+    for backups in try await search.earlierBackups(of: claim, besides: list.volumes.map(\.volume)) {
+      var row = VolumeList.Row(claim: claim, volume: backups[0].volume, node: "", state: .deleted)
+      row.show(backups, in: cluster)
+      list.deleted.append(row)
+    }
+    guard list.volumes.isEmpty, list.deleted.isEmpty, list.notSaved.isEmpty else { return }
+    throw Failure(
+      "no claim \(quoted(claim)) has a volume of muster's. See: muster volume list", .usage)
+  }
+
+  /// The log of a restored cluster lacks the end of the round from which it comes. So the target
+  /// has newer backups than it knows.
+  private func correctInheritedAges(in list: inout VolumeList, _ cluster: Cluster) async {
+    guard let ancestor = cluster.setup.ancestors.last,
+      cluster.setup.backupTargetIndex < ancestor.lastIndex
+    else { return }
+    let deadline = Deadline(after: .seconds(20))
+    for (place, row) in list.volumes.enumerated()
+    where !row.isOptedOut && cluster.setup.savedRound(of: row.volume) <= ancestor.lastIndex {
+      do {
+        let backups = try await TimeLimit.require(deadline.remaining, of: "the target") {
+          try await BackupSearch(agent: agent, cluster: cluster).backups(of: row.volume)
+        }
+        list.volumes[place].show(backups, in: cluster)
+        list.volumes[place].backups = nil
+      } catch {
+        return logger.notice("some backups may be newer than the list says: \(error)")
+      }
+    }
+  }
+
+  /// Returns the volumes as Kubernetes has them now.
+  func current(in cluster: Cluster) async throws -> VolumeList {
+    let client = agent.kubernetes
+    return try await VolumeList(
+      client.list(PersistentVolume.all), claims: ObjectList(client.list(PersistentVolumeClaim.all)),
+      nodes: client.list(Node.all), cluster, at: .now)
+  }
+
+  /// Returns the members that can be asked for their folders.
+  func members(of cluster: Cluster) -> [Member] {
+    cluster.nodes.filter { $0.isActive && $0.hasVolumeJobs && !cluster.setup.isDown($0) }
   }
 
   /// Nodes that do not answer are missing, and their sizes are shown as unknown.
-  private func inventories(of members: [Member]) async -> [String: VolumeInventory] {
+  func inventories(of members: [Member], volume: String?) async -> [String: VolumeInventory] {
     await withTaskGroup(of: (String, VolumeInventory?).self) { calls in
       for member in members {
         calls.addTask {
           do {
-            return (member.name, try await VolumeCalls(agent).inventory(of: nil, on: member))
+            return (member.name, try await VolumeCalls(agent).inventory(of: volume, on: member))
           } catch {
             logger.debug("\(member.name) does not list its volumes: \(error)")
             return (member.name, nil)
@@ -108,5 +147,13 @@ package struct VolumeQueries: FeatureOperation {
       }
     }
     return (target ?? nil).map { "muster volume move \(claims.joined(separator: " ")) \($0)" }
+  }
+}
+
+extension VolumeList.Row {
+  fileprivate mutating func show(_ stored: [StoredBackup], in cluster: Cluster) {
+    let newest = stored.first { $0.damaged == nil && $0.belongs(to: cluster) }
+    backups = stored.map { .init($0, for: cluster, now: .now) }
+    backup = newest.map { .init($0, for: cluster, now: .now) }
   }
 }

@@ -14,42 +14,82 @@ import Projections
 /// Finishes a `muster restore` from a target: each volume comes back from its backup once a machine
 /// with the name of its node has joined, and lacks it. That happens once, and replaces nothing.
 struct VolumeRestorer: Keeper, FeatureOperation {
+  /// The time for old workers to return by themselves. One of them may have a newer folder.
+  private static let returnTime = Duration.seconds(45)
+  private static let retryPause = Duration.seconds(120)
+
   let condition: ConditionID = "restored-volumes"
   let duty = "bring the volumes of the restored cluster back"
   let spacing = Duration.seconds(5)
   let longestPass = ProgramOptions.longest
   let agent: any NodeAccess
+  private var start: Duration?
+  /// Why the groups of claims did not come back, and when they are tried again.
+  private var failures: [[String]: (reason: String, retry: Duration)] = [:]
 
   init(_ agent: any NodeAccess) { self.agent = agent }
 
   /// Restores the volumes whose machines are there.
-  func pass(_ pass: inout KeeperPass) async throws {
+  mutating func pass(_ pass: inout KeeperPass) async throws {
     guard let noted = try await LocalMachine.text(of: directory.restoredVolumes) else {
       return pass.skip()
     }
-    var done = Set(noted.split(separator: "\n").map(String.init))
+    let start = start ?? pass.clock.time
+    self.start = start
     let cluster = try await agent.confirmed(to: "restore volumes").cluster
-    let all = try await volumes(in: cluster)
-    let open = all.filter { !$0.isReleased && !done.contains($0.fullName) }
-    let resting = open.filter {
+    let done = Set(noted.split(separator: "\n").map(String.init))
+    let open = try await volumes(in: cluster).filter {
+      !$0.isReleased && $0.spec.path != nil && !done.contains($0.fullName)
+    }
+    guard !open.isEmpty else { return try directory.remove(directory.restoredVolumes) }
+    pass.again(after: spacing)
+    guard open.contains(where: { $0.isLookedFor(in: cluster) }),
+      pass.clock.time >= start + Self.returnTime || !Self.awaitsMembers(cluster)
+    else { return }
+    // The volumes of one pod have to come back together, and are found one after another.
+    for group in try await TransferPlanning(agent).check(open.map(\.claim), in: cluster).groups
+    where group.allSatisfy({
       $0.isLookedFor(in: cluster) && cluster.setup.volumes.transfers[$0.fullName] == nil
-    }
-    var failure: (any Error)?
-    for (_, volumes) in Dictionary(grouping: resting, by: { $0.node(in: cluster) }) {
-      // The volumes of one pod have to come back together, and are found one after another.
-      let node = volumes[0].node(in: cluster)
-      guard volumes.count == open.count(where: { $0.node(in: cluster) == node }) else { continue }
-      do { try await restore(volumes.filter(\.isLost).map(\.claim)) } catch {
-        failure = failure ?? error
-        continue
+    }) {
+      let lost = group.filter(\.isLost)
+      let claims = lost.map(\.claim)
+      do {
+        if pass.clock.time >= failures[claims]?.retry ?? .zero {
+          try await bringBack(lost, of: group, in: cluster)
+          failures[claims] = nil
+        }
+      } catch {
+        failures[claims] = (
+          "\(error)", pass.clock.time + (error.exitStatus.mayPass ? spacing : Self.retryPause)
+        )
       }
-      done.formUnion(volumes.map(\.fullName))
-      let lines = done.sorted().joined(separator: "\n")
-      try directory.write(Array(lines.utf8), to: directory.restoredVolumes)
+      if let failure = failures[claims] {
+        pass.report(alert(about: claims, failure.reason))
+      } else {
+        try note(group)
+      }
     }
-    if let failure { throw failure }
-    if open.contains(where: { !done.contains($0.fullName) }) { return pass.again(after: spacing) }
-    try directory.remove(directory.restoredVolumes)
+  }
+
+  private func note(_ done: [PersistentVolume]) throws {
+    let lines = done.map { "\n" + $0.fullName }.joined()
+    try directory.write(
+      (try directory.read(directory.restoredVolumes) ?? []) + lines.utf8,
+      to: directory.restoredVolumes)
+  }
+
+  private func alert(about claims: [String], _ reason: String) -> Alert {
+    Alert(
+      condition, of: claims[0],
+      text: "the data of \(shortList(claims)) is not restored: \(VolumeEvent.recordable(reason))",
+      fix: "remove that cause; muster tries again by itself")
+  }
+
+  private static func awaitsMembers(_ cluster: Cluster) -> Bool {
+    guard let ancestor = cluster.setup.ancestors.last, !ancestor.goesOn else { return false }
+    return cluster.departed.contains {
+      $0.index == ancestor.lastIndex + 1 && Member.named($0.name, in: cluster) == nil
+    }
   }
 
   private func volumes(in cluster: Cluster) async throws -> [PersistentVolume] {
@@ -59,25 +99,56 @@ struct VolumeRestorer: Keeper, FeatureOperation {
     }
   }
 
-  /// Restores those of some claims that have a backup.
-  /// - Throws: if it is worth another try.
-  private func restore(_ claims: [String]) async throws {
-    var change = VolumeChange(.restore, claims: [])
-    change.reason = "the cluster was restored"
-    do {
-      for claim in claims {
-        let backups = try await VolumeQueries(agent).list(claim).volumes.flatMap {
-          $0.backups ?? []
-        }
-        if !backups.isEmpty { change.claims.append(claim) }
+  private func bringBack(
+    _ lost: [PersistentVolume], of group: [PersistentVolume], in cluster: Cluster
+  ) async throws {
+    guard !lost.isEmpty else { return }
+    var change = VolumeChange(.move, claims: lost.map(\.claim))
+    change.node = try await newerHome(of: lost, in: cluster)
+    if change.node == nil {
+      let search = BackupSearch(agent: agent, cluster: cluster)
+      var saved: [PersistentVolume] = []
+      for volume in lost
+      where try await search.backups(of: volume.fullName).contains(where: {
+        $0.belongs(to: cluster)
+      }) { saved.append(volume) }
+      // The others are lost, and status says so.
+      guard !saved.isEmpty else { return }
+      guard lost.count == group.count else {
+        throw Failure(
+          "its pod has another volume, which is newer than the backup. To take all back: muster "
+            + "volume restore \(group.map(\.claim).joined(separator: " "))", .refused)
       }
-      guard !change.claims.isEmpty else { return }
-      try await VolumeMoving(agent).run(change, actor: settings.name) { line in
-        if let text = line.progress ?? line.output { logger.notice("\(text)") }
-      }
-    } catch  where [.refused, .usage, .identity].contains(error.exitStatus) {
-      // The volumes are lost, and status says how to restore them by hand.
-      logger.warning("the data of \(shortList(claims)) is not restored: \(error)")
+      change = VolumeChange(.restore, claims: saved.map(\.claim))
+      change.originals = saved.map(\.fullName)
     }
+    change.reason = "the cluster was restored"
+    try await VolumeMoving(agent).run(change, actor: settings.name) { line in
+      if let text = line.progress ?? line.output { logger.notice("\(text)") }
+    }
+  }
+
+  /// Returns the member to which some volumes have moved after the cluster's backup; nil if none
+  /// has a folder of them.
+  private func newerHome(of lost: [PersistentVolume], in cluster: Cluster) async throws -> String? {
+    var holders: [String: [PersistentVolume]] = [:]
+    for member in VolumeQueries(agent).members(of: cluster) {
+      // Release 0.4.0 names only what it has measured.
+      let inventory = try await VolumeCalls(agent).inventory(
+        of: member.hasVolumeGroups ? VolumeInventory.onlyNames : nil, on: member)
+      let found = lost.filter {
+        (inventory.names ?? Array(inventory.sizes.keys)).contains($0.fullName)
+      }
+      if !found.isEmpty { holders[member.name] = found }
+    }
+    guard let (node, found) = holders.first else { return nil }
+    let former = lost.flatMap {
+      cluster.setup.volumes.placements[$0.fullName]?.value.formerNodes ?? []
+    }
+    if holders.count == 1, found.count == lost.count, !former.contains(node) { return node }
+    throw Failure(
+      "there is a folder of it on \(shortList(holders.keys.sorted())), which may "
+        + "be newer than the backup",
+      .refused)
   }
 }

@@ -28,7 +28,7 @@ extension Cluster {
     revokeAllTokens(recorded)
     restartConsensus(with: imported.first.id, at: recorded.index)
     (recovery, rotation) = (nil, nil)
-    setup.abandonRollout(at: recorded.index)
+    setup.succeed(imported, at: recorded.index, time)
     id = imported.cluster
     incarnation += 1
     formed = time

@@ -52,6 +52,7 @@ package enum EventType: Int, Sendable, CaseIterable {
   case undoBegun = 46
   case undoEnded = 47
   case historyForgotten = 48
+  case volumeAdvanced = 49
 
   /// The frozen name, the first event schema that has the type, and what its events may change. A
   /// reserved type has a name and a number, but no schema yet.
@@ -106,6 +107,7 @@ package enum EventType: Int, Sendable, CaseIterable {
     case .undoBegun: ("undo.begun", 4, [])
     case .undoEnded: ("undo.ended", 4, [])
     case .historyForgotten: ("history.forgotten", 4, [])
+    case .volumeAdvanced: ("volume.advanced", 5, [])
     }
   }
 
@@ -123,7 +125,7 @@ package enum EventType: Int, Sendable, CaseIterable {
   package static let formatVersion = 1
   /// The release that brought each event schema, from schema 1 on. A version of muster halts at an
   /// event that it does not know, so the first new type after a release needs a new schema.
-  package static let releases: [String] = ["0.1.0", "0.2.0", "0.3.0", "0.4.0"]
+  package static let releases: [String] = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"]
   /// The newest event schema that this version reads.
   package static var newestFormat: Int { releases.count }
 }
@@ -215,6 +217,8 @@ extension Event {
     if case .policyChanged(let change) = self, change.datastoreLimit != nil { return 3 }
     if case .endpointRefreshed(let refreshed) = self, refreshed.hasDetails { return 3 }
     if joined?.hasDetails == true { return 3 }
+    if case .clusterImported(let imported) = self, imported.isRehearsal { return 5 }
+    if case .setup(.volume(.moving(let transfer))) = self, transfer.group != nil { return 5 }
     return type.format ?? EventType.formatVersion
   }
 
@@ -348,53 +352,4 @@ package enum RoleChange: Hashable, Sendable {
   case assigned([RoleAssigned.Assignment], joint: Bool)
   /// The joint configuration is left.
   case settled
-}
-
-/// An event with its time, command, actor and reason.
-package struct Envelope: Hashable, Sendable {
-  /// The leader's time, never before the previous event's.
-  package var time: Timestamp
-  /// The id of the command that caused the event; (term, index) if no command did.
-  package var command: CommandID
-  /// FNV-1a of the command's encoded body. A known id with another body is refused.
-  package var fingerprint: UInt64
-  /// `root@n1` for a user, `n1` for a node, `token 1f0c…` for a joiner.
-  package var actor: String
-  /// The reason that an operator gave, or an empty string.
-  package var reason: String
-  package var event: Event
-  package init(
-    time: Timestamp, command: CommandID, fingerprint: UInt64, actor: String, reason: String = "",
-    event: Event
-  ) {
-    self.time = time
-    self.command = command
-    self.fingerprint = fingerprint
-    self.actor = actor
-    self.reason = reason
-    self.event = event
-  }
-
-  /// What replaces free text in a redacted event.
-  package static let redactedText: String = "(redacted)"
-
-  /// Returns the envelope without free text and with other endpoints. Names and times stay.
-  package func redacted(_ transform: (Endpoints) -> Endpoints) -> Envelope {
-    var redacted = self
-    if !reason.isEmpty { redacted.reason = Self.redactedText }
-    redacted.event = event.redacted(transform)
-    return redacted
-  }
-}
-
-/// An event at its place in the log.
-package struct RecordedEvent: Hashable, Sendable {
-  package var index: UInt64
-  package var term: UInt64
-  package var envelope: Envelope
-  package init(index: UInt64, term: UInt64, envelope: Envelope) {
-    self.index = index
-    self.term = term
-    self.envelope = envelope
-  }
 }

@@ -23,6 +23,8 @@ package struct ClusterImported: Hashable, Sendable {
   package var sourceHash: Digest
   /// SHA-256 of the export that the old log was read from; nil if it was the log itself.
   package var file: Digest?
+  /// Whether it only tries a backup, while the old cluster goes on.
+  package var isRehearsal: Bool = false
   package init(
     cluster: ClusterID, first: NodeRecord, source: ClusterID, sourceIndex: UInt64,
     sourceHash: Digest, file: Digest?

@@ -105,8 +105,7 @@ extension Event {
       self = .nodeRecovered(NodeRecovered(node: try nodeID(wire.node, "NodeRecovered.node")))
     case .replicaLost(let wire): self = .replicaLost(try ReplicaLost(wire))
     case .replicaRefetched(let wire): self = .replicaRefetched(try ReplicaRefetched(wire))
-    case .maintenanceEntered(let wire):
-      self = .maintenanceEntered(try MaintenanceEntered(wire))
+    case .maintenanceEntered(let wire): self = .maintenanceEntered(try MaintenanceEntered(wire))
     case .maintenanceExited(let wire):
       self = .maintenanceExited(
         MaintenanceExited(node: try nodeID(wire.node, "MaintenanceExited.node")))
@@ -130,6 +129,7 @@ extension Event {
     case .nodeUp(let wire): self = .setup(.failover(FailoverEvent(wire)))
     case .addressAssigned(let wire): self = .setup(.failover(try FailoverEvent(wire)))
     case .volumeMoving(let wire): self = .setup(.volume(try VolumeEvent(wire)))
+    case .volumeAdvanced(let wire): self = .setup(.volume(try VolumeEvent(wire)))
     case .volumePlaced(let wire): self = .setup(.volume(VolumeEvent(wire)))
     case .backupBegun(let wire): self = .setup(.volume(try VolumeEvent(wire)))
     case .backupEnded(let wire): self = .setup(.volume(try VolumeEvent(wire)))
@@ -168,6 +168,7 @@ extension WireClusterImported {
     sourceIndex = event.sourceIndex
     sourceHash = blob(event.sourceHash.bytes)
     if let file = event.file { sourceFile = blob(file.bytes) }
+    rehearsal = event.isRehearsal
   }
 }
 
@@ -183,6 +184,7 @@ extension ClusterImported {
       sourceHash: try digest(wire.sourceHash, "ClusterImported.source_hash"),
       file: wire.sourceFile.isEmpty
         ? nil : try digest(wire.sourceFile, "ClusterImported.source_file"))
+    isRehearsal = wire.rehearsal
   }
 }
 

@@ -183,6 +183,12 @@ extension PackedWriter {
       out.put(setting.key)
       out.put(setting.value)
     }
+    put(setup.ancestors) { out, ancestor in
+      out.put(ancestor.id.rawValue)
+      out.put(ancestor.lastIndex)
+      out.put(ancestor.succeeded)
+      out.put(ancestor.goesOn)
+    }
     put(events) { out, dated in
       let bytes = serialized(WireEnvelope(bare: dated.event))
       out.put(dated.index)
@@ -199,6 +205,10 @@ extension PackedReader {
     for _ in 0..<(try count()) {
       let key = try text()
       setup.firstSettings[key] = try text()
+    }
+    for _ in 0..<(try count()) {
+      setup.ancestors.append(
+        Ancestor(ClusterID(try number()), upTo: try number(), at: try time(), goesOn: try flag()))
     }
     for _ in 0..<(try count()) {
       let (index, size) = (try number(), try count())

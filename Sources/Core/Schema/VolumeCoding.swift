@@ -7,6 +7,14 @@ extension WireEnvelope.OneOf_Event {
   init(_ event: VolumeEvent) {
     switch event {
     case .moving(let transfer): self = .volumeMoving(WireVolumeMoving(transfer))
+    case .advanced(let step):
+      self = .volumeAdvanced(
+        .with {
+          $0.group = step.group
+          $0.from = step.from.rawValue
+          $0.to = step.to.rawValue
+          $0.problem = step.problem
+        })
     case .placed(let placement):
       self = .volumePlaced(
         .with {
@@ -32,6 +40,9 @@ extension WireEnvelope.OneOf_Event {
           $0.saved = outcome.saved.map(WireSavedData.init)
           $0.problems = Setting.list(outcome.problems).map(WireSetting.init)
           $0.gone = outcome.gone
+          $0.unfinished = outcome.unfinished.sorted { $0.key < $1.key }.map {
+            WireUnfinishedBackup($1, of: $0)
+          }
         })
     }
   }
@@ -46,6 +57,9 @@ extension WireVolumeMoving {
     to = transfer.to.rawValue
     path = transfer.path
     reclaimPolicy = transfer.reclaimPolicy
+    group = transfer.group?.id ?? 0
+    groupSize = UInt32(clamping: transfer.group?.size ?? 0)
+    original = transfer.original ?? ""
     switch transfer.origin {
     case .node(let id): source = id.rawValue
     case .backup(let id): snapshot = id
@@ -61,6 +75,24 @@ extension WireSavedData {
     time = data.time.milliseconds
     kind = data.kind.rawValue
     reason = data.reason
+    claim = data.claim
+    round = data.round
+    checked = data.checked?.milliseconds ?? 0
+    loss = data.loss
+    lossTime = data.lossTime?.milliseconds ?? 0
+    sharesDisk = data.sharesDisk
+  }
+}
+
+extension WireUnfinishedBackup {
+  fileprivate init(_ backup: UnfinishedBackup, of name: String) {
+    self.init()
+    self.name = name
+    round = backup.round
+    since = backup.since.milliseconds
+    running = backup.isRunning
+    problem = backup.problem
+    failures = backup.failures
   }
 }
 
@@ -74,7 +106,18 @@ extension VolumeEvent {
       to: try nodeID(wire.to, "VolumeMoving.to"), origin: origin)
     transfer.path = wire.path
     transfer.reclaimPolicy = wire.reclaimPolicy
+    if wire.groupSize > 0 {
+      transfer.group = TransferGroup(id: wire.group, size: Int(wire.groupSize))
+    }
+    if !wire.original.isEmpty { transfer.original = wire.original }
     self = .moving(transfer)
+  }
+
+  init(_ wire: WireVolumeAdvanced) throws(MalformedData) {
+    self = .advanced(
+      TransferStep(
+        group: wire.group, from: try named(wire.from, "VolumeAdvanced.from"),
+        to: try named(wire.to, "VolumeAdvanced.to"), problem: wire.problem))
   }
 
   init(_ wire: WireVolumePlaced) {
@@ -94,14 +137,31 @@ extension VolumeEvent {
   init(_ wire: WireBackupEnded) throws(MalformedData) {
     var outcome = RoundOutcome(
       after: wire.after, time: try Self.time(wire.time, "BackupEnded.time"))
-    for data in wire.saved {
-      let time = try Self.time(data.time, "SavedData.time")
-      let kind: SavedData.Kind = try named(data.kind, "SavedData.kind")
-      outcome.saved.append(SavedData(data.name, at: time, kind, reason: data.reason))
+    outcome.saved = try wire.saved.map(Self.saved)
+    for row in wire.unfinished {
+      var backup = UnfinishedBackup(
+        round: row.round, since: try Self.time(row.since, "UnfinishedBackup.since"))
+      backup.isRunning = row.running
+      backup.problem = row.problem
+      backup.failures = row.failures
+      outcome.unfinished[row.name] = backup
     }
     for problem in wire.problems { outcome.problems[problem.key] = problem.value }
     outcome.gone = wire.gone
     self = .backupEnded(outcome)
+  }
+
+  private static func saved(_ wire: WireSavedData) throws(MalformedData) -> SavedData {
+    var data = SavedData(
+      wire.name, at: try time(wire.time, "SavedData.time"), try named(wire.kind, "SavedData.kind"),
+      reason: wire.reason)
+    data.claim = wire.claim
+    data.round = wire.round
+    if wire.checked != 0 { data.checked = try time(wire.checked, "SavedData.checked") }
+    data.loss = wire.loss
+    if wire.lossTime != 0 { data.lossTime = try time(wire.lossTime, "SavedData.loss_time") }
+    data.sharesDisk = wire.sharesDisk
+    return data
   }
 
   private static func time(_ milliseconds: Int64, _ field: String) throws(MalformedData)
@@ -117,15 +177,25 @@ extension VolumeEvent {
       switch self {
       case .moving(let transfer):
         [transfer.volume, transfer.claim, transfer.from, transfer.path, transfer.reclaimPolicy]
-          + [WireVolumeMoving(transfer).snapshot]
+          + [WireVolumeMoving(transfer).snapshot, transfer.original ?? ""]
+      case .advanced(let step): [step.problem]
       case .placed(let placement):
         [placement.volume, placement.node, placement.problem] + placement.formerNodes
       case .backupBegun(let start): start.retried ?? []
       case .backupEnded(let outcome):
-        outcome.saved.flatMap { [$0.name, $0.reason] } + outcome.problems.flatMap { [$0, $1] }
-          + outcome.gone
+        outcome.texts
       }
     try checkText(texts.joined(separator: " "), upTo: 256 << 10, "Command.set_up")
+  }
+}
+
+extension RoundOutcome {
+  fileprivate var texts: [String] {
+    var texts = gone
+    texts += saved.flatMap { [$0.name, $0.reason, $0.claim, $0.loss] }
+    texts += problems.flatMap { [$0, $1] }
+    texts += unfinished.flatMap { [$0, $1.problem] }
+    return texts
   }
 }
 
@@ -135,9 +205,14 @@ extension VolumeState {
     var events: [(index: UInt64, event: VolumeEvent)] = []
     events += placements.sorted { $0.key < $1.key }.map { ($1.index, .placed($1.value)) }
     events += transfers.sorted { $0.key < $1.key }.map { ($1.index, .moving($1.value)) }
-    for (_, data) in saved.sorted(by: { $0.key < $1.key }) {
+    events += steps.sorted { $0.key < $1.key }.map { ($1.index, .advanced($1.value)) }
+    for (name, data) in (Array(saved) + deleted).sorted(by: { $0.key < $1.key }) {
       var outcome = RoundOutcome(after: 0, time: data.value.time)
       outcome.saved = [data.value]
+      events.append((data.index, .backupEnded(outcome)))
+      guard deleted[name] != nil else { continue }
+      outcome.saved = []
+      outcome.gone = [name]
       events.append((data.index, .backupEnded(outcome)))
     }
     if let lastOutcome { events.append((lastOutcome.index, .backupEnded(lastOutcome.value))) }

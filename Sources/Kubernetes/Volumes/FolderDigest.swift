@@ -15,15 +15,18 @@ package struct FolderDigest {
   /// The limit of Linux for an attribute, and for the list of their names.
   private static let attributeLimit = 1 << 16
 
+  private var readsContent = true
   private var sum = [UInt8](repeating: 0, count: SHA256.byteCount)
   private var block = [UInt8](repeating: 0, count: blockSize)
   private let zeros = [UInt8](repeating: 0, count: blockSize)
   private var names = [CChar](repeating: 0, count: attributeLimit)
 
   /// Has `muster digest-folder` compute it, so that the agent's threads and memory stay free.
-  static func inChild(of folder: String) async throws -> String {
+  static func inChild(of folder: String, readsContent: Bool = true) async throws -> String {
     let output = try await LocalMachine.attempt(
-      [ChildProcess.muster, "digest-folder", folder], .bulk())
+      [ChildProcess.muster, "digest-folder"] + (readsContent ? [] : ["--without-content"]) + [
+        folder
+      ], .bulk())
     guard output.code == 0, let digest = output.lines.last(where: { $0.allSatisfy(\.isHexDigit) })
     else {
       throw Failure("\(folder) cannot be verified: \(output.summary)")
@@ -32,18 +35,19 @@ package struct FolderDigest {
   }
 
   /// Reads the whole folder, and follows no link in it. Sockets are left out, as tar does.
-  package static func of(_ folder: String) throws -> String {
+  package static func of(_ folder: String, readsContent: Bool = true) throws -> String {
     var ends: [Int32] = [0, 0]
     guard pipe(&ends) == 0 else { throw Failure.system("run", "find") }
     for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
     // Two fields for each entry. A name is any bytes, which find passes on as they are.
     let words =
-      ["find", folder, "-xdev", "-type", "s", "-o", "-type", "f"]
+      ["find", "-H", folder, "-xdev", "-type", "s", "-o", "-type", "f"]
       + ["-printf", #"%P\0f %m %U %G %s %Ts\0"#, "-o", "-printf", #"%P\0%y %m %U %G %l\0"#]
     let child = ChildProcess.start(
       "find", words, environment: [ChildProcess.searchPath], output: ends[1])
     close(ends[1])
     var digest = FolderDigest()
+    digest.readsContent = readsContent
     let reading = Result { try digest.add(entriesFrom: ends[0], in: Array((folder + "/").utf8)) }
     close(ends[0])
     let status = child.map(ChildProcess.wait)
@@ -65,7 +69,7 @@ package struct FolderDigest {
         hash.update(data: name + [0] + facts + [0])
         let path = (folder + name + [0]).map { CChar(truncatingIfNeeded: $0) }
         try addAttributes(of: path, to: &hash)
-        if facts.first == UInt8(ascii: "f") { try addContent(of: path, to: &hash) }
+        if readsContent, facts.first == UInt8(ascii: "f") { try addContent(of: path, to: &hash) }
         for (place, byte) in hash.finalize().enumerated() { sum[place] ^= byte }
       }
       rest = Array(fields.joined(separator: [0]))
@@ -107,7 +111,7 @@ package struct FolderDigest {
 
   /// Poly1305 with a known key finds accidental damage. It is several times as fast as SHA-256 on a
   /// processor that has no instructions for that.
-  private static func checksum(of bytes: ArraySlice<UInt8>) throws -> Data {
+  static func checksum(of bytes: some DataProtocol) throws -> Data {
     let key = SymmetricKey(data: Data(count: 32))
     let nonce = try ChaChaPoly.Nonce(data: Data(count: 12))
     return try ChaChaPoly.seal(Data(), using: key, nonce: nonce, authenticating: bytes).tag

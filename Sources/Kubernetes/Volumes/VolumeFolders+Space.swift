@@ -11,16 +11,16 @@ extension VolumeFolders {
   /// The kubelet begins to evict pods when this percentage of its disk is free.
   package static let evictionPercent: Int = 15
 
-  /// Has the copies and the arriving folders. Those that no job uses are left over.
+  /// Has what jobs need while they run. What no job uses is left over.
   private var workFolders: String { directory.volumes + "/work" }
   private static let usedWork = Shared<Set<String>>([])
 
-  /// The bytes that can be written without an eviction of pods.
-  func room() async throws -> Int64 {
-    try await LocalMachine.read(directory.volumes) { _ in try readRoom() }
+  /// Returns the bytes that have to stay free so that no pod is evicted, and those beyond them.
+  func space() async throws -> (reserve: Int, room: Int64) {
+    try await LocalMachine.read(directory.volumes) { _ in try readSpace() }
   }
 
-  private func readRoom() throws -> Int64 {
+  private func readSpace() throws -> (reserve: Int, room: Int64) {
     let folder =
       try PathReading.exists(directory.volumes) ? directory.volumes + "/" : directory.path
     let space = try LocalMachine.space(at: folder)
@@ -29,7 +29,7 @@ extension VolumeFolders {
     }
     let isShared = disks.contains(FileStatus(folder, followingLinks: true)?.device)
     let reserve = space.size / 100 * (isShared ? Self.evictionPercent + 1 : 2)
-    return Int64(max(0, space.free - reserve))
+    return (reserve, Int64(max(0, space.free - reserve)))
   }
 
   /// Returns the bytes that folders take on the disk.
@@ -38,7 +38,9 @@ extension VolumeFolders {
     -> [String: Int64]
   {
     guard !paths.isEmpty else { return [:] }
-    let du = ["du", "--summarize", "--one-file-system", "--block-size=1", "--"]
+    let du = [
+      "du", "--summarize", "--one-file-system", "--dereference-args", "--block-size=1", "--",
+    ]
     let output = await LocalMachine.outcome(of: du + paths, .bulk(limit: limit))
     // A file that vanishes meanwhile makes du fail, but it still gives the sum.
     let sizes: [String: Int64] = output.lines.reduce(into: [:]) { sizes, line in
@@ -51,10 +53,14 @@ extension VolumeFolders {
 
   /// - Parameter volume: the only one to measure; nil for all, and the trash.
   package func inventory(of volume: String?, at now: Timestamp) async throws -> VolumeInventory {
-    var inventory = VolumeInventory(folder: directory.volumes, room: try await room())
+    var inventory = VolumeInventory(folder: directory.volumes, room: try await space().room)
+    if volume == VolumeInventory.onlyRoom {
+      inventory.room? += try await StandingCopies(self).spareSize()
+    }
     let present = try await LocalMachine.names(in: directory.volumes).filter {
       $0.hasPrefix("pvc-")
     }
+    inventory.names = present
     let names = present.filter { volume == nil || $0 == volume }
     let trashed = volume == nil ? try await trashEntries() : []
     let sizes = try await sizes(

@@ -1,5 +1,5 @@
-// The two ends of a volume's way. A folder arrives beside the volumes, and gets its name only when
-// it is whole and durable.
+// The two ends of a transfer without a group. A folder arrives beside the volumes, and gets its
+// name only when it is whole and durable.
 
 import Membership
 import NodeFiles
@@ -7,12 +7,12 @@ import Platform
 
 extension VolumeFolders {
   /// Runs `body` with the archive of a volume.
-  package func pack(_ volume: String, _ body: (TarPipe) async throws -> Void) async throws {
-    try await TarPipe.packing(try path(of: volume), body)
+  package func pack(_ volume: String, _ body: (FolderPipe) async throws -> Void) async throws {
+    try await FolderPipe.packing(try path(of: volume), body)
   }
 
-  package func digest(of volume: String) async throws -> String {
-    try await FolderDigest.inChild(of: try path(of: volume))
+  package func digest(of volume: String, readsContent: Bool) async throws -> String {
+    try await FolderDigest.inChild(of: try path(of: volume), readsContent: readsContent)
   }
 
   /// Unpacks a volume from another node, and verifies it.
@@ -21,12 +21,12 @@ extension VolumeFolders {
   ///   - digest: returns that of the folder on the other node.
   ///   - confirm: throws if the folder must not be put in place any more.
   package func receive(
-    _ volume: String, archive: (TarPipe) async throws -> Void,
+    _ volume: String, archive: (FolderPipe) async throws -> Void,
     digest: @escaping @Sendable () async throws -> String, confirm: () async throws -> Void
   ) async throws {
     try await arrive(volume, confirm: confirm) { work in
       async let expected = digest()
-      try await TarPipe.unpacking(into: work, archive)
+      try await FolderPipe.unpacking(into: work, archive)
       async let synced: Void = VolumeFolders.sync(work)
       guard try await FolderDigest.inChild(of: "\(work)/\(volume)") == expected else {
         throw Failure("the copy differs from the original", .damaged)

@@ -73,7 +73,7 @@ package struct VolumeFolders: Sendable {
     }
   }
 
-  private func moveToTrash(_ volume: String, because reason: Removal, at now: Timestamp) throws {
+  func moveToTrash(_ volume: String, because reason: Removal, at now: Timestamp) throws {
     let path = try path(of: volume)
     guard try PathReading.exists(path) else { return }
     guard rename(path, try placeInTrash(for: volume, reason, at: now)) == 0 else {

@@ -179,6 +179,9 @@ package enum API {
   package static let volumeContent = Get<[UInt8]>(
     .GET, "/v1/volumes/content", .anyKey, on: .cluster)
   package static let volumeDigest = Get<String>(.GET, "/v1/volumes/digest", .anyKey, on: .cluster)
+  /// What has changed in it since the pass of the parameter `since`. `pass` names this one.
+  package static let volumeChanges = Get<[UInt8]>(
+    .GET, "/v1/volumes/changes", .anyKey, on: .cluster)
   /// A part of restic, by the parameters `name` and `offset`.
   package static let restic = Get<[UInt8]>(.GET, "/v1/programs/restic", .member, on: .cluster)
 

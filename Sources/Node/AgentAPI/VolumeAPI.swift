@@ -25,6 +25,12 @@ package struct VolumeChange: Codable, Sendable {
   package var node: String?
   /// The backup is the newest one up to this time, in milliseconds since 1970.
   package var latest: Int64?
+  /// For each claim, the claim or the volume whose backup it gets; nil for its own.
+  package var originals: [String]?
+  /// The beginning of the id of the backup, which may be another cluster's.
+  package var snapshot: String?
+  /// Whether a move takes the folder that the node has, in place of the data in use.
+  package var usesFolder: Bool?
   package var isDryRun: Bool = false
   package var isForced: Bool = false
   package var reason: String = ""
@@ -66,6 +72,8 @@ package struct JobRequest: Codable, Sendable {
   package var job: VolumeJob
   /// Nil if the job does not need the target.
   package var access: TargetAccess?
+  /// Nil unless it is a backup, and from release 0.4.0.
+  package var terms: BackupTerms?
 
   package init(_ job: VolumeJob, access: TargetAccess?) {
     self.job = job
@@ -75,12 +83,18 @@ package struct JobRequest: Codable, Sendable {
 
 /// What a node has of volumes.
 package struct VolumeInventory: Codable, Sendable {
+  /// In place of a volume, these ask for no size. The first counts what would give way as room.
+  package static let onlyRoom: String = "none"
+  package static let onlyNames: String = "names"
+
   /// The folder of its volumes.
   package var folder: String
   /// The bytes that it can take without an eviction of pods; nil if that is not known.
   package var room: Int64?
   /// The bytes that volumes take. Those that were not measured in time are missing.
   package var sizes: [String: Int64] = [:]
+  /// The names of all its volumes; nil from release 0.4.0.
+  package var names: [String]?
   package var trash: [VolumeList.Trashed] = []
 
   package init(folder: String, room: Int64?) {
@@ -99,6 +113,11 @@ package struct VolumePlace: Codable, Sendable {
     /// The node that sends it, or else the backup that has it.
     package var source: Source?
     package var snapshot: String?
+    /// The volume of that backup, if it is another one.
+    package var original: String?
+    /// Nil for a transfer without a group.
+    package var group: UInt64?
+    package var stage: TransferStage?
   }
 
   /// The node that sends a volume.
@@ -123,6 +142,9 @@ package struct VolumePlace: Codable, Sendable {
     guard let transfer = state.transfers[volume] else { return }
     let receiver = cluster.node(transfer.value.to).flatMap { $0.isActive ? $0.record.key : nil }
     var way = Way(index: transfer.index, receiver: receiver?.description ?? "")
+    way.original = transfer.value.original
+    way.group = transfer.value.group?.id
+    way.stage = way.group.flatMap(state.stage)
     switch transfer.value.origin {
     case .node(let id):
       way.source = cluster.node(id).map(NodeAddress.init).map {

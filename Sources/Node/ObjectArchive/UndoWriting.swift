@@ -18,6 +18,13 @@ extension StoredObject {
   package var claimUID: String { message[2][4].text(4) }
 }
 
+extension ObjectKey {
+  /// What pods and operators look for, and would make anew without its content.
+  package static let foundations: [String] = [
+    "serviceaccounts", "configmaps", "secrets", "services", "persistentvolumeclaims",
+  ]
+}
+
 /// Turns the objects of an undo into transactions. It looks at the datastore before each one, so
 /// another leader can begin again.
 package struct UndoWriting: Sendable {
@@ -26,6 +33,8 @@ package struct UndoWriting: Sendable {
 
   /// A Service with its addresses, a claim with its volume, or a single object.
   private var groups: [[ObjectChange]] = []
+  /// For each group, the number of the wave in which it is written.
+  private var waves: [Int] = []
   private var done = 0
   /// The end of the groups that the last transaction had.
   private var attempted = 0
@@ -39,6 +48,28 @@ package struct UndoWriting: Sendable {
       } else {
         groups.append([object])
       }
+    }
+    let order = zip(Self.waves(of: groups.map { $0[0] }), groups.indices).sorted { $0 < $1 }
+    groups = order.map { groups[$0.1] }
+    waves = order.map(\.0)
+  }
+
+  /// The garbage collector remembers deleted owners. If it sees an object before its owner, it
+  /// checks that owner, and deletes it if the owner's owner is among those. So grandchildren come
+  /// in a later wave. What has data comes with its owner all the same, which would make an empty
+  /// one meanwhile.
+  private static func waves(of objects: [ObjectChange]) -> [Int] {
+    var known: [String: (wave: Int, hasOwner: Bool)] = [:]
+    var latest = 0
+    return objects.map { object in
+      // The owners of a Secret are encrypted, and the plan has them before it.
+      guard let stored = StoredObject(object.value) else { return latest }
+      let owners = stored.owners.compactMap { known[$0.uid] }
+      let hasData = ObjectKey.foundations.contains(object.key.parts.resource)
+      let wave = owners.map { $0.wave + ($0.hasOwner && !hasData ? 1 : 0) }.max() ?? latest
+      known[stored.uid] = (wave, !owners.isEmpty)
+      latest = max(latest, wave)
+      return wave
     }
   }
 
@@ -63,16 +94,33 @@ package struct UndoWriting: Sendable {
     var size = 0
     for place in open {
       size += groups[place].reduce(0) { $0 + $1.value.count + 2 * $1.key.bytes.count }
-      if size > Self.sizeLimit, !batch.isEmpty { break }
+      if size > Self.sizeLimit || waves[place] != waves[open[0]], !batch.isEmpty { break }
       batch += groups[place]
       attempted = place + 1
     }
     return try transaction(for: batch, in: store)
   }
 
-  /// Returns the objects that are not there with their old UIDs.
+  /// Returns the objects that are not there with their old UIDs. Those of a later wave may have
+  /// been made anew by their controllers.
   package func missing(in store: Store) throws -> [ObjectKey] {
-    try groups.joined().filter { try !Self.isAddress($0) && !isBack($0, in: store) }.map(\.key)
+    try zip(groups, waves).flatMap { group, wave in
+      try group.filter { object in
+        let mayBeRemade =
+          wave > 0 && !ObjectKey.foundations.contains(object.key.parts.resource)
+          && StoredObject(object.value)?.hasController == true
+        return try !Self.isAddress(object)
+          && !(mayBeRemade ? store[object.key.bytes] != nil : isBack(object, in: store))
+      }.map(\.key)
+    }
+  }
+
+  /// Returns whether an object with an owner is gone, although the first of the plan is there.
+  package func lacksDependents(in store: Store) throws -> Bool {
+    guard let first = groups.first, try isBack(first[0], in: store) else { return false }
+    return try groups.contains { group in
+      try StoredObject(group[0].value)?.owners.isEmpty != true && store[group[0].key.bytes] == nil
+    }
   }
 
   private func isBack(_ object: ObjectChange, in store: Store) throws -> Bool {

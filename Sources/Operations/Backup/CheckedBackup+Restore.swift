@@ -17,15 +17,20 @@ extension CheckedBackup {
   /// - Parameters:
   ///   - given: the options of the command line.
   ///   - force: whether nodes of the old control plane may still run.
+  ///   - isRehearsal: whether the old cluster goes on, and must not notice this one.
   /// - Returns: the new node.
   /// - Throws: `Failure` with exit code 3 if something that exists would be lost.
   package func restore(
-    _ given: AgentOptions, force: Bool, report: (String) -> Void
+    _ given: AgentOptions, force: Bool, isRehearsal: Bool = false, report: (String) -> Void
   ) async throws -> NodeFile {
     let directory = DataDirectory(given.dataDirectory)
     try directory.requireReadable()
     try requireNoNode(in: directory)
-    if !force { try await requireLostCluster() }
+    guard hasHistory || !isRehearsal else {
+      throw Failure(
+        "a rehearsal needs the history, which this backup has lost. Use another", .damaged)
+    }
+    if !force, !isRehearsal { try await requireLostCluster() }
     try directory.prepare()
     let lock = try AgentLock(directory, to: "restore into")
     // An agent may have run until now.
@@ -39,19 +44,27 @@ extension CheckedBackup {
     try unpack(files + (hasHistory ? [history] : []), into: unpacked)
     let settings = try given.restoring(
       manifest.node, unpacked: unpacked, ranKubernetes: manifest.kubernetes != nil, report: report)
-    let moves = try places(from: unpacked, in: directory, report: report)
+    var moves = try places(from: unpacked, in: directory, report: report)
+    if isRehearsal {
+      // These programs act on the old cluster's machines, load balancers and DNS records.
+      let programs = ["hooks.d/", "fence"].map { "\(unpacked.path)/\($0)" }
+      moves.removeAll { programs.contains(where: $0.from.hasPrefix) }
+    }
     reportSize(report)
     // Nothing refuses the restore from here on. If it fails, the operator has to repeat it.
     isUnfinished = true
-    let restored = RestoredContent(
+    var restored = RestoredContent(
       history: hasHistory ? "\(unpacked.path)/\(history.name)" : nil,
       signer: oldIdentity(in: unpacked, report),
       release: manifest.kubernetes.flatMap { KubernetesRelease($0) },
       hasDatastore: manifest.hasDatastore,
       objects: try unpackObjects(into: unpacked).map { file in { try file.load($0) } },
       moves: moves)
+    restored.isRehearsal = isRehearsal
     let node = try await Seeding.restore(
-      restored, settings, holding: lock, reason: "restored from the backup of \(manifest.time)")
+      restored, settings, holding: lock,
+      reason: "\(isRehearsal ? "a rehearsal with" : "restored from") the backup of \(manifest.time)"
+    )
     isUnfinished = false
     reportOldAddresses(in: directory, besides: node.address, report)
     if let release = directory.inheritedRelease {

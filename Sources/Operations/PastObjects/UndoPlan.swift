@@ -19,6 +19,7 @@ package struct UndoPlan: Sendable {
     package var lostVolumes: [String: String] = [:]
     /// The addresses that only one Service can have.
     package var floatingAddresses: Set<String> = []
+    package var hasBackups: Bool = false
 
     package init() {}
   }
@@ -39,19 +40,30 @@ package struct UndoPlan: Sendable {
   private var planned: Set<ObjectKey> = []
   private var usedAddresses: [String: ObjectKey] = [:]
 
+  /// - Parameter onlyClaims: whether it is for the undo of an edit, which may have deleted claims.
   /// - Throws: `Failure` if the object itself cannot come back, or not yet.
-  package init(for root: ObjectKey, _ facts: Facts) throws {
+  package init(for root: ObjectKey, _ facts: Facts, onlyClaims: Bool = false) throws {
     self.root = root
     self.facts = facts
     alive = Set(facts.now.values.compactMap { $0?.isEnding == false ? $0?.uid : nil })
     for case (let key, let service?) in facts.now where key.parts.resource == "services" {
       for address in addresses(of: service) { usedAddresses[address] = key }
     }
-    var waiting = Self.scope(of: root, in: facts).filter { $0 == root || !isRemade($0) }
+    var waiting =
+      onlyClaims
+      ? facts.claims(below: root)
+      : Self.scope(of: root, in: facts).filter { $0 == root || !isRemade($0) }
     try requireEnded(waiting)
     replaced = waiting.filter { key in
       guard let now = facts.now[key] ?? nil, let old = facts.then[key] ?? nil else { return false }
       return now.uid != old.uid
+    }
+    for claim in replaced where claim != root && volume(of: claim) != nil {
+      if facts.now[claim]??.metadata.annotations?["muster/restored-from"] != nil { continue }
+      missing[claim] =
+        "a new claim has its name, without its data. Delete that with all that uses it, and "
+        + "undo again with --at; or for its backups: muster volume list "
+        + "\(claim.parts.namespace)/\(claim.parts.name)"
     }
     waiting.removeAll { facts.now[$0] != nil }
     while case let ready = waiting.filter(canFollow), !ready.isEmpty {
@@ -64,11 +76,11 @@ package struct UndoPlan: Sendable {
     }
   }
 
-  /// Returns the object, all that Kubernetes deletes with it, and the claims of StatefulSets.
+  /// Returns the object, all that Kubernetes deletes with it, and the claims of their pods.
   package static func scope(of root: ObjectKey, in facts: Facts) -> [ObjectKey] {
     var dependents: [String: [ObjectKey]] = [:]
     var contents: [ObjectKey: [ObjectKey]] = [:]
-    for (key, object) in facts.then where object?.isEnding != true {
+    for (key, object) in facts.then where object?.isEnding != true || key.isClaim {
       for owner in object?.owners ?? [] { dependents[owner.uid, default: []].append(key) }
       for holder in holders(of: key) { contents[holder, default: []].append(key) }
     }
@@ -78,25 +90,10 @@ package struct UndoPlan: Sendable {
       let uid = facts.then[key]??.uid ?? ""
       // What an object lost while it stayed has not gone with it.
       if key != root, facts.now[key] != nil { continue }
-      let next = (dependents[uid] ?? []) + (contents[key] ?? []) + deletedClaims(of: key, in: facts)
+      let next = (dependents[uid] ?? []) + (contents[key] ?? []) + facts.lostClaims(of: key)
       open += next.filter { found.insert($0).inserted }
     }
     return found.sorted()
-  }
-
-  /// A StatefulSet that came back without these would make empty ones.
-  private static func deletedClaims(of key: ObjectKey, in facts: Facts) -> [ObjectKey] {
-    guard key.parts.resource == "statefulsets", let set = facts.then[key] ?? nil else { return [] }
-    let prefixes = set.message[2].all(4).map { "\($0[1].text(1))-\(key.parts.name)-" }
-    return facts.then.keys.filter { (claim: ObjectKey) -> Bool in
-      let parts = claim.parts
-      guard parts.resource == "persistentvolumeclaims", parts.namespace == key.parts.namespace,
-        facts.then[claim]??.isEnding != true, facts.now[claim]??.isEnding != false
-      else { return false }
-      return prefixes.contains {
-        parts.name.hasPrefix($0) && UInt(parts.name.dropFirst($0.count)) != nil
-      }
-    }.sorted()
   }
 
   /// The namespace and the definition that an object cannot be without.
@@ -111,8 +108,7 @@ package struct UndoPlan: Sendable {
 
   /// What pods and operators look for comes before them. Otherwise they might make it anew.
   private static func rank(_ key: ObjectKey) -> Int {
-    ["serviceaccounts", "configmaps", "secrets", "services", "persistentvolumeclaims"]
-      .firstIndex(of: key.parts.resource) ?? .max
+    ObjectKey.foundations.firstIndex(of: key.parts.resource) ?? .max
   }
 
   /// Whether Kubernetes or muster makes it again, if it is still needed.
@@ -134,6 +130,13 @@ package struct UndoPlan: Sendable {
     let around = keys + volumes + Self.holders(of: root)
     guard let key = around.first(where: { isEnding($0, isVolume: volumes.contains($0)) }) else {
       return
+    }
+    if key.isClaim, let pod = facts.runningUser(of: key) {
+      throw Failure(
+        "\(key.arguments) is still being deleted, and keeps its data while \(pod) "
+          + "runs. Do not delete "
+          + "that pod: its successor may get an empty claim. Scale its application to zero, and "
+          + "then repeat the command", .timedOut)
     }
     var holders = (facts.now[key]??.metadata.finalizers ?? []).map { "the finalizer \($0)" }
     holders += facts.now.keys.filter { Self.holders(of: $0).contains(key) }.sorted()
@@ -227,7 +230,9 @@ package struct UndoPlan: Sendable {
     if key.parts.resource == "persistentvolumes", !object.claimUID.isEmpty {
       return "a volume comes back with its claim, pvc/\(object.message[2][4].text(3))"
     }
-    for claim in Self.deletedClaims(of: key, in: facts) {
+    // A StatefulSet that came back without its claims would make empty ones.
+    for claim in facts.lostClaims(of: key)
+    where key.parts.resource == "statefulsets" && facts.now[claim] == nil {
       guard let old = facts.then[claim] ?? nil, let reason = obstacle(to: claim, old) else {
         continue
       }
@@ -248,7 +253,10 @@ package struct UndoPlan: Sendable {
     guard volume.metadata.annotations?["muster/node"] != nil else {
       return "its volume is deleted, and only those of the class hostpath go to a trash"
     }
-    return facts.lostVolumes[key.parts.name]
+    let name = "\(volume.message[2][4].text(2))/\(volume.message[2][4].text(3))"
+    return facts.lostVolumes[key.parts.name].map {
+      $0 + (facts.hasBackups ? ". For its backup: muster volume restore \(name)" : "")
+    }
   }
 }
 

@@ -13,6 +13,8 @@ package struct UndoTarget: Sendable {
   package let present: ObjectChange?
   /// The change that is taken back; nil if a moment was named.
   package private(set) var change: ObjectChange?
+  /// What was deleted from a namespace just before `then`, and so does not come back.
+  package private(set) var leftOut: EarlierDeletions?
 
   /// - Parameter moment: nil for the one before the last deletion or edit.
   /// - Parameter option: what commands need to find this node.
@@ -36,7 +38,14 @@ package struct UndoTarget: Sendable {
     } else {
       let last = try Self.lastStep(in: changes, of: key, present, archive, option)
       change = last.change
-      then = last.position.previous
+      let earlier =
+        last.change.action == .changed ? nil : try EarlierDeletions(before: last, in: archive)
+      if let earlier, earlier.hasClaim {
+        then = earlier.before
+      } else {
+        then = last.position.previous
+        if key.parts.resource == "namespaces", earlier?.keys.isEmpty == false { leftOut = earlier }
+      }
     }
     guard let past = try archive.object(key, at: then) else {
       throw Failure(
@@ -76,14 +85,14 @@ package struct UndoTarget: Sendable {
           + (isNamespace ? wayToContent : "To remove it: muster kubectl delete \(name)\(option)"),
         .refused)
     }
-    let before = beginning(ofDeletionIn: earlier).position.previous
+    let before = try EarlierDeletions(before: beginning(ofDeletionIn: earlier), in: archive).before
     let command = "muster undo \(name) --at revision:\(before.revision)\(option)"
     let old = try archive.object(key, at: before)?.value
     let uids = [old, present?.value].map { $0.flatMap(StoredObject.init)?.uid }
     // The UID of a Secret is encrypted.
     if !isNamespace, old == present?.value || uids[0] != nil && uids[0] == uids[1] {
-      throw Failure(
-        "\(name) came back at \(last.change.time.rfc3339), and has not changed since", .refused)
+      // It has come back, but some of what it owned may be missing.
+      return beginning(ofDeletionIn: earlier)
     }
     let others = key.parts.resource == "persistentvolumeclaims" ? " with all that uses it" : ""
     let way =

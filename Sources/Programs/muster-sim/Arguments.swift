@@ -17,6 +17,7 @@ struct Arguments {
   var datastoreBug: DatastoreBug?
   var hasObjects = false
   var playsFailover = false
+  var playsVolumes = false
   var without: [Feature] = []
   /// The percentage of runs whose recovery phase starts without a minority of the voters.
   var absence: UInt64?
@@ -45,6 +46,7 @@ struct Arguments {
     case "--shrink": shrinks = true
     case "--objects": hasObjects = true
     case "--failover": playsFailover = true
+    case "--volumes": playsVolumes = true
     case "--violent": shape = word
     case "--seed":
       first = number(0...(.max - 1))

@@ -19,6 +19,7 @@ func usage(_ problem: String?) -> Never {
       --minutes M               starts no further seed after M minutes of real time
       --objects                 runs each node's datastore too, with clients and faulty files
       --failover                runs the rules for dead machines and floating addresses instead
+      --volumes                 runs backups, moves and restores instead; try --seconds 7200
       --violent                 simulates clusters in which leaders fail all the time
       --without A,B             turns off features and kinds of faults
       --absence P               P percent of the recoveries start without a minority of the voters
@@ -58,6 +59,14 @@ while arguments.end.map({ seed < $0 }) ?? (seed < .max) {
     seed += 1
     continue
   }
+  if arguments.playsVolumes {
+    if let violation = VolumeWorld(seed: seed, duration: arguments.duration).violation {
+      failures += 1
+      print("seed \(seed): \(violation)")
+    }
+    seed += 1
+    continue
+  }
   let options = arguments.options(seed)
   let world = World.run(options, trace: arguments.trace ? { print($0) } : nil)
   total.add(world.statistics)
@@ -81,7 +90,7 @@ while arguments.end.map({ seed < $0 }) ?? (seed < .max) {
   fflush(nil)
   seed += 1
 }
-if arguments.playsFailover {
+if arguments.playsFailover || arguments.playsVolumes {
   print("\(seed - arguments.first) seeds")
 } else if !arguments.digests {
   print(total.summary(wall: seconds(since: start)))

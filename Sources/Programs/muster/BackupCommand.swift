@@ -14,7 +14,7 @@ struct BackupCommand: AsyncParsableCommand {
     commandName: "backup",
     abstract: "Save the cluster with its volumes, or write it into one encrypted file.",
     discussion: """
-      Without a target, the cluster and its volumes are saved now to where the setting backup.to \
+      Without a file, the cluster and its volumes are saved now to where the setting backup.to \
       says.
 
       A file has no volumes. It has the members and their history, the objects of Kubernetes, its \
@@ -37,7 +37,7 @@ struct BackupCommand: AsyncParsableCommand {
   @OptionGroup var agent: LocalAgent
   @Argument(
     file: "The file to create, or a folder to create one in; - for standard output.",
-    valueName: "target")
+    valueName: "file")
   var target: String?
   @Option(
     help: ArgumentHelp(
@@ -54,6 +54,27 @@ struct BackupCommand: AsyncParsableCommand {
     if target?.isEmpty ?? isForFile || target == "-" && isatty(STDOUT_FILENO) == 1 {
       throw ValidationError("name a file or a folder for the backup")
     }
+    if let target, !LocalAgent.exists(target + "/.") { try Self.requireFileName(target) }
+  }
+
+  /// Refuses what was probably meant as a server or as a subcommand. It may have a password.
+  private static func requireFileName(_ text: String) throws {
+    let head = text.prefix { $0 != ":" && $0 != "/" }
+    let schemes = ["s3", "sftp", "ssh", "rest", "rclone", "b2", "gs", "azure", "swift", "nfs"]
+    let rest = text.dropFirst(head.count)
+    if rest.hasPrefix(":/")
+      || rest.hasPrefix(":") && (schemes.contains(head.lowercased()) || head.contains("@"))
+    {
+      throw ValidationError(
+        "this writes only to this machine. For a server or a bucket: muster set backup.to=TARGET")
+    }
+    guard
+      ["list", "ls", "status", "show", "check", "verify", "now", "create", "restore", "help"]
+        .contains(text)
+    else { return }
+    throw ValidationError(
+      "muster backup has no subcommands. To see the backups: muster volume list. For a file of "
+        + "that name: muster backup ./\(text)")
   }
 
   func run() async throws {

@@ -7,7 +7,10 @@ struct DigestFolder: ParsableCommand {
     commandName: "digest-folder", abstract: "Print the digest by which a move verifies a volume.",
     shouldDisplay: false)
 
+  @Flag var withoutContent = false
   @Argument var folder: String
 
-  func run() throws { Terminal.out(try FolderDigest.of(folder) + "\n") }
+  func run() throws {
+    Terminal.out(try FolderDigest.of(folder, readsContent: !withoutContent) + "\n")
+  }
 }

@@ -13,7 +13,7 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
       Run it before the agent's first start. This machine becomes the only member, with the \
       history, objects, keys and configuration in the backup. It gets the old node's name, and its \
       address if the machine has it. Old kubeconfigs stay valid. Workers come back by themselves, \
-      so rehearse this where they cannot be reached.
+      so add --rehearsal to try a backup while the cluster lives.
 
       From the target of the setting backup.to, it also brings back the programs and the images. \
       Each volume follows once a machine with the name of its node has joined.
@@ -38,6 +38,8 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
   var acceptLoss = false
   @Flag(help: "Restore although control-plane nodes of the old cluster still run.")
   var force = false
+  @Flag(help: "Only try the backup: write to no target, and call no node of the old cluster.")
+  var rehearsal = false
   @OptionGroup var optionsFile: ConfigFileOption
   @OptionGroup var node: AgentFlags<Self>
 
@@ -70,7 +72,13 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
           + "restore the rest", .damaged)
     }
     if dryRun { return }
-    let first = try await backup.restore(options, force: force, report: report)
+    let first = try await backup.restore(
+      options, force: force, isRehearsal: rehearsal, report: report)
+    if rehearsal {
+      report(
+        "warning: the applications run here, too, and reach what they always do: mail servers, "
+          + "NFS, other databases")
+    }
     Terminal.out(
       """
       It is restored as cluster \(first.cluster), with \(first.name) (\(first.address)) as its \

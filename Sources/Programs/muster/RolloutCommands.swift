@@ -15,7 +15,12 @@ extension Component: ExpressibleByArgument {}
 struct RolloutOptions: ParsableArguments {
   @Flag(help: "Only check it on all nodes, and show its steps.")
   var dryRun = false
-  @Flag(help: "Leave out workers that are down, and do not wait for other API servers or for pods.")
+  @Flag(
+    help: ArgumentHelp(
+      "Leave out workers that are down, and do not wait for other API servers or for pods.",
+      discussion:
+        "It also lets existing NetworkPolicies take effect, and accepts a target that has "
+        + "another cluster's backups."))
   var force = false
   @Option(help: .reason)
   var reason = ""

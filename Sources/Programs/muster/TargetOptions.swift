@@ -8,6 +8,7 @@ import Distribution
 import Membership
 import NodeFiles
 import Platform
+import Projections
 import Volumes
 
 struct TargetOptions: ParsableArguments {
@@ -25,7 +26,7 @@ struct TargetOptions: ParsableArguments {
     let isFolder = LocalAgent.exists("\(text)/\(SavedData.cluster)/config")
     let isRemote = !LocalAgent.exists(text) && ["s3:", "sftp:"].contains(where: text.hasPrefix)
     guard isFolder || isRemote else {
-      guard credentials == nil, from == nil, moment.latest == nil else {
+      guard credentials == nil, from == nil, moment.latest == nil, moment.snapshot == nil else {
         throw Failure(
           "--credentials, --from and --at are for a target \(BackupTarget.forms), with the "
             + "cluster's backups in it", .usage)
@@ -61,13 +62,16 @@ struct TargetOptions: ParsableArguments {
       program: try await BackupSettings.restic(from: from ?? store.current?.source, into: store),
       in: directory)
     repository.hasCache = false
-    let snapshot = try await choose(among: repository.snapshots(), at: target)
+    let snapshot = try await choose(among: repository.backups(), at: target)
 
     // With a node here the restore is refused, which needs only the file.
     let isWhole = !isDryRun && !directory.exists(directory.nodeFile)
     let folder = DataDirectory.absolute(directory.backupInTransit) + "-fetched"
     try directory.removeTree(folder)
     Terminal.note("get the backup of \(snapshot.time.rfc3339)")
+    if snapshot.correctedTime != nil {
+      Terminal.note("warning: that date or this machine's clock is wrong")
+    }
     let content = ClusterSnapshot(in: repository, of: directory)
     do {
       let file = try await FetchDisplay.run { _ in
@@ -86,14 +90,28 @@ struct TargetOptions: ParsableArguments {
     Terminal.out("Each volume comes back once a machine with the name of its node is a member.\n")
   }
 
-  private func choose(among snapshots: [ResticRepository.Snapshot], at target: BackupTarget) throws
-    -> ResticRepository.Snapshot
-  {
-    let latest = moment.latest
-    if let found = snapshots.first(where: { $0.time <= latest ?? $0.time }) { return found }
-    guard let oldest = snapshots.last else {
+  private func choose(among all: [StoredBackup], at target: BackupTarget) throws -> StoredBackup {
+    guard let oldest = all.map(\.time).min() else {
       throw Failure("\(target) has no backup of a cluster. Give exactly the value of backup.to")
     }
-    throw Failure("the oldest backup at \(target) is of \(oldest.time.rfc3339)", .usage)
+    if let id = moment.snapshot {
+      guard let named = all.first(where: { $0.id.hasPrefix(id) }) else {
+        throw Failure("\(target) has no backup \(quoted(id))", .usage)
+      }
+      return named
+    }
+    let found = BackupChoice.ofCluster(among: all, upTo: moment.latest, at: .now)
+    guard let newest = found.first else {
+      throw Failure("the oldest backup at \(target) is of \(oldest.rfc3339)", .usage)
+    }
+    guard found.count > 1 else { return newest }
+    let lines = found.map { backup in
+      let age = backup == newest ? "the younger one, perhaps a rehearsal" : "an older one"
+      return "\n  --snapshot \(backup.shortID)   \(backup.time.rfc3339), cluster "
+        + "\(escapedForDisplay(backup.cluster)): \(age)"
+    }
+    throw Failure(
+      "several clusters have saved to \(target) at the same time. Add one of these:"
+        + lines.joined(), .refused)
   }
 }

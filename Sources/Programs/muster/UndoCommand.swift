@@ -43,7 +43,7 @@ struct UndoCommand: AsyncParsableCommand {
   func run() async throws {
     let (typed, name) = try ObjectName.single(words)
     let directory = agent.directory
-    let (target, plan) = try await NodeArchive.read(directory) { archive in
+    let (target, plan, isEdit) = try await NodeArchive.read(directory) { archive in
       guard archive.wholeUntil != nil else {
         throw Failure("nothing was changed: an undo needs the newest changes", .timedOut)
       }
@@ -53,13 +53,12 @@ struct UndoCommand: AsyncParsableCommand {
       let target = try UndoTarget(
         key, at: try at.map(archive.position), of: reader, option: directory.option)
       let isEdit =
-        target.present != nil && target.change?.action != .deleting
+        target.present != nil && [nil, .changed].contains(target.change?.action)
         && (at == nil || key.parts.resource != "namespaces")
       let survey = try UndoSurvey(agent, reader, target)
-      return (target, isEdit ? nil : try await survey.plan())
+      return (target, try await survey.plan(onlyClaims: isEdit), isEdit)
     }
-    if let plan { return try await bringBack(target, plan) }
-    try await revert(target)
+    if isEdit { try await revert(target, claims: plan) } else { try await bringBack(target, plan) }
   }
 
   /// Shows a plan, and returns whether to carry it out.
@@ -84,8 +83,29 @@ struct UndoCommand: AsyncParsableCommand {
     guard !plan.keys.isEmpty else {
       Terminal.out(plan.lines.map { $0 + "\n" }.joined())
       guard plan.missing.isEmpty else { throw Failure("nothing can come back", .refused) }
+      guard target.change == nil else {
+        throw Failure(
+          "\(target.key.arguments) came back already, and has not changed since", .refused)
+      }
       return Terminal.out("Nothing of that moment is missing.\n")
     }
+    let undo = try event(for: target, plan)
+    var lines = plan.lines
+    if let earlier = target.leftOut {
+      let names = shortList(earlier.keys.sorted().map(\.description))
+      let command = "muster undo \(target.key.arguments) --at revision:\(earlier.before.revision)"
+      lines.append(
+        escapedForDisplay(
+          "Just before, \(names) went. For that, too: \(command)\(agent.directory.option)"))
+    }
+    guard try confirm(target, lines) else { return }
+    try await carryOut(undo)
+    let count = plan.keys.count { $0.parts.resource != "ipaddresses" }
+    Terminal.out("\(counted(count, "object")) came back. Controllers make their pods anew.\n")
+    try requireWhole(plan)
+  }
+
+  private func event(for target: UndoTarget, _ plan: UndoPlan) throws -> Undo {
     var undo = Undo(
       of: target.key.arguments, incarnation: target.then.incarnation,
       revision: target.then.revision)
@@ -97,13 +117,17 @@ struct UndoCommand: AsyncParsableCommand {
         "nothing was changed: the names of \(plan.keys.count) objects are too many for one undo. "
           + "Read them with: muster kubectl --at revision:\(target.then.revision)", .refused)
     }
-    guard try confirm(target, plan.lines) else { return }
+    return undo
+  }
+
+  private func carryOut(_ undo: Undo) async throws {
     try await ProgressStream.follow(
       API.undo(UndoRequest(undo, reason: reason)), of: agent.client, timeout: 600,
       lost: "the agent here ended. An undo that has begun goes on; see: muster events --type undo",
       interrupted: "an undo that has begun goes on; see: muster events --type undo")
-    let count = plan.keys.count { $0.parts.resource != "ipaddresses" }
-    Terminal.out("\(counted(count, "object")) came back. Controllers make their pods anew.\n")
+  }
+
+  private func requireWhole(_ plan: UndoPlan) throws {
     if !plan.missing.isEmpty {
       throw Failure(
         "\(shortList(plan.missing.keys.sorted().map(\.description))) did not come back", .incomplete
@@ -111,7 +135,8 @@ struct UndoCommand: AsyncParsableCommand {
     }
   }
 
-  private func revert(_ target: UndoTarget) async throws {
+  /// - Parameter claims: those that the edit has taken away. They come back first.
+  private func revert(_ target: UndoTarget, claims: UndoPlan) async throws {
     let name = target.key.arguments
     let decoder = try ObjectDecoder(agent.directory)
     guard let past = try await decoder.decode([target.past]).first ?? nil else {
@@ -127,14 +152,26 @@ struct UndoCommand: AsyncParsableCommand {
     }
     let edit = EditUndo(from: present, to: past)
     guard !edit.changes.isEmpty else {
-      return Terminal.out("\(escapedForDisplay(name)) is as it was then.\n")
+      Terminal.out("\(escapedForDisplay(name)) is as it was then.\n")
+      if !claims.lines.isEmpty { try await bringBack(target, claims) }
+      return
+    }
+    if let (claim, why) = claims.missing.filter({ !claims.replaced.contains($0.key) }).min(by: {
+      $0.key < $1.key
+    }) {
+      throw Failure(
+        "nothing was changed: \(name) would start without the data of \(claim) "
+          + "(\(why)). If you want "
+          + "that, create a claim of that name first", .refused)
     }
     let text = String(decoding: try JSON.encode(edit.object), as: UTF8.self)
     _ = try await kubectl.run(["replace", "--raw", path + "?dryRun=All", "-f", "-"], input: text)
     let lines = ["This changes:"] + edit.changes.flatMap(\.lines).map { "  " + $0 }
-    guard try confirm(target, lines) else { return }
+    guard try confirm(target, lines + claims.lines) else { return }
+    if !claims.keys.isEmpty || !reason.isEmpty { try await carryOut(event(for: target, claims)) }
     try await replace(at: path, with: past, as: edit, kubectl)
     Terminal.out("\(escapedForDisplay(name)) is as it was at revision \(target.then.revision).\n")
+    try requireWhole(claims)
   }
 
   /// A controller may have written the status while the question was open.

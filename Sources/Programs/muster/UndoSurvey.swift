@@ -36,12 +36,16 @@ struct UndoSurvey {
       + " && muster undo \(key.arguments) --at revision:\(target.then.revision)\(option)"
   }
 
-  func plan() async throws -> UndoPlan {
+  /// - Parameter onlyClaims: whether it is for the undo of an edit.
+  func plan(onlyClaims: Bool) async throws -> UndoPlan {
     let then = try archive.objects(at: target.then, where: target.concerns).loaded()
     let now = try archive.objects(at: target.now, where: target.concerns).loaded()
     var facts = UndoPlan.Facts()
     for object in then { facts.then.updateValue(StoredObject(object.value), forKey: object.key) }
     for object in now { facts.now.updateValue(StoredObject(object.value), forKey: object.key) }
+    if onlyClaims, facts.claims(below: target.key).isEmpty {
+      return try UndoPlan(for: target.key, facts, onlyClaims: true)
+    }
     let encryptions = Set(now.compactMap { StoredObject.encryption(of: $0.value) })
     try await addEncrypted(then.filter { facts.now[$0.key] == nil }, encryptions, to: &facts)
     let kubectl = try await LiveKubectl(agent.directory, programs: decoder.programs)
@@ -56,7 +60,8 @@ struct UndoSurvey {
     let log = try await HistoryReader.open(agent.directory, file: nil, precheck: .none).history
     let cluster = try log.state(at: log.head)
     facts.floatingAddresses = Set(cluster.setup[\.pool]?.hosts.map(\.description) ?? [])
-    var plan = try UndoPlan(for: target.key, facts)
+    facts.hasBackups = cluster.setup[\.backupTarget] != nil
+    var plan = try UndoPlan(for: target.key, facts, onlyClaims: onlyClaims)
     var places: [String: String] = [:]
     for (volume, node) in plan.volumes {
       let query = "volume=\(percentEncoded(volume))&node=\(percentEncoded(node))"
@@ -68,7 +73,7 @@ struct UndoSurvey {
         ? "no node has its data in the trash any more"
         : "its data may be in the trash on \(home), which has to join the cluster again first"
     }
-    plan = try UndoPlan(for: target.key, facts)
+    plan = try UndoPlan(for: target.key, facts, onlyClaims: onlyClaims)
     plan.volumes = places.filter { plan.volumes[$0.key] != nil }
     return plan
   }

@@ -32,7 +32,7 @@ struct VolumeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
       commandName: "list", abstract: "List the volumes with their newest backups, and the trash.",
       discussion: """
-        With a claim, it lists all backups that the target has of its volume.
+        With a claim, it lists all backups that the target has of it, also of a deleted one.
 
         Examples:
 
@@ -58,8 +58,9 @@ struct VolumeCommand: AsyncParsableCommand {
       commandName: "move", abstract: "Move volumes to another node.",
       usage: "muster volume move <claim> ... <node>",
       discussion: """
-        Their pods are deleted, and start on that node once it has a verified copy. The old folder \
-        goes to the trash. Name all claims of a pod together.
+        The data is copied while their pods run. Then those are deleted, and start on that node \
+        once it has the rest. The old folder goes to the trash. Name all claims of a pod \
+        together: all of them move, or none.
 
         Examples:
 
@@ -72,6 +73,8 @@ struct VolumeCommand: AsyncParsableCommand {
     var words: [String]
     @Flag(help: "End a move or a restore that is under way. The volume stays as it is.")
     var cancel = false
+    @Flag(help: "Take the folder that the node has already, in place of the data in use.")
+    var useFolder = false
     @OptionGroup var options: TransferOptions
 
     func validate() throws {
@@ -86,6 +89,7 @@ struct VolumeCommand: AsyncParsableCommand {
     func run() async throws {
       var change = options.change(cancel ? .cancel : .move, of: cancel ? words : words.dropLast())
       change.node = cancel ? nil : words.last
+      change.usesFolder = useFolder
       try await agent.follow(change)
     }
   }
@@ -96,17 +100,24 @@ struct VolumeCommand: AsyncParsableCommand {
       discussion: """
         Later writes are lost. The pods are deleted, and start again with the restored data. The \
         folder that it replaces goes to the trash. A volume whose node is fenced or removed comes \
-        back on another one.
+        back on another one. All claims that are named go back, or none.
+
+        A claim that does not exist is created. With --from, that tries a backup without risk.
 
         Examples:
 
           muster volume restore shop/data
           muster volume restore shop/data --at 3h
+          muster volume restore shop/trial --from shop/data
         """)
 
     @OptionGroup var agent: LocalAgent
     @Argument(help: ArgumentHelp("Their claims, like shop/data.", valueName: "claim"))
     var claims: [String]
+    @Option(
+      help: ArgumentHelp(
+        "Take the backup of that claim or volume; once for each claim.", valueName: "claim"))
+    var from: [String] = []
     @OptionGroup var moment: BackupMoment
     @Option(
       help: ArgumentHelp("The node for them, if their own is gone.", valueName: "node"),
@@ -116,15 +127,26 @@ struct VolumeCommand: AsyncParsableCommand {
     var yes = false
     @OptionGroup var options: TransferOptions
 
+    func validate() throws {
+      guard from.isEmpty || from.count == claims.count else {
+        throw ValidationError("give --from once for each claim, in the same order")
+      }
+    }
+
     func run() async throws {
       var change = options.change(.restore, of: claims)
       change.node = node
       change.latest = moment.latest?.milliseconds
+      change.snapshot = moment.snapshot
+      if !from.isEmpty {
+        change.originals = from.map { $0.hasPrefix("pvc-") && $0.count == 40 ? $0 : fullName($0) }
+      }
       if !yes, !change.isDryRun, isatty(STDERR_FILENO) == 1 {
         var preview = change
         preview.isDryRun = true
         try await agent.follow(preview)
-        try await ConfirmationOptions.countDown("This loses writes. Ctrl-C keeps them")
+        try await ConfirmationOptions.countDown(
+          from.isEmpty ? "This loses writes. Ctrl-C keeps them" : "Ctrl-C leaves all as it is")
       }
       try await agent.follow(change)
     }
@@ -157,6 +179,16 @@ struct BackupMoment: ParsableArguments {
       "Take the newest backup up to that time, like 3h, 02:30Z or 2026-10-24T03:12Z.",
       valueName: "time"), transform: { try Timestamp(typed: $0) })
   var latest: Timestamp?
+  @Option(
+    help: ArgumentHelp("Take the backup with that id, also another cluster's.", valueName: "id"))
+  var snapshot: String?
+
+  func validate() throws {
+    if latest != nil, snapshot != nil { throw ValidationError("give --at or --snapshot") }
+    if let snapshot, snapshot.count < 8 {
+      throw ValidationError("the id of a backup has 8 hex digits, or more")
+    }
+  }
 }
 
 extension LocalAgent {

@@ -48,8 +48,7 @@ struct WhatIfCommand: AsyncParsableCommand {
         finding.steps.append(
           "WARNING: the agent does not say whether \(node) has volumes: \(error)")
       }
-      guard !claims.isEmpty else { continue }
-      finding.steps.append(WhatIf.warning(of: shortList(claims), on: node))
+      if !claims.isEmpty { finding.steps.append(WhatIf.warning(of: shortList(claims), on: node)) }
       if let stake = await reader.stake(on: node) { finding.steps.append(stake) }
     }
     if moment.at == nil, let (verb, nodes) = change.drains {

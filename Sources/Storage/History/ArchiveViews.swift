@@ -5,6 +5,8 @@ import Membership
 extension ArchiveEvent {
   var phrase: String {
     switch self {
+    case .undoBegun(let undo) where undo.keys.isEmpty:
+      "\(undo.subject) goes back to revision \(undo.revision)"
     case .undoBegun(let undo):
       "\(undo.subject) comes back as of revision \(undo.revision): "
         + counted(undo.keys.count, "object")

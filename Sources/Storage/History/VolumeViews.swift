@@ -11,19 +11,21 @@ extension VolumeEvent {
       return transfer.isRestore
         ? "\(transfer.claim) is being restored on \(target)"
         : "\(transfer.claim) is being moved from \(transfer.from) to \(target)"
+    case .advanced(let step): return step.phrase(in: cluster)
     case .placed(let placement):
       return placement.problem.isEmpty
         ? "\(placement.volume) is on \(placement.node)"
         : "\(placement.volume) stays on \(placement.node) (\(placement.problem))"
     case .backupBegun(let start):
-      return start.retried == nil ? "a backup of everything begins" : "a backup is tried again"
+      return start.retried == nil ? "a backup of everything begins" : "some backups are caught up"
     case .backupEnded(let outcome):
+      let running = outcome.unfinished.values.count(where: \.isRunning)
       let live = outcome.saved.count { $0.kind != .consistent }
       let problems = outcome.problems.sorted { $0.key < $1.key }.map { key, problem in
         "; not \(RoundOutcome.part(key)): \(problem)"
       }
       return "saved \(outcome.content)" + (live > 0 ? " (\(live) taken live)" : "")
-        + problems.joined()
+        + problems.joined() + (running > 0 ? "; \(running) still running" : "")
     }
   }
 
@@ -36,6 +38,11 @@ extension VolumeEvent {
         ("volume", .text(transfer.volume)), ("claim", .text(transfer.claim)),
         ("from", .text(transfer.from)), ("node", .text(transfer.to.description)),
         ("snapshot", .text(snapshot)),
+      ] + (transfer.group.map { [("group", .text(hex($0.id)))] } ?? [])
+    case .advanced(let step):
+      return [
+        ("group", .text(hex(step.group))), ("stage", .text(step.to.rawValue)),
+        ("problem", .text(step.problem)),
       ]
     case .placed(let placement):
       return [
@@ -48,6 +55,7 @@ extension VolumeEvent {
         ("retried", .texts(start.retried ?? [])),
       ]
     case .backupEnded(let outcome):
+      let running = outcome.unfinished.filter(\.value.isRunning).keys.sorted()
       let saved = outcome.saved.map { data -> (String, Document) in
         (
           data.name,
@@ -57,7 +65,21 @@ extension VolumeEvent {
       return [
         ("after", .number(outcome.after)), ("saved", .object(saved)),
         ("problems", .object(Setting.list(outcome.problems).map { ($0.key, .text($0.value)) })),
-      ]
+      ] + (running.isEmpty ? [] : [("running", .texts(running))])
+    }
+  }
+}
+
+extension TransferStep {
+  fileprivate func phrase(in cluster: Cluster) -> String {
+    let transfers = cluster.setup.volumes.transfers.values.filter { $0.value.group?.id == group }
+    let claims = shortList(transfers.map(\.value.claim).sorted())
+    return switch to {
+    case .copying: "the data of \(claims) is being copied"
+    case .stopping: "the pods of \(claims) are being stopped"
+    case .installing: "the data of \(claims) is whole, and is being put in place"
+    case .arrived: "the data of \(claims) is in place"
+    case .failed: "the move or restore of \(claims) is given up (\(problem))"
     }
   }
 }

@@ -75,10 +75,10 @@ extension ControllerCase {
     bench.host.state.results[job(13, "a", on: 2)] = .success(
       .jobEnded(VolumeJobResult(saved: [foreign], problem: "it is\nfull")))
     try await nextRound(after: .seconds(7200))
-    #expect(bench.alerts == [#"the backup of the volumes on n2 failed: it is\u000afull"#])
+    #expect(bench.alerts == [#"the backup of shop/a failed: it is\u000afull"#])
     #expect(saved == ["cluster", "pvc-b"] && state.saved["pvc-b"]?.value.kind == .consistent)
     try await nextRound(after: .seconds(120))
-    #expect(saved == ["cluster", "pvc-a"] && bench.alerts.isEmpty)
+    #expect(saved == ["pvc-a"] && bench.alerts.isEmpty)
   }
 
   @Test("A node with a lasting fault does not pause its pods every two minutes")
@@ -93,7 +93,72 @@ extension ControllerCase {
     try await bench.settle()
     #expect(state.roundIndex == 16 && bench.alerts.count == 1)
     try await nextRound(after: .seconds(100))
-    #expect(saved == ["cluster", "pvc-a"] && bench.alerts.isEmpty)
+    #expect(saved == ["pvc-a"] && bench.alerts.isEmpty)
+  }
+
+  @Test("Only the group that has failed is tried again, and a deleted claim fails no round")
+  func ownFate() async throws {
+    bench.host.state.members[1] = FakeHost.member(2, release: "0.5.0")
+    for name in ["c", "d"] { try bench.addVolume(name) }
+    try bench.addUser("db", of: "c", "d")
+    for round: UInt64 in [13, 17] {
+      bench.host.state.results[job(round, "a", on: 2)] = .failure(Failure("no dump"))
+    }
+    try await bench.settle()
+    try await nextRound(after: .seconds(7200))
+    let pair = ["c", "d"].map { VolumeToSave(name: "pvc-" + $0, claim: "shop/" + $0) }
+    #expect(bench.jobs.contains(.saveVolumes(round: 13, pair)))
+    #expect(bench.alerts == ["the backup of shop/a failed: no dump"])
+    try await nextRound(after: .seconds(120))
+    #expect(saved == ["pvc-a"])
+    try await nextRound(after: .seconds(7200))
+    bench.api.remove(PersistentVolumeClaim.self, "shop/a")
+    try await bench.settle()
+    #expect(bench.alerts.isEmpty)
+  }
+
+  @Test("A loss at the target is an alert for a day, and so is a live backup that nobody asked for")
+  func lossAndLive() async throws {
+    var data = SavedData("pvc-a", at: bench.clock.wall, .live, reason: "no room")
+    data.loss = "a file is gone"
+    bench.host.state.results[job(13, "a", on: 2)] = .success(.jobEnded(.init(saved: [data])))
+    try await nextRound(after: .seconds(7200))
+    #expect(bench.alerts.count == 2 && bench.alerts.contains { $0.hasSuffix("from it: no room") })
+    try await nextRound(after: .seconds(7200))
+    #expect(bench.alerts == ["the target has lost backups of shop/a: a file is gone"])
+    try await nextRound(after: .seconds(86_400))
+    #expect(bench.alerts.isEmpty)
+  }
+
+  @Test("The cluster is saved after a move, and a rehearsal saves nothing")
+  func moveAndRehearsal() async throws {
+    let placement = VolumePlacement(
+      volume: "pvc-a", node: "n3", after: 1, formerNodes: ["n2"], problem: "")
+    try bench.host.record(.volume(.placed(placement)))
+    try await bench.wait(for: "the cluster's backup") { saved == ["cluster"] }
+    bench.host.state.setup.ancestors = [Ancestor(ClusterID(2), upTo: 15, at: .now, goesOn: true)]
+    pass(.seconds(86_400))
+    try await bench.settle()
+    #expect(state.roundIndex == 15 && bench.alerts.isEmpty)
+  }
+
+  @Test("What a node's loss costs includes released and hand-made volumes")
+  func account() throws {
+    var own = PersistentVolume(named: "disk")
+    own.spec.claimRef = ObjectReference(to: PersistentVolumeClaim(named: "own", in: "shop"))
+    own.spec.place(at: "/disk", on: "n2")
+    own.status.phase = "Bound"
+    var kept = PersistentVolume.made(
+      for: .init(named: "kept", in: "shop"), named: "pvc-k", on: "n2")
+    kept.status.phase = "Released"
+    var node = Node(named: "n2")
+    node.metadata.labels["kubernetes.io/hostname"] = "n2"
+    let list = VolumeList(
+      [own, kept], claims: .init(), nodes: [node], bench.host.cluster(), at: .now)
+    #expect(
+      list.stakes == ["losing n2 loses all of shop/own (not saved) and all of shop/kept (released)"]
+    )
+    #expect(list.pretty.contains("not saved: muster did not make its volume"))
   }
 
   @Test("A node that is down causes no retries, and is saved as soon as it is back")
@@ -104,7 +169,7 @@ extension ControllerCase {
     try await bench.settle()
     #expect(state.roundIndex == 14 && bench.alerts.count == 1)
     try bench.host.record(.failover(.up(NodeID(2), fence: 0)))
-    try await bench.wait(for: "its backup") { saved == ["cluster", "pvc-a"] }
+    try await bench.wait(for: "its backup") { saved == ["pvc-a"] }
   }
 
   @Test("Without rounds, the backups become overdue, and status says what a node's loss costs")

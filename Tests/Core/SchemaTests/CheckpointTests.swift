@@ -96,10 +96,12 @@ struct CheckpointTests {
     setup.failover.apply(.fenced(NodeID(2), outage: 6), at: 7)
     setup.failover.apply(.addressAssigned(Samples.holder), at: 9)
     var earlier = RoundOutcome(after: 1, time: Samples.roundStart.regular)
-    earlier.saved = [SavedData("pvc-9", at: earlier.time)]
+    earlier.saved = ["pvc-9", "pvc-2"].map { SavedData($0, at: earlier.time) }
+    setup.ancestors = [Ancestor(ClusterID(.max), upTo: 1, at: earlier.time, goesOn: true)]
     let volumeEvents: [VolumeEvent] = [
-      .backupEnded(earlier), .placed(Samples.placement), .backupEnded(Samples.roundOutcome),
-      .moving(Samples.transfer(from: .alreadyThere)), .backupBegun(Samples.roundStart),
+      .backupEnded(earlier), .placed(Samples.placement), .backupEnded(Samples.checkedOutcome),
+      .moving(Samples.groupedTransfer), .advanced(Samples.transferStep),
+      .backupBegun(Samples.roundStart),
     ]
     for (index, event) in zip(2..., volumeEvents) { setup.volumes.apply(event, at: UInt64(index)) }
     setup.archive.apply(.forgotten(key: "/registry/secrets/shop/key", through: 77), at: 3)

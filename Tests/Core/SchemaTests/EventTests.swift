@@ -46,7 +46,8 @@ import Testing
         // That is the name of a volume's node.
         if name == "undo.begun", property == "value" { continue }
         let isRemoved =
-          (value as? Address).map { $0 == other } ?? (value as? String == Envelope.redactedText)
+          (value as? Address).map { $0 == other }
+          ?? ["", Envelope.redactedText].contains(value as? String)
         #expect(
           isRemoved || Self.names.contains(property),
           "Membership/Event.swift: redacted() leaves \(property) in \(name)")
@@ -58,7 +59,7 @@ import Testing
   private static let names: Set<String> = [
     "actor", "name", "failureDomain", "domainField", "version", "versionField", "subject", "key",
     "volume", "claim", "from", "snapshot", "reclaimPolicy", "node", "formerNodes", "gone",
-    "retried",
+    "retried", "original",
   ]
 
   /// Returns all addresses and texts in a value, each with the name of its property.

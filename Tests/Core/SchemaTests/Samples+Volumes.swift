@@ -9,6 +9,34 @@ extension Samples {
     return transfer
   }
 
+  static let groupedTransfer = {
+    var transfer = Samples.transfer(from: .backup(snapshot: "1f"))
+    transfer.group = TransferGroup(id: 77, size: 2)
+    transfer.original = "pvc-7"
+    return transfer
+  }()
+  static let transferStep = TransferStep(
+    group: 77, from: .stopping, to: .failed, problem: "it ended")
+  static let checkedOutcome = {
+    var outcome = roundOutcome
+    var backup = UnfinishedBackup(round: 5, since: roundStart.regular)
+    backup.isRunning = true
+    backup.problem = "it ended"
+    backup.failures = 2
+    outcome.unfinished = ["pvc-3": backup]
+    outcome.saved[0].claim = "shop/data"
+    outcome.saved[0].round = 9
+    outcome.saved[0].checked = outcome.time
+    outcome.saved[0].loss = "it ended"
+    outcome.saved[0].lossTime = roundStart.regular
+    outcome.saved[0].sharesDisk = true
+    return outcome
+  }()
+  static let rehearsal = {
+    var event = imported(file: nil)
+    event.isRehearsal = true
+    return event
+  }()
   static let placement = VolumePlacement(
     volume: "pvc-1", node: "n3", after: 9, formerNodes: ["n2"], problem: "it ended")
   static let roundStart = RoundStart(

@@ -67,7 +67,7 @@ enum Samples {
     stage: .signing, certificate: digest(0xc0), previous: digest(0xd0),
     expires: Timestamp(milliseconds: 2_075_360_000_000))
 
-  private static func imported(file: Digest?) -> ClusterImported {
+  static func imported(file: Digest?) -> ClusterImported {
     ClusterImported(
       cluster: ClusterID(0xc2), first: controlPlane, source: cluster, sourceIndex: 1042,
       sourceHash: digest(0x80), file: file)
@@ -78,6 +78,7 @@ enum Samples {
     [
       ("cluster.formed", .clusterFormed(ClusterFormed(cluster: cluster, first: controlPlane))),
       ("cluster.imported", .clusterImported(imported(file: digest(0x90)))),
+      ("cluster.imported_rehearsal", .clusterImported(rehearsal)),
       ("cluster.imported_log", .clusterImported(imported(file: nil))),
       ("leader.elected", .leaderElected(LeaderElected(node: n1))),
       ("token.issued", .tokenIssued(issued)),
@@ -197,6 +198,9 @@ enum Samples {
     ("address.assigned", .failover(.addressAssigned(holder))),
     ("volume.moving", .volume(.moving(transfer(from: .node(NodeID(3)))))),
     ("volume.moving_restore", .volume(.moving(transfer(from: .backup(snapshot: "9d8e5149"))))),
+    ("volume.moving_group", .volume(.moving(groupedTransfer))),
+    ("volume.advanced", .volume(.advanced(transferStep))),
+    ("backup.ended_checked", .volume(.backupEnded(checkedOutcome))),
     ("volume.placed", .volume(.placed(placement))),
     ("backup.begun", .volume(.backupBegun(roundStart))),
     ("backup.ended", .volume(.backupEnded(roundOutcome))),

@@ -2,12 +2,12 @@
 
 import AgentAPI
 import Foundation
-import Membership
 import NodeFiles
 import Platform
 import Projections
 import Testing
 
+@testable import Membership
 @testable import Volumes
 
 private let restic =
@@ -58,16 +58,37 @@ final class ResticTests: Sendable {
     chmod(base + "/restic", 0o700)
   }
 
-  private func save(_ kind: SavedData.Kind = .live) async throws {
-    try await repository.save(
-      ["pvc-1"], in: base + "/data-volumes", as: SavedData("pvc-1", at: .now, kind), of: "c")
+  /// Returns the terms of a later round than all before, in which one backup stays.
+  /// - Parameter days: since the last check; nil if the log knows no backup.
+  private func terms(checkedBefore days: Int64? = nil) -> BackupTerms {
+    var cluster = Cluster()
+    var outcome = RoundOutcome(after: 1, time: .now)
+    outcome.saved = [SavedData("pvc-1", at: .now)]
+    outcome.saved[0].checked = days.map { Timestamp.now.adding(seconds: -86_400 * $0) }
+    cluster.setup.settings = ["backup.to": .init("/b", at: 0), "backup.keep": .init("1", at: 9)]
+    if days != nil { cluster.setup.volumes.apply(.backupEnded(outcome), at: 2) }
+    return BackupTerms(for: ["pvc-1"], round: MonotonicClock.now(), in: cluster, at: .now)
+  }
+
+  @discardableResult
+  private func save(_ kind: SavedData.Kind = .live, checkedBefore days: Int64? = nil) async throws
+    -> SavedData
+  {
+    let backup = try await ProvenBackup(in: repository, of: "c", terms(checkedBefore: days))
+    var label = backup.label(at: .now)
+    label.kind = kind
+    return try await backup.save(.init(paths: ["pvc-1"], folder: base + "/data-volumes"), as: label)
+  }
+
+  private func thinOut() async throws {
+    try await ProvenBackup.thinning([ProvenBackup(in: repository, of: "c", terms())]) {}
   }
 
   /// The number of snapshots at the target, with the drafts.
   private var stored: Int { FileSystem.names(in: base + "/target/volumes/pvc-1/snapshots").count }
 
   private func restoredRow() async throws -> String {
-    let newest = try #require(try await repository.snapshots().first)
+    let newest = try #require(try await repository.backups().newestFirst(at: .now).first)
     #expect(newest.cluster == "c")
     try await repository.restore(newest.id, to: base + "/restored")
     return FileSystem.text(of: base + "/restored/pvc-1/row")
@@ -78,12 +99,12 @@ final class ResticTests: Sendable {
     try await save()
     try await save()
     // A thinning would leave one of the two.
-    try wrap(#"real "${@/--keep-*/--keep-last=1}""#)
     try await shell("echo newer >pvc-1/row; chmod 0 pvc-1/row")
     var volume = VolumeToSave(name: "pvc-1", claim: "shop/data")
     volume.mayPause = false
     let folders = VolumeFolders(DataDirectory(base + "/data"))
-    let result = await VolumeSaver(folders, of: "c") { _ in self.repository }.save([volume])
+    let result = await VolumeSaver(folders, of: "c", terms()) { _ in self.repository }.save([volume]
+    )
     #expect(result.saved.isEmpty && stored == 2)
     #expect(result.problem?.contains("row: permission denied") == true, "\(result)")
     #expect(try await restoredRow() == "precious\n")
@@ -92,12 +113,12 @@ final class ResticTests: Sendable {
   @Test("A snapshot that nobody has judged is not restored, and pushes out no backup of 0.4.0")
   func interrupted() async throws {
     try await shell("../restic backup --host c --group-by=host --tag live pvc-1; chmod 0 pvc-1/row")
-    try wrap(#"real "$@"; kill -9 $$"#)
+    try wrap(#"real "$@"; [[ "$*" != *" backup "* ]] || kill -9 $$"#)
     await #expect(throws: Failure.self) { try await self.save() }
-    try wrap(#"real "${@/--keep-*/--keep-last=1}""#)
-    let backups = try await repository.snapshots()
+    try wrap(#"real "$@""#)
+    let backups = try await repository.backups()
     #expect(stored == 2 && backups.count == 1)
-    try await repository.thinOut(of: "c", at: .now)
+    try await thinOut()
     #expect(stored == 1)
     #expect(try await restoredRow() == "precious\n")
   }
@@ -115,6 +136,37 @@ final class ResticTests: Sendable {
     #expect(stored == 1)
   }
 
+  /// The one file of the target that has the content of `table`.
+  private static let pack = "$(find ../target/volumes/pvc-1/data -type f -size +200k)"
+
+  @Test(
+    "After a loss at the target, the next backup says so, and can be restored",
+    arguments: [
+      ("rm -f \(pack)", 0), ("chmod u+w \(pack); truncate -s 250k \(pack)", 0),
+      ("rm -f ../target/volumes/pvc-1/index/*", 0), ("rm -rf ../target/volumes/pvc-1", 0),
+      ("chmod u+w \(pack); printf rotten | dd of=\(pack) bs=1 seek=9999 conv=notrunc", 28),
+    ] as [(String, Int64)])
+  func loss(script: String, days: Int64) async throws {
+    try await shell("head -c 300000 /dev/urandom >pvc-1/table")
+    try await save()
+    try await shell(script)
+    #expect(try await !save(checkedBefore: days).loss.isEmpty)
+    try await shell("../restic --no-cache dump latest pvc-1/table | cmp - pvc-1/table")
+  }
+
+  @Test("A backup whose data is gone is marked, and counts again once the file is back")
+  func mended() async throws {
+    try await shell("head -c 300000 /dev/urandom >pvc-1/table")
+    try await save()
+    try await shell("tar -cPf lost.tar --remove-files \(Self.pack); rm pvc-1/table")
+    #expect(try await save().loss.hasPrefix("1 older one cannot be restored"))
+    try await thinOut()
+    #expect(try await repository.backups().count { $0.damaged != nil } == 1)
+    try await shell("tar -xPf lost.tar")
+    try await save()
+    #expect(try await repository.backups().map(\.damaged) == [nil, nil, nil])
+  }
+
   @Test("A backup counts although the target lets no snapshot be deleted")
   func appendOnly() async throws {
     try wrap(#"[[ "$*" != *forget* ]] && real "$@""#)
@@ -128,7 +180,7 @@ final class ResticTests: Sendable {
     // A backup that is killed leaves its lock.
     try await shell("../restic backup --stdin-from-command -- sh -c 'kill -9 $PPID' || true")
     try await save()
-    let backups = try await repository.snapshots()
+    let backups = try await repository.backups()
     #expect(backups.count == 2 && stored == 3)
     #expect(try await shell("../restic snapshots --json").contains(#""files_unmodified":2"#))
   }

@@ -47,14 +47,16 @@ import Testing
   func pausing() async throws {
     let pause = try await makePods()
     await #expect(throws: CancellationError.self) {
-      try await pause.whilePaused(pause.users(of: "pvc-a")) { _ in
+      try await pause.whilePaused(pause.users(of: ["pvc-a"])) { _ in
         #expect(states == ["FROZEN\n", "THAWED\n"])
         throw CancellationError()
       }
     }
     #expect(states == ["THAWED\n", "THAWED\n"])
 
-    var saver = VolumeSaver(folders, of: "1") { _ in throw CancellationError() }
+    var saver = VolumeSaver(folders, of: "1", BackupTerms(at: .now)) { _ in
+      throw CancellationError()
+    }
     saver.pause = pause
     let groups = try await saver.groups(
       of: ["a", "c", "d", "b"].map { .init(name: "pvc-\($0)", claim: $0) })
@@ -96,8 +98,8 @@ import Testing
       python3 -c 'import os; os.setxattr("file", "user.a", b"b")' || true
       touch -d @7 file holes
       """#)
-    try await TarPipe.packing(base + "/from/pvc-1") { source in
-      try await TarPipe.unpacking(into: base + "/to") { target in
+    try await FolderPipe.packing(base + "/from/pvc-1") { source in
+      try await FolderPipe.unpacking(into: base + "/to") { target in
         while let part = try await source.next() { try await target.write(part) }
       }
     }
@@ -113,8 +115,10 @@ import Testing
   func cutArchive() async throws {
     try await shell("mkdir from to; head -c 3000000 /dev/urandom >from/file")
     await #expect(throws: Failure.self) {
-      try await TarPipe.packing(base + "/from") { source in
-        try await TarPipe.unpacking(into: base + "/to") { try await $0.write(source.next() ?? []) }
+      try await FolderPipe.packing(base + "/from") { source in
+        try await FolderPipe.unpacking(into: base + "/to") {
+          try await $0.write(source.next() ?? [])
+        }
       }
     }
   }
@@ -166,23 +170,6 @@ import Testing
     for target in ["s3:https://id:secret@host/b", "sftp://me:secret@host/b", "s3:host", "backups"] {
       #expect(SettingKey.problem(Setting("backup.to", target))?.contains("secret") == false)
     }
-  }
-
-  @Test("The volumes of one pod go back to one moment")
-  func choice() {
-    func snapshot(_ time: Int64, with other: String) -> ResticRepository.Snapshot {
-      .init(
-        id: "\(time)", time: Timestamp(milliseconds: time), cluster: "", kind: .consistent,
-        companions: [other])
-    }
-    let data = [3, 2, 1].map { snapshot($0, with: "wal") }
-    let all = ["data": data, "wal": [2, 1].map { snapshot($0, with: "data") }]
-    func choice(_ all: [String: [ResticRepository.Snapshot]], _ latest: Int64?) -> String? {
-      ResticRepository.Snapshot.choose(
-        for: "data", among: all, upTo: latest.map { Timestamp(milliseconds: $0) })?.id
-    }
-    #expect([nil, 1, 0].map { choice(all, $0) } == ["2", "1", nil])
-    #expect(choice(["data": data], nil) == "3")
   }
 
 }

@@ -7,6 +7,7 @@ import Testing
 @testable import Backup
 @testable import Certificates
 @testable import NodeCommands
+@testable import NodeFiles
 @testable import NodeOptions
 @testable import NodeRuntime
 @testable import Platform

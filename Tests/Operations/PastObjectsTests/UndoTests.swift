@@ -90,6 +90,71 @@ struct UndoTests {
     #expect(refusal(withoutData).contains("in place of persistentvolumeclaims/data-db-0 (it is on"))
     now["persistentvolumeclaims/shop/data-db-0"] = object("new")
     #expect(try withoutData().keys.map(\.parts.name) == ["db"])
+    #expect(try withoutData().missing.keys.map(\.parts.name) == ["data-db-0"])
+  }
+
+  @Test(
+    "A Deployment or an edit brings the claims of its pods, and a claim in use is to be freed first"
+  )
+  func claimsOfPods() throws {
+    func mount(_ spec: inout ProtobufWriter) {
+      spec.addMessage(1) { $0.addMessage(2) { $0.addMessage(10) { $0.add(1, "data") } } }
+    }
+    let web = key("deployments/shop/web")
+    var facts = UndoPlan.Facts()
+    let whole = try plan("deployments/shop/web", now: ["namespaces/shop": object("shop")]) {
+      $0.then[web] = StoredObject(object("web") { $0.addMessage(3) { $0.addMessage(2, mount) } })
+      facts = $0
+    }
+    #expect(whole.volumes == ["pvc-1": "n2"])
+    facts.now[web] = facts.then[web]
+    #expect(
+      try UndoPlan(for: web, facts, onlyClaims: true).keys.map(\.parts.name) == ["data", "pvc-1"])
+    let claim = "persistentvolumeclaims/shop/data"
+    let now = [claim: object("claim", isEnding: true), "pods/shop/a": object("pod", spec: mount)]
+    #expect(refusal { try plan(claim, now: now) }.contains("Scale its application to zero"))
+  }
+
+  @Test(
+    "A claim that went just before its namespace comes back with it, and other objects are named",
+    arguments: ["persistentvolumeclaims", "configmaps"])
+  func deletedTogether(resource: String) throws {
+    var store = try Store()
+    let node = try Recorder()
+    try node.addBase(of: store)
+    let paths = ["\(resource)/a/data", "deployments/a/web", "namespaces/a"]
+    for path in paths.reversed() { try store.set(path, object(path)) }
+    let whole = store.revision
+    for path in paths { try store.set(path, nil) }
+    try node.record(store)
+    let target = try UndoTarget(key("namespaces/a"), at: nil, of: node.reader)
+    #expect((resource == "configmaps" ? target.leftOut?.before : target.then)?.revision == whole)
+  }
+
+  @Test("Grandchildren come later unless they have data, and what is collected is written again")
+  func waves() throws {
+    let owners =
+      [
+        "dbs/a/db": nil, "statefulsets/a/set": "db", "controllerrevisions/a/old": "set",
+        "persistentvolumeclaims/a/data": "set",
+      ] as KeyValuePairs<String, String?>
+    let plan = UndoWriting(
+      owners.map { path, owner in
+        var change = ObjectChange(.created, of: key(path), at: 1)
+        change.value = object(key(path).parts.name, owner: owner)
+        return change
+      })
+    var store = try Store()
+    var writing = plan
+    try store.set("namespaces/a", object("a"))
+    _ = try step(&writing, &store)
+    #expect(try plan.missing(in: store).map(\.parts.name) == ["old"])
+    try store.set("controllerrevisions/a/old", object("made anew", owner: "set"))
+    try store.set("statefulsets/a/set", nil)
+    #expect(try plan.lacksDependents(in: store))
+    writing = plan
+    while try step(&writing, &store) {}
+    #expect(try plan.missing(in: store).isEmpty)
   }
 
   @Test("The binding of a new claim is no edit, and a namespace is never to be deleted")
@@ -108,7 +173,10 @@ struct UndoTests {
     #expect(
       try advice(claim, after: object("a"), nil, object("b"), placed, bound)
         .contains("--at revision:2"))
-    #expect(try advice(claim, after: nil, bound).contains("came back"))
+    for value in [nil, bound] { try store.set(claim, value) }
+    try node.record(store)
+    // It has come back, and what it owned may still be missing.
+    #expect(try UndoTarget(key(claim), at: nil, of: node.reader).change?.action == .deleted)
     #expect(try advice("namespaces/a", after: object("a")).hasSuffix("add --at TIME"))
   }
 

@@ -61,10 +61,10 @@ extension Program {
       }
     }
 
-    /// The lab runs the examples of "First application" and "Volumes", which need real pods.
+    /// The lab runs the examples of "First application" and "Backups", which need real pods.
     private static func pagesWithExamples() throws -> [String] {
       try pages.filter { page in
-        try !["/FirstApplication.md", "/Volumes.md"].contains(where: page.hasSuffix)
+        try !["/FirstApplication.md", "/Backups.md"].contains(where: page.hasSuffix)
           && !ManualPage(root.appending(path: page)).examples.isEmpty
       }
     }

@@ -100,6 +100,12 @@ enum Architecture {
     "Sources/Platform/Platform/ServiceNotification.swift": "sockaddr_un has no other initialiser",
     "Sources/Network/Certificates/KubernetesAuthority+Derived.swift":
       "a key's bytes are only lent through a pointer",
+    "Sources/Kubernetes/Volumes/Copying/FolderReader.swift": "reads gigabytes into one block",
+    "Sources/Kubernetes/Volumes/Copying/FolderChange.swift": "lends that block",
+    "Sources/Kubernetes/Volumes/Copying/FolderWriter.swift": "compares it page by page",
+    "Sources/Kubernetes/Volumes/Copying/ChangeStream.swift": "passes it through stdio",
+    "Sources/Kubernetes/Volumes/Copying/OpenFolder.swift": "readdir(3) gives pointers",
+    "Sources/Kubernetes/Volumes/Copying/CopyMemory.swift": "loads millions of numbers in a pause",
     "Sources/Node/ObjectArchive/AuditTrail.swift": "searches megabytes with memchr(3)",
     "Sources/Platform/Platform/RouteNotices.swift": "bind(2) takes a pointer",
     "Sources/Platform/Platform/DatagramSocket.swift": "bind(2) takes a pointer",

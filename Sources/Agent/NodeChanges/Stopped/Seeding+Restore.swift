@@ -17,6 +17,8 @@ package struct RestoredContent {
   let signer: NodeIdentity?
   let release: KubernetesRelease?
   let datastore: Formation.FirstDatastore
+  /// Whether the old cluster goes on, and must not hear of this one.
+  package var isRehearsal: Bool = false
   private let moves: [(from: String, to: String)]
 
   /// Describes an unpacked backup.

@@ -207,10 +207,12 @@ package struct Seeding {
         hadDatastore = state.datastore != nil
         settingFiles = state.setup.files
         try inherit(state.oldestAPIServerRelease)
-        let event = Event.clusterImported(
-          ClusterImported(
-            cluster: cluster, first: Formation.firstNode(node, key: key, settings),
-            source: state.id, sourceIndex: history.head, sourceHash: hash, file: file))
+        var imported = ClusterImported(
+          cluster: cluster, first: Formation.firstNode(node, key: key, settings),
+          source: state.id, sourceIndex: history.head, sourceHash: hash, file: file)
+        imported.isRehearsal = restored?.isRehearsal == true
+        if imported.isRehearsal { members = [] }
+        let event = Event.clusterImported(imported)
         let envelope = Envelope(
           time: max(.now, state.lastTime), command: .generate(), fingerprint: 0,
           actor: "\(LocalClient.user)@\(settings.name)", reason: reason, event: event)
@@ -234,14 +236,17 @@ package struct Seeding {
     try directory.write(try JSON.encode(succession), to: Succession.path(in: directory.newIdentity))
     if let authority { try KubernetesFiles(directory).storeInNewIdentity(authority) }
     if restored == nil {
-      // An archived log has the files beside it.
-      let folder = deadNode?.directory.settingFiles ?? reader.log.map { $0.directory + "/files" }
-      try takeOverSettingFiles(from: folder, needed: settingFiles, report)
+      try takeOverSettingFiles(from: settingFolder(of: reader), needed: settingFiles, report)
     }
     report("switch to it")
     try HookLedger.startCluster(cluster.description, after: history.head, directory)
     try restored?.install(in: directory)
     return (beginning, succession.machines)
+  }
+
+  /// An archived log has the files of its settings beside it.
+  private func settingFolder(of reader: HistoryReader) -> String? {
+    deadNode?.directory.settingFiles ?? reader.log.map { $0.directory + "/files" }
   }
 
   /// Records the old cluster's release of Kubernetes, from which the new one may go on as in an

@@ -13,6 +13,8 @@ struct Attempts: Sendable {
 
   let action: String
   let isQuestion: Bool
+  /// A job of a node may take hours, and costs the API server nothing.
+  let isJob: Bool
   var isRunning = false
   private var count = 0
   private var failingSince: Duration?
@@ -24,6 +26,7 @@ struct Attempts: Sendable {
   init(at change: PlannedChange) {
     action = change.action
     isQuestion = change.isQuestion
+    isJob = if case .volumeJob = change.errand { true } else { false }
   }
 
   mutating func end(with outcome: ChangeOutcome, at now: Duration) {

@@ -74,7 +74,7 @@ package struct Reconciliation: Sendable {
     let waiting = wanted.map { (change: $0, earlier: attempts[$0.id] ?? Attempts(at: $0)) }
       .filter { !$0.earlier.isRunning && $0.earlier.notBefore <= now }
       .sorted { $0.earlier.notBefore < $1.earlier.notBefore }
-    let running = attempts.values.count(where: \.isRunning)
+    let running = attempts.values.count { $0.isRunning && !$0.isJob }
     var chosen: [PlannedChange] = []
     for (change, earlier) in waiting {
       let places = earlier.failure == nil ? Self.places : Self.places / 2

@@ -2,7 +2,7 @@
 
 package import KubernetesObjects
 package import Membership
-package import Projections
+import Projections
 
 extension PersistentVolumeClaim {
   /// Has the node that the scheduler chose for the claim's first pod.
@@ -18,7 +18,7 @@ extension PersistentVolumeClaim {
 
   /// The name of the volume that muster makes for it.
   var plannedVolume: String { "pvc-\(metadata.uid)" }
-  var selectedNode: String? { metadata.annotations[Self.nodeAnnotation] }
+  package var selectedNode: String? { metadata.annotations[Self.nodeAnnotation] }
 
   /// Whether muster makes its volume, or has made it.
   var isForMuster: Bool {
@@ -41,7 +41,7 @@ extension PersistentVolume {
   static let nodeAnnotation = "muster/node"
   /// Has the id of the member on which muster last looked for the folder.
   static let memberAnnotation = "muster/member"
-  static let lostAnnotation = "muster/lost"
+  package static let lostAnnotation = "muster/lost"
   /// Keeps the object until its folder is in the trash.
   static let finalizer = "muster/folder"
 
@@ -50,7 +50,9 @@ extension PersistentVolume {
   static let labelValue = "here"
 
   /// Returns the volume for a claim. It is not placed yet.
-  static func made(for claim: PersistentVolumeClaim, named name: String, on node: String) -> Self {
+  package static func made(for claim: PersistentVolumeClaim, named name: String, on node: String)
+    -> Self
+  {
     var volume = PersistentVolume.managed(name)
     volume.metadata.annotations = [
       "pv.kubernetes.io/provisioned-by": VolumeController.provisioner, nodeAnnotation: node,
@@ -67,7 +69,7 @@ extension PersistentVolume {
   /// Whether its pods go where that label is. Release 0.3.0 binds a volume to a host name.
   package var followsLabel: Bool { spec.nodeLabels == [label] }
 
-  mutating func followLabel(at path: String) {
+  package mutating func followLabel(at path: String) {
     spec.place(at: path, whereLabel: label, is: Self.labelValue)
   }
 
@@ -124,35 +126,6 @@ extension CachedObjects {
       && self[Node.all]?[node]?.metadata.labels[volume.label] != nil
   }
 
-  /// Returns the volumes with their newest backups; nil if they are not known.
-  package func volumeList(in cluster: Cluster, at now: Timestamp) -> VolumeList? {
-    guard cluster.setup.hasHadAddOns else { return VolumeList([]) }
-    return self[PersistentVolume.allManaged].map {
-      VolumeList(Array($0), claims: self[PersistentVolumeClaim.all] ?? .init(), cluster, at: now)
-    }
-  }
-}
-
-extension VolumeList {
-  package init(
-    _ volumes: [PersistentVolume], claims: ObjectList<PersistentVolumeClaim>, _ cluster: Cluster,
-    at now: Timestamp
-  ) {
-    self.init(
-      volumes.map { volume in
-        let node = volume.node(in: cluster)
-        var state = State.ready
-        if volume.isLost || Member.named(node, in: cluster) == nil { state = .lost }
-        if volume.isReleased { state = .released }
-        if cluster.setup.volumes.transfers[volume.fullName] != nil { state = .moving }
-        var row = Row(claim: volume.claim, volume: volume.fullName, node: node, state: state)
-        row.isOptedOut = claims[volume.claim]?.isOptedOut == true
-        row.backup = cluster.setup.newestBackup(of: volume.fullName).map {
-          Backup(at: $0.time, $0.kind, now: now)
-        }
-        return row
-      })
-  }
 }
 
 extension Member {

@@ -39,7 +39,24 @@ package struct TransferCheck: Sendable {
   }
 
   /// The full names of the pods that a transfer ends.
-  package var endingPods: [String] { pods.filter { !$0.spec.nodeName.isEmpty }.map(\.fullName) }
+  package var endingPods: [String] { ending(on: nil).map(\.fullName) }
+
+  /// Those of them whose Job takes their deletion for a failure.
+  package var endingPodsOfJobs: [String] {
+    ending(on: nil).filter { $0.metadata.isOwned(by: "Job") }.map(\.fullName)
+  }
+
+  /// The volumes that share pods, in groups.
+  package var groups: [[PersistentVolume]] { pods.groups(of: volumes, by: \.claim) }
+
+  /// - Parameter node: where the volumes go; nil for where their pods are.
+  private func ending(on node: String?) -> [Pod] {
+    pods.filter { pod in
+      let lacksAll = volumes.allSatisfy { $0.isLost || !pod.claims.contains($0.claim) }
+      return !pod.spec.nodeName.isEmpty
+        && !(lacksAll && pod.onlyWaits(on: node ?? pod.spec.nodeName))
+    }
+  }
 
   /// Returns whether the node of a volume has it and is up, as far as the cluster knows.
   package func isInReach(_ volume: PersistentVolume) -> Bool {
@@ -105,7 +122,7 @@ package struct TransferCheck: Sendable {
 
   private func harm(on node: Node) -> String? {
     let name = node.fullName
-    if let bare = pods.first(where: { !$0.hasController && !$0.spec.nodeName.isEmpty }) {
+    if let bare = ending(on: name).first(where: { !$0.hasController }) {
       return "nothing would make the pod \(bare.fullName) anew, since it has no controller"
     }
     // Pods that stay on their node are no worse off there than before.

@@ -1,11 +1,15 @@
-// A transfer has these steps. A new leader sees from the objects how far it is.
+// A group of transfers has these steps. The log has its stage, so a new leader goes on with it.
 //
 // 1. A volume that is bound to a host name gets a new object, which is bound to its label.
-// 2. `VolumeController` takes the label away, so that no new pod gets a node.
-// 3. The pods are deleted.
-// 4. The new node gets the data, verifies it, and makes it durable.
-// 5. `volume.placed` ends the transfer, and the label goes to the node that it names.
-// 6. The old folder goes to the trash.
+// 2. `copying`: the new node fetches the data into a folder beside its volumes. The pods run.
+// 3. `stopping`: `VolumeController` takes the labels away, so that no new pod gets a node. The pods
+//    are deleted, and the new node fetches what has changed, and makes all of it durable.
+// 4. `installing`: the folders are put in place. A failure before this leaves all volumes as they
+//    were. From here on, the group waits for its nodes.
+// 5. `arrived`: `volume.placed` ends each transfer, and its label goes to the node that it names.
+// 6. The old folders go to the trash.
+//
+// A transfer without a group deletes the pods first, and takes steps 2 to 4 as one job.
 
 import KubernetesObjects
 import Membership
@@ -21,7 +25,12 @@ struct TransferController: Controller {
     var replaced: PersistentVolume?
     /// The UIDs of the pods that had a node when the label was gone.
     var users: Set<String>?
+    var firstSeen: Duration?
   }
+
+  /// The time for a command to append all transfers of a group, and for the cache to show a new
+  /// claim.
+  private static let gatheringLimit = Duration.seconds(20)
 
   let name = "volume-transfers"
   /// By the index of the transfer.
@@ -34,9 +43,14 @@ struct TransferController: Controller {
     guard !transfers.isEmpty || !state.placements.isEmpty,
       let volumes = pass.list(PersistentVolume.allManaged)
     else { return }
+    let groups = Dictionary(grouping: transfers, by: \.value.group)
     for transfer in transfers {
-      advance(transfer, volumes[transfer.value.volume], &pass)
       warn(of: transfer.value, &pass)
+      guard let group = transfer.value.group, let members = groups[group] else {
+        advance(transfer, volumes[transfer.value.volume], &pass)
+        continue
+      }
+      if transfer == members.last { advance(group, members, volumes, &pass) }
     }
     guard pass.situation.isLeading else { return }
     for (name, placement) in state.placements.sorted(by: { $0.key < $1.key })
@@ -47,13 +61,63 @@ struct TransferController: Controller {
 
   private func warn(of transfer: VolumeTransfer, _ pass: inout ControllerPass) {
     let target = pass.cluster.name(of: transfer.to)
+    let isDown = pass.cluster.node(transfer.to).map(pass.cluster.setup.isDown) == true
     let way = transfer.isRestore ? "restored on \(target)" : "moved to \(target)"
     pass.alerts.append(
       Alert(
         "volume-transfer", of: transfer.claim,
-        text: "the pods of \(transfer.claim) wait while it is \(way)",
-        fix: "wait for that"))
+        text: pass.cluster.setup.volumes.stopsPods(of: transfer.volume)
+          ? "the pods of \(transfer.claim) wait while it is \(way)"
+          : "\(transfer.claim) gets no backups while it is \(way)",
+        fix: isDown
+          ? "bring \(target) back. If it is gone for good: muster volume move "
+            + "--cancel --force \(transfer.claim)"
+          : "wait for that"))
   }
+
+  // MARK: A group
+
+  private mutating func advance(
+    _ group: TransferGroup, _ members: [Transfer], _ volumes: ObjectList<PersistentVolume>,
+    _ pass: inout ControllerPass
+  ) {
+    guard let claims = pass.list(PersistentVolumeClaim.all), let nodes = pass.list(Node.all),
+      let last = members.last, let way = GroupWay(group, members, in: pass.cluster)
+    else { return }
+    let firstSeen = progress[last.index]?.firstSeen ?? pass.now
+    progress[last.index, default: Progress()].firstSeen = firstSeen
+    let bound = members.compactMap { transfer -> (Transfer, PersistentVolumeClaim)? in
+      claims[transfer.value.claim].flatMap {
+        $0.spec.volumeName == transfer.value.volume ? (transfer, $0) : nil
+      }
+    }
+    let unfit = bound.filter { volumes[$0.0.value.volume]?.followsLabel != true }
+    for (transfer, claim) in unfit {
+      replace(volumes[transfer.value.volume], of: claim, for: transfer, &pass)
+    }
+    guard unfit.isEmpty else { return }
+    if [.arrived, .failed].contains(way.stage) {
+      for transfer in members { end(transfer, because: way.problem, &pass) }
+      return
+    }
+    if let obstacle = way.obstacle(in: pass.cluster) { return way.fail(obstacle, &pass) }
+    if bound.count < group.size, way.stage != .installing {
+      guard pass.hasPassed(firstSeen + Self.gatheringLimit) else { return }
+      let isWhole = members.count == group.size
+      return way.fail(
+        isWhole ? "a claim was deleted" : "its command did not get to name all claims", &pass)
+    }
+    if way.stage == .stopping {
+      let labels = members.map { PersistentVolume.labelPrefix + $0.value.volume }
+      guard !nodes.contains(where: { labels.contains(where: $0.metadata.labels.keys.contains) })
+      else { return }
+      let areFree = bound.map { endPods(of: $1, volumes[$0.value.volume], for: $0, &pass) }
+      guard !areFree.contains(false) else { return }
+    }
+    if pass.situation.isLeading { way.runStage(&pass) }
+  }
+
+  // MARK: One transfer
 
   private mutating func advance(
     _ transfer: Transfer, _ volume: PersistentVolume?, _ pass: inout ControllerPass
@@ -69,7 +133,7 @@ struct TransferController: Controller {
       return end(transfer, because: obstacle, &pass)
     }
     guard !nodes.contains(where: { $0.metadata.labels[volume.label] != nil }),
-      endPods(of: claim, for: transfer, &pass), pass.situation.isLeading
+      endPods(of: claim, volume, for: transfer, &pass), pass.situation.isLeading
     else { return }
     let reply = pass.ask(
       "bring the data of \(claim.fullName) to \(pass.cluster.name(of: transfer.value.to))",
@@ -120,6 +184,10 @@ struct TransferController: Controller {
       return
     }
     var new = PersistentVolume.made(for: claim, named: name, on: transfer.value.from)
+    // A new claim has no folder yet.
+    if transfer.value.original != nil {
+      new.metadata.annotations[PersistentVolume.lostAnnotation] = "true"
+    }
     if let replaced = progress[transfer.index]?.replaced {
       new.spec = replaced.spec
       new.metadata.labels = replaced.metadata.labels
@@ -134,12 +202,16 @@ struct TransferController: Controller {
   /// - Returns: whether those are gone that may have mounted the volume. A pod that names its node
   ///   itself comes back at once, but cannot mount it without the label.
   private mutating func endPods(
-    of claim: PersistentVolumeClaim, for transfer: Transfer, _ pass: inout ControllerPass
+    of claim: PersistentVolumeClaim, _ volume: PersistentVolume?, for transfer: Transfer,
+    _ pass: inout ControllerPass
   ) -> Bool {
     guard let all = pass.list(ObjectQuery<Pod>(namespace: claim.metadata.namespace)) else {
       return false
     }
-    let pods = all.filter { $0.uses(claim.fullName) }
+    let target = pass.cluster.name(of: transfer.value.to)
+    let pods = all.filter { pod in
+      pod.uses(claim.fullName) && !(volume?.isLost == true && pod.onlyWaits(on: target))
+    }
     for pod in pods {
       let action = "delete the pod \(pod.fullName), whose volume moves"
       if Member.isGone(pod.spec.nodeName, in: pass.cluster) {
@@ -182,9 +254,15 @@ extension Pod {
   func uses(_ claim: String) -> Bool {
     !spec.nodeName.isEmpty && !hasFinished && claims.contains(claim)
   }
+
+  /// Returns whether it may stay while its lost volume comes back on a node. Nothing would make it
+  /// anew, and its kubelet starts it once the folder is there.
+  func onlyWaits(on node: String) -> Bool { spec.nodeName == node && !hasController && !isReady }
 }
 
 extension Member {
   /// Whether its release moves and saves volumes.
   package var hasVolumeJobs: Bool { !record.isKeyless && !record.reported.precedes("0.4.0") }
+  /// Whether its release does so in groups.
+  package var hasVolumeGroups: Bool { hasVolumeJobs && !record.reported.precedes("0.5.0") }
 }

@@ -63,13 +63,19 @@ struct VolumeController: Controller {
     guard let claims = isOn ? pass.list(PersistentVolumeClaim.all) : ObjectList() else { return }
     // A claim may be bound a moment before the cache has its volume.
     let new = claims.filter { $0.isForMuster && volumes[$0.plannedVolume] == nil }
-    label(for: resting, and: isCurrent ? new : [], &pass)
+    let state = cluster.setup.volumes
+    let usable = volumes.filter {
+      state.transfers[$0.fullName] == nil || !$0.isLost && !state.stopsPods(of: $0.fullName)
+    }
+    label(for: usable, and: isCurrent ? new : [], &pass)
+    warnOfDeleted(
+      claims.filter { $0.metadata.isEnding && volumes[$0.spec.volumeName ?? ""] != nil }, &pass)
     for claim in new where claim.spec.volumeName == nil {
       provide(for: claim, followsLabel: isCurrent, &pass)
     }
   }
 
-  /// Gives each Node the labels of its volumes. A volume that is on its way has none.
+  /// Gives each Node the labels of its volumes, and takes all others away.
   private func label(
     for volumes: [PersistentVolume], and claims: [PersistentVolumeClaim],
     _ pass: inout ControllerPass
@@ -213,61 +219,4 @@ struct VolumeController: Controller {
     }
   }
 
-  /// Adds an alert for each node whose volumes no pod can use.
-  private func warnOfLost(_ volumes: [PersistentVolume], _ pass: inout ControllerPass) {
-    let cluster = pass.cluster
-    let lost = volumes.filter {
-      !$0.isReleased && ($0.isLost || Member.named($0.node, in: cluster) == nil)
-    }
-    for (node, volumes) in Dictionary(grouping: lost, by: \.node).sorted(by: { $0.key < $1.key }) {
-      let state = Member.named(node, in: cluster) == nil ? "is no member" : "has lost it"
-      let claims = volumes.map(\.claim).sorted()
-      guard let first = volumes.min(by: { $0.claim < $1.claim }) else { continue }
-      let text = "the data of \(shortList(claims)) was on \(node), which \(state)"
-      let lastResort =
-        volumes.commandToRestore(in: cluster, claims: pass.listIfKnown(PersistentVolumeClaim.all))
-        .map { "go back to the backup: \($0)" }
-        ?? "give the data up: \(commandToGiveUp(first, &pass))"
-      let fix = "\(wayBack(of: node, pass)) \(lastResort)"
-      pass.alerts.append(
-        Alert("volume-data", of: node, text: escapedForDisplay(text), fix: escapedForDisplay(fix)))
-    }
-  }
-
-  /// Returns the first half of the advice. After a recovery or a restore, the machine is expected.
-  private func wayBack(of node: String, _ pass: ControllerPass) -> String {
-    if pass.cluster.lostNodes.contains(where: { $0.name == node }) {
-      return "if \(node) comes back: muster rejoin there; if it is gone for good,"
-    }
-    return pass.isLeftBehind(node)
-      ? "join \(node) again; if it is gone for good," : "bring the machine or the folders back; or"
-  }
-
-  private func warnOfArbiters(
-    with volumes: ObjectList<PersistentVolume>, _ pass: inout ControllerPass
-  ) {
-    for member in pass.cluster.controlPlane where member.record.isArbiter {
-      let claims = volumes.claims(on: member.name)
-      guard !claims.isEmpty else { continue }
-      let text =
-        "the data of \(shortList(claims)) is on the arbiter \(member.name), which runs no pods"
-      pass.alerts.append(
-        Alert(
-          "volume-node", of: member.name, text: escapedForDisplay(text),
-          fix: "muster role \(member.name) control-plane"))
-    }
-  }
-
-  /// The pods go too. Otherwise they would keep the claim, and it would vanish with them later.
-  /// They end only with their Node, if a restore has left that behind.
-  private func commandToGiveUp(_ volume: PersistentVolume, _ pass: inout ControllerPass) -> String {
-    let claim = volume.spec.claimRef
-    let pods = pass.listIfKnown(ObjectQuery<Pod>(namespace: claim.namespace)) ?? ObjectList()
-    let users = pods.filter { $0.claims.contains(volume.claim) }.map { " pod/\($0.metadata.name)" }
-    let hasNode = pass.listIfKnown(Node.all)?[volume.node] != nil
-    let isLeftBehind = hasNode && Member.named(volume.node, in: pass.cluster) == nil
-    // Kubernetes or muster may delete some of them before the operator does.
-    return "\(pass.kubectl) delete --ignore-not-found --namespace \(claim.namespace)"
-      + " pvc/\(claim.name)\(users.joined())" + (isLeftBehind ? " node/\(volume.node)" : "")
-  }
 }

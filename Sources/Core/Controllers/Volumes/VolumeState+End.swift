@@ -1,6 +1,27 @@
 package import Membership
 
 extension VolumeState {
+  /// Returns whether no pod may use a volume, because of its transfer.
+  package func stopsPods(of volume: String) -> Bool {
+    guard let transfer = transfers[volume] else { return false }
+    guard let group = transfer.value.group else { return true }
+    return ![.copying, .failed].contains(stage(of: group.id))
+  }
+
+  /// Returns whether a restore may have replaced some folders of a group, and not yet all.
+  package func isHalfway(_ group: UInt64) -> Bool {
+    stage(of: group) == .installing
+      && transfers.values.contains { $0.value.group?.id == group && $0.value.isRestore }
+  }
+
+  /// Returns the step that gives a group up; nil if its fate is decided.
+  package func failure(of group: UInt64, because problem: String) -> TransferStep? {
+    guard let stage = stage(of: group), ![.arrived, .failed].contains(stage) else { return nil }
+    let warning = isHalfway(group) ? ". Some folders may be replaced: restore the claims again" : ""
+    return TransferStep(
+      group: group, from: stage, to: .failed, problem: VolumeEvent.recordable(problem) + warning)
+  }
+
   /// Returns the event that ends a transfer.
   /// - Parameter problem: why the volume stays where it was; nil if it has arrived.
   package func end(
@@ -10,7 +31,13 @@ extension VolumeState {
     let target = cluster.name(of: transfer.value.to)
     let node = problem == nil ? target : transfer.value.from
     let earlier = placements[volume]?.value.formerNodes ?? []
-    let former = Set(earlier + [transfer.value.from, target]).subtracting([node])
+    // A folder that the target had before a failed transfer is not that transfer's to retire.
+    let isUntouched =
+      transfer.value.origin == .alreadyThere
+      || transfer.value.group.map { steps[$0.id]?.value.from != .installing } == true
+    let former = Set(earlier + [transfer.value.from] + (isUntouched ? [] : [target])).subtracting([
+      node
+    ])
     return .placed(
       VolumePlacement(
         volume: volume, node: node, after: transfer.index, formerNodes: former.sorted(),

@@ -81,16 +81,19 @@ package struct SettingTable: Sendable {
 
   package let backupTarget = SettingRow(
     "backup.to", .backupTarget, since: "0.4.0",
-    help: "where the backups of the cluster and its volumes go", page: "Volumes.md")
+    help: "where the backups of the cluster and its volumes go", page: "Backups.md")
   package let backupInterval = SettingRow(
     "backup.every", .backupInterval, older: "1h", since: "0.4.0",
-    help: "the time from one backup to the next", page: "Volumes.md")
+    help: "the time from one backup to the next", page: "Backups.md")
+  package let backupRetention = SettingRow(
+    "backup.keep", .backupRetention, older: BackupRetention.usual, since: "0.5.0",
+    help: "which backups stay", page: "Backups.md")
   package let backupCredentials = SettingRow(
     "backup.credentials", .secretFile, since: "0.4.0", help: "the access key for that bucket",
-    page: "Volumes.md")
+    page: "Backups.md")
   package let backupKey = SettingRow(
     "backup.key", .secretFile, since: "0.4.0", help: "the key with which they are encrypted",
-    page: "Volumes.md")
+    page: "Backups.md")
 
   // MARK: What other commands set
 

@@ -26,7 +26,7 @@ package struct SettingType<Value>: Sendable {
 
 extension SettingType {
   /// Creates a type whose values are those that `parse` accepts.
-  fileprivate init<Parsed>(
+  init<Parsed>(
     _ summary: String, normalized: @escaping @Sendable (String) -> String = { $0 },
     parse: @escaping @Sendable (String) -> Parsed?
   ) where Value == Parsed? {

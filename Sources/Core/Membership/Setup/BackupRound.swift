@@ -1,5 +1,8 @@
 // In a round of backups, each node saves its volumes to the target, and then a control-plane node
 // saves the cluster. So the cluster's backup has the claims of all saved volumes.
+//
+// A round does not wait for a slow backup. It lists that as unfinished, and a later round records
+// its end. Release 0.4.0 skips that list, and the fields of `SavedData` after `reason`.
 
 /// The beginning of a round.
 package struct RoundStart: Hashable, Sendable {
@@ -39,6 +42,17 @@ package struct SavedData: Hashable, Sendable {
   package var kind: Kind
   /// Why it is not consistent.
   package var reason: String
+  /// The full name of the volume's claim; empty if that is not known.
+  package var claim: String = ""
+  /// The index of the round in which it began; 0 if that is not known.
+  package var round: UInt64 = 0
+  /// When its repository was found whole.
+  package var checked: Timestamp?
+  /// What the target has lost lately, and when that was found.
+  package var loss: String = ""
+  package var lossTime: Timestamp?
+  /// Whether the target is on the same disk as the original.
+  package var sharesDisk: Bool = false
 
   package init(_ name: String, at time: Timestamp, _ kind: Kind = .consistent, reason: String = "")
   {
@@ -46,6 +60,23 @@ package struct SavedData: Hashable, Sendable {
     self.time = time
     self.kind = kind
     self.reason = reason
+  }
+}
+
+/// A backup that has failed, or still runs.
+package struct UnfinishedBackup: Hashable, Sendable {
+  /// The index of the round in which it began.
+  package var round: UInt64
+  /// When it began if it runs, or else when it failed.
+  package var since: Timestamp
+  package var isRunning: Bool = false
+  /// Why the last attempt failed, and how many have failed in a row.
+  package var problem: String = ""
+  package var failures: UInt32 = 0
+
+  package init(round: UInt64, since: Timestamp) {
+    self.round = round
+    self.since = since
   }
 }
 
@@ -62,85 +93,11 @@ package struct RoundOutcome: Hashable, Sendable {
   package var problems: [String: String] = [:]
   /// The volumes that have had a backup, and have been deleted since.
   package var gone: [String] = []
+  /// By the names of `SavedData`, also from earlier rounds.
+  package var unfinished: [String: UnfinishedBackup] = [:]
 
   package init(after: UInt64, time: Timestamp) {
     self.after = after
     self.time = time
-  }
-}
-
-/// Where backups go: a bucket, a server with SFTP, or a folder that all nodes share.
-package struct BackupTarget: Hashable, Sendable, CustomStringConvertible {
-  package static let forms: String =
-    "like s3:https://HOST/BUCKET, sftp:USER@HOST:/FOLDER or /FOLDER"
-
-  /// As restic takes it, without a slash at the end.
-  package let description: String
-
-  /// Returns nil for another form, and for an address with a password.
-  package init?(_ text: String) {
-    description = text
-    guard !text.hasSuffix("/"), !text.hasPrefix("sftp:-") else { return nil }
-    if isFolder { return }
-    if isBucket {
-      let address = text.dropFirst(3).trimmingPrefix("https://").trimmingPrefix("http://")
-      guard address.split(separator: "/").count >= 2, !address.contains("@") else { return nil }
-    } else if text.hasPrefix("sftp://") {
-      let parts = text.dropFirst(7).split(separator: "/")
-      let user = parts.first?.split(separator: "@").dropLast().joined() ?? ""
-      guard parts.count >= 2, !user.contains(":") else { return nil }
-    } else {
-      let parts = text.trimmingPrefix("sftp:").split(separator: ":", maxSplits: 1)
-      guard text.hasPrefix("sftp:"), parts.count == 2, !parts[1].contains("@") else { return nil }
-    }
-  }
-
-  /// Returns a target as the log spells it.
-  package static func normalized(_ typed: String) -> String {
-    var text = typed[...]
-    while text.count > 1, text.hasSuffix("/") { text.removeLast() }
-    return String(text)
-  }
-
-  package var isFolder: Bool { description.hasPrefix("/") }
-  package var isBucket: Bool { description.hasPrefix("s3:") }
-
-  /// Returns the restic repository of a volume, or that of the cluster.
-  package func repository(of name: String) -> String {
-    name == SavedData.cluster ? "\(self)/\(name)" : "\(self)/volumes/\(name)"
-  }
-}
-
-extension KubernetesSetup {
-  /// The index at which the backups got their target. Earlier ones are elsewhere.
-  package var backupTargetIndex: UInt64 { settings[SettingKey.backupTarget]?.index ?? .max }
-
-  /// Returns the newest backup that the target has of a volume, or of the cluster.
-  package func newestBackup(of name: String) -> SavedData? {
-    volumes.saved[name].flatMap { $0.index > backupTargetIndex ? $0.value : nil }
-  }
-}
-
-extension SettingType<BackupTarget?> {
-  static var backupTarget: Self {
-    let summary = "a bucket, an SFTP server or a folder"
-    let syntax = SettingSyntax(summary: summary, normalized: BackupTarget.normalized) {
-      key, value in
-      // The value is not quoted, since it may have a password.
-      BackupTarget(value) == nil ? "\(key) is \(BackupTarget.forms), without a password" : nil
-    }
-    return Self(syntax: syntax) { $0.flatMap(BackupTarget.init) }
-  }
-}
-
-extension SettingType<Int64> {
-  /// In seconds.
-  static var backupInterval: Self {
-    let summary = "a duration of 1m to 30d"
-    let syntax = SettingSyntax(summary: summary) { key, value in
-      let isValid = TypedValue.seconds(value).map((60...30 * 86_400).contains) == true
-      return isValid ? nil : "\(key) is \(summary), not \(quoted(value))"
-    }
-    return Self(syntax: syntax) { $0.flatMap(TypedValue.seconds) ?? 3600 }
   }
 }

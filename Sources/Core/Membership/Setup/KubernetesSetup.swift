@@ -27,6 +27,8 @@ package struct KubernetesSetup: Hashable, Sendable {
   package var failover = FailoverState()
   package var volumes: VolumeState = .init()
   package var archive: ArchiveState = .init()
+  /// The clusters whose backups are this one's too, the oldest first.
+  package var ancestors: [Ancestor] = []
 
   package init() {}
 

@@ -3,7 +3,7 @@
 //
 // Nodes are named, since a restored cluster gives the same machines new ids.
 
-/// A volume's way to a node. No pod uses the volume meanwhile.
+/// A volume's way to a node.
 package struct VolumeTransfer: Hashable, Sendable {
   /// Where the data comes from.
   package enum Origin: Hashable, Sendable {
@@ -23,6 +23,10 @@ package struct VolumeTransfer: Hashable, Sendable {
   /// With these two, a new leader can finish replacing the volume's object.
   package var path: String = ""
   package var reclaimPolicy: String = ""
+  /// Nil if a node of release 0.4.0 takes part. Then the volume goes alone, and in one step.
+  package var group: TransferGroup?
+  /// The volume whose backup it gets; nil for its own.
+  package var original: String?
 
   package init(volume: String, claim: String, from: String, to: NodeID, origin: Origin) {
     self.volume = volume
@@ -59,6 +63,7 @@ package struct VolumePlacement: Hashable, Sendable {
 /// An event about volumes, or about a round of backups.
 package enum VolumeEvent: Hashable, Sendable {
   case moving(VolumeTransfer)
+  case advanced(TransferStep)
   case placed(VolumePlacement)
   case backupBegun(RoundStart)
   case backupEnded(RoundOutcome)
@@ -66,6 +71,7 @@ package enum VolumeEvent: Hashable, Sendable {
   var type: EventType {
     switch self {
     case .moving: .volumeMoving
+    case .advanced: .volumeAdvanced
     case .placed: .volumePlaced
     case .backupBegun: .backupBegun
     case .backupEnded: .backupEnded
@@ -83,6 +89,9 @@ package enum VolumeEvent: Hashable, Sendable {
     case .moving(var transfer):
       transfer.path = Envelope.redactedText
       return .moving(transfer)
+    case .advanced(var step):
+      if !step.problem.isEmpty { step.problem = Envelope.redactedText }
+      return .advanced(step)
     case .placed(var placement):
       if !placement.problem.isEmpty { placement.problem = Envelope.redactedText }
       return .placed(placement)
@@ -91,6 +100,12 @@ package enum VolumeEvent: Hashable, Sendable {
       outcome.problems = outcome.problems.mapValues { _ in Envelope.redactedText }
       for place in outcome.saved.indices where !outcome.saved[place].reason.isEmpty {
         outcome.saved[place].reason = Envelope.redactedText
+      }
+      for place in outcome.saved.indices where !outcome.saved[place].loss.isEmpty {
+        outcome.saved[place].loss = Envelope.redactedText
+      }
+      for (name, backup) in outcome.unfinished where !backup.problem.isEmpty {
+        outcome.unfinished[name]?.problem = Envelope.redactedText
       }
       return .backupEnded(outcome)
     }
@@ -106,9 +121,13 @@ package enum VolumeEvent: Hashable, Sendable {
 package struct VolumeState: Hashable, Sendable {
   /// The transfers that are under way, by their volumes.
   package private(set) var transfers: [String: KubernetesSetup.Dated<VolumeTransfer>] = [:]
+  /// The last step of each of their groups.
+  package private(set) var steps: [UInt64: KubernetesSetup.Dated<TransferStep>] = [:]
   package private(set) var placements: [String: KubernetesSetup.Dated<VolumePlacement>] = [:]
   /// The newest backup of each volume, and that of the cluster.
   package private(set) var saved: [String: KubernetesSetup.Dated<SavedData>] = [:]
+  /// The last backup of each deleted volume, with the index at which it was gone.
+  package private(set) var deleted: [String: KubernetesSetup.Dated<SavedData>] = [:]
   package private(set) var lastStart: KubernetesSetup.Dated<RoundStart>?
   package private(set) var lastOutcome: KubernetesSetup.Dated<RoundOutcome>?
 
@@ -122,6 +141,12 @@ package struct VolumeState: Hashable, Sendable {
     lastStart?.index == roundIndex ? lastStart : nil
   }
 
+  /// Returns the stage of a group of transfers; nil if it has ended.
+  package func stage(of group: UInt64) -> TransferStage? {
+    guard transfers.values.contains(where: { $0.value.group?.id == group }) else { return nil }
+    return steps[group]?.value.to ?? .copying
+  }
+
   func contradiction(_ event: VolumeEvent) -> String? {
     switch event {
     case .moving(let transfer):
@@ -129,6 +154,8 @@ package struct VolumeState: Hashable, Sendable {
         "\(transfer.claim) is being moved or restored. Wait for that, or end it: muster volume "
           + "move --cancel \(transfer.claim)"
       }
+    case .advanced(let step):
+      stage(of: step.group) == step.from ? nil : "that move has gone on meanwhile"
     case .placed(let placement):
       transfers[placement.volume]?.index == placement.after ? nil : "that move has ended already"
     case .backupBegun(let start):
@@ -141,14 +168,23 @@ package struct VolumeState: Hashable, Sendable {
   package mutating func apply(_ event: VolumeEvent, at index: UInt64) {
     switch event {
     case .moving(let transfer): transfers[transfer.volume] = .init(transfer, at: index)
+    case .advanced(let step): steps[step.group] = .init(step, at: index)
     case .placed(let placement):
-      transfers[placement.volume] = nil
+      let group = transfers.removeValue(forKey: placement.volume)?.value.group
+      if let group, stage(of: group.id) == nil { steps[group.id] = nil }
       placements[placement.volume] = .init(placement, at: index)
     case .backupBegun(let start): lastStart = .init(start, at: index)
     case .backupEnded(let outcome):
       lastOutcome = .init(outcome, at: index)
-      for name in outcome.gone { saved[name] = nil }
-      for data in outcome.saved { saved[data.name] = .init(data, at: index) }
+      for name in outcome.gone {
+        if let last = saved.removeValue(forKey: name) {
+          deleted[name] = .init(last.value, at: index)
+        }
+      }
+      for data in outcome.saved {
+        saved[data.name] = .init(data, at: index)
+        deleted[data.name] = nil
+      }
     }
   }
 }

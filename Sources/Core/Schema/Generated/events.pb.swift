@@ -543,6 +543,14 @@ nonisolated struct WireEnvelope: @unchecked Sendable {
     set {_uniqueStorage()._event = .historyForgotten(newValue)}
   }
 
+  var volumeAdvanced: WireVolumeAdvanced {
+    get {
+      if case .volumeAdvanced(let v)? = _storage._event {return v}
+      return WireVolumeAdvanced()
+    }
+    set {_uniqueStorage()._event = .volumeAdvanced(newValue)}
+  }
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   nonisolated enum OneOf_Event: Equatable, Sendable {
@@ -594,6 +602,7 @@ nonisolated struct WireEnvelope: @unchecked Sendable {
     case undoBegun(WireUndoBegun)
     case undoEnded(WireUndoEnded)
     case historyForgotten(WireHistoryForgotten)
+    case volumeAdvanced(WireVolumeAdvanced)
 
   }
 
@@ -842,6 +851,12 @@ nonisolated struct WireClusterImported: @unchecked Sendable {
   var sourceFile: Data {
     get {_storage._sourceFile}
     set {_uniqueStorage()._sourceFile = newValue}
+  }
+
+  /// Needs event schema 5.
+  var rehearsal: Bool {
+    get {_storage._rehearsal}
+    set {_uniqueStorage()._rehearsal = newValue}
   }
 
   var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -1861,6 +1876,32 @@ nonisolated struct WireVolumeMoving: Sendable {
 
   var reclaimPolicy: String = String()
 
+  /// The rest needs event schema 5. Transfers of one group take effect together or not at all.
+  var group: UInt64 = 0
+
+  var groupSize: UInt32 = 0
+
+  /// The volume whose backup it gets, if that is another one.
+  var original: String = String()
+
+  var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  init() {}
+}
+
+nonisolated struct WireVolumeAdvanced: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  var group: UInt64 = 0
+
+  var from: String = String()
+
+  var to: String = String()
+
+  var problem: String = String()
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   init() {}
@@ -1924,6 +1965,30 @@ nonisolated struct WireBackupEnded: Sendable {
 
   var gone: [String] = []
 
+  var unfinished: [WireUnfinishedBackup] = []
+
+  var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  init() {}
+}
+
+nonisolated struct WireUnfinishedBackup: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  var name: String = String()
+
+  var round: UInt64 = 0
+
+  var since: Int64 = 0
+
+  var running: Bool = false
+
+  var problem: String = String()
+
+  var failures: UInt32 = 0
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   init() {}
@@ -1941,6 +2006,19 @@ nonisolated struct WireSavedData: Sendable {
   var kind: String = String()
 
   var reason: String = String()
+
+  var claim: String = String()
+
+  /// The index of the BackupBegun after which it began.
+  var round: UInt64 = 0
+
+  var checked: Int64 = 0
+
+  var loss: String = String()
+
+  var lossTime: Int64 = 0
+
+  var sharesDisk: Bool = false
 
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -2014,7 +2092,7 @@ nonisolated extension WireDatastoreRole: SwiftProtobuf._ProtoNameProviding {
 
 nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".Envelope"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}time\0\u{3}command_high\0\u{3}command_low\0\u{1}fingerprint\0\u{1}actor\0\u{1}reason\0\u{4}\u{b}cluster_formed\0\u{3}cluster_imported\0\u{3}leader_elected\0\u{3}token_issued\0\u{3}token_revoked\0\u{3}node_joined\0\u{3}node_left\0\u{3}node_removed\0\u{3}node_replaced\0\u{3}node_promoted\0\u{3}node_demoted\0\u{3}endpoint_refreshed\0\u{3}endpoint_pinned\0\u{3}endpoint_unpinned\0\u{3}role_assigned\0\u{3}roles_settled\0\u{3}node_suspected\0\u{3}node_recovered\0\u{3}replica_lost\0\u{3}replica_refetched\0\u{3}maintenance_entered\0\u{3}maintenance_exited\0\u{3}policy_changed\0\u{3}certificate_issued\0\u{3}kubernetes_ca_rotated\0\u{3}note_attached\0\u{3}backup_taken\0\u{3}cluster_recovered\0\u{3}format_raised\0\u{3}datastore_founded\0\u{3}settings_recorded\0\u{3}rollout_begun\0\u{3}rollout_advanced\0\u{3}flags_reported\0\u{3}user_added\0\u{3}user_revoked\0\u{3}range_assigned\0\u{3}node_down\0\u{3}node_fenced\0\u{3}node_up\0\u{3}address_assigned\0\u{3}volume_moving\0\u{3}volume_placed\0\u{3}backup_begun\0\u{3}backup_ended\0\u{3}undo_begun\0\u{3}undo_ended\0\u{3}history_forgotten\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}time\0\u{3}command_high\0\u{3}command_low\0\u{1}fingerprint\0\u{1}actor\0\u{1}reason\0\u{4}\u{b}cluster_formed\0\u{3}cluster_imported\0\u{3}leader_elected\0\u{3}token_issued\0\u{3}token_revoked\0\u{3}node_joined\0\u{3}node_left\0\u{3}node_removed\0\u{3}node_replaced\0\u{3}node_promoted\0\u{3}node_demoted\0\u{3}endpoint_refreshed\0\u{3}endpoint_pinned\0\u{3}endpoint_unpinned\0\u{3}role_assigned\0\u{3}roles_settled\0\u{3}node_suspected\0\u{3}node_recovered\0\u{3}replica_lost\0\u{3}replica_refetched\0\u{3}maintenance_entered\0\u{3}maintenance_exited\0\u{3}policy_changed\0\u{3}certificate_issued\0\u{3}kubernetes_ca_rotated\0\u{3}note_attached\0\u{3}backup_taken\0\u{3}cluster_recovered\0\u{3}format_raised\0\u{3}datastore_founded\0\u{3}settings_recorded\0\u{3}rollout_begun\0\u{3}rollout_advanced\0\u{3}flags_reported\0\u{3}user_added\0\u{3}user_revoked\0\u{3}range_assigned\0\u{3}node_down\0\u{3}node_fenced\0\u{3}node_up\0\u{3}address_assigned\0\u{3}volume_moving\0\u{3}volume_placed\0\u{3}backup_begun\0\u{3}backup_ended\0\u{3}undo_begun\0\u{3}undo_ended\0\u{3}history_forgotten\0\u{3}volume_advanced\0")
 
   fileprivate class _StorageClass {
     var _time: Int64 = 0
@@ -2689,6 +2767,19 @@ nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._Messag
             _storage._event = .historyForgotten(v)
           }
         }()
+        case 65: try {
+          var v: WireVolumeAdvanced?
+          var hadOneofValue = false
+          if let current = _storage._event {
+            hadOneofValue = true
+            if case .volumeAdvanced(let m) = current {v = m}
+          }
+          try decoder.decodeSingularMessageField(value: &v)
+          if let v = v {
+            if hadOneofValue {try decoder.handleConflictingOneOf()}
+            _storage._event = .volumeAdvanced(v)
+          }
+        }()
         default: break
         }
       }
@@ -2911,6 +3002,10 @@ nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._Messag
       case .historyForgotten?: try {
         guard case .historyForgotten(let v)? = _storage._event else { preconditionFailure() }
         try visitor.visitSingularMessageField(value: v, fieldNumber: 64)
+      }()
+      case .volumeAdvanced?: try {
+        guard case .volumeAdvanced(let v)? = _storage._event else { preconditionFailure() }
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 65)
       }()
       case nil: break
       }
@@ -3219,7 +3314,7 @@ nonisolated extension WireClusterFormed: SwiftProtobuf.Message, SwiftProtobuf._M
 
 nonisolated extension WireClusterImported: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".ClusterImported"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}cluster\0\u{1}first\0\u{3}source_cluster\0\u{3}source_index\0\u{3}source_hash\0\u{3}source_file\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}cluster\0\u{1}first\0\u{3}source_cluster\0\u{3}source_index\0\u{3}source_hash\0\u{3}source_file\0\u{1}rehearsal\0")
 
   fileprivate class _StorageClass {
     var _cluster: UInt64 = 0
@@ -3228,6 +3323,7 @@ nonisolated extension WireClusterImported: SwiftProtobuf.Message, SwiftProtobuf.
     var _sourceIndex: UInt64 = 0
     var _sourceHash: Data = Data()
     var _sourceFile: Data = Data()
+    var _rehearsal: Bool = false
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -3244,6 +3340,7 @@ nonisolated extension WireClusterImported: SwiftProtobuf.Message, SwiftProtobuf.
       _sourceIndex = source._sourceIndex
       _sourceHash = source._sourceHash
       _sourceFile = source._sourceFile
+      _rehearsal = source._rehearsal
     }
   }
 
@@ -3268,6 +3365,7 @@ nonisolated extension WireClusterImported: SwiftProtobuf.Message, SwiftProtobuf.
         case 4: try { try decoder.decodeSingularUInt64Field(value: &_storage._sourceIndex) }()
         case 5: try { try decoder.decodeSingularBytesField(value: &_storage._sourceHash) }()
         case 6: try { try decoder.decodeSingularBytesField(value: &_storage._sourceFile) }()
+        case 7: try { try decoder.decodeSingularBoolField(value: &_storage._rehearsal) }()
         default: break
         }
       }
@@ -3298,6 +3396,9 @@ nonisolated extension WireClusterImported: SwiftProtobuf.Message, SwiftProtobuf.
       if !_storage._sourceFile.isEmpty {
         try visitor.visitSingularBytesField(value: _storage._sourceFile, fieldNumber: 6)
       }
+      if _storage._rehearsal != false {
+        try visitor.visitSingularBoolField(value: _storage._rehearsal, fieldNumber: 7)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -3313,6 +3414,7 @@ nonisolated extension WireClusterImported: SwiftProtobuf.Message, SwiftProtobuf.
         if _storage._sourceIndex != rhs_storage._sourceIndex {return false}
         if _storage._sourceHash != rhs_storage._sourceHash {return false}
         if _storage._sourceFile != rhs_storage._sourceFile {return false}
+        if _storage._rehearsal != rhs_storage._rehearsal {return false}
         return true
       }
       if !storagesAreEqual {return false}
@@ -5092,7 +5194,7 @@ nonisolated extension WireAddressAssigned: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension WireVolumeMoving: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".VolumeMoving"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}volume\0\u{1}claim\0\u{1}from\0\u{1}to\0\u{1}source\0\u{1}snapshot\0\u{1}path\0\u{3}reclaim_policy\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}volume\0\u{1}claim\0\u{1}from\0\u{1}to\0\u{1}source\0\u{1}snapshot\0\u{1}path\0\u{3}reclaim_policy\0\u{1}group\0\u{3}group_size\0\u{1}original\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -5108,6 +5210,9 @@ nonisolated extension WireVolumeMoving: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 6: try { try decoder.decodeSingularStringField(value: &self.snapshot) }()
       case 7: try { try decoder.decodeSingularStringField(value: &self.path) }()
       case 8: try { try decoder.decodeSingularStringField(value: &self.reclaimPolicy) }()
+      case 9: try { try decoder.decodeSingularFixed64Field(value: &self.group) }()
+      case 10: try { try decoder.decodeSingularUInt32Field(value: &self.groupSize) }()
+      case 11: try { try decoder.decodeSingularStringField(value: &self.original) }()
       default: break
       }
     }
@@ -5138,6 +5243,15 @@ nonisolated extension WireVolumeMoving: SwiftProtobuf.Message, SwiftProtobuf._Me
     if !self.reclaimPolicy.isEmpty {
       try visitor.visitSingularStringField(value: self.reclaimPolicy, fieldNumber: 8)
     }
+    if self.group != 0 {
+      try visitor.visitSingularFixed64Field(value: self.group, fieldNumber: 9)
+    }
+    if self.groupSize != 0 {
+      try visitor.visitSingularUInt32Field(value: self.groupSize, fieldNumber: 10)
+    }
+    if !self.original.isEmpty {
+      try visitor.visitSingularStringField(value: self.original, fieldNumber: 11)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -5150,6 +5264,54 @@ nonisolated extension WireVolumeMoving: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.snapshot != rhs.snapshot {return false}
     if lhs.path != rhs.path {return false}
     if lhs.reclaimPolicy != rhs.reclaimPolicy {return false}
+    if lhs.group != rhs.group {return false}
+    if lhs.groupSize != rhs.groupSize {return false}
+    if lhs.original != rhs.original {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension WireVolumeAdvanced: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  static let protoMessageName: String = _protobuf_package + ".VolumeAdvanced"
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}group\0\u{1}from\0\u{1}to\0\u{1}problem\0")
+
+  mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularFixed64Field(value: &self.group) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.from) }()
+      case 3: try { try decoder.decodeSingularStringField(value: &self.to) }()
+      case 4: try { try decoder.decodeSingularStringField(value: &self.problem) }()
+      default: break
+      }
+    }
+  }
+
+  func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.group != 0 {
+      try visitor.visitSingularFixed64Field(value: self.group, fieldNumber: 1)
+    }
+    if !self.from.isEmpty {
+      try visitor.visitSingularStringField(value: self.from, fieldNumber: 2)
+    }
+    if !self.to.isEmpty {
+      try visitor.visitSingularStringField(value: self.to, fieldNumber: 3)
+    }
+    if !self.problem.isEmpty {
+      try visitor.visitSingularStringField(value: self.problem, fieldNumber: 4)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  static func ==(lhs: WireVolumeAdvanced, rhs: WireVolumeAdvanced) -> Bool {
+    if lhs.group != rhs.group {return false}
+    if lhs.from != rhs.from {return false}
+    if lhs.to != rhs.to {return false}
+    if lhs.problem != rhs.problem {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -5252,7 +5414,7 @@ nonisolated extension WireBackupBegun: SwiftProtobuf.Message, SwiftProtobuf._Mes
 
 nonisolated extension WireBackupEnded: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".BackupEnded"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}after\0\u{1}time\0\u{1}saved\0\u{1}problems\0\u{1}gone\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}after\0\u{1}time\0\u{1}saved\0\u{1}problems\0\u{1}gone\0\u{1}unfinished\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -5265,6 +5427,7 @@ nonisolated extension WireBackupEnded: SwiftProtobuf.Message, SwiftProtobuf._Mes
       case 3: try { try decoder.decodeRepeatedMessageField(value: &self.saved) }()
       case 4: try { try decoder.decodeRepeatedMessageField(value: &self.problems) }()
       case 5: try { try decoder.decodeRepeatedStringField(value: &self.gone) }()
+      case 6: try { try decoder.decodeRepeatedMessageField(value: &self.unfinished) }()
       default: break
       }
     }
@@ -5286,6 +5449,9 @@ nonisolated extension WireBackupEnded: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if !self.gone.isEmpty {
       try visitor.visitRepeatedStringField(value: self.gone, fieldNumber: 5)
     }
+    if !self.unfinished.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.unfinished, fieldNumber: 6)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -5295,6 +5461,62 @@ nonisolated extension WireBackupEnded: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if lhs.saved != rhs.saved {return false}
     if lhs.problems != rhs.problems {return false}
     if lhs.gone != rhs.gone {return false}
+    if lhs.unfinished != rhs.unfinished {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension WireUnfinishedBackup: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  static let protoMessageName: String = _protobuf_package + ".UnfinishedBackup"
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}round\0\u{1}since\0\u{1}running\0\u{1}problem\0\u{1}failures\0")
+
+  mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.round) }()
+      case 3: try { try decoder.decodeSingularInt64Field(value: &self.since) }()
+      case 4: try { try decoder.decodeSingularBoolField(value: &self.running) }()
+      case 5: try { try decoder.decodeSingularStringField(value: &self.problem) }()
+      case 6: try { try decoder.decodeSingularUInt32Field(value: &self.failures) }()
+      default: break
+      }
+    }
+  }
+
+  func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if self.round != 0 {
+      try visitor.visitSingularUInt64Field(value: self.round, fieldNumber: 2)
+    }
+    if self.since != 0 {
+      try visitor.visitSingularInt64Field(value: self.since, fieldNumber: 3)
+    }
+    if self.running != false {
+      try visitor.visitSingularBoolField(value: self.running, fieldNumber: 4)
+    }
+    if !self.problem.isEmpty {
+      try visitor.visitSingularStringField(value: self.problem, fieldNumber: 5)
+    }
+    if self.failures != 0 {
+      try visitor.visitSingularUInt32Field(value: self.failures, fieldNumber: 6)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  static func ==(lhs: WireUnfinishedBackup, rhs: WireUnfinishedBackup) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.round != rhs.round {return false}
+    if lhs.since != rhs.since {return false}
+    if lhs.running != rhs.running {return false}
+    if lhs.problem != rhs.problem {return false}
+    if lhs.failures != rhs.failures {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -5302,7 +5524,7 @@ nonisolated extension WireBackupEnded: SwiftProtobuf.Message, SwiftProtobuf._Mes
 
 nonisolated extension WireSavedData: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".SavedData"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}time\0\u{1}kind\0\u{1}reason\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}time\0\u{1}kind\0\u{1}reason\0\u{1}claim\0\u{1}round\0\u{1}checked\0\u{1}loss\0\u{3}loss_time\0\u{3}shares_disk\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -5314,6 +5536,12 @@ nonisolated extension WireSavedData: SwiftProtobuf.Message, SwiftProtobuf._Messa
       case 2: try { try decoder.decodeSingularInt64Field(value: &self.time) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.kind) }()
       case 4: try { try decoder.decodeSingularStringField(value: &self.reason) }()
+      case 5: try { try decoder.decodeSingularStringField(value: &self.claim) }()
+      case 6: try { try decoder.decodeSingularUInt64Field(value: &self.round) }()
+      case 7: try { try decoder.decodeSingularInt64Field(value: &self.checked) }()
+      case 8: try { try decoder.decodeSingularStringField(value: &self.loss) }()
+      case 9: try { try decoder.decodeSingularInt64Field(value: &self.lossTime) }()
+      case 10: try { try decoder.decodeSingularBoolField(value: &self.sharesDisk) }()
       default: break
       }
     }
@@ -5332,6 +5560,24 @@ nonisolated extension WireSavedData: SwiftProtobuf.Message, SwiftProtobuf._Messa
     if !self.reason.isEmpty {
       try visitor.visitSingularStringField(value: self.reason, fieldNumber: 4)
     }
+    if !self.claim.isEmpty {
+      try visitor.visitSingularStringField(value: self.claim, fieldNumber: 5)
+    }
+    if self.round != 0 {
+      try visitor.visitSingularUInt64Field(value: self.round, fieldNumber: 6)
+    }
+    if self.checked != 0 {
+      try visitor.visitSingularInt64Field(value: self.checked, fieldNumber: 7)
+    }
+    if !self.loss.isEmpty {
+      try visitor.visitSingularStringField(value: self.loss, fieldNumber: 8)
+    }
+    if self.lossTime != 0 {
+      try visitor.visitSingularInt64Field(value: self.lossTime, fieldNumber: 9)
+    }
+    if self.sharesDisk != false {
+      try visitor.visitSingularBoolField(value: self.sharesDisk, fieldNumber: 10)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -5340,6 +5586,12 @@ nonisolated extension WireSavedData: SwiftProtobuf.Message, SwiftProtobuf._Messa
     if lhs.time != rhs.time {return false}
     if lhs.kind != rhs.kind {return false}
     if lhs.reason != rhs.reason {return false}
+    if lhs.claim != rhs.claim {return false}
+    if lhs.round != rhs.round {return false}
+    if lhs.checked != rhs.checked {return false}
+    if lhs.loss != rhs.loss {return false}
+    if lhs.lossTime != rhs.lossTime {return false}
+    if lhs.sharesDisk != rhs.sharesDisk {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -33,6 +33,35 @@ int clinux_stat_path(const char *path, int follows, struct clinux_file *out);
 // fstat(2).
 int clinux_stat_descriptor(int descriptor, struct clinux_file *out);
 
+// What a copy of a folder needs to know of an entry.
+struct clinux_entry {
+  uint64_t device, inode, links, special_device;
+  int64_t size, modified_seconds, modified_nanoseconds, changed_seconds, changed_nanoseconds;
+  uint32_t mode, owner, group;
+};
+
+// fstatat(2), which follows no link. An empty name stands for the descriptor itself.
+int clinux_stat_entry(int folder, const char *name, struct clinux_entry *out);
+
+// utimensat(2), which follows no link: sets the time of modification.
+int clinux_set_modified(int folder, const char *name, int64_t seconds, int64_t nanoseconds);
+
+// FICLONE of ioctl(2): has a file share the blocks of another one.
+int clinux_clone(int from, int to);
+
+// fallocate(2): makes a hole in a file.
+int clinux_punch(int file, int64_t offset, int64_t length);
+
+// sync_file_range(2): writes the dirty pages of a file, and waits for that.
+int clinux_write_back(int file);
+
+// Returns whether a file may be open or mapped for writing. It takes a lease for a moment.
+bool clinux_may_have_writer(int file);
+
+// Returns whether a file is on ext2 to ext4, XFS, Btrfs or F2FS. There, the first write to a clean
+// page of a mapping changes the file's times.
+bool clinux_dates_mapped_writes(int file);
+
 // pipe2(2): makes a pipe of about `size` bytes, non-blocking and closed on exec.
 int clinux_pipe(int ends[2], int size);
 

@@ -15,9 +15,13 @@ import Volumes
 struct JobLawTests {
   enum Kind: CaseIterable {
     case save, saveCluster, restore, move, retire, make, trash, find, measure, stopPods
+    case restoreGroup, moveGroup
+
+    var isGroup: Bool { self == .restoreGroup || self == .moveGroup }
   }
 
   private static let row = "/data-volumes/pvc-1/row"
+  private static let otherRow = "/data-volumes/pvc-2/row"
   private static let container = "/run/muster/runc/k8s.io/1/state.json"
 
   private func prepare(_ kind: Kind, on node: FakeNode) async throws {
@@ -31,19 +35,24 @@ struct JobLawTests {
       Self.container,
     ] { try machine.write("", to: file) }
     node.log.admit(2)
-    let transfer = VolumeTransfer(
+    var transfer = VolumeTransfer(
       volume: "pvc-1", claim: "a/b", from: "n2", to: NodeID(1),
-      origin: kind == .move ? .node(NodeID(2)) : .backup(snapshot: "1"))
+      origin: [.move, .moveGroup].contains(kind) ? .node(NodeID(2)) : .backup(snapshot: "1"))
+    if kind.isGroup {
+      transfer.group = TransferGroup(id: 7, size: 2)
+      try machine.write("precious", to: Self.otherRow)
+    }
     let placement = VolumePlacement(
       volume: "pvc-1", node: "n2", after: 1, formerNodes: [], problem: "")
     node.setup.withLock {
       $0.volumes.apply(.placed(placement), at: 2)
       if kind != .retire { $0.volumes.apply(.moving(transfer), at: 3) }
     }
-    guard kind == .move else { return }
+    guard kind == .move || kind == .moveGroup else { return }
     try machine.write("new", to: "/n2/pvc-1/row")
     let tar = await SystemAccess().run(["tar", "-c", "-C", machine.path("/n2"), "pvc-1"], .patient)
     node.answers.replace(by: [
+      API.volumeChanges.path: Array("new".utf8),
       API.volumeContent.path: Array(tar.text.utf8),
       API.volumeDigest.path: Array(hex(Array("new".utf8)).utf8),
     ])
@@ -56,7 +65,8 @@ struct JobLawTests {
     @discardableResult func job(_ job: VolumeJob) async throws -> [SavedData] {
       let target = try #require(BackupTarget("/target"))
       let access = TargetAccess(
-        target: target, credentials: [:], passwords: ["pvc-1": "x", SavedData.cluster: "x"])
+        target: target, credentials: [:],
+        passwords: ["pvc-1": "x", "pvc-2": "x", SavedData.cluster: "x"])
       let result = try await VolumeWork(node).run(JobRequest(job, access: access))
       if let problem = result.problem { throw Failure(problem) }
       return result.saved
@@ -73,6 +83,15 @@ struct JobLawTests {
     case .restore, .move:
       try await job(.receive(volume: "pvc-1", transfer: 3))
       return machine.text(of: Self.row) == "new"
+    case .restoreGroup, .moveGroup:
+      let stages: [TransferStage] = [.copying, .stopping, .installing]
+      for stage in stages.drop(while: { $0 != node.setup.value.volumes.stage(of: 7) }) {
+        node.setup.withLock {
+          $0.volumes.apply(.advanced(.init(group: 7, from: stage, to: stage)), at: 4)
+        }
+        try await job(.transfer(volumes: ["pvc-1", "pvc-2"], group: 7, stage: stage, step: 4))
+      }
+      return [Self.row, Self.otherRow].map(machine.text) == ["new", "new"]
     case .retire: try await job(.retire(volume: "pvc-1", placement: 2))
     case .trash: _ = try await folders.perform(VolumeRequest(.trash, "pvc-1"), at: .now)
     case .make:
@@ -125,9 +144,15 @@ struct JobLawTests {
       #expect(saysWhy, "\(context): \(error)")
     }
     let hasData = node.machine.state.contains {
-      $0.hasPrefix("/data-volumes/") && !$0.contains("/work/") && $1 == "precious"
+      $0.hasPrefix("/data-volumes/") && !$0.contains("/work/") && !$0.contains("/copies/")
+        && $1 == "precious"
     }
     #expect(hasData, "\(context)")
+    let rows = Set([Self.row, Self.otherRow].map(node.machine.text))
+    #expect(rows != ["new", "precious"], "\(context)")
+    if kind.isGroup, node.setup.value.volumes.stage(of: 7) != .installing {
+      #expect(rows == ["precious"], "\(context)")
+    }
     node.machine.disturb(nil)
     let isRepeated = try await run(kind, on: node)
     #expect(isRepeated, "\(context)")

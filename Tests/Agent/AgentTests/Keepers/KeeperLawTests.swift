@@ -32,8 +32,8 @@ struct KeeperLawTests {
   }
 
   private static let fullDisk = KeeperLaws(description: "a full disk") { node in
-    try node.addWork(for: "Storage")
     node.machine.isCrowded.replace(by: true)
+    try node.addWork(for: "Storage")
     return Storage(node).keepers(for: .components(node.components))
   }
 

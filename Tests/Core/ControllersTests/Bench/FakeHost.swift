@@ -100,7 +100,7 @@ final class FakeHost: ControllerHost {
     switch job {
     case .saveVolumes(_, let volumes): volumes.map { SavedData($0.name, at: clock.wall) }
     case .saveCluster: [SavedData(SavedData.cluster, at: clock.wall)]
-    case .receive, .retire: []
+    case .transfer, .receive, .retire: []
     }
   }
 

@@ -92,7 +92,9 @@ final class FakeMachine: MachineAccess {
     case .hangs: throw call.timeout
     default:
       // Only the pipe to tar blocks, and tar needs a thread of the tasks to start.
-      guard call.path.contains("/work/") else { return try body(path(call.path)) }
+      guard ["/work/", "/transfers/"].contains(where: call.path.contains) else {
+        return try body(path(call.path))
+      }
       return try await SystemAccess().perform(call, body)
     }
   }

@@ -87,11 +87,18 @@ extension FakeNode {
   private func addVolumes() throws {
     let now = BenchClock.start.milliseconds / 1000
     // The date in the name of pvc-3 is that of a machine without a clock.
-    for folder in ["pvc-1", "trash/pvc-2.5", "trash/pvc-3.9", "trash/pvc-4.\(now)", "work/left"] {
+    for folder in [
+      "pvc-1", "trash/pvc-2.5", "trash/pvc-3.9", "trash/pvc-4.\(now)", "work/left",
+      "transfers/pvc-1.5/data",
+    ] {
       try machine.write("precious", to: "/data-volumes/\(folder)/row")
     }
     try machine.write(
       #"{"\#(directory.volumes)/trash/pvc-2.5": 604800}"#, to: "/data/trash-ages.json")
     try machine.write("", to: directory.restoredVolumes)
+    // On a full disk, two keepers would delete it, and one would cover for the other.
+    if !machine.isCrowded.value {
+      try machine.write("", to: "/data-volumes/copies/pvc-9/pvc-9/row")
+    }
   }
 }

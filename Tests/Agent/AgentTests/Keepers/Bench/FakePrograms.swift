@@ -3,6 +3,8 @@ import Membership
 import Platform
 import Testing
 
+@testable import Volumes
+
 /// One run of a program on a `FakeMachine`. A program that is missing here fails its test.
 struct FakePrograms {
   let machine: FakeMachine
@@ -32,6 +34,7 @@ struct FakePrograms {
   }
 
   func run() async -> ProgramOutput {
+    if options.inputPipe != nil, name == "exe" { return await receiveFolder() }
     if options.inputPipe != nil { return await SystemAccess().run(words, options) }
     options.onStart(0)
     // The watchdog of a pause.
@@ -53,21 +56,30 @@ struct FakePrograms {
     case "du": return operands.map { "3000000\t\($0)\n" }.joined()
     case "exe" where words[1] == "digest-folder":
       return hex(Array(machine.text(of: last + "/row").utf8))
+    case "exe" where words[1] == "copy-folder":
+      let copy = try JSON.decode(FolderCopy.self, Array(words[2].utf8))
+      self["copied while"] = machine.text(of: FakeNode.freezer)
+      try machine.write(machine.text(of: copy.from + "/row"), to: copy.to + "/row")
+      return #"{"files": 0, "bytes": 0}"#
     case "exe": try machine.write("objects", to: "/data/" + words[2])
     case "runc" where words.contains("state"): return #"{"pid": 0, "status": "paused"}"#
     case "runc": try remove("\(machine.path(words[2]))/\(last)")
     case "rm": try remove(last)
-    case "cp":
-      self["copied while"] = machine.text(of: FakeNode.freezer)
-      try machine.write(machine.text(of: operands[0] + "/row"), to: last + "/pvc-1/row")
+    case "df": return "Filesystem\n/dev/sda1\nnas:/\n"
     case "install":
       try remove(last)
       try FileManager.default.linkItem(atPath: operands[0], toPath: last)
     case "nsenter": self["inside \(words[1])"] = input
-    case "sh", "stat", "sync", "unshare", "umount", "conntrack": break
+    case "lsblk", "sh", "stat", "sync", "unshare", "umount", "conntrack": break
     default: Issue.record("FakePrograms lacks \(words)")
     }
     return ""
+  }
+
+  /// Here, the changes of a folder are the text of its one file.
+  private func receiveFolder() async -> ProgramOutput {
+    let script = "mkdir -p data && cat >data/row"
+    return await SystemAccess().run(["sh", "-c", script], options)
   }
 
   private func remove(_ path: String) throws {
@@ -113,9 +125,11 @@ struct FakePrograms {
         of: "\(options.bulkFolder ?? "")/\(operands[0])" + (last == "pvc-1" ? "/row" : ""))
       return #"{"snapshot_id": "1"}"# + "\n"
     }
+    if words.contains("snapshots") { return #"[{"id": "0", "time": "2020-01-01T00:00:00Z"}]"# }
     if words.contains("rewrite") { self["snapshot"] = self["draft"] }
     if let place = words.firstIndex(of: "--target") {
-      try machine.write("new", to: words[place + 1] + "/pvc-1/row")
+      let volume = options.variables["RESTIC_REPOSITORY"]?.split(separator: "/").last ?? ""
+      try machine.write("new", to: "\(words[place + 1])/\(volume)/row")
     }
     return ""
   }

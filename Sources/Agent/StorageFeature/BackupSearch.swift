@@ -1,0 +1,48 @@
+import AgentAPI
+import Logging
+import Membership
+import NodeKit
+import Platform
+import Projections
+import Volumes
+
+/// Finds the backups of claims at the target.
+struct BackupSearch: FeatureOperation {
+  /// At most this many earlier volumes are looked into, since each takes a run of restic.
+  private static let limit = 20
+
+  let agent: any NodeAccess
+  let cluster: Cluster
+
+  /// Returns the backups of a volume, the newest first. Those of other clusters come last.
+  func backups(of volume: String) async throws -> [StoredBackup] {
+    _ = try VolumeFolders(directory).path(of: volume)
+    let repository = try await VolumeCalls(agent).repository(of: volume, in: cluster.setup)
+    try await repository.requireSharedFolder()
+    let all = try await repository.backups()
+    return all.filter { $0.belongs(to: cluster) }.newestFirst(at: .now)
+      + all.filter { !$0.belongs(to: cluster) }.sorted { $0.time > $1.time }
+  }
+
+  /// Returns the backups of the volumes that earlier claims of a name had, the last volume first.
+  func earlierBackups(of claim: String, besides own: [String]) async throws -> [[StoredBackup]] {
+    guard cluster.setup[\.backupTarget] != nil else { return [] }
+    let state = cluster.setup.volumes
+    let others = (Array(state.saved.values) + state.deleted.values).filter {
+      !(own + [SavedData.cluster]).contains($0.value.name)
+    }.sorted { $0.index > $1.index }.map(\.value)
+    // Release 0.4.0 has noted the claim only at the target.
+    let known =
+      others.filter { $0.claim == claim }
+      + others.filter { $0.claim.isEmpty && state.deleted[$0.name] != nil }
+    var found: [[StoredBackup]] = []
+    for data in known.prefix(Self.limit) {
+      do { found.append(try await backups(of: data.name).filter { $0.claim == claim }) } catch
+        where error.exitStatus != .unreachable && (data.claim.isEmpty || !own.isEmpty)
+      {
+        logger.warning("the backups of the deleted volume \(data.name) cannot be read: \(error)")
+      }
+    }
+    return found.filter { !$0.isEmpty }
+  }
+}

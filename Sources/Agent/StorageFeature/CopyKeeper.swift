@@ -1,0 +1,23 @@
+import AgentAPI
+import NodeKit
+import Platform
+import Projections
+import Volumes
+
+/// Deletes the copies of volumes that no backup and no transfer needs any more.
+struct CopyKeeper: Keeper, FeatureOperation {
+  let condition: ConditionID = "volume-copies"
+  let duty = "delete unused copies of volumes"
+  let longestPass = Duration.seconds(3600)
+  let agent: any NodeAccess
+
+  func pass(_ pass: inout KeeperPass) async throws {
+    let folders = VolumeFolders(directory)
+    pass.again(after: .seconds(5))
+    try await StandingCopies(folders).tidy(at: pass.clock.wall)
+    for folder in try await TransferFolder.all(in: folders)
+    where try await agent.place(of: folder.volume).way?.group != folder.group {
+      try await folder.remove()
+    }
+  }
+}

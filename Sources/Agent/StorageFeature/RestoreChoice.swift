@@ -1,0 +1,92 @@
+import AgentAPI
+import Controllers
+import KubernetesObjects
+import Membership
+import Platform
+import Projections
+
+/// Chooses the backups for a restore, and says what they mean for each claim.
+struct RestoreChoice {
+  private let change: VolumeChange
+  /// By claims, the newest first.
+  private var candidates: [String: [StoredBackup]] = [:]
+  private var chosen: [String: StoredBackup] = [:]
+
+  /// - Parameter volumes: all volumes that Kubernetes has.
+  init(for change: VolumeChange, among volumes: [PersistentVolume], _ search: BackupSearch)
+    async throws
+  {
+    self.change = change
+    for (claim, original) in zip(change.claims, change.originals ?? change.claims) {
+      guard original.contains("/") else {
+        candidates[claim] = try await search.backups(of: original)
+        continue
+      }
+      let own = volumes.filter { $0.claim == original && !$0.isReleased }.map(\.fullName)
+      var all: [StoredBackup] = []
+      for name in own { all += try await search.backups(of: name) }
+      all += try await search.earlierBackups(of: original, besides: own).joined()
+      guard !own.isEmpty || !all.isEmpty else {
+        throw Failure(
+          "no claim \(quoted(original)) has a volume of muster's, or a backup. "
+            + "See: muster volume list",
+          .refused)
+      }
+      candidates[claim] = all
+    }
+    if let id = change.snapshot {
+      let named = Set(candidates.values.joined().filter { $0.id.hasPrefix(id) }.map(\.moment))
+      guard named.count == 1 else {
+        throw Failure(
+          "\(quoted(id)) is not the id of one backup. See: muster volume list \(change.claims[0])",
+          .refused)
+      }
+      candidates = candidates.mapValues { $0.filter { named.contains($0.moment) } }
+    } else {
+      candidates = candidates.mapValues { $0.filter { $0.belongs(to: search.cluster) } }
+    }
+    chosen = BackupChoice.together(among: candidates, upTo: latest)
+  }
+
+  private var latest: Timestamp? { change.latest.map { Timestamp(milliseconds: $0) } }
+
+  func backup(for claim: String) throws -> StoredBackup {
+    if let backup = chosen[claim] { return backup }
+    let original = zip(change.claims, change.originals ?? []).first { $0.0 == claim }?.1 ?? claim
+    let limit = latest.map { " up to \($0.rfc3339)" } ?? ""
+    let hasOthers = candidates[claim]?.contains { $0.latestTime <= latest ?? $0.latestTime } == true
+    throw Failure(
+      "the target has no backup of \(original)\(limit)"
+        + (hasOthers ? " that is whole, and of one moment with the others" : "")
+        + ". See: muster volume list" + (original.contains("/") ? " \(original)" : ""), .refused)
+  }
+
+  /// Returns what the operator should know about the backup for a claim.
+  func remarks(for claim: String) -> [String] {
+    guard let backup = chosen[claim], let all = candidates[claim] else { return [] }
+    var lines: [String] = []
+    if !Set(backup.companions).isSubset(of: chosen.values.map(\.volume)) {
+      lines.append("warning: its pod has other volumes, which do not go back with it")
+    }
+    if let wrong = all.first(where: { $0.correctedTime != nil }) {
+      lines.append(
+        "warning: a wrong clock has dated a backup \(wrong.time.rfc3339); the log's order counts")
+    }
+    let newer = all.prefix { $0 != backup }
+    if newer.contains(where: { $0.damaged != nil && $0.latestTime <= latest ?? $0.latestTime }) {
+      lines.append("warning: a newer backup is damaged")
+    }
+    let older = all.dropFirst(newer.count).filter { $0.damaged == nil }
+    if backup.kind == .live, let sound = older.first(where: { $0.kind == .consistent }) {
+      lines.append(
+        "warning: a database may not start from it. For the consistent backup of "
+          + "\(sound.time.rfc3339), add: --snapshot \(sound.shortID)")
+    }
+    if let earlier = older.first(where: { $0.volume != backup.volume }) {
+      lines.append(
+        "note: an earlier claim of that name had \(earlier.volume). For its backup of "
+          + "\(earlier.time.rfc3339), add: --snapshot \(earlier.shortID)")
+    }
+    return lines
+  }
+}

@@ -1,0 +1,175 @@
+import AgentAPI
+import Membership
+import NIOCore
+import NodeKit
+import NodeOptions
+import Platform
+import Volumes
+
+/// The part of the node that gets volumes in a move or a restore.
+struct VolumeReceiving: FeatureOperation {
+  private typealias Wish = @Sendable (VolumePlace.Way) -> Bool
+
+  private static let lookInterval = Duration.seconds(3)
+  private static let unmountLimit = Duration.seconds(300)
+  /// The other node sends nothing while it passes over files that have not changed.
+  private static let longestSilence = Duration.seconds(900)
+
+  let agent: any NodeAccess
+  let repository: @Sendable (_ volume: String) async throws -> ResticRepository
+
+  private var folders: VolumeFolders { VolumeFolders(directory) }
+
+  // MARK: A group
+
+  /// Does a stage's work, which may have been done before.
+  func take(_ stage: TransferStage, of volumes: [String], in group: UInt64) async throws {
+    guard let first = volumes.first else { return }
+    let wish: Wish = { $0.group == group && $0.stage == stage }
+    try await whileWanted(first, wish) {
+      var parts: [(TransferFolder, VolumePlace.Way)] = []
+      for volume in volumes {
+        let way = try await way(of: volume, wish)
+        if stage != .copying { try await awaitUnmounted(volume) }
+        if way.snapshot != nil || way.source != nil {
+          parts.append((try TransferFolder(of: volume, in: group, folders), way))
+        } else if try await !folders.has(volume) {
+          throw Failure("it lacks the folder")
+        }
+      }
+      switch stage {
+      case .copying: try await FolderCopy.catchUp { try await fetch(parts, isLast: false) }
+      case .stopping: try await fetch(parts, isLast: true)
+      case .installing: try await TransferFolder.install(parts.map(\.0))
+      case .arrived, .failed: break
+      }
+    }
+  }
+
+  private func fetch(_ parts: [(TransferFolder, VolumePlace.Way)], isLast: Bool) async throws {
+    for (folder, way) in parts where try await !folder.isWhole {
+      guard let source = way.source?.node?.preferring(settings.peers) else {
+        try await folder.restore(
+          way.snapshot ?? "", from: existingRepository(of: way.original ?? folder.volume))
+        continue
+      }
+      let query = "volume=\(percentEncoded(folder.volume))"
+      try await folder.receive { since, pass, pipe in
+        try await pull(
+          API.volumeChanges.query("\(query)&since=\(since)&pass=\(pass)"), from: source, into: pipe)
+      }
+      if isLast { try await folder.verify { try await digest(query, at: source) } }
+    }
+  }
+
+  // MARK: A volume without a group
+
+  func receiveAlone(_ volume: String, _ index: UInt64) async throws {
+    let wish: Wish = { $0.index == index }
+    try await whileWanted(volume, wish) {
+      let way = try await way(of: volume, wish)
+      func confirm() async throws {
+        try await awaitUnmounted(volume)
+        _ = try await self.way(of: volume, wish)
+      }
+      if let snapshot = way.snapshot {
+        try await folders.restore(
+          volume, from: existingRepository(of: volume), snapshot: snapshot, confirm: confirm)
+      } else if let source = way.source?.node?.preferring(settings.peers) {
+        let query = "volume=\(percentEncoded(volume))"
+        try await folders.receive(
+          volume,
+          archive: { try await pull(API.volumeContent.query(query), from: source, into: $0) },
+          digest: { try await digest(query, at: source) }, confirm: confirm)
+      } else if try await !folders.has(volume) {
+        throw Failure("it lacks the folder")
+      }
+    }
+  }
+
+  // MARK: What the log says
+
+  /// Returns the transfer if it is under way, and for this node. It waits for a leader.
+  private func way(of volume: String, _ isWanted: Wish) async throws -> VolumePlace.Way {
+    while true {
+      do {
+        guard let way = try await agent.place(of: volume).way, isWanted(way),
+          way.receiver == agent.key?.description
+        else { throw Failure("the transfer has ended") }
+        return way
+      } catch  where error.exitStatus.mayPass {
+        try await Task.sleep(for: .seconds(1))
+      }
+    }
+  }
+
+  /// Runs `work`, and cancels it once the transfer has gone on in another way.
+  private func whileWanted(
+    _ volume: String, _ isWanted: @escaping Wish,
+    _ work: @escaping @Sendable () async throws -> Void
+  ) async throws {
+    try await withThrowingTaskGroup(of: Void.self) { tasks in
+      defer { tasks.cancelAll() }
+      tasks.addTask(operation: work)
+      tasks.addTask {
+        while true {
+          try await Task.sleep(for: Self.lookInterval)
+          _ = try await way(of: volume, isWanted)
+        }
+      }
+      do { try await tasks.next() } catch {
+        throw Failure("\(settings.name) did not get it (\(error))")
+      }
+    }
+  }
+
+  // MARK: Where the data comes from
+
+  private func existingRepository(of volume: String) async throws -> ResticRepository {
+    _ = try folders.path(of: volume)
+    let repository = try await repository(volume)
+    guard try await repository.exists() else { throw Failure("the target has no backup of it") }
+    return repository
+  }
+
+  private func pull(_ route: API.Get<[UInt8]>, from source: NodeAddress, into pipe: FolderPipe)
+    async throws
+  {
+    var part: [UInt8] = []
+    try await whileBusy {
+      try await agent.caller.stream(route, from: source, silence: Self.longestSilence) { bytes in
+        part.reserveCapacity(FolderPipe.partSize)
+        part.append(contentsOf: bytes.readableBytesView)
+        if part.count >= FolderPipe.partSize / 2 { try await pipe.write(exchange(&part, with: [])) }
+      }
+    }
+    try await pipe.write(part)
+  }
+
+  private func digest(_ query: String, at source: NodeAddress) async throws -> String {
+    try await whileBusy {
+      try await agent.call(
+        API.volumeDigest.query(query), at: source, timeout: ProgramOptions.longest)
+    }
+  }
+
+  private func awaitUnmounted(_ volume: String) async throws {
+    let deadline = Deadline(after: Self.unmountLimit)
+    try await whileBusy {
+      guard !deadline.hasPassed else {
+        throw Failure("a pod still has it mounted. Delete that pod")
+      }
+      try await VolumeSending(agent).requireUnmounted(volume)
+    }
+  }
+
+  private func whileBusy<Value>(_ work: () async throws -> Value) async throws -> Value {
+    while true {
+      do { return try await work() } catch let error as APIError
+        where error.code == VolumeSending.busy
+      {
+        try await Task.sleep(for: .milliseconds(100))
+      }
+    }
+  }
+}

@@ -1,0 +1,87 @@
+import AgentAPI
+import Logging
+import Membership
+import NodeKit
+import NodeOptions
+import Platform
+import Volumes
+
+/// The part of the node that has a volume in a move. It answers only the node that gets it.
+struct VolumeSending: FeatureOperation {
+  /// The code of the answer that pods still have the volume mounted.
+  static let busy = "volume-busy"
+
+  let agent: any NodeAccess
+
+  init(_ agent: any NodeAccess) { self.agent = agent }
+
+  private var folders: VolumeFolders { VolumeFolders(directory) }
+
+  func changes(_ call: any RouteCall<Nothing>) async throws -> StreamedAnswer {
+    let (volume, way) = try await sendable(call)
+    let folder = try TransferFolder(of: volume, in: way.group ?? 0, folders)
+    let since = try call.number("since")
+    let pass = try call.number("pass")
+    return answer(about: volume) {
+      try await folder.send(since: since, as: pass, isLast: way.stage != .copying, $0)
+    }
+  }
+
+  func archive(_ call: any RouteCall<Nothing>) async throws -> StreamedAnswer {
+    let volume = try await sendable(call).volume
+    return answer(about: volume) { try await folders.pack(volume, $0) }
+  }
+
+  func digest(_ call: any RouteCall<Nothing>) async throws -> String {
+    let (volume, way) = try await sendable(call)
+    let digest = try await folders.digest(of: volume, readsContent: way.group == nil)
+    // No pod may have mounted it meanwhile.
+    _ = try await sendable(call)
+    return digest
+  }
+
+  private func answer(
+    about volume: String,
+    _ run: @escaping @Sendable ((FolderPipe) async throws -> Void) async throws -> Void
+  ) -> StreamedAnswer {
+    { send in
+      do {
+        try await run { pipe in
+          while let part = try await pipe.next() { try await send(part) }
+        }
+      } catch {
+        logger.warning("the volume \(volume) was not sent: \(error)")
+        throw error
+      }
+    }
+  }
+
+  /// Throws unless the caller may read a volume now: it is moving there, and no pod has it if this
+  /// is the last pass.
+  private func sendable(_ call: any RouteCall<Nothing>) async throws -> (
+    volume: String, way: VolumePlace.Way
+  ) {
+    let volume = call.text("volume") ?? ""
+    _ = try folders.path(of: volume)
+    let place: VolumePlace
+    do { place = try await agent.place(of: volume) } catch  where error.exitStatus.mayPass {
+      throw APIError("no leader answers", code: Self.busy, .timedOut)
+    }
+    guard let way = place.way, try way.receiver == call.key.description,
+      let source = way.source?.node, source.key == agent.key
+    else { throw APIError.forbidden }
+    guard try await folders.has(volume) else { throw Failure("\(settings.name) lacks its folder") }
+    if way.stage != .copying { try await requireUnmounted(volume) }
+    return (volume, way)
+  }
+
+  func requireUnmounted(_ volume: String) async throws {
+    let deadline = Deadline(after: .seconds(5))
+    while try await !PodPause().users(of: [volume]).isEmpty {
+      guard !deadline.hasPassed else {
+        throw APIError("a pod on \(settings.name) still has it mounted", code: Self.busy, .timedOut)
+      }
+      try await Task.sleep(for: .milliseconds(50))
+    }
+  }
+}

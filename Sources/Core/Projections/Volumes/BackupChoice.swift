@@ -1,0 +1,92 @@
+package import Membership
+
+/// Says which backups a restore takes.
+package enum BackupChoice {
+  /// Chooses the newest whole backup of each claim up to a time. Volumes that shared a pod get
+  /// those of one moment, since a round may have failed between them.
+  /// - Parameter all: the backups of the claims that are restored together, the newest first.
+  /// - Returns: nothing for a claim that has no such backup.
+  package static func together(among all: [String: [StoredBackup]], upTo latest: Timestamp?)
+    -> [String: StoredBackup]
+  {
+    let volumes = all.mapValues { Set($0.map(\.volume)) }
+    var left = all.mapValues { backups in
+      backups.filter { $0.damaged == nil && $0.latestTime <= latest ?? $0.latestTime }[...]
+    }
+    func claimToGoBack() -> String? {
+      for claim in left.keys.sorted() {
+        guard let own = left[claim]?.first else { continue }
+        for other in left.keys.sorted()
+        where other != claim && volumes[other]?.isDisjoint(with: own.companions) == false {
+          guard let backups = left[other], backups.first?.moment != own.moment else { continue }
+          return backups.contains { $0.moment == own.moment } ? other : claim
+        }
+      }
+      return nil
+    }
+    while let claim = claimToGoBack() { left[claim]?.removeFirst() }
+    return left.compactMapValues(\.first)
+  }
+
+  /// Chooses the cluster's own backup, on a machine that has no log.
+  /// - Returns: the newest one up to a time. If its cluster began while an older one went on, as in
+  ///   a rehearsal, the newest of that one follows.
+  package static func ofCluster(
+    among all: [StoredBackup], upTo latest: Timestamp?, at now: Timestamp
+  ) -> [StoredBackup] {
+    let clusters = Dictionary(grouping: all.filter { $0.damaged == nil }, by: \.cluster)
+    let lives = clusters.values.compactMap {
+      backups -> (newest: StoredBackup, first: Timestamp, last: Timestamp)? in
+      let sorted = backups.newestFirst(at: now).filter { $0.latestTime <= latest ?? $0.latestTime }
+      guard let newest = sorted.first else { return nil }
+      let times = sorted.filter { $0.correctedTime == nil }.map(\.time)
+      return (newest, times.last ?? newest.time, times.first ?? newest.time)
+    }.sorted { ($0.last, $0.newest.id) > ($1.last, $1.newest.id) }
+    guard let youngest = lives.first else { return [] }
+    let rivals = lives.dropFirst().filter { $0.first < youngest.first && youngest.first < $0.last }
+    return [youngest.newest] + rivals.map(\.newest)
+  }
+}
+
+extension BackupRetention {
+  /// A damaged backup stays for this many seconds, in which the target may get its files back.
+  private static let mendingTime: Int64 = 7 * 86_400
+
+  /// Returns the backups that the rule does not keep. The newest one stays in any case, and so does
+  /// the newest consistent one. That also holds for those which fit their companions'.
+  /// - Parameter all: one cluster's backups of the volumes that are saved together.
+  package func surplus(among all: [String: [StoredBackup]], at now: Timestamp) -> [String:
+    [StoredBackup]]
+  {
+    let whole = all.mapValues { $0.newestFirst(at: now).filter { $0.damaged == nil } }
+    let moments = whole.mapValues { Set($0.map(\.moment)) }
+    var keptMoments: Set<StoredBackup.Moment> = []
+    for backups in whole.values {
+      let fitting = backups.filter { backup in
+        backup.companions.allSatisfy { moments[$0]?.contains(backup.moment) != false }
+      }
+      keptMoments.formUnion((kept(of: backups) + kept(of: fitting)).map(\.moment))
+    }
+    return all.mapValues { backups in
+      backups.filter { backup in
+        guard let damaged = backup.damaged else { return !keptMoments.contains(backup.moment) }
+        return damaged.adding(seconds: Self.mendingTime) < now
+      }
+    }
+  }
+
+  /// Only periods with a backup count, so neither an outage nor a wrong clock empties a target.
+  private func kept(of backups: [StoredBackup]) -> [StoredBackup] {
+    var kept = [backups.first, backups.first { $0.kind == .consistent }].compactMap(\.self)
+    for (hours, count) in counts {
+      var periods: Set<Int64> = []
+      let lasts = backups.filter { backup in
+        // Weeks begin on Mondays, and 1970 began on a Thursday.
+        let hour = backup.time.milliseconds / 3_600_000 + 3 * 24
+        return hours == 0 || periods.insert(hour / Int64(hours)).inserted
+      }
+      kept += lasts.prefix(count)
+    }
+    return kept
+  }
+}

@@ -1,0 +1,47 @@
+// What the log says about the backups at the present target.
+
+package import Membership
+
+extension KubernetesSetup {
+  /// The index at which the backups got their target. Earlier ones are elsewhere.
+  package var backupTargetIndex: UInt64 { settings[SettingKey.backupTarget]?.index ?? .max }
+
+  /// Rounds up to this index went to another target, or were those of an ancestor.
+  package var lastForeignRound: UInt64 { max(backupTargetIndex, ancestors.last?.lastIndex ?? 0) }
+
+  /// Whether this cluster only tries the backup of another one, which goes on.
+  package var isRehearsal: Bool { ancestors.last?.goesOn == true }
+
+  /// Whether rounds are taken. A rehearsal only reads the target that it has inherited.
+  package var takesBackups: Bool {
+    self[\.backupTarget] != nil && !(isRehearsal && backupTargetIndex < lastForeignRound)
+  }
+
+  /// The outcome of this cluster's last round to the present target.
+  package var lastRound: RoundOutcome? {
+    volumes.lastOutcome.flatMap { $0.value.after > lastForeignRound ? $0.value : nil }
+  }
+
+  /// Returns the newest backup that the target has of a volume, or of the cluster.
+  package func newestBackup(of name: String) -> SavedData? {
+    volumes.saved[name].flatMap { $0.index > backupTargetIndex ? $0.value : nil }
+  }
+
+  /// Returns the index of the round in which the newest backup began; 0 if there is none.
+  package func savedRound(of name: String) -> UInt64 {
+    guard let saved = volumes.saved[name] else { return 0 }
+    // With release 0.4.0, that is the round which has recorded it.
+    return saved.value.round == 0 ? saved.index : saved.value.round
+  }
+}
+
+extension RoundOutcome {
+  /// Returns the backup of a name if it has failed or still runs.
+  /// - Parameter node: its key in `problems`, which is all that a leader of release 0.4.0 records.
+  package func unfinished(_ name: String, on node: String) -> UnfinishedBackup? {
+    guard unfinished.isEmpty, let problem = problems[node] else { return unfinished[name] }
+    var backup = UnfinishedBackup(round: after, since: time)
+    backup.problem = problem
+    return backup
+  }
+}

@@ -1,0 +1,109 @@
+package import Membership
+
+/// One backup at the target: a snapshot of restic.
+package struct StoredBackup: Equatable, Sendable {
+  /// The place of a round in the log.
+  package struct Order: Hashable, Comparable, Codable, Sendable {
+    package var incarnation: UInt64
+    package var round: UInt64
+
+    package init(incarnation: UInt64, round: UInt64) {
+      self.incarnation = incarnation
+      self.round = round
+    }
+
+    package static func < (a: Self, b: Self) -> Bool {
+      (a.incarnation, a.round) < (b.incarnation, b.round)
+    }
+  }
+
+  /// What the backups of one pause have in common.
+  package struct Moment: Hashable, Sendable {
+    let cluster: String
+    let order: Order?
+    let time: Timestamp
+  }
+
+  package var id: String
+  /// The volume's name, or `SavedData.cluster`.
+  package var volume: String
+  /// The id of the cluster that took it.
+  package var cluster: String
+  /// By a clock that may have been wrong.
+  package var time: Timestamp
+  /// Nil if release 0.4.0 took it.
+  package var order: Order?
+  package var kind: SavedData.Kind = .consistent
+  package var claim: String = ""
+  /// The bytes that its folder took on the disk; nil if that is not known.
+  package var size: Int64?
+  /// The volumes that share a pod with it.
+  package var companions: [String] = []
+  /// When it was found to lack data.
+  package var damaged: Timestamp?
+  /// If `time` cannot be right, the latest time at which it may have been taken.
+  package var correctedTime: Timestamp?
+
+  package init(_ id: String, of volume: String, by cluster: String, at time: Timestamp) {
+    self.id = id
+    self.volume = volume
+    self.cluster = cluster
+    self.time = time
+  }
+
+  package var moment: Moment { Moment(cluster: cluster, order: order, time: time) }
+  /// It has no write from after this time.
+  package var latestTime: Timestamp { correctedTime ?? time }
+  package var shortID: String { String(id.prefix(8)) }
+
+  /// Returns whether a cluster took it, or one of its ancestors did before it was succeeded.
+  package func belongs(to owner: Cluster) -> Bool {
+    guard let ancestor = owner.setup.ancestors.last(where: { $0.id.description == cluster }) else {
+      return cluster == owner.id.description
+    }
+    return order?.round ?? 0 <= ancestor.lastIndex || time <= ancestor.succeeded
+  }
+}
+
+extension [StoredBackup] {
+  /// The seconds by which good clocks may differ.
+  private static let clockMargin: Int64 = 300
+
+  /// Sorts the backups of one repository and one line of clusters by the log, the newest first.
+  /// Dates that contradict that order, or lie in the future, are corrected.
+  package func newestFirst(at now: Timestamp) -> Self {
+    let future = now.adding(seconds: Self.clockMargin)
+    let pairs = compactMap { backup in backup.order.map { (key: ($0, backup.time), backup: backup) }
+    }
+    var sorted = pairs.sorted { $0.key > $1.key }.map(\.backup)
+    let trusted = sorted.longestFallingRun(from: future)
+    var limit = now
+    for place in sorted.indices {
+      if trusted.contains(place) {
+        limit = sorted[place].time
+      } else {
+        sorted[place].correctedTime = limit
+      }
+    }
+    // Those of release 0.4.0 have only their dates.
+    for var backup in filter({ $0.order == nil }).sorted(by: { $0.time > $1.time }) {
+      if backup.time > future { backup.correctedTime = limit }
+      let place = sorted.firstIndex { $0.latestTime < backup.latestTime }
+      sorted.insert(backup, at: place ?? sorted.endIndex)
+    }
+    return sorted
+  }
+
+  /// Returns the places of the most backups whose dates fit their order.
+  private func longestFallingRun(from limit: Timestamp) -> Set<Int> {
+    // The last place of the best run of each length, and the place before each.
+    var ends: [Int] = []
+    var previous: [Int: Int] = [:]
+    for place in indices where self[place].time <= limit {
+      let length = ends.lastIndex { self[$0].time >= self[place].time }.map { $0 + 1 } ?? 0
+      if length > 0 { previous[place] = ends[length - 1] }
+      if length == ends.count { ends.append(place) } else { ends[length] = place }
+    }
+    return ends.last.map { Set(sequence(first: $0) { previous[$0] }) } ?? []
+  }
+}

@@ -1,0 +1,70 @@
+// The text of `muster volume list`.
+
+import Membership
+
+extension VolumeList {
+  /// Returns a size like `12 MiB`.
+  package static func text(ofSize bytes: Int64?) -> String {
+    guard let bytes else { return "-" }
+    let units: [(String, Int64)] = [("TiB", 1 << 40), ("GiB", 1 << 30), ("MiB", 1 << 20)]
+    let (unit, size) = units.first { bytes >= 10 * $0.1 } ?? ("KiB", 1 << 10)
+    return "\(bytes / size + (bytes % size > 0 ? 1 : 0)) \(unit)"
+  }
+
+  package var pretty: String {
+    let none = notSaved.isEmpty ? "There are no volumes.\n" : "muster has made no volumes.\n"
+    var tables = [volumeTable ?? none]
+    tables += volumes.compactMap { Self.table(ofBackups: $0, title: "BACKUP") }
+    let others = [
+      Self.table(["CLAIM", "PROBLEM"], notSaved.map { [$0.claim, "not saved: \($0.reason)"] }),
+      Self.table(
+        ["UNUSED FOLDER", "NODE", "CLAIM"], strays.map { [$0.path, $0.node, $0.claim ?? "-"] }),
+      Self.table(
+        ["DELETED CLAIM", "BACKUP", "VOLUME"],
+        deleted.map { [$0.claim.isEmpty ? "-" : $0.claim, $0.backup?.age ?? "none", $0.volume] }),
+    ]
+    tables += others.compactMap(\.self)
+    tables += deleted.compactMap { Self.table(ofBackups: $0, title: "BACKUP OF \($0.volume)") }
+    if let trashTable { tables.append(trashTable) }
+    return tables.joined(separator: "\n")
+  }
+
+  private var volumeTable: String? {
+    let rows = volumes.map { row -> [String] in
+      let backup = row.backup?.age ?? (row.isOptedOut ? "off" : "none")
+      return [
+        row.claim, row.node, row.state.rawValue, Self.text(ofSize: row.sizeBytes),
+        backup + (row.sharesDisk == true ? " (on the same disk)" : ""),
+        row.checkedAgeSeconds.map(Self.ago) ?? "never", row.volume,
+      ]
+    }
+    return Self.table(["CLAIM", "NODE", "STATE", "SIZE", "BACKUP", "CHECKED", "VOLUME"], rows)
+  }
+
+  private var trashTable: String? {
+    let rows = trash.map { entry -> [String] in
+      let why = "\(entry.reason) \(Self.ago(entry.ageSeconds))"
+      return [entry.path, entry.node, Self.text(ofSize: entry.sizeBytes), why, entry.claim ?? "-"]
+    }
+    return Self.table(["TRASH", "NODE", "SIZE", "WHY", "CLAIM"], rows)
+  }
+
+  private static func table(ofBackups row: Row, title: String) -> String? {
+    let rows = (row.backups ?? []).map { backup -> [String] in
+      let age = backup.age + (backup.caveat.map { " (\($0))" } ?? "")
+      return [
+        backup.time, age, text(ofSize: backup.sizeBytes), String(backup.snapshot?.prefix(8) ?? ""),
+      ]
+    }
+    return table([title, "AGE", "SIZE", "SNAPSHOT"], rows)
+  }
+
+  private static func ago(_ seconds: Int64) -> String {
+    "\(Age(milliseconds: seconds &* 1000)) ago"
+  }
+
+  private static func table(_ header: [String], _ rows: [[String]]) -> String? {
+    guard !rows.isEmpty else { return nil }
+    return TextTable(header: header, rows: rows.map { $0.map { escapedForDisplay($0) } }).render()
+  }
+}

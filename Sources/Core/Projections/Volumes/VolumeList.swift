@@ -1,0 +1,172 @@
+// What `muster volume list` shows, and what `status` and `what-if` say is at stake.
+
+package import Membership
+
+/// The volumes of the class hostpath, and what the trash has.
+package struct VolumeList: Codable, Sendable {
+  package enum State: String, Codable, Sendable { case ready, moving, lost, released, deleted }
+
+  /// One backup of a volume.
+  package struct Backup: Codable, Sendable {
+    /// RFC 3339.
+    package var time: String
+    package var ageSeconds: Int64
+    package var kind: SavedData.Kind
+    /// restic's id; only in the list of one volume's backups.
+    package var snapshot: String?
+    package var sizeBytes: Int64?
+    /// Why it is not to be relied on, like `damaged`.
+    package var caveat: String?
+
+    package init(at time: Timestamp, _ kind: SavedData.Kind, now: Timestamp) {
+      self.time = time.rfc3339
+      self.kind = kind
+      ageSeconds = max(0, now.milliseconds - time.milliseconds) / 1000
+    }
+
+    /// Describes a backup at the target.
+    package init(_ stored: StoredBackup, for cluster: Cluster, now: Timestamp) {
+      self.init(at: stored.latestTime, stored.kind, now: now)
+      time = stored.time.rfc3339
+      snapshot = stored.id
+      sizeBytes = stored.size
+      if stored.correctedTime != nil { caveat = "dated by a wrong clock" }
+      if !stored.belongs(to: cluster) { caveat = "of another cluster, \(stored.cluster)" }
+      if stored.damaged != nil { caveat = "damaged" }
+    }
+
+    var age: String { "\(Age(milliseconds: ageSeconds * 1000)) ago\(kind.mark)" }
+
+    /// The time of the writes that it lacks, like `40 minutes`.
+    package var span: String {
+      let units: [(String, Int64)] = [("day", 86_400), ("hour", 3600), ("minute", 60)]
+      let (unit, size) = units.first { ageSeconds >= 2 * $0.1 } ?? ("second", 1)
+      return counted(Int(ageSeconds / size), unit)
+    }
+  }
+
+  /// One volume.
+  package struct Row: Codable, Sendable {
+    package var claim: String
+    package var volume: String
+    package var node: String
+    package var state: State
+    /// Nil if its node has not said it in time.
+    package var sizeBytes: Int64?
+    package var isOptedOut: Bool = false
+    /// The newest one.
+    package var backup: Backup?
+    /// The time since its backups were found whole.
+    package var checkedAgeSeconds: Int64?
+    /// Whether its backups are on the same disk as itself.
+    package var sharesDisk: Bool?
+    /// All, the newest first; only if its claim was named.
+    package var backups: [Backup]?
+
+    package init(claim: String, volume: String, node: String, state: State) {
+      self.claim = claim
+      self.volume = volume
+      self.node = node
+      self.state = state
+    }
+  }
+
+  /// A claim that gets no backups, or whose last one has not succeeded.
+  package struct Unsaved: Codable, Sendable {
+    package var claim: String
+    package var reason: String
+    /// Whether muster has not made its volume.
+    package var isForeign: Bool = false
+    /// The one node that has such a volume; nil if there is none.
+    package var node: String?
+
+    package init(_ claim: String, because reason: String) {
+      self.claim = claim
+      self.reason = reason
+    }
+  }
+
+  /// A folder of a volume that no pod gets, since the cluster has the volume elsewhere or not at
+  /// all.
+  package struct Stray: Codable, Sendable {
+    package var node: String
+    package var path: String
+    package var claim: String?
+
+    package init(node: String, path: String, claim: String?) {
+      self.node = node
+      self.path = path
+      self.claim = claim
+    }
+  }
+
+  /// A folder in the trash of a node.
+  package struct Trashed: Codable, Sendable {
+    package var node: String = ""
+    package var path: String
+    package var claim: String?
+    /// `deleted`, `moved` or `replaced`.
+    package var reason: String
+    package var ageSeconds: Int64
+    package var sizeBytes: Int64?
+
+    package init(path: String, reason: String, ageSeconds: Int64) {
+      self.path = path
+      self.reason = reason
+      self.ageSeconds = ageSeconds
+    }
+  }
+
+  private static let namedLimit = 3
+
+  package var schemaVersion: Int = 1
+  package var volumes: [Row]
+  package var trash: [Trashed] = []
+  package var notSaved: [Unsaved] = []
+  /// Deleted volumes of which the target has backups, the last one first.
+  package var deleted: [Row] = []
+  package var strays: [Stray] = []
+
+  package init(_ volumes: [Row]) { self.volumes = volumes.sorted { $0.claim < $1.claim } }
+
+  // MARK: What is at stake
+
+  /// Says what the loss of a node costs, the worst first; nil if it has no volumes.
+  package func stake(on node: String) -> String? {
+    func age(_ row: Row) -> Int64 { row.sharesDisk == true ? .max : row.backup?.ageSeconds ?? .max }
+    let rows = volumes.filter { $0.node == node && $0.state != .lost }.sorted { age($0) > age($1) }
+    let all =
+      notSaved.filter { $0.node == node }.map { "all of \($0.claim) (not saved)" }
+      + rows.map(Self.loss)
+    guard !all.isEmpty else { return nil }
+    var losses = Array(all.prefix(Self.namedLimit))
+    if all.count > losses.count {
+      losses.append("writes to \(counted(all.count - losses.count, "more volume"))")
+    }
+    return escapedForDisplay("losing \(node) loses \(joinedList(losses, "and"))")
+  }
+
+  private static func loss(of row: Row) -> String {
+    let name = row.claim + (row.state == .released ? " (released)" : "")
+    if row.sharesDisk == true { return "all of \(name) (its backups are on the same disk)" }
+    return "\(row.backup?.span ?? "all") of \(name)\(row.backup?.kind.mark ?? "")"
+  }
+
+  /// The same for the first nodes that have volumes.
+  package var stakes: [String] {
+    let nodes = Set(volumes.filter { $0.state != .lost }.map(\.node) + notSaved.compactMap(\.node))
+    let sentences = nodes.sorted().prefix(Self.namedLimit).compactMap(stake)
+    let rest = nodes.count - sentences.count
+    return sentences + (rest > 0 ? ["\(counted(rest, "more node")) in: muster volume list"] : [])
+  }
+
+  /// Names the claims whose data may be on any machine; nil if there are none.
+  package var unknownStake: String? {
+    let claims = notSaved.filter { $0.isForeign && $0.node == nil }.map(\.claim)
+    guard !claims.isEmpty else { return nil }
+    return
+      "not saved: \(shortList(claims)), since muster did not make those volumes, "
+      + "nor knows where they are"
+  }
+
+}

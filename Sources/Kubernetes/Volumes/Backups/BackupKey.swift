@@ -1,0 +1,86 @@
+package import AgentAPI
+import Crypto
+import FoundationEssentials
+package import Membership
+package import Platform
+
+/// The one key that an operator keeps. Each volume has a password that follows from it, so a node
+/// that saves its own volumes can read no others.
+package struct BackupKey: Sendable {
+  /// 64 hex digits.
+  package let digits: String
+
+  /// Returns nil unless the text is 64 hex digits, with any blanks.
+  package init?(_ text: [UInt8]) {
+    digits = String(decoding: text, as: UTF8.self).filter { !$0.isWhitespace }
+    guard bytes(hex: digits)?.count == 32 else { return nil }
+  }
+
+  /// What the setting's file has.
+  package var file: [UInt8] { Array((digits + "\n").utf8) }
+
+  /// Returns the password of a repository. The manual shows how to get it without muster.
+  func password(of name: String) -> String {
+    name == SavedData.cluster ? digits : hex(SHA256.hash(data: Array((digits + name).utf8)))
+  }
+
+  /// Returns the access to some repositories.
+  package func access(to target: BackupTarget, credentials: BucketCredentials?, for names: [String])
+    -> TargetAccess
+  {
+    TargetAccess(
+      target: target, credentials: credentials?.variables ?? [:],
+      passwords: names.reduce(into: [:]) { $0[$1] = password(of: $1) })
+  }
+}
+
+/// The access key for a bucket.
+package struct BucketCredentials: Sendable {
+  private static let required = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"]
+  private static let optional = ["AWS_SESSION_TOKEN", "AWS_DEFAULT_REGION", bucketLookup]
+  /// With `dns`, the bucket's name goes into the host name, as some providers need it.
+  static let bucketLookup = "S3_BUCKET_LOOKUP"
+
+  /// How messages describe the file.
+  package static let form: String =
+    "a file with the lines " + required.map { "\($0)=..." }.joined(separator: " and ")
+
+  let variables: [String: String]
+
+  /// Reads lines as a shell, Docker or AWS's own file has them. No message quotes them.
+  package init(parsing text: String) throws(Failure) {
+    var variables: [String: String] = [:]
+    for (number, line) in zip(
+      1..., text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline))
+    {
+      let content = TypedValue.trimmed(line)
+      guard let first = content.first, !"#;[".contains(first) else { continue }
+      let parts = content.trimmingPrefix("export ").split(separator: "=", maxSplits: 1)
+      let typed = TypedValue.trimmed(parts.first ?? "").uppercased()
+      let name = ["REGION", "AWS_REGION"].contains(typed) ? "AWS_DEFAULT_REGION" : typed
+      guard parts.count == 2, (Self.required + Self.optional).contains(name) else {
+        let names = joinedList(Self.required + Self.optional, "or")
+        throw Failure("line \(number) of the credentials does not set \(names)", .usage)
+      }
+      var value = TypedValue.trimmed(parts[1])
+      if value.count > 1, value.first == value.last, value.first == "\"" || value.first == "'" {
+        value = String(value.dropFirst().dropLast())
+      }
+      guard !value.isEmpty, isPrintable(value), variables.updateValue(value, forKey: name) == nil
+      else {
+        throw Failure("line \(number) of the credentials has no value, or a second one", .usage)
+      }
+    }
+    guard Self.required.allSatisfy(variables.keys.contains) else {
+      throw Failure("the credentials are \(Self.form)", .usage)
+    }
+    self.variables = variables
+  }
+
+  /// Returns what the setting's file has. The log has its digest, which the salt keeps from telling
+  /// anything.
+  package func file(salt: [UInt8]) -> [UInt8] {
+    let lines = variables.map { "\($0)=\"\($1)\"\n" }.sorted()
+    return Array(("# \(hex(salt))\n" + lines.joined()).utf8)
+  }
+}

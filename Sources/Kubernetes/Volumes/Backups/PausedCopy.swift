@@ -1,0 +1,99 @@
+import Membership
+import NodeFiles
+import Platform
+
+/// Brings the copies of a group of volumes to one moment: the bulk while their pods run, and the
+/// rest in a pause.
+struct PausedCopy {
+  /// Why there is no copy of one moment.
+  struct Obstacle: Error {
+    let reason: String
+  }
+
+  /// For this many seconds after a pause in vain, there is another one only if it looks short.
+  private static let slowCopyMemory: Int64 = 86_400
+  private static let tooSlow = "a copy takes more than \(PodPause.limit.components.seconds) s"
+  private static let attempts = 3
+
+  let volumes: [String]
+  let copies: StandingCopies
+  let pause: PodPause
+
+  private var folders: VolumeFolders { copies.folders }
+  private var slowMark: String { "\(folders.directory.resticCache)/slow-\(volumes[0])" }
+
+  /// - Parameter size: the bytes that the volumes take.
+  /// - Returns: the monotonic time of the moment, and what each copy has.
+  func take(size: Int64) async throws -> (moment: UInt64, totals: [FolderCopy.Total]) {
+    do {
+      let passes = try await open(size: size)
+      let result: Result<(UInt64, [FolderCopy.Total]), any Error>
+      do { result = .success(try await run(passes)) } catch { result = .failure(error) }
+      try await copies.close(volumes)
+      return try result.get()
+    } catch {
+      try Task.checkCancellation()
+      if "\(error)" == FolderCopy.noRoom { try await tryAll(volumes, copies.remove) }
+      throw Obstacle(reason: "\(error)")
+    }
+  }
+
+  private func open(size: Int64) async throws -> [FolderCopy] {
+
+    var passes: [FolderCopy] = []
+    for volume in volumes { passes.append(try await copies.open(volume)) }
+    var missing = size
+    if try await folders.space().room < size {
+      missing -= try await folders.sizes(
+        of: volumes.map(copies.holder), within: VolumeFolders.limit
+      ).values.reduce(0, +)
+      try await copies.makeRoom(for: missing)
+    }
+    let space = try await folders.space()
+    guard space.room > 0 else { throw Failure(FolderCopy.noRoom) }
+    for place in passes.indices {
+      passes[place].reserve = space.reserve
+      passes[place].onlyClones = space.room < missing
+    }
+    return passes
+  }
+
+  private func run(_ passes: [FolderCopy]) async throws -> (UInt64, [FolderCopy.Total]) {
+    for _ in 1...Self.attempts {
+      let estimate = try await FolderCopy.catchUp {
+        for pass in passes { _ = try await pass.runInChild(.bulk()) }
+      }
+      if estimate > pause.limit / 2, let marked = FileStatus(slowMark)?.seconds,
+        abs(Timestamp.now.milliseconds / 1000 - marked) < Self.slowCopyMemory
+      {
+        throw Failure(Self.tooSlow)
+      }
+      let pods = try await pause.users(of: volumes)
+      let moment = MonotonicClock.now()
+      let totals = try await runLast(passes, pausing: pods)
+      if try await pause.users(of: volumes).isSubset(of: pods) { return (moment, totals) }
+    }
+    throw Failure("a pod started during the copy")
+  }
+
+  private func runLast(_ passes: [FolderCopy], pausing pods: Set<String>) async throws
+    -> [FolderCopy.Total]
+  {
+    var totals: [FolderCopy.Total] = []
+    var isInTime = true
+    do {
+      try await pause.whilePaused(pods) { time in
+        let deadline = Deadline(after: time)
+        defer { isInTime = !deadline.hasPassed }
+        for var pass in passes {
+          pass.isLast = true
+          totals.append(try await pass.runInChild(.init(limit: deadline.remaining)))
+        }
+      }
+    } catch  where !isInTime {
+      try folders.directory.write([], to: slowMark)
+      throw Failure(Self.tooSlow)
+    }
+    return totals
+  }
+}

@@ -1,0 +1,96 @@
+// Finds out what the target has lost. restic's index goes on listing lost data, so no backup would
+// send it again before a repair.
+
+import Membership
+import NodeFiles
+import Platform
+import Projections
+
+extension ResticRepository {
+  /// What `restic check` has found.
+  struct Findings {
+    var errors: [String] = []
+    var brokenPacks: [String] = []
+
+    /// The first error about a file with data, or about the index. Until that is repaired, even a
+    /// new backup may lack data.
+    var lostFile: String? {
+      errors.first {
+        $0.hasPrefix("pack ") || $0.firstRange(of: "loading index") != nil
+          || $0.hasPrefix("download error")
+      }
+    }
+  }
+
+  private struct CheckSummary: Decodable {
+    var count: Int
+    var packs: [String]?
+
+    enum CodingKeys: String, CodingKey {
+      case count = "num_errors"
+      case packs = "broken_packs"
+    }
+  }
+
+  /// Checks that the target has each file that a backup needs, with its size, and reads some
+  /// shares.
+  func findDamage(reading shares: [Int]) async throws -> Findings {
+    var ways = shares.map { "--read-data-subset=\($0)/\(BackupTerms.shareCount)" }
+    if shares.count == BackupTerms.shareCount { ways = ["--read-data"] }
+    var findings = Findings()
+    for way in ways.isEmpty ? ["--with-cache"] : ways {
+      let output = try await run(["check", "--no-lock", way], limit: ProgramOptions.longest)
+      if output.code == 0 { continue }
+      let summary = try output.lines.last { $0.firstRange(of: "num_errors") != nil }.map {
+        try JSON.decode(CheckSummary.self, Array($0.utf8))
+      }
+      let errors = output.resticErrors.map { TypedValue.trimmed($0.prefix(200)) }
+      if summary?.count ?? 0 == 0 || errors.isEmpty { try check(output) }
+      findings.errors += errors
+      findings.brokenPacks += summary?.packs ?? []
+    }
+    return findings
+  }
+
+  /// Has the index list only what the target has. It also finds the files that have come back.
+  func repair(_ findings: Findings) async throws {
+    try await change(["repair", "index"])
+    for pack in Set(findings.brokenPacks).sorted() {
+      // restic first copies the broken file into its folder.
+      try await VolumeFolders(directory).withWorkFolder { work in
+        try check(
+          try await run(["repair", "packs", "--", pack], in: work, limit: ProgramOptions.longest))
+      }
+    }
+  }
+
+  /// Returns the short ids of the snapshots that lack data, according to a repaired index.
+  func damagedSnapshots() async throws -> Set<String> {
+    var uncached = self
+    uncached.hasCache = false
+    let output = try await uncached.run(
+      ["repair", "snapshots", "--dry-run"], limit: ProgramOptions.longest, printsText: true)
+    try check(output)
+    var current = ""
+    var damaged: Set<String> = []
+    for line in output.lines {
+      if line.hasPrefix("snapshot ") {
+        current = String(line.trimmingPrefix("snapshot ").prefix(8))
+      }
+      if line.hasPrefix("would save") || line.hasPrefix("would delete") { damaged.insert(current) }
+    }
+    return damaged
+  }
+
+  /// Tags the backups that lack data, and no others. They stay as they are, since an operator may
+  /// bring the lost files back.
+  func mark(_ damaged: Set<String>, among backups: [StoredBackup], at now: Timestamp) async throws {
+    let changes = Dictionary(
+      grouping: backups.filter { damaged.contains($0.shortID) == ($0.damaged == nil) },
+      by: \.damaged)
+    for (since, backups) in changes {
+      let tag = ResticSnapshot.tag(ofDamageAt: since ?? now)
+      try await change(["tag", since == nil ? "--add" : "--remove", tag, "--"] + backups.map(\.id))
+    }
+  }
+}

@@ -1,0 +1,46 @@
+import History
+import Membership
+import Projections
+
+/// A snapshot as restic lists it. Its host is the cluster, and its tags have the rest.
+struct ResticSnapshot: Decodable {
+  /// Comes before the cluster's id in the host name of a draft.
+  static let draftPrefix = "incomplete-"
+
+  var id: String
+  var time: String
+  var hostname: String?
+  var tags: [String]?
+
+  static func tags(of backup: StoredBackup) -> [String] {
+    var tags = [backup.kind.rawValue] + backup.companions.map { "with=\($0)" }
+    if !backup.claim.isEmpty { tags.append("claim=\(backup.claim)") }
+    if let size = backup.size { tags.append("bytes=\(size)") }
+    if let order = backup.order { tags.append("round=\(order.incarnation).\(order.round)") }
+    return tags
+  }
+
+  static func tag(ofDamageAt time: Timestamp) -> String { "damaged=\(time.rfc3339)" }
+
+  private func values(of key: String) -> [String] {
+    (tags ?? []).filter { $0.hasPrefix(key + "=") }.map { String($0.dropFirst(key.count + 1)) }
+  }
+
+  /// Returns nil for a draft, and for what `restic repair snapshots` has left of a backup.
+  func backup(of volume: String) -> StoredBackup? {
+    guard let time = Timestamp(rfc3339: time), hostname?.hasPrefix(Self.draftPrefix) != true,
+      tags?.contains("repaired") != true
+    else {
+      return nil
+    }
+    var backup = StoredBackup(id, of: volume, by: hostname ?? "", at: time)
+    backup.kind = tags?.lazy.compactMap(SavedData.Kind.init).first ?? .live
+    backup.claim = values(of: "claim").first ?? ""
+    backup.size = values(of: "bytes").first.flatMap { Int64($0) }
+    backup.companions = values(of: "with")
+    backup.damaged = values(of: "damaged").first.flatMap { Timestamp(rfc3339: $0) }
+    let numbers = values(of: "round").first?.split(separator: ".").compactMap { UInt64($0) } ?? []
+    if numbers.count == 2 { backup.order = .init(incarnation: numbers[0], round: numbers[1]) }
+    return backup
+  }
+}

@@ -1,0 +1,138 @@
+package import Membership
+import NodeFiles
+import Platform
+
+/// The local copies from which volumes are saved. Each stays from one round to the next, so that a
+/// round costs only what has changed. They give way when the disk fills.
+package struct StandingCopies: Sendable {
+  /// Copies stay only while this percentage of the disk is free beyond its reserve.
+  private static let marginPercent = 4
+  /// A copy that no backup has used for this many seconds is deleted.
+  private static let idleLimit: Int64 = 8 * 86_400
+  /// The holders of the copies that are in use.
+  private static let used = Shared<Set<String>>([])
+
+  let folders: VolumeFolders
+
+  package init(_ folders: VolumeFolders) { self.folders = folders }
+
+  private var directory: DataDirectory { folders.directory }
+  private var root: String { directory.volumes + "/copies" }
+
+  /// Returns the folder in which a volume's copy has the volume's name.
+  func holder(of volume: String) -> String { "\(root)/\(volume)" }
+  /// Exists only while all that it lists is durable in the copy.
+  private func memory(of volume: String) -> String { holder(of: volume) + "/memory" }
+  private func draftMemory(of volume: String) -> String { memory(of: volume) + ".draft" }
+
+  // MARK: One user at a time
+
+  private func take(_ volumes: [String]) -> Bool {
+    Self.used.withLock { used in
+      guard used.isDisjoint(with: volumes.map(holder)) else { return false }
+      used.formUnion(volumes.map(holder))
+      return true
+    }
+  }
+
+  private func release(_ volumes: [String]) {
+    Self.used.withLock { $0.subtract(volumes.map(holder)) }
+  }
+
+  /// Waits for other users. A new leader may group the volumes in another way than the last one.
+  func using(_ volumes: [String], _ body: () async throws -> Void) async throws {
+    while !take(volumes) { try await Task.sleep(for: .milliseconds(200)) }
+    defer { release(volumes) }
+    try await body()
+  }
+
+  // MARK: Passes
+
+  /// Returns the pass for a volume. `close` has to follow, or else the next round compares all
+  /// files.
+  func open(_ volume: String) async throws -> FolderCopy {
+    try await LocalMachine.change(holder(of: volume)) {
+      try directory.makeFolder($0)
+      try folders.closeToUsers()
+      try directory.remove(draftMemory(of: volume))
+      if try PathReading.exists(memory(of: volume)) {
+        try directory.move(memory(of: volume), to: draftMemory(of: volume))
+      }
+    }
+    return FolderCopy(
+      from: try folders.path(of: volume), to: "\(holder(of: volume))/\(volume)",
+      memory: draftMemory(of: volume))
+  }
+
+  func close(_ volumes: [String]) async throws {
+    try await VolumeFolders.sync(root)
+    for volume in volumes {
+      try await LocalMachine.change(draftMemory(of: volume)) {
+        if try PathReading.exists($0) { try directory.move($0, to: memory(of: volume)) }
+      }
+    }
+  }
+
+  // MARK: Giving way
+
+  func remove(_ volume: String) async throws {
+    guard try await LocalMachine.status(of: holder(of: volume)) != nil else { return }
+    try await LocalMachine.change(memory(of: volume)) { try directory.remove($0) }
+    try await folders.remove(holder(of: volume))
+  }
+
+  private func isCrowded() async throws -> Bool {
+    let disk = try await LocalMachine.read(root) { try LocalMachine.space(at: $0) }
+    return try await folders.space().room < disk.size / 100 * Self.marginPercent
+  }
+
+  /// Returns the bytes that would give way.
+  package func spareSize() async throws -> Int64 {
+    let holders = try await LocalMachine.names(in: root).map(holder).filter {
+      !Self.used.value.contains($0)
+    }
+    guard !holders.isEmpty else { return 0 }
+    // du also counts the blocks that a copy shares with its volume.
+    let kind = try await LocalMachine.run(["stat", "--file-system", "--format=%T", "--", root])
+    if ["xfs\n", "btrfs\n"].contains(where: kind.hasSuffix) { return 0 }
+    return try await folders.sizes(of: holders, within: .seconds(300), needsAll: false).values
+      .reduce(0, +)
+  }
+
+  /// Deletes other copies if that makes room for some bytes. A backup that is consistent is worth
+  /// more than one that is cheap.
+  func makeRoom(for bytes: Int64) async throws {
+    let room = try await folders.space().room
+    guard room < bytes, try await room + spareSize() >= bytes else { return }
+    for volume in try await LocalMachine.names(in: root) where take([volume]) {
+      defer { release([volume]) }
+      if try await folders.space().room < bytes { try await remove(volume) }
+    }
+  }
+
+  /// Deletes all unused copies.
+  /// - Returns: whether others will follow after their backups, while the disk can wait for that.
+  package func giveWay() async throws -> Bool {
+    for volume in try await LocalMachine.names(in: root) where take([volume]) {
+      defer { release([volume]) }
+      try await remove(volume)
+    }
+    guard try await !LocalMachine.names(in: root).isEmpty else { return false }
+    return try await folders.space().room > 0
+  }
+
+  /// Deletes the copies that no backup needs any more, and others while the disk is nearly full.
+  package func tidy(at now: Timestamp) async throws {
+    for volume in try await LocalMachine.names(in: root)
+    where volume.hasPrefix("pvc-") && take([volume]) {
+      defer { release([volume]) }
+      let lastUse = try await LocalMachine.status(of: holder(of: volume))?.seconds ?? 0
+      if now.milliseconds / 1000 - lastUse < Self.idleLimit, try await folders.has(volume),
+        try await !isCrowded()
+      {
+        continue
+      }
+      try await remove(volume)
+    }
+  }
+}

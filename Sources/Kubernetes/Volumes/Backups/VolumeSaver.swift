@@ -1,0 +1,199 @@
+import Glibc
+import Membership
+import NodeFiles
+import Platform
+package import Projections
+
+/// Saves volumes of this node as of one moment: a local copy, and then restic.
+package struct VolumeSaver: Sendable {
+  /// A volume on its way to the target.
+  private struct Part {
+    let volume: VolumeToSave
+    let path: String
+    let backup: ProvenBackup
+    /// Tells whether a restore has replaced the folder meanwhile.
+    let inode: UInt64
+    let sharesDisk: Bool
+    var size: Int64?
+  }
+
+  let folders: VolumeFolders
+  let cluster: String
+  let terms: BackupTerms
+  let repository: @Sendable (String) throws -> ResticRepository
+  var pause = PodPause()
+  private let start = MonotonicClock.now()
+
+  /// - Parameter cluster: the id that the backups get.
+  package init(
+    _ folders: VolumeFolders, of cluster: String, _ terms: BackupTerms,
+    repository: @escaping @Sendable (_ volume: String) throws -> ResticRepository
+  ) {
+    self.folders = folders
+    self.cluster = cluster
+    self.terms = terms
+    self.repository = repository
+  }
+
+  private var copies: StandingCopies { StandingCopies(folders) }
+
+  /// Returns the leader's time at a monotonic time of this machine.
+  private func time(at moment: UInt64) -> Timestamp {
+    Timestamp(milliseconds: terms.time &+ Int64((moment - start) / 1_000_000))
+  }
+
+  /// Saves one group. A leader of release 0.4.0 names all volumes of the node instead.
+  package func save(_ volumes: [VolumeToSave]) async -> VolumeJobResult {
+    var result = VolumeJobResult()
+    do {
+      try await tryAll(terms.order == nil ? groups(of: volumes) : [volumes]) { group in
+        try await copies.using(group.map(\.name)) { try await save(group, into: &result) }
+      }
+    } catch {
+      result.problem = "\(error)"
+    }
+    return result
+  }
+
+  /// Volumes that share a pod are copied in one pause, as are a database's files and its log.
+  func groups(of volumes: [VolumeToSave]) async throws -> [[VolumeToSave]] {
+    var groups: [(pods: Set<String>, volumes: [VolumeToSave])] = []
+    for volume in volumes {
+      let pods = try await pause.users(of: [volume.name])
+      let related = groups.filter { !$0.pods.isDisjoint(with: pods) }
+      groups.removeAll { !$0.pods.isDisjoint(with: pods) }
+      groups.append((pods.union(related.flatMap(\.pods)), related.flatMap(\.volumes) + [volume]))
+    }
+    return groups.map(\.volumes)
+  }
+
+  private func save(_ group: [VolumeToSave], into result: inout VolumeJobResult) async throws {
+    // No pod is paused for a target that is away.
+    var parts: [Part] = []
+    for volume in group { parts.append(try await part(for: volume)) }
+    let sizes = try await folders.sizes(
+      of: parts.map(\.path), within: VolumeFolders.limit, needsAll: false)
+    for place in parts.indices { parts[place].size = sizes[parts[place].path] }
+    try await ProvenBackup.thinning(parts.map(\.backup)) {
+      do { try await saveCopies(parts, into: &result) } catch let obstacle as PausedCopy.Obstacle {
+        try await saveLive(parts, because: obstacle.reason, into: &result)
+      }
+    }
+  }
+
+  private func part(for volume: VolumeToSave) async throws -> Part {
+    let path = try folders.path(of: volume.name)
+    guard let status = try await LocalMachine.status(of: path, followingLinks: true),
+      status.kind == .folder
+    else {
+      throw Failure("the folder of \(volume.claim) is missing")
+    }
+    let backup = try await ProvenBackup(in: repository(volume.name), of: cluster, terms)
+    return Part(
+      volume: volume, path: path, backup: backup, inode: status.inode,
+      sharesDisk: try await backup.repository.sharesDisk(with: path))
+  }
+
+  private func requireSameFolders(_ parts: [Part]) async throws {
+    for part in parts
+    where try await LocalMachine.status(of: part.path, followingLinks: true)?.inode != part.inode {
+      throw Failure("the folder of \(part.volume.claim) was replaced meanwhile")
+    }
+  }
+
+  /// A pod may have mounted volumes that the group lacks, and a restore has to know of those too.
+  private func labels(for parts: [Part], at time: Timestamp) async throws -> [StoredBackup] {
+    let names = Set(parts.map(\.volume.name))
+    let all = names.union(
+      try await pause.mounts().values.filter { !$0.isDisjoint(with: names) }.joined())
+    return parts.map { part in
+      var label = part.backup.label(at: time)
+      label.claim = part.volume.claim
+      label.size = part.size
+      label.companions = all.subtracting([part.volume.name]).sorted()
+      return label
+    }
+  }
+
+  // MARK: Consistent
+
+  private func saveCopies(_ parts: [Part], into result: inout VolumeJobResult) async throws {
+    let names = parts.map(\.volume.name)
+    if let live = parts.first(where: { !$0.volume.mayPause }) {
+      try await tryAll(names, copies.remove)
+      throw PausedCopy.Obstacle(
+        reason: "it shares a pod with \(live.volume.claim), whose claim says so")
+    }
+    let size = parts.compactMap(\.size).reduce(0, +)
+    let (moment, totals) = try await PausedCopy(volumes: names, copies: copies, pause: pause).take(
+      size: size)
+    try await requireSameFolders(parts)
+    let labels = try await labels(for: parts, at: time(at: moment))
+    for (place, name) in names.enumerated() {
+      var content = ProvenBackup.Content(paths: [name], folder: copies.holder(of: name))
+      content.verify = { total in
+        if total != totals[place] {
+          throw Failure("its local copy was damaged, and is made anew", .damaged)
+        }
+      }
+      do {
+        var data = try await parts[place].backup.save(content, as: labels[place])
+        data.sharesDisk = parts[place].sharesDisk
+        result.saved.append(data)
+      } catch let error as Failure where error.exitCode == .damaged {
+        // The fault may lie in the copy.
+        try await copies.remove(name)
+        throw error
+      }
+    }
+  }
+
+  // MARK: Live
+
+  private func saveLive(
+    _ parts: [Part], because obstacle: String, into result: inout VolumeJobResult
+  ) async throws {
+    let labels = try await labels(for: parts, at: time(at: MonotonicClock.now()))
+    var dumped: Set<VolumeToSave.Dump> = []
+    for dump in Set(parts.compactMap(\.volume.dump)) {
+      do {
+        try await PodCommand(dump, in: folders.directory).run()
+        dumped.insert(dump)
+      } catch {
+        // The files alone are better than nothing.
+        result.problem = result.problem ?? "\(error)"
+      }
+    }
+    for (part, var label) in zip(parts, labels) {
+      label.kind = part.volume.dump.map(dumped.contains) == true ? .dumped : .live
+      var data = try await withContent(of: part) { content in
+        content.verify = { _ in try await requireSameFolders(parts) }
+        return try await part.backup.save(content, as: label)
+      }
+      data.reason = part.volume.mayPause ? obstacle : VolumeToSave.wishForLive
+      data.sharesDisk = part.sharesDisk
+      result.saved.append(data)
+    }
+  }
+
+  /// A pod could swap a folder for a link while restic reads it, and so get the machine's files
+  /// into its backup. So restic gets a mount that follows no links. The volume itself may be one.
+  private func withContent(
+    of part: Part, _ body: (inout ProvenBackup.Content) async throws -> SavedData
+  ) async throws -> SavedData {
+    let name = part.volume.name
+    let script =
+      "mkdir -p \(name) && mount -o bind,nosymfollow \(shellQuoted(part.path)) "
+      + "\(name) && exec \"$@\""
+    var content = ProvenBackup.Content(paths: [name], folder: folders.directory.volumes)
+    let isLink = try await LocalMachine.status(of: part.path)?.kind == .link
+    if isLink || geteuid() == 0 {
+      content.wrapper = ["unshare", "--mount", "--propagation=slave", "sh", "-c", script, "sh"]
+    }
+    guard isLink else { return try await body(&content) }
+    return try await folders.withWorkFolder { work in
+      content.folder = work
+      return try await body(&content)
+    }
+  }
+}

@@ -1,0 +1,84 @@
+import FoundationEssentials
+import Glibc
+import Platform
+
+/// One pass that brings the copy of a folder up to date. It runs as `muster copy-folder`, so that
+/// the agent's memory does not grow with the number of files.
+package struct FolderCopy: Codable, Sendable {
+  /// The regular files of a folder, and their sizes.
+  package struct Total: Codable, Equatable, Sendable {
+    var files = 0
+    var bytes: Int64 = 0
+  }
+
+  /// Stands for standard input or output in place of a folder.
+  static let pipe = "-"
+  static let noRoom = "there is no room for a copy"
+
+  var from: String
+  var to: String
+  /// The file that says what the copy has. It is gone after a pass that has failed.
+  var memory = ""
+  /// Whether no program writes meanwhile. Only after such a pass is the copy of one moment.
+  var isLast = false
+  /// The bytes that have to stay free on the disk.
+  var reserve = 0
+  /// Whether it fails unless the copy shares the blocks of the original.
+  var onlyClones = false
+
+  var command: [String] {
+    get throws {
+      [ChildProcess.muster, "copy-folder", String(decoding: try JSON.encode(self), as: UTF8.self)]
+    }
+  }
+
+  /// Repeats a pass for as long as that makes it notably shorter, and so leaves little for the
+  /// last.
+  /// - Returns: the time that it took in the end.
+  @discardableResult
+  package static func catchUp(_ pass: () async throws -> Void) async throws -> Duration {
+    var previous: Duration?
+    while true {
+      let start = MonotonicClock.now()
+      try await pass()
+      let time = Duration.nanoseconds(MonotonicClock.now() - start)
+      if time < .seconds(1) || previous.map({ time > $0 / 2 }) == true { return time }
+      previous = time
+    }
+  }
+
+  /// Has a child process make the pass.
+  func runInChild(_ options: ProgramOptions) async throws -> Total {
+    let output = await LocalMachine.outcome(of: try command, options)
+    try Task.checkCancellation()
+    if let complaint = FolderPipe.complaint(in: output.errors) { throw Failure(complaint) }
+    guard output.code == 0, let line = output.lines.last else {
+      throw output.failure(of: "muster copy-folder")
+    }
+    return try JSON.decode(Total.self, Array(line.utf8))
+  }
+
+  /// Makes the pass.
+  /// - Returns: nil if one end is a pipe.
+  package func run(input: Int32 = 0, output: Int32 = 1) throws -> Total? {
+    guard from != Self.pipe else {
+      try ChangeStream(dup(input), isWritten: false).play(to: FolderWriter(self))
+      return nil
+    }
+    let stream = to == Self.pipe ? try ChangeStream(dup(output), isWritten: true) : nil
+    let reader = try FolderReader(
+      to: stream ?? FolderWriter(self), known: takeMemory(), isLast: isLast)
+    try reader.read(from)
+    try reader.remembered.data.write(to: URL(filePath: memory))
+    try stream?.end()
+    return stream == nil ? reader.total : nil
+  }
+
+  private func takeMemory() throws -> CopyMemory {
+    guard try PathReading.exists(memory) else { return CopyMemory() }
+    let bytes = try Data(contentsOf: URL(filePath: memory))
+    guard unlink(memory) == 0 else { throw Failure.system("remove", memory) }
+    guard try to == Self.pipe || PathReading.exists(to) else { return CopyMemory() }
+    return CopyMemory(bytes)
+  }
+}

@@ -1,0 +1,76 @@
+import Controllers
+import KubernetesObjects
+
+/// The API server and the scheduler of a `VolumeWorld`. A claim has the name of its volume.
+struct VolumeObjects {
+  private var nodes = ObjectList<Node>()
+  private var volumes = ObjectList<PersistentVolume>()
+  private var claims = ObjectList<PersistentVolumeClaim>()
+  private var classes = ObjectList<StorageClass>()
+  private(set) var pods = ObjectList<Pod>()
+  /// The resource version of each object.
+  private var versions: [String: String] = [:]
+  private var revision = 0
+
+  var cached: CachedObjects {
+    var objects = CachedObjects()
+    objects[Node.all] = nodes
+    objects[PersistentVolume.allManaged] = volumes
+    objects[PersistentVolumeClaim.all] = claims
+    objects[StorageClass.named("hostpath")] = classes
+    objects[ObjectQuery<Pod>(namespace: "shop")] = pods
+    for name in nodes.names {
+      objects[Pod.on(node: name)] = ObjectList(pods.filter { $0.spec.nodeName == name })
+    }
+    return objects
+  }
+
+  mutating func store(_ object: any APIObject) {
+    var object = object
+    revision += 1
+    object.metadata.resourceVersion = String(revision)
+    versions[object.fullName] = String(revision)
+    if let node = object as? Node { nodes[node.fullName] = node }
+    if let volume = object as? PersistentVolume { volumes[volume.fullName] = volume }
+    if let claim = object as? PersistentVolumeClaim { claims[claim.fullName] = claim }
+    if let storageClass = object as? StorageClass { classes[storageClass.fullName] = storageClass }
+    if let pod = object as? Pod { pods[pod.fullName] = pod }
+  }
+
+  mutating func remove(_ pod: Pod) {
+    pods[pod.fullName] = nil
+    versions[pod.fullName] = nil
+  }
+
+  mutating func perform(_ write: ObjectWrite) -> WriteOutcome {
+    var object = write.object
+    guard versions[object.fullName] ?? "" == object.metadata.resourceVersion else {
+      return .outdated
+    }
+    if case .delete = write.verb { object.metadata.deletionTimestamp = "now" }
+    store(object)
+    return .done
+  }
+
+  mutating func addVolume(_ name: String, on node: String) {
+    var claim = PersistentVolumeClaim(named: name, in: "shop")
+    claim.spec.volumeName = name
+    var volume = PersistentVolume.made(for: claim, named: name, on: node)
+    volume.followLabel(at: "/" + name)
+    store(claim)
+    store(volume)
+  }
+
+  /// Makes a pod, if a Node has the labels of all its volumes.
+  mutating func schedule(_ application: VolumeWorld.Application) {
+    let own = application.volumes.compactMap { volumes[$0] }
+    guard let node = nodes.first(where: { node in own.allSatisfy { $0.isAvailable(on: node) } })
+    else { return }
+    var pod = Pod(named: application.name, in: "shop")
+    pod.metadata.uid = String(revision)
+    pod.metadata.ownerReferences = [.init(kind: "StatefulSet")]
+    pod.spec.nodeName = node.fullName
+    for name in application.volumes { pod.spec.mount(claim: name) }
+    store(pod)
+  }
+}

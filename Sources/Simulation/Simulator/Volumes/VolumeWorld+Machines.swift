@@ -1,0 +1,197 @@
+// The jobs of the nodes. Each has one step for each volume, and may fail or be cut off at any.
+
+import Controllers
+import KubernetesObjects
+import Membership
+import Projections
+import Raft
+
+/// A node of a `VolumeWorld`.
+final class VolumeMachine {
+  /// A job that has begun.
+  final class Work {
+    let job: VolumeJob
+    /// Each returns why it has failed.
+    var steps: [(Work) -> String?] = []
+    var result = VolumeJobResult()
+    var hangsUntil: Int64 = 0
+
+    init(_ job: VolumeJob) { self.job = job }
+  }
+
+  let id: NodeID
+  var offUntil: Int64?
+  /// The versions on its disk: by volumes, and of what arrives also by groups.
+  var folders: [String: Int] = [:]
+  var arriving: [UInt64: [String: Int]] = [:]
+  var jobs: [Work] = []
+
+  init(_ id: NodeID) { self.id = id }
+
+  var name: String { "n\(id.rawValue)" }
+}
+
+/// A backup, with the truth about it.
+struct SimulatedSnapshot {
+  var backup: StoredBackup
+  let version: Int
+  /// The index of its round; nil if a rehearsal took it.
+  let round: UInt64?
+  var isIntact = true
+}
+
+extension VolumeWorld {
+  private typealias Step = (VolumeMachine.Work) -> String?
+
+  private func machine(_ id: NodeID) -> VolumeMachine? {
+    machines.first { $0.id == id && $0.offUntil == nil }
+  }
+
+  /// Returns nil while a job runs.
+  func answer(_ errand: Errand) -> ChangeOutcome? {
+    if case .findFolder(let volume, let id) = errand, let machine = machine(id) {
+      return .answered(machine.folders[volume] == nil ? .noFolder : .folder(path: "/" + volume))
+    }
+    guard case .volumeJob(let job, let id) = errand, let machine = machine(id) else {
+      return .failed(.other("it does not answer"))
+    }
+    guard let work = machine.jobs.last(where: { $0.job == job }) else {
+      machine.jobs.append(begin(job, on: machine))
+      return nil
+    }
+    guard work.steps.isEmpty else { return nil }
+    if case .transfer(_, _, .installing, _) = job, let problem = work.result.problem {
+      machine.jobs.removeAll { $0 === work }
+      return .failed(.other(problem))
+    }
+    return .answered(.jobEnded(work.result))
+  }
+
+  func work(on machine: VolumeMachine) {
+    if let end = machine.offUntil, end <= now {
+      machine.offUntil = nil
+      append(.failover(.up(machine.id, fence: 0)))
+    }
+    for work in machine.jobs where !work.steps.isEmpty && work.hangsUntil <= now {
+      let step = work.steps.removeFirst()
+      work.result.problem = hasFaults && dice.chance(percent: 8) ? "the disk fails" : step(work)
+      if work.result.problem != nil { work.steps = [] }
+    }
+  }
+
+  private func begin(_ job: VolumeJob, on machine: VolumeMachine) -> VolumeMachine.Work {
+    let work = VolumeMachine.Work(job)
+    switch job {
+    case .saveCluster: work.result.saved = [SavedData(SavedData.cluster, at: wallTime)]
+    case .saveVolumes(let round, let volumes):
+      work.steps = save(volumes.map(\.name), in: round, on: machine)
+      if volumes[0].name == applications[0].volumes[0] {
+        work.hangsUntil = hasFaults ? now + Int64(dice.spread(5, 600)) : .max
+      }
+    case .transfer(let volumes, let group, let stage, _):
+      work.steps = volumes.map { volume in
+        { [unowned self] _ in take(stage, of: volume, in: group, on: machine) }
+      }
+    case .retire(let volume, _):
+      let state = cluster.setup.volumes
+      if state.transfers[volume] == nil, state.placements[volume]?.value.node != machine.name {
+        machine.folders[volume] = nil
+      }
+    case .receive: fail("a transfer has no group")
+    }
+    return work
+  }
+
+  private func take(
+    _ stage: TransferStage, of volume: String, in group: UInt64, on machine: VolumeMachine
+  ) -> String? {
+    guard cluster.setup.volumes.stage(of: group) == stage,
+      let transfer = cluster.setup.volumes.transfers[volume]?.value
+    else { return "the transfer has ended" }
+    switch (stage, transfer.origin) {
+    case (.installing, _):
+      if let version = machine.arriving[group]?.removeValue(forKey: volume) {
+        machine.folders[volume] = version
+      }
+    case (.copying, .backup(let id)):
+      guard let snapshot = target[volume]?.first(where: { $0.backup.id == id && $0.isIntact })
+      else { return "restic fails" }
+      machine.arriving[group, default: [:]][volume] = snapshot.version
+    case (_, .node(let source)) where stage == .copying || bug != .noLastPass:
+      guard let version = self.machine(source)?.folders[volume] else { return "nothing is sent" }
+      machine.arriving[group, default: [:]][volume] = version
+    default: break
+    }
+    return nil
+  }
+
+  private func save(_ names: [String], in round: UInt64, on machine: VolumeMachine) -> [Step] {
+    let terms = BackupTerms(for: names, round: round, in: cluster, at: wallTime)
+    let kind: SavedData.Kind = hasFaults && dice.chance(percent: 50) ? .live : .consistent
+    let mounted = applications.first { $0.volumes.contains(names[0]) }?.volumes ?? []
+    let paused = machine.folders
+    let saves = names.map { name -> Step in
+      var backup = StoredBackup(
+        "\(dice.next())", of: name, by: cluster.id.description, at: wallTime)
+      backup.order = bug == .orderByClock ? nil : terms.order
+      backup.kind = kind
+      backup.companions = bug == .companionsAreIgnored ? [] : mounted.filter { $0 != name }
+      return { [unowned self] work in
+        guard let version = paused[name] else { return "its folder is missing" }
+        work.result.saved.append(
+          store(SimulatedSnapshot(backup: backup, version: version, round: round), terms))
+        return nil
+      }
+    }
+    return saves + [
+      { [unowned self] _ in
+        if terms.isThinningDue { thinOut(names, terms) }
+        return nil
+      }
+    ]
+  }
+
+  private func store(_ new: SimulatedSnapshot, _ terms: BackupTerms) -> SavedData {
+    let name = new.backup.volume
+    var data = SavedData(name, at: new.backup.time, new.backup.kind, reason: "no room")
+    data.checked = data.time
+    data.loss = terms.loss(in: name, having: target[name, default: []].map(\.backup)) ?? ""
+    for (place, old) in target[name, default: []].enumerated()
+    where !old.isIntact && old.backup.damaged == nil {
+      target[name]?[place].backup.damaged = data.time
+      data.loss = "a file is gone"
+    }
+    target[name, default: []].append(new)
+    counts["saved " + name, default: 0] += 1
+    return data
+  }
+
+  private func thinOut(_ names: [String], _ terms: BackupTerms) {
+    let before = [false, true].map { newestRound(of: names, onlyConsistent: $0) }
+    var own: [String: [StoredBackup]] = [:]
+    for var backup in names.flatMap({ target[$0] ?? [] }).map(\.backup)
+    where backup.cluster == cluster.id.description {
+      if bug == .thinningIgnoresKind { backup.kind = .live }
+      own[backup.volume, default: []].append(backup)
+    }
+    for (name, surplus) in terms.retention?.surplus(among: own, at: wallTime) ?? [:] {
+      target[name]?.removeAll { surplus.map(\.id).contains($0.backup.id) }
+      counts["thinned", default: 0] += surplus.count
+    }
+    if [false, true].map({ newestRound(of: names, onlyConsistent: $0) }) != before {
+      fail("the newest whole or consistent backup of \(names) was thinned out")
+    }
+  }
+
+  /// Returns the last round of which all these volumes have a backup of one moment that counts.
+  func newestRound(of names: [String], onlyConsistent: Bool = false) -> UInt64? {
+    let usable = names.map { name in
+      target[name, default: []].filter {
+        $0.backup.damaged == nil && (!onlyConsistent || $0.backup.kind == .consistent)
+      }
+    }
+    return usable[0].filter { one in
+      usable.allSatisfy { $0.contains { $0.backup.moment == one.backup.moment } }
+    }.compactMap(\.round).max()
+  }
+}

@@ -1,0 +1,187 @@
+// Runs the controllers of volumes, transfers and backups, with the log's rules and the choice and
+// thinning of backups, as the agent does. Consensus, Kubernetes, the nodes' jobs and restic are
+// models. An application writes one growing number to all of its volumes.
+
+import Controllers
+import KubernetesObjects
+import Membership
+import Projections
+import Raft
+import Replication
+
+/// One seed's run.
+package final class VolumeWorld {
+  /// A mistake that the invariants have to find.
+  package enum Bug: CaseIterable, Sendable {
+    case orderByClock, rehearsalCounts, claimsGoAlone, companionsAreIgnored, thinningIgnoresKind,
+      noLastPass
+  }
+
+  final class Application {
+    let name: String
+    let volumes: [String]
+    /// What its next pod has to find.
+    var version = 0
+
+    init(_ name: String, volumes: [String]) {
+      self.name = name
+      self.volumes = volumes
+    }
+  }
+
+  /// In seconds, as all times here.
+  static let tick: Int64 = 5
+  static let interval: Int64 = 300
+
+  let bug: Bug?
+  let applications = [
+    Application("bad", volumes: ["pvc-0"]), Application("db", volumes: ["pvc-1", "pvc-2"]),
+    Application("web", volumes: ["pvc-3"]),
+  ]
+  let machines = (1...3).map { VolumeMachine(NodeID($0)) }
+  var dice: SplitMix64
+  var now: Int64 = 0
+  /// By how much the leader's clock is wrong.
+  var clockError: Int64 = 0
+  var hasFaults = true
+  var cluster = Cluster()
+  var kubernetes = VolumeObjects()
+  var target: [String: [SimulatedSnapshot]] = [:]
+  /// The version that each group of transfers restores.
+  var restores: [UInt64: (Application, version: Int)] = [:]
+  var controllers: [Reconciliation] = []
+  /// What leaders have sent. That of a former leader has no controller, and may still take effect.
+  var underWay: [(controller: Int?, change: PlannedChange)] = []
+
+  package private(set) var violation: String?
+  /// How often each thing has happened.
+  package internal(set) var counts: [String: Int] = [:]
+
+  /// Plays faults and commands for a time in nanoseconds. Then only one dump command goes on
+  /// hanging.
+  package init(seed: UInt64, duration: UInt64, bug: Bug? = nil) {
+    self.bug = bug
+    dice = SplitMix64(seed: seed, stream: 2)
+    form()
+    while now < duration / second, violation == nil {
+      injectFaults()
+      if dice.chance(percent: 5) { giveCommand() }
+      step()
+    }
+    hasFaults = false
+    clockError = 0
+    requireOwnFates()
+  }
+
+  var wallTime: Timestamp { Timestamp(milliseconds: (1_800_000_000 + now + clockError) * 1000) }
+
+  func fail(_ text: String) { violation = violation ?? "after \(now) s, \(text)" }
+
+  func run(for seconds: Int64) {
+    for _ in 0..<seconds / Self.tick where violation == nil { step() }
+  }
+
+  private func form() {
+    let members = machines.compactMap { machine -> Member? in
+      guard let address = Address("10.0.0.\(machine.id.rawValue):25000") else { return nil }
+      let isServer = machine === machines[0]
+      let record = NodeRecord(
+        id: machine.id, name: machine.name, role: isServer ? .controlPlane : .worker,
+        endpoints: Endpoints(cluster: address), key: Digest(words: [1, 0, 0, machine.id.rawValue]),
+        failureDomain: "1", version: "0.5.0+\(isServer ? "kubernetes" : "kubelet").1.34.3")
+      return Member(record: record, joined: wallTime, joinIndex: 0, endpointIndex: 0)
+    }
+    var setup = KubernetesSetup()
+    let settings = [
+      AddOn.storage.rawValue: "on", "backup.to": "/target", "backup.every": "\(Self.interval)s",
+      "backup.keep": "2,2h",
+    ]
+    setup.settings = settings.mapValues { .init($0, at: 0) }
+    cluster = Cluster(
+      id: ClusterID(7), incarnation: 1, formed: wallTime, nodes: members, setup: setup, lastIndex: 1
+    )
+    for machine in machines { kubernetes.store(Node(named: machine.name)) }
+    for name in applications.flatMap(\.volumes) {
+      kubernetes.addVolume(name, on: machines[1].name)
+      machines[1].folders[name] = 0
+    }
+    electLeader()
+  }
+
+  @discardableResult
+  func append(_ event: SetupEvent) -> Bool {
+    let index = cluster.lastIndex + 1
+    let envelope = Envelope(
+      time: max(wallTime, cluster.lastTime), command: CommandID(high: 1, low: index),
+      fingerprint: 0, actor: "n1", event: .setup(event))
+    guard cluster.evolve(RecordedEvent(index: index, term: 1, envelope: envelope)) == nil else {
+      return false
+    }
+    if case .volume(.advanced(let step)) = event {
+      counts["\(step.from) to \(step.to)", default: 0] += 1
+      if step.to == .arrived, let (application, version) = restores[step.group] {
+        application.version = version
+      }
+    }
+    return true
+  }
+
+  // MARK: The leader
+
+  func electLeader() {
+    let names = ["volumes", "volume-transfers", "backups"]
+    controllers = standingControllers.filter { names.contains($0.name) }.map(Reconciliation.init)
+    underWay = underWay.map { (nil, $0.change) }
+  }
+
+  private func step() {
+    now += Self.tick
+    for machine in machines { work(on: machine) }
+    for application in applications { runPod(of: application) }
+    let situation = Situation(
+      cluster: cluster, objects: kubernetes.cached, isLeading: true, signs: SignsOfLife(at: .zero),
+      now: .seconds(now), wallTime: wallTime)
+    for place in controllers.indices {
+      underWay += controllers[place].pass(in: situation, isConfirmed: true).map { (place, $0) }
+    }
+    for (controller, change) in exchange(&underWay, with: []) {
+      let isLate = hasFaults && dice.chance(percent: 10)
+      let outcome = isLate ? nil : carryOut(change.steps[0])
+      if let controller, let outcome {
+        controllers[controller].finish(change, with: outcome, at: .seconds(now))
+      } else if isLate || controller != nil {
+        underWay.append((controller, change))
+      }
+    }
+  }
+
+  /// Returns nil while a job runs.
+  private func carryOut(_ step: PlannedChange.Step) -> ChangeOutcome? {
+    let outcome: ChangeOutcome?
+    switch step {
+    case .write(let write): outcome = .written(kubernetes.perform(write))
+    case .record(let event): outcome = append(event) ? .written(.done) : .failed(.other("refused"))
+    case .errand(let errand): outcome = answer(errand)
+    }
+    return hasFaults && dice.chance(percent: 2) ? .failed(.other("the answer is lost")) : outcome
+  }
+
+  // MARK: Applications
+
+  private func runPod(of application: Application) {
+    guard let pod = kubernetes.pods["shop/" + application.name] else {
+      return kubernetes.schedule(application)
+    }
+    guard
+      let machine = machines.first(where: { $0.name == pod.spec.nodeName && $0.offUntil == nil })
+    else { return }
+    if pod.metadata.isEnding, dice.chance(percent: 60) { return kubernetes.remove(pod) }
+    let found = application.volumes.map { machine.folders[$0] }
+    guard found.allSatisfy({ $0 == application.version }) else {
+      return fail(
+        "\(application.name) finds \(found) on \(machine.name), and not \(application.version)")
+    }
+    application.version = Int(now)
+    for volume in application.volumes { machine.folders[volume] = application.version }
+  }
+}

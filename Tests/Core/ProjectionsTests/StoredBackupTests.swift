@@ -1,0 +1,97 @@
+import Testing
+
+@testable import Membership
+@testable import Projections
+
+@Suite struct StoredBackupTests {
+  private func hour(_ number: Int64) -> Timestamp {
+    Timestamp(milliseconds: (480_000 + number) * 3_600_000)
+  }
+
+  /// Returns backups of consecutive rounds, whose ids are those rounds.
+  private func backups(at hours: [Int64], of volume: String = "a", by cluster: String = "c")
+    -> [StoredBackup]
+  {
+    zip(UInt64(1)..., hours).map { round, time in
+      var backup = StoredBackup("\(round)", of: volume, by: cluster, at: hour(time))
+      backup.order = .init(incarnation: 1, round: round)
+      return backup
+    }
+  }
+
+  @Test(
+    "The log's order counts, and --at never takes a later backup for its wrong date",
+    arguments: [8, 99, -99] as [Int64])
+  func wrongClock(date: Int64) {
+    let sorted = backups(at: [1, 2, date, 4, 5]).newestFirst(at: hour(9))
+    #expect(sorted.map(\.id) == ["5", "4", "3", "2", "1"])
+    #expect(sorted.map(\.correctedTime) == [nil, nil, hour(4), nil, nil])
+    #expect(BackupChoice.together(among: ["a": sorted], upTo: hour(2))["a"]?.id == "2")
+  }
+
+  @Test("Backups of 0.4.0 go by their dates, unless those lie in the future")
+  func withoutOrder() {
+    let old = [0, 3, 7, 99].map { StoredBackup("old \($0)", of: "a", by: "c", at: hour($0)) }
+    #expect(
+      (old + backups(at: [2, 5])).newestFirst(at: hour(9)).map(\.id) == [
+        "old 7", "2", "old 3", "1", "old 99", "old 0",
+      ])
+  }
+
+  @Test("The volumes of one pod go back to one moment at which all are whole")
+  func companions() {
+    var all = ["a": backups(at: [1, 2, 3]), "b": backups(at: [1, 2], of: "b")].mapValues {
+      $0.newestFirst(at: hour(9))
+    }
+    for place in 0..<3 { all["a"]?[place].companions = ["b"] }
+    #expect(BackupChoice.together(among: all, upTo: nil).mapValues(\.id) == ["a": "2", "b": "2"])
+    all["a"]?[1].damaged = hour(4)
+    #expect(BackupChoice.together(among: all, upTo: nil).mapValues(\.id) == ["a": "1", "b": "1"])
+    all["b"] = nil
+    #expect(BackupChoice.together(among: all, upTo: nil)["a"]?.id == "3")
+  }
+
+  @Test("An ancestor's backups count up to its succession, and a rehearsal's never by themselves")
+  func lineage() {
+    var cluster = Cluster()
+    cluster.setup.ancestors = [Ancestor(ClusterID(5), upTo: 1, at: hour(3), goesOn: false)]
+    let old = backups(at: [1, 2, 4], by: ClusterID(5).description)
+    #expect((old + backups(at: [1])).map { $0.belongs(to: cluster) } == [true, true, false, false])
+    func choice(beside hours: [Int64]) -> [Timestamp] {
+      BackupChoice.ofCluster(among: old + backups(at: hours), upTo: nil, at: hour(9)).map(\.time)
+    }
+    #expect(choice(beside: [3]) == [hour(4)] && choice(beside: [5]) == [hour(5)])
+    #expect(choice(beside: [3, 5]) == [hour(5), hour(4)])
+  }
+
+  @Test(
+    "Retention goes by the backups' times, whatever today is, and spares the last consistent one",
+    arguments: [80, 99_000, -480_000] as [Int64])
+  func retention(today: Int64) throws {
+    var all = backups(at: Array(0..<72) + [71, 71, 71])
+    for place in 5..<all.count { all[place].kind = .live }
+    let surplus = try #require(
+      BackupRetention("2h,3d")?.surplus(among: ["a": all], at: hour(today))["a"])
+    #expect(all.filter { !surplus.contains($0) }.map(\.id) == ["5", "24", "48", "71", "75"])
+    for text in ["", "0", "7x", "5m", "1d,2d", "1001h", "d", "1d,"] {
+      #expect(BackupRetention(text) == nil)
+    }
+  }
+
+  @Test(
+    "All data is read within four weeks, at any interval",
+    arguments: [1, 24, 7 * 24, 28 * 24] as [Int64])
+  func shares(interval: Int64) {
+    var cluster = Cluster()
+    cluster.setup.settings["backup.to"] = .init("/b", at: 0)
+    var read: [Int] = []
+    for time in stride(from: 0, through: 28 * 24, by: Int(interval)).map({ hour(Int64($0)) }) {
+      read += BackupTerms(for: ["a"], round: 1, in: cluster, at: time).dueShares(of: "a")
+      var outcome = RoundOutcome(after: 1, time: time)
+      outcome.saved = [SavedData("a", at: time)]
+      outcome.saved[0].checked = time
+      cluster.setup.volumes.apply(.backupEnded(outcome), at: 2)
+    }
+    #expect(read.dropFirst().sorted() == Array(1...28))
+  }
+}

@@ -1,0 +1,26 @@
+import Simulator
+import Testing
+
+@Suite struct VolumeWorldTests {
+  @Test("Applications keep their data through faults in backups, moves and restores")
+  func invariants() {
+    var seen: Set<String> = []
+    for seed: UInt64 in 1...8 {
+      let world = VolumeWorld(seed: seed, duration: 7200 * second)
+      #expect(world.violation == nil, "muster-sim --volumes --seed \(seed) --seconds 7200")
+      seen.formUnion(world.counts.filter { $0.value > 0 }.keys)
+    }
+    #expect(
+      seen.isSuperset(of: [
+        "thinned", "copying to failed", "stopping to failed", "installing to arrived",
+      ]))
+  }
+
+  @Test("Each planted bug is found", arguments: VolumeWorld.Bug.allCases)
+  func plantedBug(_ bug: VolumeWorld.Bug) {
+    #expect(
+      (1...20).contains {
+        VolumeWorld(seed: $0, duration: 7200 * second, bug: bug).violation != nil
+      })
+  }
+}
