@@ -176,6 +176,10 @@ def no_room(cluster: Cluster, server: Machine) -> None:
 def killed_in_pause(cluster: Cluster, server: Machine) -> None:
     """A copy that is stopped in the pause stands for a slow disk."""
     node, _ = bank.folder(server, bank.SQLITE)
+    probe = "{exec: {command: ['true']}, periodSeconds: 3, timeoutSeconds: 2}"
+    patch = f"spec: {{template: {{spec: {{containers: [{{name: sqlite, livenessProbe: {probe}}}]}}}}}}"
+    server.shell(f'muster kubectl patch deployment/sqlite --patch "{patch}"')
+    server.shell("muster kubectl rollout status deployment/sqlite")
     write(node.path("/root/stall"), STALL)
     node.shell("systemd-run --quiet --collect --unit stall --property CPUWeight=10000 bash /root/stall")
     with ThreadPoolExecutor(1) as threads:
@@ -185,7 +189,7 @@ def killed_in_pause(cluster: Cluster, server: Machine) -> None:
         node.shell("systemctl kill --signal KILL muster")
         wait_until("the end of the pause", lambda: not node.shell(FROZEN), seconds=12)
         print(f"holds: a pod goes on {time.monotonic() - began:.1f} s after its agent was killed in a pause")
-        if "a copy takes more than 10 s" not in (said := backup.result()):
+        if "a copy takes more than 8 s, and a liveness probe" not in (said := backup.result()):
             raise LabError(f"a slow copy gave: {said}")
     print("holds: the backup goes on, and a slow copy makes it a live one")
     node.shell("systemctl stop stall")

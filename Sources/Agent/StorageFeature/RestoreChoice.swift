@@ -10,6 +10,7 @@ struct RestoreChoice {
   private let change: VolumeChange
   /// By claims, the newest first.
   private var candidates: [String: [StoredBackup]] = [:]
+  private var foreign: [String: [StoredBackup]] = [:]
   private var chosen: [String: StoredBackup] = [:]
 
   /// - Parameter volumes: all volumes that Kubernetes has.
@@ -43,6 +44,7 @@ struct RestoreChoice {
       }
       candidates = candidates.mapValues { $0.filter { named.contains($0.moment) } }
     } else {
+      foreign = candidates.mapValues { $0.filter { !$0.belongs(to: search.cluster) } }
       candidates = candidates.mapValues { $0.filter { $0.belongs(to: search.cluster) } }
     }
     chosen = BackupChoice.together(among: candidates, upTo: latest)
@@ -54,6 +56,12 @@ struct RestoreChoice {
     if let backup = chosen[claim] { return backup }
     let original = zip(change.claims, change.originals ?? []).first { $0.0 == claim }?.1 ?? claim
     let limit = latest.map { " up to \($0.rfc3339)" } ?? ""
+    if let other = BackupChoice.together(among: foreign, upTo: latest)[claim] {
+      throw Failure(
+        "only another cluster has a backup of \(original)\(limit): a rehearsal, or this one "
+          + "before its only node was renamed. For that of \(other.time.rfc3339), give: "
+          + "--snapshot \(other.shortID)", .refused)
+    }
     let hasOthers = candidates[claim]?.contains { $0.latestTime <= latest ?? $0.latestTime } == true
     throw Failure(
       "the target has no backup of \(original)\(limit)"

@@ -5,7 +5,7 @@ import Platform
 import Projections
 
 /// Names the second folders of volumes. A log that was restored or recovered may lack a move, and
-/// then the newer data is on a node where no pod looks for it.
+/// then the newer data is on a node where no pod looks for it. So it is after a node's rename.
 struct StrayKeeper: Keeper, FeatureOperation {
   let condition: ConditionID = "volume-strays"
   let duty = "look for second folders of volumes"
@@ -16,10 +16,11 @@ struct StrayKeeper: Keeper, FeatureOperation {
   mutating func pass(_ pass: inout KeeperPass) async throws {
     let node = try agent.controlPlane("look for volumes")
     let cluster = await node.cluster()
-    guard cluster.incarnation > 1 else { return }
-    pass.again(after: .seconds(5))
     let queries = VolumeQueries(agent)
-    guard await node.isLeading(), let list = await queries.known else { return }
+    pass.again(after: .seconds(cluster.incarnation > 1 ? 5 : 15))
+    guard await node.isLeading(), let list = await queries.known,
+      cluster.incarnation > 1 || list.volumes.contains(where: { $0.state == .lost })
+    else { return }
     let members = queries.members(of: cluster).filter { !clean.contains($0.id) }
     let inventories = await queries.inventories(of: members, volume: VolumeInventory.onlyNames)
     for member in members {
@@ -40,7 +41,7 @@ struct StrayKeeper: Keeper, FeatureOperation {
     let paths = escapedForDisplay(strays.map { shellQuoted($0.path) }.joined(separator: " "))
     return Alert(
       condition, of: node,
-      text: "\(node) has a second folder of \(shortList(claims)), which may be newer",
+      text: "\(node) has an unused folder of \(shortList(claims)), which may have its newest data",
       fix: "to use it: muster volume move --use-folder \(claims.joined(separator: " ")) \(node); "
         + "to give it up, on \(node): rm -r \(paths)")
   }

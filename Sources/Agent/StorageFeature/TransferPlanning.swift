@@ -134,8 +134,9 @@ struct TransferPlanning: FeatureOperation {
     guard let room = inventory.room, room < size, !isForced else { return inventory.folder }
     throw Failure(
       "the data takes \(VolumeList.text(ofSize: size)), and \(target.name) has room for "
-        + "\(VolumeList.text(ofSize: room)) in \(inventory.folder). Make room there; to go on all "
-        + "the same, add --force", .refused)
+        + "\(VolumeList.text(ofSize: room)) in \(inventory.folder), beyond the reserve that "
+        + "keeps pods from being evicted. Make room there; to go on all the same, add --force",
+      .refused)
   }
 
   // MARK: A move

@@ -50,7 +50,10 @@ struct VolumeMoving: FeatureOperation {
       return report(ProgressLine(output: lines.joined(separator: "\n")))
     }
     for line in lines { report(ProgressLine(progress: line)) }
-    try await new.create(for: plans)
+    do { try await new.create(for: plans) } catch {
+      try await new.withdraw()
+      throw error
+    }
     for plan in plans {
       try await agent.append(
         .volume(.moving(plan.transfer)), actor: actor, reason: change.reason)

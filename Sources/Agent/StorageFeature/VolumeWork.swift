@@ -1,4 +1,6 @@
 import AgentAPI
+import KubernetesClient
+import KubernetesObjects
 import Logging
 import Membership
 import NIOCore
@@ -52,9 +54,11 @@ struct VolumeWork: FeatureOperation {
     let receiving = VolumeReceiving(agent: agent) { try await opener(for: request)($0) }
     switch request.job {
     case .saveVolumes(_, let volumes):
-      return try await VolumeSaver(
+      var saver = try await VolumeSaver(
         folders, of: file.cluster, terms, repository: opener(for: request)
-      ).save(volumes)
+      )
+      if let limit = await longestPause(for: volumes.map(\.claim)) { saver.limitPause(to: limit) }
+      return await saver.save(volumes)
     case .saveCluster:
       let repository = try await opener(for: request)(SavedData.cluster)
       let key = request.access?.passwords[SavedData.cluster] ?? ""
@@ -66,6 +70,23 @@ struct VolumeWork: FeatureOperation {
     case .retire(let volume, _): try await retire(volume)
     }
     return VolumeJobResult()
+  }
+
+  /// Returns what the liveness probes of some claims' pods allow; nil if that is not known.
+  private func longestPause(for claims: [String]) async -> Duration? {
+    let namespaces = Set(claims.map { String($0.prefix { $0 != "/" }) })
+    let query = ObjectQuery<ProbedPod>(
+      namespace: namespaces.count == 1 ? namespaces.joined() : "",
+      fields: ["spec.nodeName": settings.name])
+    do {
+      let pods = try await TimeLimit.require(.seconds(10), of: "the API server") {
+        try await agent.kubernetesAsKubelet.list(query)
+      }
+      return pods.compactMap { $0.longestPause(for: claims) }.min()
+    } catch {
+      logger.notice("a backup does not know the liveness probes of its pods: \(error)")
+      return nil
+    }
   }
 
   private func opener(for request: JobRequest) async throws

@@ -184,7 +184,7 @@ struct BackupMoment: ParsableArguments {
   var snapshot: String?
 
   func validate() throws {
-    if latest != nil, snapshot != nil { throw ValidationError("give --at or --snapshot") }
+
     if let snapshot, snapshot.count < 8 {
       throw ValidationError("the id of a backup has 8 hex digits, or more")
     }

@@ -12,7 +12,6 @@ struct PausedCopy {
 
   /// For this many seconds after a pause in vain, there is another one only if it looks short.
   private static let slowCopyMemory: Int64 = 86_400
-  private static let tooSlow = "a copy takes more than \(PodPause.limit.components.seconds) s"
   private static let attempts = 3
 
   let volumes: [String]
@@ -20,6 +19,10 @@ struct PausedCopy {
   let pause: PodPause
 
   private var folders: VolumeFolders { copies.folders }
+  private var tooSlow: String {
+    "a copy takes more than \(pause.limit.components.seconds) s"
+      + (pause.limit < PodPause.limit ? ", and a liveness probe allows no longer pause" : "")
+  }
   private var slowMark: String { "\(folders.directory.resticCache)/slow-\(volumes[0])" }
 
   /// - Parameter size: the bytes that the volumes take.
@@ -66,7 +69,7 @@ struct PausedCopy {
       if estimate > pause.limit / 2, let marked = FileStatus(slowMark)?.seconds,
         abs(Timestamp.now.milliseconds / 1000 - marked) < Self.slowCopyMemory
       {
-        throw Failure(Self.tooSlow)
+        throw Failure(tooSlow)
       }
       let pods = try await pause.users(of: volumes)
       let moment = MonotonicClock.now()
@@ -92,7 +95,7 @@ struct PausedCopy {
       }
     } catch  where !isInTime {
       try folders.directory.write([], to: slowMark)
-      throw Failure(Self.tooSlow)
+      throw Failure(tooSlow)
     }
     return totals
   }

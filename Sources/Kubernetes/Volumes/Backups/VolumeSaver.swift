@@ -35,6 +35,9 @@ package struct VolumeSaver: Sendable {
     self.repository = repository
   }
 
+  /// Keeps pauses shorter than a time, after which the kubelet could restart a pod.
+  package mutating func limitPause(to time: Duration) { pause.limit = min(pause.limit, time) }
+
   private var copies: StandingCopies { StandingCopies(folders) }
 
   /// Returns the leader's time at a monotonic time of this machine.
