@@ -17,14 +17,10 @@ from scenes import scene
 
 KEY = "/var/lib/muster/backup.key"
 FROZEN = "find /sys/fs/cgroup -name freezer.state -o -name cgroup.freeze | xargs grep -lx -e FROZEN -e 1 || true"
-# Stops each child of the agent that makes the last pass of a copy.
-STALL = """
-group=$(find /sys/fs/cgroup -path '*/system.slice/muster.service' | head -n 1)
-while :; do
-  while read -r pid; do
-    mapfile -d '' words </proc/$pid/cmdline && [[ ${words[*]} == *isLast?:true* ]] && kill -STOP $pid
-  done <$group/cgroup.procs
-done 2>/dev/null
+# Stands in for systemd-run. Just before a pause, it gives the copy a FIFO to read, where that then hangs.
+STALL = """#!/bin/sh
+case "$*" in *muster-thaw*) rm -f {copy}/memory.draft; mkfifo {copy}/memory.draft ;; esac
+exec /usr/bin/systemd-run "$@"
 """
 
 
@@ -174,14 +170,15 @@ def no_room(cluster: Cluster, server: Machine) -> None:
 
 
 def killed_in_pause(cluster: Cluster, server: Machine) -> None:
-    """A copy that is stopped in the pause stands for a slow disk."""
-    node, _ = bank.folder(server, bank.SQLITE)
+    """A copy that hangs in the pause stands for a slow disk."""
+    node, path = bank.folder(server, bank.SQLITE)
     probe = "{exec: {command: ['true']}, periodSeconds: 3, timeoutSeconds: 2}"
     patch = f"spec: {{template: {{spec: {{containers: [{{name: sqlite, livenessProbe: {probe}}}]}}}}}}"
     server.shell(f'muster kubectl patch deployment/sqlite --patch "{patch}"')
     server.shell("muster kubectl rollout status deployment/sqlite")
-    write(node.path("/root/stall"), STALL)
-    node.shell("systemd-run --quiet --collect --unit stall --property CPUWeight=10000 bash /root/stall")
+    copy = path.replace("/pvc-", "/copies/pvc-")
+    write(slow := node.path("/usr/local/bin/systemd-run"), STALL.format(copy=copy))
+    slow.chmod(0o755)
     with ThreadPoolExecutor(1) as threads:
         backup = threads.submit(server.shell, "muster backup 2>&1")
         wait_until("the pause", lambda: node.shell(FROZEN))
@@ -192,7 +189,8 @@ def killed_in_pause(cluster: Cluster, server: Machine) -> None:
         if "a copy takes more than 8 s, and a liveness probe" not in (said := backup.result()):
             raise LabError(f"a slow copy gave: {said}")
     print("holds: the backup goes on, and a slow copy makes it a live one")
-    node.shell("systemctl stop stall")
+    slow.unlink()
+    node.shell(f"rm -rf {copy}")
     require("the next one is consistent again", "warning" not in cluster.type(server, "muster backup"))
 
 
