@@ -112,7 +112,7 @@ def rehearsal(cluster: Cluster) -> None:
     spare.shell(
         f"""nft add table inet count
         nft 'add chain inet count out {{ type filter hook postrouting priority 0; }}'
-        nft 'add rule inet count out ip daddr {{ {server.address}, {cluster.worker.address} }} tcp dport 25000 counter'
+        nft 'add rule inet count out ip daddr {{ {server.address}, {cluster.worker.address} }} counter'
         """
     )
     files = sorted(TARGET.rglob("*"))
@@ -122,7 +122,7 @@ def rehearsal(cluster: Cluster) -> None:
     notes.write(spare, "rehearsal")
     refused("it takes no backups", spare, "muster backup", "rehearsal")
     require("the target is as it was", sorted(TARGET.rglob("*")) == files)
-    require("no old agent was called", "packets 0 " in spare.shell("nft list table inet count"))
+    require("no packet went to an old node", "packets 0 " in spare.shell("nft list table inet count"))
     spare.scrap()
     notes.require("the real application is as it was", server, "real")
     cluster.wait_until_whole(server)

@@ -16,7 +16,7 @@ package struct RestoredContent {
   let history: String?
   let signer: NodeIdentity?
   let release: KubernetesRelease?
-  let datastore: Formation.FirstDatastore
+  private let whole: Formation.FirstDatastore
   /// Whether the old cluster goes on, and must not hear of this one.
   package var isRehearsal: Bool = false
   private let moves: [(from: String, to: String)]
@@ -35,8 +35,21 @@ package struct RestoredContent {
     self.history = history
     self.signer = signer
     self.release = release
-    datastore = objects.map { .loaded($0) } ?? (hasDatastore ? .awaitsCopy(after: 0) : .later)
+    whole = objects.map { .loaded($0) } ?? (hasDatastore ? .awaitsCopy(after: 0) : .later)
     self.moves = moves
+  }
+
+  /// A rehearsal gets no Nodes. They have the addresses of the old kubelets, which trust the same
+  /// CA, so `kubectl exec` would reach the real pods.
+  var datastore: Formation.FirstDatastore {
+    guard isRehearsal, case .loaded(let objects) = whole else { return whole }
+    return .loaded { load in
+      try objects { part in
+        var part = part
+        part.records.removeAll { $0.key.starts(with: "/registry/minions/".utf8) }
+        try load(part)
+      }
+    }
   }
 
   /// Puts the files in their places. This comes last: an agent that finds the old CA and no node
