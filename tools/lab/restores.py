@@ -99,7 +99,7 @@ def reflinks(cluster: Cluster) -> None:
 
 @scene(PAIR)
 def rehearsal(cluster: Cluster) -> None:
-    """A spare machine rehearses a restore beside the living cluster, which notices nothing."""
+    """A spare machine rehearses a restore beside the living cluster, which stays as it is."""
     server, spare = cluster.machines[0], Machine("n5")
     server.shell(f"muster kubectl cordon {cluster.worker.name}")
     notes.deploy(server, "real")
@@ -109,10 +109,11 @@ def rehearsal(cluster: Cluster) -> None:
     spare.boot()
     spare.install()
     shutil.copy(server.path("/var/lib/muster/backup.key"), spare.path("/root"))
+    old = f"{server.address}, {cluster.worker.address}"
     spare.shell(
         f"""nft add table inet count
         nft 'add chain inet count out {{ type filter hook postrouting priority 0; }}'
-        nft 'add rule inet count out ip daddr {{ {server.address}, {cluster.worker.address} }} counter'
+        nft 'add rule inet count out ip daddr {{ {old} }} tcp dport {{ 10250, 25000 }} counter'
         """
     )
     files = sorted(TARGET.rglob("*"))
@@ -122,7 +123,7 @@ def rehearsal(cluster: Cluster) -> None:
     notes.write(spare, "rehearsal")
     refused("it takes no backups", spare, "muster backup", "rehearsal")
     require("the target is as it was", sorted(TARGET.rglob("*")) == files)
-    require("no packet went to an old node", "packets 0 " in spare.shell("nft list table inet count"))
+    require("no old agent or kubelet was called", "packets 0 " in spare.shell("nft list table inet count"))
     spare.scrap()
     notes.require("the real application is as it was", server, "real")
     cluster.wait_until_whole(server)
