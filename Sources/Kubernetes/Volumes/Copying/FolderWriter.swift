@@ -105,7 +105,7 @@ final class FolderWriter: FolderSink {
   private func begin(_ path: [Name], size: Int64) throws {
     let (folder, name) = try place(of: path)
     var old = folder.status(of: name)
-    // Its other names may be other files by now.
+    // A write in place would also change its hard links, which may differ in the original.
     if let status = old, status.mode & S_IFMT != S_IFREG || status.links > 1 {
       try require(folder.remove(name), path)
       old = nil
