@@ -140,11 +140,16 @@ def move_trouble(cluster: Cluster) -> None:
         expect(f"{machine.name} is down", server, "muster status", f"{machine.name} is down")
         machine.boot()
 
+    def cut_source(source: Machine, _: Machine) -> None:
+        # This SQLite never syncs, so a power cut amid its writes would damage it without any move.
+        source.shell("until kill -STOP $(pidof sqlite3); do sleep 0.1; done; sync")
+        cut(source)
+
     faults: dict[str, Callable[[Machine, Machine], None]] = {
         "a cancellation": cancel,
         "a kill of all agents": kill_all,
         "a power cut of the target": lambda _, target: cut(target),
-        "a power cut of the source": lambda source, _: cut(source),
+        "a power cut of the source": cut_source,
     }
     for what, fault in faults.items():
         source, path = bank.folder(server, bank.SQLITE)

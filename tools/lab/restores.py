@@ -113,7 +113,8 @@ def rehearsal(cluster: Cluster) -> None:
     spare.shell(
         f"""nft add table inet count
         nft 'add chain inet count out {{ type filter hook postrouting priority 0; }}'
-        nft 'add rule inet count out ip daddr {{ {old} }} tcp dport {{ 10250, 25000 }} counter'
+        nft 'add set inet count ports {{ type inet_proto . inet_service; flags dynamic; }}'
+        nft 'add rule inet count out ip daddr {{ {old} }} counter add @ports {{ meta l4proto . th dport }}'
         """
     )
     files = sorted(TARGET.rglob("*"))
@@ -123,7 +124,7 @@ def rehearsal(cluster: Cluster) -> None:
     notes.write(spare, "rehearsal")
     refused("it takes no backups", spare, "muster backup", "rehearsal")
     require("the target is as it was", sorted(TARGET.rglob("*")) == files)
-    require("no old agent or kubelet was called", "packets 0 " in spare.shell("nft list table inet count"))
+    expect("no packet went to an old node", spare, "nft list table inet count", "packets 0 ")
     spare.scrap()
     notes.require("the real application is as it was", server, "real")
-    cluster.wait_until_whole(server)
+    expect("and its cluster is healthy", server, "muster health")

@@ -46,10 +46,12 @@ struct VolumeRestorer: Keeper, FeatureOperation {
     guard open.contains(where: { $0.isLookedFor(in: cluster) }),
       pass.clock.time >= start + Self.returnTime || !Self.awaitsMembers(cluster)
     else { return }
+    let nodes = Set(try await agent.kubernetes.list(Node.all).map(\.fullName))
     // The volumes of one pod have to come back together, and are found one after another.
     for group in try await TransferPlanning(agent).check(open.map(\.claim), in: cluster).groups
     where group.allSatisfy({
-      $0.isLookedFor(in: cluster) && cluster.setup.volumes.transfers[$0.fullName] == nil
+      $0.isLookedFor(in: cluster) && nodes.contains($0.node(in: cluster))
+        && cluster.setup.volumes.transfers[$0.fullName] == nil
     }) {
       let lost = group.filter(\.isLost)
       let claims = lost.map(\.claim)

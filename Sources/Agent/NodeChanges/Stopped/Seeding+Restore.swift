@@ -39,14 +39,22 @@ package struct RestoredContent {
     self.moves = moves
   }
 
-  /// A rehearsal gets no Nodes. They have the addresses of the old kubelets, which trust the same
-  /// CA, so `kubectl exec` would reach the real pods.
+  /// A rehearsal lacks the objects with the addresses of the old nodes. Those trust the same CA, so
+  /// `kubectl exec` would reach the real pods, and a pod the real API.
+  private static let waysToOldNodes = [
+    "minions/", "masterleases/", "services/endpoints/default/kubernetes",
+    "endpointslices/default/kubernetes", "endpointslices/kube-system/kube-dns",
+  ].map { Array("/registry/\($0)".utf8) }
+
   var datastore: Formation.FirstDatastore {
     guard isRehearsal, case .loaded(let objects) = whole else { return whole }
     return .loaded { load in
       try objects { part in
         var part = part
-        part.records.removeAll { $0.key.starts(with: "/registry/minions/".utf8) }
+        for way in Self.waysToOldNodes {
+          let isFolder = way.last == UInt8(ascii: "/")
+          part.records.removeAll { isFolder ? $0.key.starts(with: way) : $0.key == way }
+        }
         try load(part)
       }
     }

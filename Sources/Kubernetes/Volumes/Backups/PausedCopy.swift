@@ -21,7 +21,7 @@ struct PausedCopy {
   private var folders: VolumeFolders { copies.folders }
   private var tooSlow: String {
     "a copy takes more than \(pause.limit.components.seconds) s"
-      + (pause.limit < PodPause.limit ? ", and a liveness probe allows no longer pause" : "")
+      + (pause.limit < PodPause.limit ? ", and a liveness probe would fail in a longer pause" : "")
   }
   private var slowMark: String { "\(folders.directory.resticCache)/slow-\(volumes[0])" }
 

@@ -69,16 +69,28 @@ package struct FolderCopy: Codable, Sendable {
     let reader = try FolderReader(
       to: stream ?? FolderWriter(self), known: takeMemory(), isLast: isLast)
     try reader.read(from)
-    try reader.remembered.data.write(to: URL(filePath: memory))
+    try store(reader.remembered)
     try stream?.end()
     return stream == nil ? reader.total : nil
   }
 
+  private func store(_ remembered: CopyMemory) throws {
+    let file = open(memory, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+    guard file >= 0 else { throw Failure.system("write", memory) }
+    defer { close(file) }
+    guard FileSystem.write(Array(remembered.data), to: file) else {
+      throw Failure.system("write", memory)
+    }
+  }
+
   private func takeMemory() throws -> CopyMemory {
     guard try PathReading.exists(memory) else { return CopyMemory() }
-    let bytes = try Data(contentsOf: URL(filePath: memory))
+    let file = open(memory, O_RDONLY | O_CLOEXEC)
+    guard file >= 0 else { throw Failure.system("read", memory) }
+    defer { close(file) }
+    guard let bytes = FileSystem.read(file) else { throw Failure.system("read", memory) }
     guard unlink(memory) == 0 else { throw Failure.system("remove", memory) }
     guard try to == Self.pipe || PathReading.exists(to) else { return CopyMemory() }
-    return CopyMemory(bytes)
+    return CopyMemory(Data(bytes))
   }
 }
