@@ -425,7 +425,7 @@ let laws: [Target] = [
     "Tests/Core/ControllersTests",
     [
       "ControllerLoop", "Controllers", "FakeKubernetes", "KubernetesClient", "KubernetesObjects",
-      "Membership", "NetworkPolicies", "Platform", "Projections", "Replication", "Logging",
+      "Membership", "NetworkPolicies", "Platform", "Projections", "Raft", "Replication", "Logging",
     ]),
   tests("Tests/Core/MembershipTests", ["Membership", "Raft"]),
   tests("Tests/Core/MonitoringTests", ["Monitoring"]),
@@ -515,8 +515,8 @@ let laws: [Target] = [
   tests(
     "Tests/Operations/PastObjectsTests",
     [
-      "Datastore", "KubernetesObjects", "Membership", "ObjectArchive", "PastObjects", "Platform",
-      "Raft",
+      "Datastore", "History", "KubernetesObjects", "Membership", "ObjectArchive", "PastObjects",
+      "Platform", "Raft",
     ]),
   tests(
     "Tests/Operations/DoctorTests",

@@ -114,7 +114,8 @@ struct Archiving: FeatureOperation {
   /// Carries out `muster history forget`.
   func forget(_ key: String, actor: String, _ report: ProgressHandler) async throws {
     let revision = try await datastore.confirmedSnapshot().revision
-    try await agent.append(.archive(.forgotten(key: key, through: revision)), actor: actor)
+    try await agent.append(
+      .archive(.forgotten(key: ObjectKey(key).recorded, through: revision)), actor: actor)
     let cluster = try await agent.confirmed(to: "forget values").cluster
     var late: [String] = []
     for member in cluster.controlPlane {

@@ -21,8 +21,6 @@ struct ObjectArchiver: Keeper {
   private static let auditDelay = Duration.milliseconds(100)
   /// An archive whose last revision is compacted has a gap. API servers keep five minutes.
   private static let progressInterval: Int64 = 120_000
-  /// How long a node goes without an archive after the objects did not fit.
-  private static let pause = Duration.seconds(300)
 
   let condition: ConditionID = "history"
   let duty = "keep the changes of objects"
@@ -36,8 +34,8 @@ struct ObjectArchiver: Keeper {
   var signals: [VersionSignal] { [shared.requests] + (lasting.report.isKept ? [] : [log.applied]) }
   var clock: any ServiceClock { host.agent.clock }
   var logger: Logger { host.logger }
-  private var name: String { host.settings.name }
-  private var directory: DataDirectory { host.directory }
+  var name: String { host.settings.name }
+  var directory: DataDirectory { host.directory }
   private var shared: ArchiveExchange { host.shared }
 
   /// What lasts from one round to the next.
@@ -50,6 +48,8 @@ struct ObjectArchiver: Keeper {
     var retention = RetentionClock()
     /// Until when there is no use in another base, unless the limit grows beyond those bytes.
     var pause: (end: Duration, bytes: Int)?
+    /// The namespaces that are too large for the newest base. With any, a pause stops no recording.
+    var leftOut: (base: Segment?, names: [String], remedy: String) = (nil, [], "")
   }
 
   /// Takes one round, and publishes how it ended.
@@ -74,8 +74,13 @@ struct ObjectArchiver: Keeper {
       guard let lack = error as? LackOfRoom else { throw error }
       var alert = alert(about: LackOfRoom.cause, on: pass.node)
       alert.fix = lack.remedy
-      pass.report(alert)
+      return pass.report(alert)
     }
+    guard !memory.leftOut.names.isEmpty else { return }
+    let text = "\(pass.node) cannot bring back the objects in \(shortList(memory.leftOut.names))"
+    pass.report(
+      Alert(
+        condition, of: pass.node, text: "\(text): \(LackOfRoom.cause)", fix: memory.leftOut.remedy))
   }
 
   func stop() async { shared.reader.replace(by: nil) }
@@ -113,9 +118,7 @@ struct ObjectArchiver: Keeper {
     memory.report.isKept = true
     let limit = try await tidy(&memory, within: setting, cluster.setup.archive)
     memory.report.hasForgotten = isConfirmed
-    if let pause = memory.pause, clock.time < pause.end, limit.bytes <= pause.bytes {
-      throw lackOfRoom(limit, setting)
-    }
+    if isPaused(memory, limit), memory.leftOut.names.isEmpty { throw lackOfRoom(limit, setting) }
     guard !isUrgent || isConfirmed else {
       throw Failure("the cluster has no leader. See: muster status\(directory.option)", .timedOut)
     }
@@ -139,12 +142,15 @@ struct ObjectArchiver: Keeper {
     }
     try await record(from: store, in: cluster, &memory, isUrgent: isUrgent)
     if let catalog = memory.writer?.catalog, let run = catalog.runs.last,
-      store.compacted <= run.through, run.through <= store.revision,
-      catalog.needsBase(within: limit, at: clock.wall)
+      store.compacted <= run.through, run.through <= store.revision
     {
       let extent = Extent(baseAt: run.end, time: Timestamp(milliseconds: run.until))
-      try await addBase(extent, of: store, &memory, limit, setting)
+      let isDue = catalog.needsBase(within: limit, at: clock.wall)
+      if isDue || !isPaused(memory, limit) && !memory.leftOut.names.isEmpty {
+        try await addBase(extent, of: store, &memory, limit, setting, isDue: isDue)
+      }
     }
+    try await noteLeftOut(&memory, limit, setting)
     if clock.time >= memory.nextBackfill { await backfill(&memory, within: limit, in: cluster) }
   }
 
@@ -202,17 +208,24 @@ struct ObjectArchiver: Keeper {
       memory.nextBackfill = .zero
       memory.quietThrough = 0
     }
-    let catalog = memory.writer?.catalog ?? Catalog()
+    var catalog = memory.writer?.catalog ?? Catalog()
     let disk = try LocalMachine.space(at: directory.path)
     let limit = setting.onDisk(
       size: disk.size, free: disk.free, used: catalog.size,
       freePercent: VolumeFolders.evictionPercent + 3)
+    if catalog.size > limit.bytes, limit.bytes > 0 {
+      await trimShares(&memory, toFit: limit.bytes)
+      catalog = memory.writer?.catalog ?? catalog
+    }
     // The clock may have jumped while the agent did not run.
     let latest = catalog.runs.last.map { Timestamp(milliseconds: $0.until).adding(seconds: 3600) }
     let now = memory.retention.now(on: clock, retention: .seconds(limit.seconds), latest: latest)
     var kept = catalog.kept(within: limit, at: now)
     if kept.size > limit.bytes, kept.size > 2 * limit.bytes || limit != setting { kept = Catalog() }
-    if kept != catalog { memory.report.isFull = catalog.size > limit.bytes }
+    if kept != catalog {
+      memory.report.isFull = catalog.size > limit.bytes
+      memory.report.trimmed = nil
+    }
     let forgotten = state.forgotten.mapValues(\.value)
     guard kept != catalog || !forgotten.isEmpty else { return limit }
     try await edit(&memory) { [kept] in
@@ -222,34 +235,20 @@ struct ObjectArchiver: Keeper {
     return limit
   }
 
+  /// This needs some room. If it fails, the oldest files have to go all the more.
+  private func trimShares(_ memory: inout Memory, toFit limit: Int) async {
+    do {
+      for share in try await edit(&memory, { try $0.trimShares(toFit: limit) }) {
+        logger.info("the history of objects is full, so \(share) loses its oldest values")
+        memory.report.isFull = true
+        memory.report.trimmed = share.description
+      }
+    } catch {
+      logger.warning("the history of objects is full, and loses its oldest changes: \(error)")
+    }
+  }
+
   // MARK: What is added
-
-  private struct LackOfRoom: Error, CustomStringConvertible {
-    static let cause = "the archive needs three times the size of the compressed objects"
-    let remedy: String
-
-    var description: String { "\(Self.cause), and pauses. To go on: \(remedy)" }
-  }
-
-  private func lackOfRoom(_ limit: ArchiveLimit, _ setting: ArchiveLimit) -> LackOfRoom {
-    guard limit == setting else {
-      return LackOfRoom(remedy: "make room on \(name)'s disk with \(directory.path)")
-    }
-    let size = min(16, (setting.bytes >> 29) + 1)
-    let age = setting.seconds % 86_400 == 0 ? "\(setting.seconds / 86_400)d" : "\(setting.seconds)s"
-    return LackOfRoom(remedy: "muster set history=\(age),\(size)GiB\(directory.option)")
-  }
-
-  private func addBase(
-    _ extent: Extent, of store: Store, _ memory: inout Memory, _ limit: ArchiveLimit,
-    _ setting: ArchiveLimit
-  ) async throws {
-    if try await edit(&memory, { try $0.addBase(extent, of: store, limit: limit.largestBase) }) {
-      return
-    }
-    memory.pause = (clock.time + Self.pause, limit.bytes + limit.bytes / 16)
-    throw lackOfRoom(limit, setting)
-  }
 
   /// Archives the changes that have had their time, or all if somebody waits.
   private func record(

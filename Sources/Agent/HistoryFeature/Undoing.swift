@@ -120,7 +120,7 @@ struct Undoing: FeatureOperation {
     guard let reader, reader.catalog.base(for: position) != nil else {
       throw Failure("the archive lacks revision \(undo.revision)", .timedOut)
     }
-    let keys = undo.keys.map { ObjectKey($0) }
+    let keys = undo.keys.map { ObjectKey(recorded: $0) }
     let found = try await LocalMachine.read(reader.folder, within: .seconds(600)) {
       [wanted = Set(keys)] _ in
       try reader.objects(at: position, where: wanted.contains).loaded()

@@ -79,7 +79,8 @@ package struct Networking: AgentFeature {
       },
       server.answer(API.policyRules) { call in
         let known = call.text("version") ?? ""
-        let update = try await PolicyCalls(agent).update(of: call.member.name, after: known)
+        let update = try await PolicyCalls(agent).update(
+          of: call.member.name, after: known, hasSets: call.text("sets") != nil)
         _ = try call.member
         return update
       },

@@ -83,7 +83,7 @@ package struct Administering: NodeOperation {
   // MARK: Users
 
   /// Records a user, and returns a kubeconfig that works.
-  package func add(_ request: UserRequest, actor: String) async throws -> String {
+  package func add(_ request: UserRequest, actor: String) async throws -> NewUser {
     let cluster = try await Configuring(agent).confirmed(to: "add a user").cluster
     let servers = cluster.servingAPIServers.filter { $0.runs(.apiserver) }
     guard
@@ -95,26 +95,52 @@ package struct Administering: NodeOperation {
     }
     let authority = try KubernetesFiles(directory).authority()
     let end = min(Timestamp.now.milliseconds / 1000 + request.seconds, authority.end)
-    let user = KubernetesUser(
+    var user = KubernetesUser(
       id: Random.number(), name: request.name, role: request.role,
       expires: Timestamp(milliseconds: end * 1000))
+    let namespaces = try await namespaces(named: request.namespaces ?? [])
+    user.namespaces = namespaces.map(\.fullName)
     try await Configuring(agent).append(.userAdded(user), actor: actor, reason: request.reason)
-    await anticipate(ObjectWrite(.create, user.binding))
+    await anticipate(.create, of: user)
     let pem = try authority.certify(user.commonName, names: [], until: end)
     let text = KubernetesFiles.kubeconfig(
       server: server, authority: authority.certificatePEM, pem: pem)
     let list = Self.servers(of: cluster)
-    return KubernetesFiles.kubeconfig(text, shared: list.shared, nodes: list.nodes)
+    var kubeconfig = KubernetesFiles.kubeconfig(text, shared: list.shared, nodes: list.nodes)
+    if let first = request.namespaces?.first {
+      kubeconfig.replace("  context:\n", with: "  context:\n    namespace: \(quoted(first))\n")
+    }
+    return NewUser(
+      kubeconfig: kubeconfig, warnings: user.warnings(about: namespaces, cluster.setup))
   }
 
-  /// Makes a write of `AccessController` at once, and returns whether that worked. If not, the
-  /// controller makes it later, or `status` says why it cannot.
+  private func namespaces(named names: [String]) async throws -> [Namespace] {
+    guard !names.isEmpty else { return [] }
+    let all: ObjectList<Namespace>
+    do { all = try await agent.kubernetes.objectList(Namespace.all) } catch {
+      throw Failure("no user was added: \(ChangeFailure(error)). See: muster status", .unreachable)
+    }
+    return try Set(names).sorted().map { name in
+      if let namespace = all[name], !namespace.metadata.isEnding { return namespace }
+      let way =
+        NodeName.rfc1123Error(name) == nil && !name.contains(".")
+        ? "To make it: muster kubectl create namespace \(name)"
+        : "See: muster kubectl get namespaces"
+      throw Failure("no user was added: there is no namespace \(quoted(name)). \(way)", .refused)
+    }
+  }
+
+  /// Makes the writes of `AccessController` at once, and returns whether that worked. If not, the
+  /// controller makes them later, or `status` says why it cannot.
   @discardableResult
-  private func anticipate(_ write: ObjectWrite) async -> Bool {
+  private func anticipate(_ verb: ObjectWrite.Verb, of user: KubernetesUser) async -> Bool {
     do {
-      return try await agent.kubernetes.perform(write) == .done
+      for binding in user.bindings {
+        try await agent.kubernetes.perform(ObjectWrite(verb, binding))
+      }
+      return true
     } catch {
-      logger.info("the binding \(write.object.fullName) has to wait: \(ChangeFailure(error))")
+      logger.info("the bindings of \(user.name) have to wait: \(ChangeFailure(error))")
       return false
     }
   }
@@ -136,10 +162,11 @@ package struct Administering: NodeOperation {
       throw Failure("there is no user \(quoted(name)); see: muster user list", .refused)
     }
     try await Configuring(agent).append(.userRevoked(name: name), actor: actor, reason: reason)
-    guard await anticipate(ObjectWrite(.delete, user.binding)) else {
+    guard await anticipate(.delete, of: user) else {
       return "\(name) is revoked in the log, and loses the rights once an API server is ready.\n"
     }
     return "\(name) has no rights any more. Watches that are open go on until: muster restart "
       + "--all kube-apiserver\n"
+      + (user.role == .view ? "" : "Tokens and bindings that \(name) has made stay valid.\n")
   }
 }

@@ -28,6 +28,7 @@ struct Enabling: NodeOperation {
     var notes: [String] = []
     if begins(.networkPolicy) { notes += try await checkPolicies(isForced: plan.isForced) }
     if begins(.ingress) { try await checkIngress(plan, in: cluster) }
+    notes += try checkIngressNodes(plan, in: cluster, isNew: begins(.ingress))
     if begins(.metricsServer) { try await checkMetricsServer() }
     if plan.changes.contains(Setting(AddOn.network.rawValue, "off")), cluster.setup.has(.dns) {
       notes.append(
@@ -74,6 +75,25 @@ struct Enabling: NodeOperation {
     throw refusal(
       "\(user) port 80 or 443 at the nodes' addresses. Free the port, or give the ingress an "
         + "address of its own: muster set \(SettingKey.pool)=FIRST-LAST")
+  }
+
+  private func checkIngressNodes(_ plan: RolloutPlan, in cluster: Cluster, isNew: Bool) throws
+    -> [String]
+  {
+    let key = SettingTable.rows.ingressNodes.definition.name
+    let members = cluster.nodes.filter { $0.runs(.kubelet) }
+    let chosen = plan.changes.first { $0.key == key }?.value.map(TypedValue.items) ?? []
+    if let stranger = chosen.first(where: { !members.map(\.name).contains($0) }) {
+      throw refusal("no node \(quoted(stranger)) runs pods. See: muster nodes")
+    }
+    let servers = members.filter(\.isControlPlane).map(\.name)
+    guard isNew, chosen.isEmpty, cluster.setup[key] == nil, servers.count < members.count else {
+      return []
+    }
+    return [
+      "note: every node with the ingress can read all Secrets. To keep it off the workers: "
+        + "muster set \(key)=\(servers.joined(separator: ","))"
+    ]
   }
 
   /// Returns who keeps the ingress from the nodes' own addresses, with a verb; nil if nobody does.

@@ -63,7 +63,8 @@ package struct PendingIntents: NodeOperation {
               try? await client.call(API.standing, at: NodeAddress(peer), timeout: .seconds(1))
             }
             guard let pending = answer??.pending else { return nil }
-            return NodeProblem(name: peer.name, recorded: nil, observed: pending)
+            return NodeProblem(
+              name: peer.name, recorded: nil, observed: escapedForDisplay(pending, upTo: 1000))
           }
         }
         let problems = await group.reduce(into: [NodeProblem?]()) { $0.append($1) }

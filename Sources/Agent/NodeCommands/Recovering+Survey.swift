@@ -54,6 +54,11 @@ extension Recovering {
         return member.isControlPlane ? Self.response(for: error) : .silent
       }
     }
+    if !member.isControlPlane {
+      // A worker has no log, and the next incarnation must not overflow.
+      guard holdings.incarnation < 1 << 32 else { return .silent }
+      holdings.events = []
+    }
     holdings.events = try holdings.events.filter {
       try node.log.chainHash(at: $0.index).map { hex($0.bytes) } != $0.hash
     }

@@ -216,7 +216,7 @@ package struct RoleChanging: NodeOperation {
       } catch {
         pending = APIError(describing: error).error
       }
-      guard let pending else { return }
+      guard let pending = pending.map({ escapedForDisplay($0, upTo: 1000) }) else { return }
       if reported != pending { report(ProgressLine(progress: "take up role: \(pending)")) }
       reported = pending
       guard !deadline.hasPassed else {

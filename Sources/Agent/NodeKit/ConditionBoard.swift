@@ -106,11 +106,11 @@ extension Alert {
   /// Its texts come from other programs and nodes, and go to terminals and into metrics.
   fileprivate var printable: Alert {
     var alert = self
-    alert.condition = condition.map { escapedForDisplay(String($0.prefix(63))) }
-    alert.subject = subject.map { escapedForDisplay(String($0.prefix(320))) }
+    alert.condition = condition.map { escapedForDisplay($0, upTo: 63) }
+    alert.subject = subject.map { escapedForDisplay($0, upTo: 320) }
     alert.node = node.flatMap { NodeID($0) }?.description
-    alert.text = escapedForDisplay(String(text.prefix(2000)), keeping: "\n")
-    alert.fix = escapedForDisplay(String(fix.prefix(2000)), keeping: "\n")
+    alert.text = escapedForDisplay(text, upTo: 2000, keeping: "\n")
+    alert.fix = escapedForDisplay(fix, upTo: 2000, keeping: "\n")
     if probe?.isWellFormed == false { alert.probe = nil }
     return alert
   }

@@ -37,7 +37,7 @@ struct StrayKeeper: Keeper, FeatureOperation {
 
   private func alert(about strays: [VolumeList.Stray]) -> Alert {
     let node = strays[0].node
-    let claims = strays.compactMap(\.claim).sorted()
+    let claims = Set(strays.compactMap(\.claim)).sorted()
     let paths = escapedForDisplay(strays.map { shellQuoted($0.path) }.joined(separator: " "))
     return Alert(
       condition, of: node,

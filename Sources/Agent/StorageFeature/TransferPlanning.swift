@@ -124,7 +124,7 @@ struct TransferPlanning: FeatureOperation {
   {
     let inventory = try await calls.inventory(of: VolumeInventory.onlyRoom, on: target)
     if let odd = plans.first(where: {
-      !$0.transfer.path.isEmpty && FileSystem.parent(of: $0.transfer.path) != inventory.folder
+      !$0.transfer.path.isEmpty && $0.transfer.path != "\(inventory.folder)/\($0.transfer.volume)"
     }) {
       throw Failure(
         "\(target.name) has its volumes in \(inventory.folder), and the path \(odd.transfer.path) "

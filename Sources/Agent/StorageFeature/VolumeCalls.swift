@@ -18,8 +18,21 @@ package struct VolumeCalls: FeatureOperation {
 
   /// Has a node act on a volume's folder, and returns its path; empty if there is none.
   package func perform(_ request: VolumeRequest, on member: Member) async throws -> String {
-    try await agent.call(API.volume(request), at: member, timeout: .seconds(5)) {
+    let path = try await agent.call(API.volume(request), at: member, timeout: .seconds(5)) {
       try await VolumeFolders(directory).perform(request, at: .now)
+    }
+    if request.action == .make { try Self.check(path, endsIn: request.name, from: member.name) }
+    return path
+  }
+
+  /// A node's path goes into a volume's object. After a move, a pod mounts it on another node.
+  static func check(_ path: String, endsIn volume: String? = nil, from node: String) throws {
+    let parts = path.unicodeScalars.split(separator: "/").map(String.init)
+    guard path.unicodeScalars.first == "/", path.utf8.count < 4096, isPrintable(path),
+      volume == nil || parts.last == volume
+    else {
+      throw Failure(
+        "\(node) names a wrong folder for volumes: \(escapedForDisplay(path, upTo: 200))", .refused)
     }
   }
 
@@ -27,9 +40,12 @@ package struct VolumeCalls: FeatureOperation {
   func inventory(of volume: String?, on member: Member) async throws -> VolumeInventory {
     let route = volume.map { API.volumeInventory.query("volume=\(percentEncoded($0))") }
     let timeout = Duration.seconds([nil, VolumeInventory.onlyNames].contains(volume) ? 8 : 620)
-    return try await agent.call(route ?? API.volumeInventory, at: member, timeout: timeout) {
+    let inventory = try await agent.call(route ?? API.volumeInventory, at: member, timeout: timeout)
+    {
       try await VolumeFolders(directory).inventory(of: volume, at: .now)
     }
+    try Self.check(inventory.folder, from: member.name)
+    return inventory
   }
 
   /// Has a node do a job, and returns when that has ended.

@@ -5,14 +5,27 @@ package struct ObjectList<Object: APIObject>: Sequence, Sendable {
   /// Copies share their unchanged parts, so a change costs little while readers hold older lists.
   private var objects: TreeDictionary<String, Object> = [:]
 
-  package init(_ objects: [Object] = []) {
+  /// Those that muster cannot read, with nothing but their identity. The list has them only here.
+  package private(set) var unreadable: [String: Object] = [:]
+
+  package init(_ objects: [Object] = [], unreadable: [Object] = []) {
     for object in objects { self[object.fullName] = object }
+    for object in unreadable { markUnreadable(object) }
+  }
+
+  /// Notes that the present version of an object cannot be read.
+  package mutating func markUnreadable(_ object: Object) {
+    objects[object.fullName] = nil
+    unreadable[object.fullName] = object
   }
 
   /// The object with a full name, like `default/web` or `n1`.
   package subscript(fullName: String) -> Object? {
     get { objects[fullName] }
-    set { objects[fullName] = newValue }
+    set {
+      objects[fullName] = newValue
+      unreadable[fullName] = nil
+    }
   }
 
   /// The full names, sorted.

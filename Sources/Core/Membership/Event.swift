@@ -219,6 +219,7 @@ extension Event {
     if joined?.hasDetails == true { return 3 }
     if case .clusterImported(let imported) = self, imported.isRehearsal { return 5 }
     if case .setup(.volume(.moving(let transfer))) = self, transfer.group != nil { return 5 }
+    if case .setup(.userAdded(let user)) = self, !user.namespaces.isEmpty { return 5 }
     return type.format ?? EventType.formatVersion
   }
 

@@ -61,7 +61,7 @@ package struct MetricsPage: Sendable {
 
   private static func encode(_ labels: Labels) -> String {
     labels.map { name, value in
-      let escaped = value.map { character in
+      let escaped = value.unicodeScalars.map { character in
         switch character {
         case "\\", "\"": "\\\(character)"
         case "\n": "\\n"

@@ -3,13 +3,81 @@ import Membership
 
 /// What the NetworkPolicies allow each pod of a cluster: a pure function of `PolicyInputs`.
 package struct ClusterPolicy: Sendable {
-  private struct Rights {
-    let pod: PolicyInputs.Endpoint
-    var allowances: [PolicyTerms.Direction: [Allowance]] = [:]
+  /// What the policies of one namespace say about one direction. Its pods are known by their
+  /// places.
+  private struct Side {
+    var restricted: Set<Int> = []
+    /// Their `pods` are places in `Space.podSets`.
+    var allowances: [Allowance] = []
+  }
+
+  /// One namespace. A rule is there once, however many pods it applies to.
+  private struct Space {
+    let pods: [PolicyInputs.Endpoint]
+    var sides: [PolicyTerms.Direction: Side] = [:]
+    var podSets = Numbering<Set<Int>>()
+
+    mutating func add(_ policy: PolicyTerms, _ resolver: inout RuleResolver) {
+      let chosen = Set(pods.indices.filter { policy.applies(to: pods[$0]) })
+      guard !chosen.isEmpty else { return }
+      for direction in policy.rules.keys {
+        sides[direction, default: Side()].restricted.formUnion(chosen)
+      }
+      for rule in policy.rules[.egress] ?? [] {
+        allow(resolver.egress(by: rule, in: policy.namespace), .egress, for: chosen)
+      }
+      for rule in policy.rules[.ingress] ?? [] {
+        let senders = resolver.senders(in: rule, of: policy.namespace)
+        allow(Allowance.list(peers: senders, ports: rule.numberedPorts), .ingress, for: chosen)
+        for (port, places) in rule.namedPorts(at: pods) {
+          allow(
+            Allowance.list(peers: senders, ports: [port]), .ingress,
+            for: chosen.intersection(places))
+        }
+      }
+    }
+
+    private mutating func allow(
+      _ allowances: [Allowance], _ direction: PolicyTerms.Direction, for places: Set<Int>
+    ) {
+      for var allowance in allowances {
+        allowance.pods = podSets.number(of: places)
+        sides[direction]?.allowances.append(allowance)
+      }
+    }
+  }
+
+  /// Numbers what one node needs.
+  private struct Selection {
+    var peers = Numbering<Int>()
+    var podSets = Numbering<[String]>()
+    var profiles = Numbering<[Allowance]>()
+
+    /// Returns the profile of each of some pods that is restricted in a direction.
+    mutating func profiles(of places: [Int], in space: Space, _ direction: PolicyTerms.Direction)
+      -> [Int: Int]
+    {
+      guard let side = space.sides[direction] else { return [:] }
+      let restricted = places.filter(side.restricted.contains)
+      guard !restricted.isEmpty else { return [:] }
+      var distinct = Numbering<Allowance>()
+      for var allowance in side.allowances {
+        let chosen =
+          allowance.pods.map { restricted.filter(space.podSets.values[$0].contains) } ?? []
+        guard !chosen.isEmpty else { continue }
+        allowance.pods =
+          chosen == restricted ? nil : podSets.number(of: chosen.map { space.pods[$0].uid })
+        allowance.peers = allowance.peers.map { peers.number(of: $0) }
+        _ = distinct.number(of: allowance)
+      }
+      let profile = profiles.number(of: distinct.values)
+      return restricted.reduce(into: [:]) { $0[$1] = profile }
+    }
   }
 
   private var isActive = false
-  private var rightsByNode: [String: [Rights]] = [:]
+  /// The namespaces that have pods on each node, with the places of those.
+  private var spacesByNode: [String: [(space: Space, places: [Int])]] = [:]
   private var peers: [[AddressRange]] = []
 
   /// Creates that of a cluster without policies.
@@ -20,69 +88,46 @@ package struct ClusterPolicy: Sendable {
     var resolver = RuleResolver(inputs)
     let policies = Dictionary(grouping: inputs.policies, by: \.namespace)
     for (namespace, pods) in inputs.pods.sorted(by: { $0.key < $1.key }) {
-      var all = pods.map { Rights(pod: $0) }
-      for policy in policies[namespace] ?? [] {
-        let chosen = pods.indices.filter { policy.applies(to: pods[$0]) }
-        guard !chosen.isEmpty else { continue }
-        if let rules = policy.rules[.egress] {
-          let allowances = rules.flatMap { resolver.egress(by: $0, in: namespace) }
-          for place in chosen { all[place].allowances[.egress, default: []] += allowances }
-        }
-        if let rules = policy.rules[.ingress] {
-          let senders = rules.map { resolver.senders(in: $0, of: namespace) }
-          for place in chosen {
-            all[place].allowances[.ingress, default: []] +=
-              zip(rules, senders).flatMap { Self.ingress(by: $0, from: $1, to: pods[place]) }
-          }
-        }
+      var space = Space(pods: pods)
+      for policy in policies[namespace] ?? [] { space.add(policy, &resolver) }
+      for (node, places) in Dictionary(grouping: pods.indices, by: { pods[$0].node }) {
+        spacesByNode[node, default: []].append((space, places))
       }
-      for rights in all { rightsByNode[rights.pod.node, default: []].append(rights) }
     }
     peers = resolver.peers.values
-  }
-
-  private static func ingress(
-    by rule: PolicyTerms.Rule, from senders: [Int?], to pod: PolicyInputs.Endpoint
-  ) -> [Allowance] {
-    let ports = rule.ports.flatMap { $0.ranges(at: pod) }
-    return senders.flatMap { peers in ports.map { Allowance(peers: peers, ports: $0) } }
   }
 
   /// Returns the part of one node. It changes only if that node has to do something.
   package func part(of node: String) -> NodePolicy {
     var part = NodePolicy()
     part.isActive = isActive
-    var usedPeers = Numbering<Int>()
-    var profiles = Numbering<[Allowance]>()
-    func profile(_ allowances: [Allowance]?) -> Int? {
-      guard let allowances else { return nil }
-      var distinct = Numbering<Allowance>()
-      for var allowance in allowances {
-        allowance.peers = allowance.peers.map { usedPeers.number(of: $0) }
-        _ = distinct.number(of: allowance)
-      }
-      return profiles.number(of: distinct.values)
-    }
-    let bound = isActive ? rightsByNode[node] ?? [] : []
+    var used = Selection()
+    let spaces = isActive ? spacesByNode[node] ?? [] : []
+    let bound = spaces.flatMap { space, places in places.map { space.pods[$0] } }
     // Any author of a pod can write the annotation of a mirror, so it must displace no other pod.
-    let claims = Dictionary(grouping: bound.flatMap { Set([$0.pod.uid, $0.pod.localUID]) }) { $0 }
-    for rights in bound {
-      let pod = rights.pod
-      let isContested = pod.localUID != pod.uid && claims[pod.localUID]?.count != 1
-      part.pods[isContested ? pod.uid : pod.localUID] = NodePolicy.BoundPod(
-        namespace: pod.namespace, name: pod.name, uid: pod.uid,
-        addresses: pod.addresses.compactMap { AddressRange(only: $0) },
-        ingress: profile(rights.allowances[.ingress]), egress: profile(rights.allowances[.egress]),
-        contestedUID: isContested ? pod.localUID : nil)
+    let claims = Dictionary(grouping: bound.flatMap { Set([$0.uid, $0.localUID]) }) { $0 }
+    for (space, places) in spaces {
+      let ingress = used.profiles(of: places, in: space, .ingress)
+      let egress = used.profiles(of: places, in: space, .egress)
+      for place in places {
+        let pod = space.pods[place]
+        let isContested = pod.localUID != pod.uid && claims[pod.localUID]?.count != 1
+        part.pods[isContested ? pod.uid : pod.localUID] = NodePolicy.BoundPod(
+          namespace: pod.namespace, name: pod.name, uid: pod.uid,
+          addresses: pod.addresses.compactMap { AddressRange(only: $0) },
+          ingress: ingress[place], egress: egress[place],
+          contestedUID: isContested ? pod.localUID : nil)
+      }
     }
-    part.profiles = profiles.values
-    part.peers = usedPeers.values.map { peers[$0] }
+    part.profiles = used.profiles.values
+    part.peers = used.peers.values.map { peers[$0] }
+    if !used.podSets.values.isEmpty { part.podSets = used.podSets.values }
     return part
   }
 }
 
 /// Gives each different value the next number.
-struct Numbering<Value: Hashable> {
+struct Numbering<Value: Hashable & Sendable> {
   private(set) var values: [Value] = []
   private var numbers: [Value: Int] = [:]
 

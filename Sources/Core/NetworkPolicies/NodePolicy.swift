@@ -24,13 +24,35 @@ package struct NodePolicy: Codable, Equatable, Sendable {
   package var isActive: Bool = false
   /// By the UID that the kubelet knows. A pod with a `contestedUID` is under that of its object.
   package var pods: [String: BoundPod] = [:]
-  /// All that some pod may do in one direction. Pods with the same rights share one.
+  /// All that the policies of one namespace allow in one direction.
   package var profiles: [[Allowance]] = []
   /// Sets of addresses, whose ranges do not overlap.
   package var peers: [[AddressRange]] = []
 
+  /// Sets of pods, by the UIDs of their objects. Release 0.4.0 has none.
+  package var podSets: [[String]]?
+
   /// Creates that of a cluster without policies.
   package init() {}
+
+  /// The same for a node of release 0.4.0, which knows neither sets of pods nor further ports.
+  package var withoutSets: NodePolicy {
+    let sets = (podSets ?? []).map(Set.init)
+    var plain = self
+    var own = Numbering<[Allowance]>()
+    for (key, pod) in pods.sorted(by: { $0.key < $1.key }) {
+      for side in [\BoundPod.ingress, \.egress] {
+        guard let profile = pod[keyPath: side] else { continue }
+        let allowances = profiles[profile].filter {
+          $0.pods.map { sets[$0].contains(pod.uid) } ?? true
+        }
+        plain.pods[key]?[keyPath: side] = own.number(of: allowances.flatMap(\.singly))
+      }
+    }
+    plain.profiles = own.values
+    plain.podSets = nil
+    return plain
+  }
 }
 
 /// Allows connections with some peers, at some ports.
@@ -39,11 +61,33 @@ package struct Allowance: Codable, Hashable, Sendable {
   package var peers: Int?
   /// Nil for all ports and protocols.
   package var ports: PortRange?
+  /// More of the same protocol. No two ranges overlap.
+  package var furtherPorts: [PortRange]?
+  /// A place in `NodePolicy.podSets`; nil for all pods that have the profile.
+  package var pods: Int?
+
+  /// Returns one for each set of peers and each protocol.
+  /// - Parameter ports: a nil among them stands for all.
+  static func list(peers: [Int?], ports: [PortRange?]) -> [Allowance] {
+    if ports.contains(nil) { return peers.map { Allowance(peers: $0) } }
+    return PortRange.Transport.allCases.flatMap { transport -> [Allowance] in
+      let ranges = PortRange.union(ports.compactMap(\.self).filter { $0.transport == transport })
+      guard let first = ranges.first else { return [] }
+      let further = ranges.count > 1 ? Array(ranges.dropFirst()) : nil
+      return peers.map { Allowance(peers: $0, ports: first, furtherPorts: further) }
+    }
+  }
+
+  /// One for each of its ranges of ports, for all pods.
+  var singly: [Allowance] {
+    [Allowance(peers: peers, ports: ports)]
+      + (furtherPorts ?? []).map { Allowance(peers: peers, ports: $0) }
+  }
 }
 
 /// The ports of one protocol from a first to a last.
 package struct PortRange: Codable, Hashable, Sendable {
-  package enum Transport: String, Codable, Sendable {
+  package enum Transport: String, CaseIterable, Codable, Sendable {
     case tcp = "TCP"
     case udp = "UDP"
     case sctp = "SCTP"
@@ -57,6 +101,14 @@ package struct PortRange: Codable, Hashable, Sendable {
     self.transport = transport
     first = numbers.lowerBound
     last = numbers.upperBound
+  }
+
+  /// Sorts ranges of one protocol, and joins those that overlap.
+  fileprivate static func union(_ ranges: [PortRange]) -> [PortRange] {
+    ranges.sorted { $0.first < $1.first }.reduce(into: []) { all, next in
+      guard let end = all.last?.last, next.first <= end else { return all.append(next) }
+      all[all.count - 1].last = max(end, next.last)
+    }
   }
 
   func contains(_ number: UInt16, of other: Transport) -> Bool {

@@ -34,15 +34,23 @@ package struct PolicyInputs: Equatable, Sendable {
   /// The ranges of Services.
   let services: [AddressRange]
 
-  package init(policies: [NetworkPolicy], pods: [Pod], namespaces: [Namespace], in cluster: Cluster)
-  {
-    let endpoints = pods.filter { !$0.spec.hostNetwork && !$0.hasFinished }.map(Endpoint.init)
+  /// A pod that cannot be read is missing from `pods`. No rule names it then, which closes it.
+  package init(
+    policies: ObjectList<NetworkPolicy>, pods: [Pod], namespaces: [Namespace], in cluster: Cluster
+  ) {
+    let setup = cluster.setup
+    var ranges: [String: [AddressRange]] = [:]
+    for (node, number) in setup.numbers {
+      ranges[cluster.name(of: node)] = setup.podRanges?[number]
+    }
+    let endpoints = pods.filter { !$0.spec.hostNetwork && !$0.hasFinished }.map {
+      Endpoint($0, in: ranges[$0.spec.nodeName])
+    }
     self.pods = Dictionary(grouping: endpoints, by: \.namespace).mapValues { pods in
       pods.sorted { $0.name < $1.name }
     }
     namespaceLabels = namespaces.reduce(into: [:]) { $0[$1.metadata.name] = $1.metadata.labels }
-    self.policies = policies.map(PolicyTerms.init).sorted { $0.fullName < $1.fullName }
-    let setup = cluster.setup
+    self.policies = Self.terms(of: policies, for: self.pods)
     machines = setup.nodeRanges.sorted { $0.key < $1.key }.compactMap { number, range in
       guard let host = range.value.host, let parts = setup.podRanges?[number] else { return nil }
       return Machine(
@@ -56,9 +64,32 @@ package struct PolicyInputs: Equatable, Sendable {
     dns = setup.expected(.dns) == "on" ? servers : nil
   }
 
-  /// Sentences about the parts of policies that allow nothing, since they cannot be read.
-  package var faults: [(policy: String, reason: String)] {
-    policies.compactMap { policy in policy.faults.first.map { (policy.fullName, $0) } }
+  /// The older policies of a namespace come first within its limits.
+  private static func terms(of policies: ObjectList<NetworkPolicy>, for pods: [String: [Endpoint]])
+    -> [PolicyTerms]
+  {
+    var terms = policies.unreadable.values.map(PolicyTerms.init(unreadable:))
+    for (namespace, own) in Dictionary(grouping: policies, by: \.metadata.namespace) {
+      var budget = PolicyBudget(pods: pods[namespace] ?? [])
+      for policy in own.sorted(by: { $0.metadata.creationTimestamp < $1.metadata.creationTimestamp }
+      ) {
+        terms.append(PolicyTerms(policy, excess: budget.take(policy)))
+      }
+    }
+    return terms.sorted { $0.fullName < $1.fullName }
+  }
+
+  /// For each namespace that has one, a sentence about a policy that allows less than it says.
+  package var faults: [(policy: String, text: String)] {
+    var seen: Set<String> = []
+    return policies.compactMap { policy in
+      let start = "the NetworkPolicy \(policy.fullName) allows nothing"
+      let text =
+        policy.excess.map { "\(start): the policies of one namespace may have \($0)" }
+        ?? policy.faults.first.map { "a part of \(start): \($0)" }
+      guard let text, seen.insert(policy.namespace).inserted else { return nil }
+      return (policy.fullName, text)
+    }
   }
 
   /// Returns whether a peer of a policy in some namespace chooses a pod by labels.
@@ -75,10 +106,17 @@ package struct PolicyInputs: Equatable, Sendable {
 }
 
 extension PolicyInputs.Endpoint {
-  fileprivate init(_ pod: Pod) {
+  /// - Parameter ranges: those of its node. A kubelet reports the addresses, and speaks for no
+  ///   others.
+  fileprivate init(_ pod: Pod, in ranges: [AddressRange]?) {
+    let addresses = pod.status.addresses.compactMap(AddressRange.host).filter { host in
+      ranges?.contains { $0.contains(host) } ?? true
+    }
     self.init(
       namespace: pod.metadata.namespace, name: pod.metadata.name, labels: pod.metadata.labels,
-      addresses: pod.status.addresses.compactMap(AddressRange.host), namedPorts: pod.namedPorts,
-      node: pod.spec.nodeName, uid: pod.metadata.uid, localUID: pod.localUID)
+      addresses: addresses, namedPorts: pod.namedPorts,
+      node: pod.spec.nodeName, uid: pod.metadata.uid,
+      // An annotation can be far longer than a UID, and goes to the node.
+      localUID: pod.localUID.utf8.count <= 128 ? pod.localUID : pod.metadata.uid)
   }
 }

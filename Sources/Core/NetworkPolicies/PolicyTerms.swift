@@ -45,6 +45,29 @@ struct PolicyTerms: Equatable, Sendable {
     var blocks: [Block] = []
     var ports: [Port] = []
 
+    /// Its ports without the named ones; a nil among them stands for all.
+    var numberedPorts: [PortRange?] { ports.flatMap { $0.ranges(at: nil) } }
+
+    /// Returns the ports that its names stand for, each with the places of the pods that have it.
+    func namedPorts(at pods: [PolicyInputs.Endpoint]) -> [(key: PortRange, value: [Int])] {
+      var names: [String: Port] = [:]
+      for case .named(let name, let transport) in ports {
+        names["\(transport.rawValue)/\(name)"] = .named(name, transport)
+      }
+      guard !names.isEmpty else { return [] }
+      var places: [PortRange: [Int]] = [:]
+      for (place, pod) in pods.enumerated() {
+        let keys =
+          names.count < pod.namedPorts.count ? Array(names.keys) : Array(pod.namedPorts.keys)
+        for case let port? in keys.flatMap({ names[$0]?.ranges(at: pod) ?? [] }) {
+          places[port, default: []].append(place)
+        }
+      }
+      return places.sorted {
+        ($0.key.first, $0.key.transport.rawValue) < ($1.key.first, $1.key.transport.rawValue)
+      }
+    }
+
     func allows(_ number: UInt16, of transport: PortRange.Transport, at pod: PolicyInputs.Endpoint?)
       -> Bool
     {
@@ -60,7 +83,17 @@ struct PolicyTerms: Equatable, Sendable {
   /// Why parts of it cannot be parsed.
   private(set) var faults: [String] = []
 
-  init(_ policy: NetworkPolicy) {
+  /// The limit that it exceeds. It then restricts its pods, and allows nothing.
+  let excess: String?
+
+  /// Creates the terms of a policy that cannot be read: they close its whole namespace.
+  init(unreadable policy: NetworkPolicy) {
+    self.init(policy, excess: nil)
+    rules = [.ingress: [], .egress: []]
+  }
+
+  init(_ policy: NetworkPolicy, excess: String?) {
+    self.excess = excess
     namespace = policy.metadata.namespace
     fullName = policy.fullName
     selector = policy.spec.podSelector
@@ -70,7 +103,7 @@ struct PolicyTerms: Equatable, Sendable {
         continue
       }
       let written = direction == .ingress ? policy.spec.ingress : policy.spec.egress
-      let parsed = written.map { parse($0) }
+      let parsed = excess == nil ? written.map { parse($0) } : []
       rules[direction] = parsed
     }
   }

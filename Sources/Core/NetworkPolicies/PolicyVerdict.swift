@@ -11,6 +11,8 @@ package struct PolicyVerdict: Codable, Equatable, Sendable {
     /// The policies that restrict it, and those of them that allow the connection.
     package var restrictedBy: [String] = []
     package var allowedBy: [String] = []
+    /// One of them that allows nothing, since its namespace is past a limit.
+    package var tooLarge: String?
     /// Whether it passes in any case: from a pod's node, or from the pod itself.
     package var isExempt: Bool = false
 
@@ -53,6 +55,7 @@ package struct PolicyVerdict: Codable, Equatable, Sendable {
       for policy in inputs.policies where policy.applies(to: pod) {
         guard let rules = policy.rules[direction] else { continue }
         side.restrictedBy.append(policy.fullName)
+        if policy.excess != nil { side.tooLarge = policy.fullName }
         let isAllowed = rules.contains { rule in
           rule.allows(number, of: transport, at: receiver.pod)
             && Self.rule(rule, in: policy.namespace, admits: other, inputs)
@@ -76,6 +79,7 @@ package struct PolicyVerdict: Codable, Equatable, Sendable {
           "no policy restricts it"
         } else if side.allowedBy.isEmpty {
           "blocked, since no rule of \(joinedList(side.restrictedBy, "or")) allows it"
+            + (side.tooLarge.map { "; \($0) is past a limit, see: muster status" } ?? "")
         } else {
           "allowed by \(joinedList(side.allowedBy, "and"))"
         }

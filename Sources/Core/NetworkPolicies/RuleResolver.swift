@@ -4,7 +4,7 @@ import Membership
 /// Turns the peers of rules into numbered sets of addresses. Equal selectors are evaluated once.
 struct RuleResolver {
   private struct Question: Hashable {
-    var selection: PolicyTerms.Selection
+    var selections: [PolicyTerms.Selection]
     /// Empty unless the answer depends on it.
     var namespace: String
   }
@@ -12,11 +12,13 @@ struct RuleResolver {
   private(set) var peers = Numbering<[AddressRange]>()
   private let inputs: PolicyInputs
   private let namespaces: [String]
+  private let pods: [PolicyInputs.Endpoint]
   private var answers: [Question: Int] = [:]
 
   init(_ inputs: PolicyInputs) {
     self.inputs = inputs
     namespaces = inputs.pods.keys.sorted()
+    pods = Array(inputs.pods.values.joined())
   }
 
   /// Returns the sets from which a rule allows connections; a nil stands for all addresses.
@@ -29,35 +31,33 @@ struct RuleResolver {
   mutating func egress(by rule: PolicyTerms.Rule, in namespace: String) -> [Allowance] {
     let blocks = rule.blocks.map { $0.range.subtracting($0.exceptions) }
     let receivers = sets(in: rule, of: namespace, blocks: blocks)
-    var allowances: [Allowance] = []
-    for port in rule.ports {
-      if case .named = port {
-        allowances += toNamed(port, by: rule, in: namespace)
-      } else {
-        for range in port.ranges(at: nil) {
-          allowances += receivers.map { Allowance(peers: $0, ports: range) }
-        }
-      }
-    }
-    return allowances + toDNS(by: rule, in: namespace)
+    return Allowance.list(peers: receivers, ports: rule.numberedPorts)
+      + toNamedPorts(by: rule, in: namespace) + toDNS(by: rule, in: namespace)
   }
 
+  /// Returns one set for all blocks of a rule, and one for all its pods, which other rules share.
   private mutating func sets(
     in rule: PolicyTerms.Rule, of namespace: String, blocks: [[AddressRange]]
   ) -> [Int?] {
     if rule.allowsAllPeers { return [nil] }
-    return blocks.map { peers.number(of: $0) }
-      + rule.selections.map { set(chosenBy: $0, in: namespace) }
+    var sets: [Int?] = []
+    if !blocks.isEmpty { sets.append(peers.number(of: AddressRange.union(blocks.flatMap(\.self)))) }
+    if !rule.selections.isEmpty { sets.append(set(chosenBy: rule.selections, in: namespace)) }
+    return sets
   }
 
-  private mutating func set(chosenBy selection: PolicyTerms.Selection, in namespace: String) -> Int
+  private mutating func set(chosenBy selections: [PolicyTerms.Selection], in namespace: String)
+    -> Int
   {
-    let isLocal = selection.namespaces == nil
-    let question = Question(selection: selection, namespace: isLocal ? namespace : "")
+    let isLocal = selections.contains { $0.namespaces == nil }
+    let question = Question(selections: selections, namespace: isLocal ? namespace : "")
     if let known = answers[question] { return known }
     var hosts: [Host] = []
-    for other in namespaces where inputs.peer(selection, from: namespace, looksInto: other) {
-      for pod in inputs.pods[other] ?? [] where selection.pods?.matches(pod.labels) ?? true {
+    for other in namespaces {
+      let looking = selections.filter { inputs.peer($0, from: namespace, looksInto: other) }
+      guard !looking.isEmpty else { continue }
+      for pod in inputs.pods[other] ?? []
+      where looking.contains(where: { $0.pods?.matches(pod.labels) ?? true }) {
         hosts += pod.addresses
       }
     }
@@ -79,7 +79,7 @@ struct RuleResolver {
     let allowed = aliases(where: block.contains)
     let removed = block.exceptions + aliases(where: block.excepts)
     let ranges = block.range.subtracting(removed)
-    return ranges + allowed.filter { alias in !ranges.contains(where: alias.overlaps) }
+    return ranges + allowed
   }
 
   private func addresses(
@@ -92,17 +92,11 @@ struct RuleResolver {
   }
 
   /// A name may stand for another number in each pod.
-  private mutating func toNamed(
-    _ port: PolicyTerms.Port, by rule: PolicyTerms.Rule, in namespace: String
-  ) -> [Allowance] {
-    var receivers: [PortRange: [Host]] = [:]
-    for pod in inputs.pods.values.joined() {
-      for case let range? in port.ranges(at: pod) {
-        receivers[range, default: []] += addresses(of: pod, allowedBy: rule, in: namespace)
-      }
-    }
-    return receivers.sorted { $0.key.first < $1.key.first }.map { range, hosts in
-      Allowance(peers: set(of: hosts), ports: range)
+  private mutating func toNamedPorts(by rule: PolicyTerms.Rule, in namespace: String) -> [Allowance]
+  {
+    rule.namedPorts(at: pods).compactMap { port, places in
+      let hosts = places.flatMap { addresses(of: pods[$0], allowedBy: rule, in: namespace) }
+      return hosts.isEmpty ? nil : Allowance(peers: set(of: hosts), ports: port)
     }
   }
 

@@ -36,6 +36,17 @@ package func escapedForDisplay(_ text: String, keeping kept: String = "") -> Str
   return out
 }
 
+/// Returns the start of a text, escaped. It counts scalars, since one character can have any size.
+package func escapedForDisplay(_ text: String, upTo limit: Int, keeping kept: String = "") -> String
+{
+  escapedForDisplay(String(text.unicodeScalars.prefix(limit)), keeping: kept)
+}
+
+/// Replaces scalars. `String.replacing` misses one that forms a character with its neighbour.
+package func escaping(_ text: String, _ replacements: [Unicode.Scalar: String]) -> String {
+  text.unicodeScalars.reduce(into: "") { $0 += replacements[$1] ?? String($1) }
+}
+
 private func append(_ scalar: Unicode.Scalar, to text: inout String) {
   if isPrintable(scalar) {
     text.unicodeScalars.append(scalar)

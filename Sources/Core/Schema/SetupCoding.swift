@@ -39,6 +39,7 @@ extension WireEnvelope.OneOf_Event {
           $0.id = user.id
           $0.name = user.name
           $0.role = user.role.rawValue
+          $0.namespaces = user.namespaces
           $0.expires = user.expires.milliseconds
         })
     case .userRevoked(let name): self = .userRevoked(.with { $0.name = name })
@@ -102,6 +103,7 @@ extension KubernetesUser {
     self.init(
       id: wire.id, name: wire.name, role: try named(wire.role, "UserAdded.role"),
       expires: Timestamp(milliseconds: wire.expires))
+    namespaces = wire.namespaces
   }
 }
 
@@ -138,7 +140,7 @@ extension SetupEvent {
     case .rolloutBegun(let plan):
       (settings, texts) = (plan.changes, [plan.folder] + plan.components.map(\.rawValue))
     case .rolloutAdvanced(let position): texts = [position.problem]
-    case .userAdded(let user): texts = [user.name]
+    case .userAdded(let user): texts = [user.name] + user.namespaces
     case .userRevoked(let name): texts = [name]
     case .rangeAssigned(let range): texts = [range.address]
     case .volume(let event): try event.checkLimits()

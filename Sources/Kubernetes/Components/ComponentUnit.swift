@@ -45,7 +45,7 @@ struct ComponentUnit {
       "--description", "\(component.rawValue), run by muster",
     ]
     words += (properties + ownProperties).map { "--property=\($0)" }
-    words += command.map { $0.replacing("$", with: "$$") }
+    words += command.map { escaping($0, ["$": "$$"]) }
     try await LocalMachine.run(words)
     let query = ["show", "--property=MainPID", "--value", unit]
     let lines = try await LocalMachine.run(["systemctl"] + query).split(separator: "\n")

@@ -39,41 +39,19 @@ package struct ImageTarball: Sendable {
     var os: String?
   }
 
-  /// The members of a tar file, which is never unpacked.
-  private struct Members {
-    let path: String
-    /// The spelling of each name in the file, which may begin with `./`.
-    let spellings: [String: String]
+  /// The files in an archive.
+  struct Members {
+    let names: Set<String>
+    let content: (String) async throws -> [UInt8]
 
-    init(_ path: String) async throws {
-      self.path = path
-      let listing: String
-      do {
-        listing = try await LocalMachine.run(["tar", "--force-local", "-tf", path], .patient)
-      } catch {
-        throw ImageTarball.refusal("it is cut off, or no tar file (\(error))")
-      }
-      spellings = listing.split(separator: "\n").reduce(into: [:]) {
-        $0[String($1.trimmingPrefix("./"))] = String($1)
-      }
-    }
-
-    func has(_ name: String) -> Bool { spellings[name] != nil }
+    func has(_ name: String) -> Bool { names.contains(name) }
 
     func read<Value: Decodable>(_ name: String) async throws -> Value {
-      guard let member = spellings[name] else {
+      guard has(name) else {
         throw ImageTarball.refusal("it lacks \(quoted(name)), so it is cut off or has no image")
       }
-      let text: String
-      do {
-        text = try await LocalMachine.run(
-          ["tar", "--force-local", "-xOf", path, "--occurrence", "--", member], .patient)
-      } catch {
-        throw ImageTarball.refusal("its \(quoted(name)) cannot be read (\(error))")
-      }
-      do {
-        return try JSON.decode(Value.self, Array(text.utf8))
-      } catch {
+      let bytes = try await content(name)
+      do { return try JSON.decode(Value.self, bytes) } catch {
         throw ImageTarball.refusal("its \(quoted(name)) cannot be read")
       }
     }
@@ -83,16 +61,15 @@ package struct ImageTarball: Sendable {
   /// Every pod begins with such an image.
   private static let reservedPrefix = "localhost/muster/"
 
-  /// Reads a file without compression.
   /// - Throws: `Failure` unless it has whole images for Linux, with names.
-  package init(at path: String) async throws {
-    let members = try await Members(path)
+  init(_ members: Members) async throws {
     var images: [(names: [String], processors: Set<String>)] = []
     if members.has("oci-layout") {
       let index: Listing = try await members.read("index.json")
+      var known: [String: Set<String>] = [:]
       for entry in (index.manifests ?? []).prefix(Self.nameLimit + 1) {
         guard let name = Self.name(of: entry) else { continue }
-        images.append(([name], try await Self.processors(of: entry, in: members, depth: 3)))
+        images.append(([name], try await Self.processors(of: entry, in: members, depth: 3, &known)))
       }
     } else {
       let listed: [DockerImage] = try await members.read("manifest.json")
@@ -108,7 +85,7 @@ package struct ImageTarball: Sendable {
     guard let first = images.first else {
       throw Self.refusal("it has no image with a name; save one by its name, not by its id")
     }
-    for text in images.flatMap(\.names).sorted() {
+    for text in images.flatMap(\.names).sorted().prefix(Self.nameLimit + 1) {
       guard let name = ImageName(text), Self.hasLowerCasePath(name) else {
         throw Self.refusal("\(quoted(text)) is no name of an image")
       }
@@ -141,19 +118,23 @@ package struct ImageTarball: Sendable {
   }
 
   /// An index may name processors whose files were not saved.
-  private static func processors(of entry: Descriptor, in members: Members, depth: Int) async throws
-    -> Set<String>
-  {
+  /// - Parameter known: the results so far. An index may name a file many times, and itself.
+  private static func processors(
+    of entry: Descriptor, in members: Members, depth: Int, _ known: inout [String: Set<String>]
+  ) async throws -> Set<String> {
+    if let found = known[entry.member] { return found }
     guard depth > 0, members.has(entry.member) else { return [] }
     let listing: Listing = try await members.read(entry.member)
+    var found: Set<String> = []
     if let config = listing.config {
       let layers = (listing.layers ?? []).map(\.member)
-      return try await processors(config.member, layers: layers, in: members)
+      found = try await processors(config.member, layers: layers, in: members)
+    } else {
+      for child in (listing.manifests ?? []).prefix(32) {
+        found.formUnion(try await processors(of: child, in: members, depth: depth - 1, &known))
+      }
     }
-    var found: Set<String> = []
-    for child in (listing.manifests ?? []).prefix(32) {
-      found.formUnion(try await processors(of: child, in: members, depth: depth - 1))
-    }
+    known[entry.member] = found
     return found
   }
 
@@ -168,7 +149,7 @@ package struct ImageTarball: Sendable {
     return [name]
   }
 
-  private static func refusal(_ reason: String) -> Failure {
+  static func refusal(_ reason: String) -> Failure {
     Failure("\(reason). Make the archive like this: docker save -o web.tar web:1.0", .usage)
   }
 }

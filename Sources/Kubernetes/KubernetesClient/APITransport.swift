@@ -60,6 +60,11 @@ extension ObjectRequest {
   }
 }
 
+/// An answer has begun, and takes too much room or time.
+package struct AnswerTooLarge: Error {
+  package init() {}
+}
+
 /// The API server answered, and did not do what was asked.
 package struct RefusedRequest: Error, CustomStringConvertible {
   /// The body of such an answer.
@@ -82,7 +87,7 @@ package struct RefusedRequest: Error, CustomStringConvertible {
   package init(status: UInt, words: String?) {
     let words = words ?? "the API server answered with \(status)"
     self.status = status
-    description = escapedForDisplay(String(words.prefix(500)))
+    description = escapedForDisplay(words, upTo: 500)
   }
 
   /// Whether the same request may succeed later without anybody's help.

@@ -45,7 +45,7 @@ extension KubernetesClient {
       return ""
     }
     try await withThrowingTaskGroup(of: WriteOutcome.self) { calls in
-      for (place, listed) in secrets.objects.enumerated() {
+      for (place, listed) in (secrets.objects + secrets.unreadable).enumerated() {
         if place >= Self.secretsAtOnce { _ = try await calls.next() }
         // Without a version, the update applies to whatever the Secret is by now.
         let secret = Secret(named: listed.metadata.name, in: listed.metadata.namespace)

@@ -22,7 +22,8 @@ extension KubernetesClient {
   private static func isSameVersion<Object: APIObject>(_ answer: [UInt8], as object: Object) throws
     -> Bool
   {
-    try JSON.decode(Object.self, answer).metadata.resourceVersion == object.metadata.resourceVersion
+    try JSONText(answer[...]).decode(Object.self).metadata.resourceVersion
+      == object.metadata.resourceVersion
   }
 
   /// Reads an object and changes it. Does nothing if there is none.

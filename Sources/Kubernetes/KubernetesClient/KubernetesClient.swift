@@ -1,4 +1,5 @@
 package import KubernetesObjects
+import Membership
 import Platform
 
 /// Reads, watches and writes objects. Commands call it; what lasts is a `Controller`.
@@ -6,28 +7,14 @@ package struct KubernetesClient: Sendable {
   /// A part of a list.
   package struct Page<Object: APIObject>: Sendable {
     package var objects: [Object]
+    /// Those of which only the identity can be read.
+    var unreadable: [Object] = []
     /// Names the next page; nil after the last.
     package var next: String?
     var version: String
   }
 
-  private struct ListBody<Object: Decodable>: Decodable {
-    struct Head: Decodable {
-      var resourceVersion: String
-      var `continue`: String?
-    }
-
-    var metadata: Head
-    var items: [Object]?
-  }
-
-  private struct WatchEvent<Object: Decodable>: Decodable {
-    var type: String
-    var object: Object
-  }
-
-  private struct Ignored: Decodable {}
-
+  package static let pageSize: Int = 200
   /// The server ends each watch after this time.
   static let watchSeconds: Int64 = 240
   /// A server that shuts down ends every watch at once.
@@ -43,44 +30,55 @@ package struct KubernetesClient: Sendable {
   ) async throws -> Object? {
     let request = ObjectRequest(kind: Object.kind, namespace: namespace, name: name)
     do {
-      return try JSON.decode(Object.self, await transport.send(request))
+      return try JSONText(await transport.send(request)[...]).decode(Object.self)
     } catch let refusal as RefusedRequest where refusal.status == RefusedRequest.notFound {
       return nil
     }
   }
 
-  /// Returns the objects that match a query.
+  /// Returns the objects that match a query. A list across namespaces leaves out what cannot be
+  /// read, so that one namespace stops no command for the others.
   package func list<Object>(_ query: ObjectQuery<Object>) async throws -> [Object] {
-    try await allPages(of: query).objects
+    let all = try await allPages(of: query)
+    if let odd = all.unreadable.first(where: { $0.metadata.namespace == query.erased.namespace }) {
+      throw Failure("muster cannot read the \(Object.kind.name) \(quoted(odd.fullName))")
+    }
+    return all.objects
   }
 
-  /// Returns a part of them.
+  /// Returns them as the cache would have them, with those that cannot be read.
+  package func objectList<Object>(_ query: ObjectQuery<Object>) async throws -> ObjectList<Object> {
+    let all = try await allPages(of: query)
+    return ObjectList(all.objects, unreadable: all.unreadable)
+  }
+
+  /// Returns a part of them, which is smaller than `size` where the objects are large.
   /// - Parameter start: `next` of the page before; nil for the first.
   package func page<Object>(
-    of query: ObjectQuery<Object>, from start: String?, size: Int = 200, onlyMetadata: Bool = false
+    of query: ObjectQuery<Object>, from start: String?, size: Int = pageSize,
+    onlyMetadata: Bool = false
   ) async throws -> Page<Object> {
     var request = ObjectRequest(listing: query.erased)
     request.parameters["limit"] = String(size)
     request.parameters["continue"] = start
     request.wantsOnlyMetadata = onlyMetadata
-    let bytes = try await transport.send(request)
-    let body: ListBody<Object>
     do {
-      body = try JSON.decode(ListBody<Object>.self, bytes)
-    } catch {
-      let isList = (try? JSON.decode(ListBody<Ignored>.self, bytes)) != nil
-      throw isList ? error : Failure("the API server's answer is no list")
+      return try Page(answer: await transport.send(request))
+    } catch is AnswerTooLarge where size > 1 {
+      return try await page(
+        of: query, from: start, size: max(1, size / 8), onlyMetadata: onlyMetadata)
     }
-    let next = body.metadata.continue == "" ? nil : body.metadata.continue
-    return Page(objects: body.items ?? [], next: next, version: body.metadata.resourceVersion)
   }
 
   private func allPages<Object>(of query: ObjectQuery<Object>) async throws -> Page<Object> {
     var all = try await page(of: query, from: nil)
+    var count = all.objects.count
     while let next = all.next {
-      let page = try await page(of: query, from: next)
+      let page = try await page(of: query, from: next, size: min(2 * count + 1, Self.pageSize))
       all.objects += page.objects
+      all.unreadable += page.unreadable
       all.next = page.next
+      count = page.objects.count
     }
     return all
   }
@@ -90,7 +88,7 @@ package struct KubernetesClient: Sendable {
     _ query: ObjectQuery<Object>, clock: any ServiceClock, _ report: (ObjectList<Object>) -> Void
   ) async throws {
     var first = try await allPages(of: query)
-    var list = ObjectList(exchange(&first.objects, with: []))
+    var list = ObjectList(exchange(&first.objects, with: []), unreadable: first.unreadable)
     var version = first.version
     report(list)
 
@@ -101,21 +99,14 @@ package struct KubernetesClient: Sendable {
     repeat {
       request.parameters["resourceVersion"] = version
       try await transport.stream(request) { line in
-        let event: WatchEvent<Object> = try Self.event(in: line)
+        let event = try WatchEvent<Object>(line: line)
         version = event.object.metadata.resourceVersion
         guard event.type != "BOOKMARK" else { return }
         list[event.object.fullName] = event.type == "DELETED" ? nil : event.object
+        if !event.isReadable, event.type != "DELETED" { list.markUnreadable(event.object) }
         report(list)
       }
     } while await clock.sleep(Self.pauseBetweenWatches)
   }
 
-  private static func event<Object>(in line: [UInt8]) throws -> WatchEvent<Object> {
-    let result = Result { try JSON.decode(WatchEvent<Object>.self, line) }
-    if case .success(let event) = result, event.type != "ERROR" { return event }
-    let error = try JSON.decode(WatchEvent<RefusedRequest.Status>.self, line)
-    guard error.type == "ERROR" else { return try result.get() }
-    throw RefusedRequest(
-      status: error.object.code ?? RefusedRequest.serverError, words: error.object.message)
-  }
 }

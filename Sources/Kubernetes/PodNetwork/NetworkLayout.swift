@@ -82,6 +82,8 @@ package struct NetworkLayout: Equatable, Sendable {
   let ranges: PodRanges
   let number: Int
   let host: Host
+  /// The device that has `host`. Behind NAT none has, and packets arrive at another address.
+  var uplink: String?
   private let link: AddressRange
   private let alwaysTunnels: Bool
 
@@ -147,18 +149,23 @@ package struct NetworkLayout: Equatable, Sendable {
         "oifname \"\(Self.device)\" \(ip) saddr != \(all)",
       ].map { $0 + " masquerade fully-random" }
     }
+    // To any other address of this node, a pod's packet comes with its own node's as the source.
+    let toHost = uplink == nil ? "" : "\(outer) daddr \(host) "
+    let notUplink = uplink.map { $0.hasPrefix("veth") ? "iifname != \(quoted($0)) " : "" } ?? ""
+    // A pod may forge a member's address.
+    let forged = #"iifname "veth*" \#(notUplink)\#(outer) saddr @members"#
     // Untracked, so that no rule translates a packet of the tunnel a second time.
     return [
       (
         "arriving", "filter hook prerouting priority -300",
-        ["\(tunnel) \(outer) saddr @members notrack"]
+        ["\(tunnel) \(forged) drop", "\(tunnel) \(outer) saddr @members notrack"]
       ),
       (
         "leaving", "filter hook output priority -300", ["\(tunnel) \(outer) daddr @members notrack"]
       ),
       (
         "incoming", "filter hook input priority -10",
-        ["\(tunnel) \(outer) saddr @members accept", "\(tunnel) drop"]
+        ["\(tunnel) \(outer) saddr @members \(toHost)accept", "\(tunnel) drop"]
       ),
       // A pod's packets would have a member's address there.
       ("forwarded", "filter hook forward priority -10", ["\(tunnel) \(outer) daddr @members drop"]),

@@ -114,9 +114,11 @@ package struct NodeNetwork: Sendable {
 
   /// Compares everything with what the kernel has, and changes what differs.
   package mutating func repair() async throws {
-    guard let own, let new = NetworkLayout(own, in: wish.ranges, alwaysTunnels: wish.alwaysTunnels)
+    guard let own, var new = NetworkLayout(own, in: wish.ranges, alwaysTunnels: wish.alwaysTunnels)
     else { return }
     try save()
+    let link = try await KernelNetwork.link(with: new.host)
+    new.uplink = link?.ifname
     let isNew = new != layout
     entries = Dictionary(
       table.ranges.values.flatMap(new.entries).map { ($0, 1) }, uniquingKeysWith: +)
@@ -128,7 +130,6 @@ package struct NodeNetwork: Sendable {
         "\(error). The kernel \(try await KernelSettings.release()) lacks a part of nftables: "
           + "install its modules, or boot a kernel with NF_TABLES_INET, NFT_NAT and NFT_COMPAT")
     }
-    let link = try await KernelNetwork.link(with: new.host)
     let newSizes = PacketSizes(
       fitting: new.mtu(onLinkWith: link?.mtu ?? 1500), path: record.pathMTU, chosen: wish.mtu)
     // Until the end, so that a repair that fails is made in full again.

@@ -122,6 +122,8 @@ package enum API {
     .POST, "/v1/nodes/drain", .local)
   package static let flags = Get<FlagList>(.GET, "/v1/kubernetes/flags", .local)
   package static let addUser = Route<UserRequest, String>(.POST, "/v1/users", .local)
+  /// For a user with namespaces. At `addUser`, an agent of release 0.4.0 would ignore them.
+  package static let addTeamUser = Route<UserRequest, NewUser>(.POST, "/v1/users/team", .local)
   package static let revokeUser = Route<Nothing, String>(.POST, "/v1/users/revoke", .local)
   package static let nodeSettings = Get<NodeSettings>(.GET, "/v1/settings", .member, on: .cluster)
   package static let settingFile = Get<[UInt8]>(

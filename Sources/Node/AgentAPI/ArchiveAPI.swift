@@ -13,6 +13,8 @@ package struct ArchiveReport: Codable, Equatable, Sendable {
   package var isKept: Bool = true
   /// Whether it has dropped files for lack of room, and not for their age.
   package var isFull: Bool = false
+  /// The object or namespace that has last given way, unless all have since.
+  package var trimmed: String?
   /// Whether the values that the log calls forgotten are gone.
   package var hasForgotten: Bool = false
 

@@ -106,8 +106,8 @@ package final class ClusterClient: NodeCaller {
   }
 
   /// Sends a request to the server with exactly this certificate.
-  package func send(
-    _ route: Route<some Any, some Any>, to address: Address, certificate: [UInt8], timeout: Duration
+  package func send<Answer>(
+    _ route: Route<some Any, Answer>, to address: Address, certificate: [UInt8], timeout: Duration
   ) async throws -> [UInt8] {
     let request = try request(for: route, to: address, certificate: certificate)
     let response: HTTPClientResponse
@@ -115,7 +115,13 @@ package final class ClusterClient: NodeCaller {
     do {
       response = try await http.execute(
         request, timeout: .nanoseconds(Int64(clamping: timeout.nanoseconds)))
-      data = try await response.body.collect(upTo: 64 << 20)
+      // That limit ends with the head. A file may take long over a slow link.
+      let limit = Answer.self == [UInt8].self ? max(timeout, .seconds(3600)) : timeout
+      data = try await TimeLimit.require(limit, of: "\(address)") { [body = response.body] in
+        try await body.collect(upTo: 64 << 20)
+      }
+    } catch let failure as Failure where failure.exitCode == .timedOut {
+      throw failure
     } catch let error as HTTPClientError where error == .deadlineExceeded {
       throw Failure("\(address) did not answer in time", .timedOut)
     } catch {
@@ -169,7 +175,8 @@ package final class ClusterClient: NodeCaller {
   private static func refusal(
     _ response: HTTPClientResponse, body: ByteBuffer, from address: Address
   ) -> any Error {
-    if let error = try? JSONDecoder().decode(APIError.self, from: Data(buffer: body)) {
+    if var error = try? JSONDecoder().decode(APIError.self, from: Data(buffer: body)) {
+      error.error = escapedForDisplay(error.error, upTo: 20_000, keeping: "\n")
       return error
     }
     return Failure("\(address) answered \(response.status)")

@@ -93,9 +93,22 @@ package struct UserRequest: Codable, Sendable {
   package var role: KubernetesUser.Role
   package var seconds: Int64
   package var reason: String
+  /// The only ones in which the role is to hold; nil for all.
+  package var namespaces: [String]?
 
   package init(name: String, role: KubernetesUser.Role, seconds: Int64, reason: String) {
     (self.name, self.role, self.seconds, self.reason) = (name, role, seconds, reason)
+  }
+}
+
+/// The answer to a `UserRequest`.
+package struct NewUser: Codable, Sendable {
+  package var kubeconfig: String
+  package var warnings: [String]
+
+  package init(kubeconfig: String, warnings: [String]) {
+    self.kubeconfig = kubeconfig
+    self.warnings = warnings
   }
 }
 

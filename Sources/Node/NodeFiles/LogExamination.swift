@@ -86,7 +86,7 @@ package struct LogExamination: Equatable, Sendable {
 
   static func say(_ line: String) {
     // One unbuffered write: a signal may come at any time.
-    let bytes = Array((line.replacing("\n", with: " ") + "\n").utf8)
+    let bytes = Array((escaping(line, ["\n": " "]) + "\n").utf8)
     _ = write(STDOUT_FILENO, bytes, bytes.count)
   }
 

@@ -13,14 +13,16 @@ package struct ArchiveWriter: Sendable {
   /// A file of so few blocks would gain too little from being written again.
   private static let fewBlocks = 4
   /// In milliseconds.
-  private static let openTimeLimit: Int64 = 6 * 3_600_000
+  static let openTimeLimit: Int64 = 6 * 3_600_000
 
   private let files: DataDirectory
   package private(set) var catalog: Catalog
   /// The file to which blocks are appended, with their number and their expanded size.
   private var open: (segment: Segment, blocks: Int, size: Int)?
   /// For each key, the revision up to which no value may be stored.
-  private var forgotten: [ObjectKey: Revision] = [:]
+  private(set) var forgotten: [ObjectKey: Revision] = [:]
+  /// Who takes the room of each file, once the archive has been full.
+  var usage: [Segment: [Share: Int]] = [:]
 
   package var reader: ArchiveReader { ArchiveReader(folder: files.path, catalog) }
 
@@ -93,15 +95,22 @@ package struct ArchiveWriter: Sendable {
 
   private mutating func seal(_ segment: Segment) throws {
     if open?.segment.name == segment.name { open = nil }
-    let blocks = try reader.blocks(of: segment)
-    guard blocks.count > Self.fewBlocks else { return }
-    var whole = Block(segment.extent, [])
-    var seen = segment.extent.after
-    for block in blocks {
-      whole.changes += try block.decoded().changes.filter { $0.revision > seen }
-      seen = max(seen, block.extent.through)
+    if try reader.blocks(of: segment).count > Self.fewBlocks { try join([segment]) }
+  }
+
+  /// Writes files of changes that follow one another as one block, in the place of the first.
+  mutating func join(_ segments: [Segment]) throws {
+    var whole = Block(segments[0].extent, [])
+    var seen = whole.extent.after
+    for segment in segments {
+      whole.extent.extend(by: segment.extent)
+      for block in try reader.blocks(of: segment) {
+        whole.changes += try block.decoded().changes.filter { $0.revision > seen }
+        seen = max(seen, block.extent.through)
+      }
     }
     try store(whole.encoded())
+    for segment in segments.dropFirst() { try remove(segment) }
   }
 
   /// Writes a whole file.
@@ -156,19 +165,27 @@ package struct ArchiveWriter: Sendable {
     if last.header.endsBase { try finish(&draft) }
   }
 
+  static func objects(at extent: Extent) -> RangeRequest {
+    var all = RangeRequest(keys: .prefix(Array(ObjectKey.prefix.utf8)))
+    all.revision = extent.through
+    return all
+  }
+
   /// Writes all objects of a datastore, at a revision that is not compacted.
+  /// - Parameter namespaces: those whose values are withheld.
   /// - Returns: false if they take more than `limit` bytes.
-  package mutating func addBase(_ extent: Extent, of store: Store, limit: Int) throws -> Bool {
+  package mutating func addBase(
+    _ extent: Extent, of store: Store, limit: Int, without namespaces: Set<String> = []
+  ) throws -> Bool {
     if let open { try seal(open.segment) }
-    var request = RangeRequest(keys: .prefix(Array(ObjectKey.prefix.utf8)))
-    request.revision = extent.through
     var draft = Draft()
     var block = Block(extent, [])
     var size = 0
-    _ = try store.range(request) { fields, key, value in
+    _ = try store.range(Self.objects(at: extent)) { fields, key, value in
       guard draft.size <= limit, let key = ObjectKey(archiving: key.array) else { return }
       var object = ObjectChange(.created, of: key, at: fields.id.revision)
       object.keep(value.array[...])
+      if !namespaces.isEmpty, namespaces.contains(key.parts.namespace) { object.withhold() }
       block.changes.append(object)
       size += value.count
       guard size >= Block.usualSize else { return }
@@ -195,7 +212,7 @@ package struct ArchiveWriter: Sendable {
     for segment in catalog.segments where !names.contains(segment.name) { try remove(segment) }
   }
 
-  private mutating func remove(_ segment: Segment) throws {
+  mutating func remove(_ segment: Segment) throws {
     if open?.segment.name == segment.name { open = nil }
     try files.remove(reader.path(segment))
     catalog.remove(segment)
@@ -226,24 +243,27 @@ package struct ArchiveWriter: Sendable {
 
   /// Removes the values that keys had up to some revisions, and stores none of them from now on.
   package mutating func forget(_ revisions: [String: Revision]) throws {
-    let all = Dictionary(uniqueKeysWithValues: revisions.map { (ObjectKey($0), $1) })
+    let all = Dictionary(revisions.map { (ObjectKey(recorded: $0), $1) }, uniquingKeysWith: max)
     guard all != forgotten else { return }
     let earlier = forgotten
     forgotten = all
     do {
-      for segment in catalog.segments { try withholdValues(in: segment) }
+      for segment in catalog.segments
+      where try reader.blocks(of: segment).contains(where: hasForgottenValue) {
+        try rewrite(segment, with: allowedBytes)
+      }
     } catch {
       forgotten = earlier
       throw error
     }
   }
 
-  private mutating func withholdValues(in segment: Segment) throws {
+  /// Writes a file again, block by block.
+  mutating func rewrite(_ segment: Segment, with bytes: (StoredBlock) throws -> [UInt8]) throws {
     let blocks = try reader.blocks(of: segment)
-    guard try blocks.contains(where: hasForgottenValue) else { return }
-    guard segment.isBase else { return try store(try blocks.flatMap(allowedBytes)) }
+    guard segment.isBase else { return try store(try blocks.flatMap(bytes)) }
     var draft = Draft()
-    for block in blocks { try add(try allowedBytes(of: block), to: &draft) }
+    for block in blocks { try add(try bytes(block), to: &draft) }
     try finish(&draft)
   }
 
@@ -257,13 +277,7 @@ package struct ArchiveWriter: Sendable {
     return try block.table().contains { isForgotten($0.change) && !$0.change.isWithheld }
   }
 
-  private func withheld(_ block: Block) -> Block {
-    var block = block
-    for place in block.changes.indices where isForgotten(block.changes[place]) {
-      block.changes[place].withhold()
-    }
-    return block
-  }
+  private func withheld(_ block: Block) -> Block { block.withholding(isForgotten) }
 
   private func allowedBytes(of block: StoredBlock) throws -> [UInt8] {
     try hasForgottenValue(block) ? withheld(block.decoded()).encoded() : block.verifiedBytes()

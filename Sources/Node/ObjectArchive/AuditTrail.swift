@@ -1,7 +1,7 @@
-import FoundationEssentials
 import Glibc
 import History
 package import Membership
+import Platform
 
 /// The writing requests at the end of an API server's audit log.
 package struct AuditTrail: Sendable {
@@ -24,6 +24,22 @@ package struct AuditTrail: Sendable {
     var responseStatus: Status
     var requestReceivedTimestamp: String
     var stageTimestamp: String
+
+    /// A node's components always act under their usual names. Others choose whom they impersonate.
+    var author: String {
+      let isNode = user.username.hasPrefix(KubernetesNames.nodePrefix) && impersonatedUser != nil
+      return [isNode ? nil : user, impersonatedUser].compactMap(\.self)
+        .map { String($0.username.unicodeScalars.prefix(200)) }.joined(separator: " as ")
+    }
+
+    /// A deletion with options in its body takes effect whatever its query says.
+    var isDryRun: Bool {
+      let query = requestURI.utf8.drop { $0 != UInt8(ascii: "?") }.dropFirst()
+      return !verb.hasPrefix("delete")
+        && query.split(separator: UInt8(ascii: "&")).contains {
+          $0.elementsEqual("dryRun=All".utf8)
+        }
+    }
   }
 
   private struct Request {
@@ -46,7 +62,10 @@ package struct AuditTrail: Sendable {
 
   /// Reads the requests that were being served in a span of time. There are none without a log.
   package init(file: String, during span: ClosedRange<Timestamp>) throws {
-    guard let source = try BlockSource(path: file) else { return }
+    self.init(try BlockSource(path: file) ?? BlockSource(received: []), during: span)
+  }
+
+  init(_ source: BlockSource, during span: ClosedRange<Timestamp>) {
     var start = source.size
     var rest: [UInt8] = []
     while start > 0, source.size - start < Self.readLimit {
@@ -89,19 +108,19 @@ package struct AuditTrail: Sendable {
 
   /// Returns nil for a line that is incomplete, or about no object.
   private static func decode(_ line: ArraySlice<UInt8>) -> Line? {
-    try? JSONDecoder().decode(Line.self, from: Data(line))
+    try? JSONText(line).decode(Line.self)
   }
 
   private mutating func add(_ text: ArraySlice<UInt8>) {
     guard let line = Self.decode(text), (200..<300).contains(line.responseStatus.code),
-      line.requestURI.firstRange(of: "dryRun=") == nil,
+      !line.isDryRun,
       !Self.idleSubresources.contains(line.objectRef.subresource ?? ""),
       let start = Timestamp(rfc3339: line.requestReceivedTimestamp),
       let end = Timestamp(rfc3339: line.stageTimestamp), start <= end
     else { return }
     let subject = line.objectRef
     let request = Request(
-      user: String((line.impersonatedUser ?? line.user).username.prefix(200)), verb: line.verb,
+      user: line.author, verb: line.verb,
       times: start.milliseconds - Self.slack...end.milliseconds + Self.slack)
     let group = subject.apiGroup ?? ""
     // The keys of most built-in kinds lack their group.

@@ -30,6 +30,13 @@ package struct Block: Equatable, Sendable {
     self.changes = changes
   }
 
+  /// Returns it without the values of some changes.
+  func withholding(_ isChosen: (ObjectChange) -> Bool) -> Block {
+    var block = self
+    for place in changes.indices where isChosen(changes[place]) { block.changes[place].withhold() }
+    return block
+  }
+
   func encoded() -> [UInt8] {
     var table = ProtobufWriter()
     var values: [UInt8] = []
@@ -103,6 +110,8 @@ struct BlockHead {
     let extent = Extent(
       incarnation: numbers[0], after: numbers[1], through: numbers[2],
       from: Int64(bitPattern: numbers[3]), until: Int64(bitPattern: numbers[4]))
+    // Their differences must not overflow.
+    guard max(extent.from.magnitude, extent.until.magnitude) < 1 << 60 else { return nil }
     return BlockHead(extent: extent, endsBase: numbers[5] == 1, parts: parts)
   }
 }

@@ -119,11 +119,16 @@ package struct Catalog: Equatable, Sendable {
     return segments.last { $0.isBase && run.has($0.extent.start) && $0.extent.start <= position }
   }
 
+  static func changesUntilBase(after base: Segment, limit: Int) -> Int {
+    // One from before a lower limit has to go soon, or it would push all older files out.
+    max(base.size > limit / 3 ? 0 : base.size, min(limit / 16, changesPerBase))
+  }
+
   package func needsBase(within limit: ArchiveLimit, at now: Timestamp) -> Bool {
     guard let head = runs.last?.end, let base = base(for: head) else { return true }
     let since = Catalog(segments.filter { $0.extent.end > base.extent.end }).size
     let isOld = now.milliseconds - base.extent.until > limit.seconds * 1000 / 4
-    return since > max(base.size, min(limit.bytes / 16, Self.changesPerBase)) || isOld && since > 0
+    return since > Self.changesUntilBase(after: base, limit: limit.bytes) || isOld && since > 0
   }
 
   /// Returns what stays. The oldest base goes together with the changes up to the next one, and

@@ -38,7 +38,8 @@ package struct ChangeQuery: Sendable {
 
   private func matches(_ change: ObjectChange) -> Bool {
     guard wantsAll || (resource == nil ? change.isNotable : change.action != .status),
-      name.map(change.key.text.hasSuffix) != false, !(hidesSecrets && change.key.isSecret),
+      name.map({ change.key.text.utf8.reversed().starts(with: $0.utf8.reversed()) }) != false,
+      !(hidesSecrets && change.key.isSecret),
       (since ?? change.time) <= change.time, change.time <= (until ?? change.time)
     else { return false }
     let parts = change.key.parts

@@ -13,6 +13,10 @@ package struct ObjectChange: Equatable, Sendable {
     case deleted
   }
 
+  /// Completes "its value is ...".
+  package static let reasonsToWithhold: String =
+    "forgotten, stored without encryption, or beyond its share of the archive"
+
   package var key: ObjectKey
   package var revision: Revision
   package var action: Action
@@ -45,7 +49,7 @@ package struct ObjectChange: Equatable, Sendable {
   /// Takes a value. A Secret that is stored plain is left out.
   mutating func keep(_ stored: ArraySlice<UInt8>) {
     value = stored
-    if key.isSecret, StoredObject.encryption(of: stored) == nil { withhold() }
+    if key.isTooLong || key.isSecret && StoredObject.encryption(of: stored) == nil { withhold() }
   }
 }
 

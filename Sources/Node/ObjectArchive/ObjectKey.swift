@@ -1,3 +1,4 @@
+import Membership
 import Platform
 
 /// The key under which an API server stores an object, like `/registry/deployments/shop/web`.
@@ -14,6 +15,7 @@ package struct ObjectKey: Hashable, Comparable, Sendable, CustomStringConvertibl
   package static let prefix: String = "/registry/"
   package static let definitions: String = "customresourcedefinitions.apiextensions.k8s.io"
 
+  private static let lengthLimit = 1000
   /// Leases change all day and explain nothing. The others are the API servers' own notes.
   private static let leftOut = ["leases/", "masterleases/", "peerserverleases/", "ranges/"]
     .map { Array((prefix + $0).utf8) }
@@ -33,8 +35,12 @@ package struct ObjectKey: Hashable, Comparable, Sendable, CustomStringConvertibl
       bytes.count(where: { $0 == UInt8(ascii: "/") }) > 2,
       let text = String(validating: bytes, as: UTF8.self)
     else { return nil }
-    self.text = text
+    let start = bytes.prefix(Self.lengthLimit)
+    self.text = start.count == bytes.count ? text : String(decoding: start, as: UTF8.self) + "..."
   }
+
+  /// Some kinds take names of any length. The archive has only the start of those, and no value.
+  package var isTooLong: Bool { text.utf8.count > Self.lengthLimit }
 
   package init(_ resource: String, in namespace: String = "", named name: String) {
     let words = resource.split(separator: ".", maxSplits: 1)
@@ -63,13 +69,45 @@ package struct ObjectKey: Hashable, Comparable, Sendable, CustomStringConvertibl
   package var isEvent: Bool { text.hasPrefix("/registry/events/") }
 
   /// As kubectl takes it, without the namespace: `deployments/web`.
-  package var description: String { "\(parts.resource)/\(parts.name)" }
+  package var description: String { escapedForDisplay("\(parts.resource)/\(parts.name)") }
+
+  /// The same as a word of a command.
+  package var word: String { shellQuotedForDisplay("\(parts.resource)/\(parts.name)") }
 
   /// The arguments that name it in a command.
   package var arguments: String {
-    shellQuoted(description)
-      + (parts.namespace.isEmpty ? "" : " -n \(shellQuoted(parts.namespace))")
+    word
+      + (parts.namespace.isEmpty ? "" : " -n \(shellQuotedForDisplay(parts.namespace))")
   }
 
-  package static func < (left: ObjectKey, right: ObjectKey) -> Bool { left.text < right.text }
+  /// As an event has it. The log takes no control characters, so a tab is `%u0009`. Kubernetes
+  /// allows no `%` in a name.
+  package var recorded: String {
+    text.unicodeScalars.map { scalar in
+      hasControlCharacters(String(scalar)) ? "%u00" + hex([UInt8(scalar.value)]) : String(scalar)
+    }.joined()
+  }
+
+  package init(recorded: String) {
+    var rest = recorded.unicodeScalars[...]
+    var scalars = String.UnicodeScalarView()
+    while let first = rest.first {
+      let code =
+        rest.starts(with: "%u00".unicodeScalars)
+        ? UInt8(String(rest.prefix(6).dropFirst(4)), radix: 16) : nil
+      scalars.append(code.map { Unicode.Scalar($0) } ?? first)
+      rest = rest.dropFirst(code == nil ? 1 : 6)
+    }
+    text = String(scalars)
+  }
+
+  /// Strings are equal if they look alike, but names only if their bytes are.
+  package static func == (left: ObjectKey, right: ObjectKey) -> Bool {
+    left.text == right.text && left.bytes == right.bytes
+  }
+
+  package static func < (left: ObjectKey, right: ObjectKey) -> Bool {
+    left.text == right.text
+      ? left.bytes.lexicographicallyPrecedes(right.bytes) : left.text < right.text
+  }
 }

@@ -2,7 +2,7 @@
 // resources as JSON, and the others as Protobuf with the metadata in the first field.
 
 import Datastore
-import FoundationEssentials
+import Platform
 
 /// A value of the datastore.
 package struct StoredObject: Sendable {
@@ -41,7 +41,7 @@ package struct StoredObject: Sendable {
   /// Returns nil if the value is encrypted, or no object.
   package init?(_ value: ArraySlice<UInt8>) {
     guard value.starts(with: Self.protobufStart) else {
-      guard Self.isJSON(value), let head = try? JSONDecoder().decode(Head.self, from: Data(value))
+      guard Self.isJSON(value), let head = try? JSONText(value).decode(Head.self)
       else { return nil }
       apiVersion = head.apiVersion
       metadata = head.metadata

@@ -95,16 +95,16 @@ extension ChangeList {
     let earlier = try archive.predecessors(of: edits)
     let known = zip(places, earlier).filter { $1 != nil }.map(\.0)
     let versions = try (earlier.compactMap(\.self) + known.map { found.changes[$0] }).loaded()
-    let decoded = try await decoder().decode(versions)
+    let decoder = try decoder()
+    let decoded = try await decoder.decode(versions)
     for place in places { changes[place].note = "the archive lacks the value before it" }
     for (number, place) in known.enumerated() {
       if let old = decoded[number], let new = decoded[known.count + number] {
         changes[place].fields = FieldChange.between(old, new)
         changes[place].note = nil
-      } else if versions[number].isWithheld || versions[known.count + number].isWithheld {
-        changes[place].note = "the value is forgotten, or was stored without encryption"
       } else {
-        changes[place].note = "this node lacks the key with which it is encrypted"
+        let failed = decoded[number] == nil ? number : known.count + number
+        changes[place].note = decoder.whyUnreadable(versions[failed])
       }
     }
   }

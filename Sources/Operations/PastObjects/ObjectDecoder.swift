@@ -30,6 +30,14 @@ package struct ObjectDecoder: Sendable {
       && StoredObject.encryption(of: object.value).map(settings.mayRead) != false
   }
 
+  /// Returns why `decode` has no result for an object.
+  package func whyUnreadable(_ object: ObjectChange) -> String {
+    if object.isWithheld { return "its value is \(ObjectChange.reasonsToWithhold)" }
+    return canRead(object)
+      ? "its value cannot be decoded"
+      : "this node lacks the key with which it is encrypted. Try an older control-plane node"
+  }
+
   /// Decodes values, several of one object too. Those that cannot be read are nil.
   package func decode(_ objects: [ObjectChange]) async throws -> [JSONValue?] {
     var keys: Set<ObjectKey> = []
@@ -43,11 +51,16 @@ package struct ObjectDecoder: Sendable {
     }
     var listed: [String: JSONValue] = [:]
     if let newest = stored.map(\.revision).max() {
-      let resources = Set(stored.map(\.key.parts.resource))
+      let resources = Dictionary(grouping: stored.map(\.key), by: \.parts.resource)
       listed = try await PastServer.with(stored, at: newest, programs: programs, settings) {
         server in
-        try resources.reduce(into: [:]) { listed, resource in
-          for item in try server.list(resource) {
+        resources.reduce(into: [:]) { listed, entry in
+          let (resource, keys) = entry
+          // One object can spoil a list. Callers name those that are missing in the end.
+          let items =
+            (try? server.list(resource))
+            ?? keys.flatMap { (try? server.list(resource, only: $0)) ?? [] }
+          for item in items {
             let metadata = item["metadata"]
             let key = ObjectKey(
               resource, in: metadata["namespace"].text, named: metadata["name"].text)
@@ -56,9 +69,9 @@ package struct ObjectDecoder: Sendable {
         }
       }
     }
-    return try objects.map { object in
+    return objects.map { object in
       StoredObject.isJSON(object.value)
-        ? try JSON.decode(JSONValue.self, Array(object.value))
+        ? try? JSONText(object.value).decode(JSONValue.self)
         : listed["\(object.key.text)~\(object.revision)"]
     }
   }

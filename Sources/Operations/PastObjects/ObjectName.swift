@@ -30,7 +30,11 @@ package struct ObjectName: Sendable {
 
   /// - Parameter words: one or two.
   package init(_ words: [String]) throws {
-    let parts = words.flatMap { $0.split(separator: "/", omittingEmptySubsequences: false) }
+    let parts = words.flatMap {
+      $0.unicodeScalars.split(separator: "/", omittingEmptySubsequences: false).map {
+        Substring($0)
+      }
+    }
     let names = parts.first?.lowercased().split(separator: ".", maxSplits: 1) ?? []
     guard let first = names.first, parts.count <= 2, !parts.contains(""), !first.contains(",")
     else {
@@ -114,7 +118,7 @@ package struct ObjectName: Sendable {
       var spec: Spec
     }
     guard StoredObject.isJSON(definition.value) else { return false }
-    let names = try JSON.decode(Definition.self, Array(definition.value)).spec.names
+    let names = try JSONText(definition.value).decode(Definition.self).spec.names
     let all = [names["kind"], names["singular"]] + names["shortNames"].elements
     return all.contains { $0.text.lowercased() == kind }
   }
@@ -139,7 +143,7 @@ extension ArchiveReader {
     guard let found else {
       throw Failure(
         "the archive has no \(keys[0].arguments). \(reach). To look in all namespaces: muster "
-          + "history \(shellQuoted(keys[0].description))", .refused)
+          + "history \(keys[0].word)", .refused)
     }
     return found
   }

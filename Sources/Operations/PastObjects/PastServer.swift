@@ -160,9 +160,11 @@ package final class PastServer {
     return (status == 0, FileSystem.read(output) ?? [])
   }
 
-  /// Returns all objects of a built-in resource.
-  package func list(_ resource: String) throws -> [JSONValue] {
-    let (isSuccess, output) = try capture(["get", resource, "--all-namespaces", "--output=json"])
+  /// Returns all objects of a built-in resource, or only one of them.
+  package func list(_ resource: String, only key: ObjectKey? = nil) throws -> [JSONValue] {
+    let scope = key.map { ["--namespace=\($0.parts.namespace)", "--", $0.parts.name] }
+    let (isSuccess, output) = try capture(
+      ["get", resource, "--output=json"] + (scope ?? ["--all-namespaces"]))
     // Warnings come before the list.
     let lines = output.split(separator: UInt8(ascii: "\n"))
     let start = lines.first { $0.elementsEqual("{".utf8) }?.startIndex
@@ -170,6 +172,7 @@ package final class PastServer {
       let words = String(decoding: lines.last?.prefix(300) ?? [], as: UTF8.self)
       throw Failure("the archived \(resource) cannot be read: \(words)")
     }
-    return try JSON.decode(JSONValue.self, Array(output[start...]))["items"].elements
+    let answer = try JSONText(output[start...]).decode(JSONValue.self)
+    return key == nil ? answer["items"].elements : [answer]
   }
 }

@@ -28,6 +28,12 @@ extension UndoPlan.Facts {
     then[key] != nil && (now[key]??.isEnding != false || now[key]??.uid != then[key]??.uid)
   }
 
+  /// Anybody can name any UID as an owner. That draws nothing into the undo of another namespace.
+  func mayHaveGone(_ dependent: ObjectKey, with owner: ObjectKey) -> Bool {
+    let home = owner.parts.resource == "namespaces" ? owner.parts.name : owner.parts.namespace
+    return home.isEmpty || ["", home].contains(dependent.parts.namespace)
+  }
+
   /// Returns the lost claims that the pods of an object had.
   func lostClaims(of key: ObjectKey) -> [ObjectKey] {
     guard let object = then[key] ?? nil else { return [] }
@@ -56,7 +62,8 @@ extension UndoPlan.Facts {
     var found: Set = [root]
     var open = [root]
     while let key = open.popLast() {
-      let next = (dependents[then[key]??.uid ?? ""] ?? []) + lostClaims(of: key)
+      let owned = dependents[then[key]??.uid ?? ""] ?? []
+      let next = owned.filter { mayHaveGone($0, with: key) } + lostClaims(of: key)
       open += next.filter { found.insert($0).inserted }
     }
     return found.filter { $0 != root && $0.isClaim && isLost($0) }.sorted()

@@ -90,7 +90,8 @@ package struct UndoPlan: Sendable {
       let uid = facts.then[key]??.uid ?? ""
       // What an object lost while it stayed has not gone with it.
       if key != root, facts.now[key] != nil { continue }
-      let next = (dependents[uid] ?? []) + (contents[key] ?? []) + facts.lostClaims(of: key)
+      let owned = (dependents[uid] ?? []).filter { facts.mayHaveGone($0, with: key) }
+      let next = owned + (contents[key] ?? []) + facts.lostClaims(of: key)
       open += next.filter { found.insert($0).inserted }
     }
     return found.sorted()
@@ -118,6 +119,7 @@ package struct UndoPlan: Sendable {
     case "events", "nodes", "csinodes", "ipaddresses", "volumeattachments": return true
     case "pods", "endpointslices": return object?.hasController == true
     case "clusterrolebindings": return key.parts.name.hasPrefix("muster:")
+    case "rolebindings": return key.parts.name.hasPrefix("muster:user:")
     case "endpoints":
       let service = ObjectKey("services", in: key.parts.namespace, named: key.parts.name)
       return facts.then[service]??.message[2].all(2).isEmpty == false
@@ -144,7 +146,7 @@ package struct UndoPlan: Sendable {
     if holders.isEmpty, key.parts.resource == "namespaces" {
       let conditions = facts.now[key]??.message[3].all(2).filter { $0.text(2) == "True" } ?? []
       holders = conditions.prefix(1).map {
-        "the end of this: \(escapedForDisplay(String($0.text(6).prefix(400))))"
+        "the end of this: \(escapedForDisplay($0.text(6), upTo: 400))"
       }
     }
     throw Failure(
@@ -233,7 +235,8 @@ package struct UndoPlan: Sendable {
     // A StatefulSet that came back without its claims would make empty ones.
     for claim in facts.lostClaims(of: key)
     where key.parts.resource == "statefulsets" && facts.now[claim] == nil {
-      guard let old = facts.then[claim] ?? nil, let reason = obstacle(to: claim, old) else {
+      let old = facts.then[claim] ?? nil
+      guard let reason = old.map({ obstacle(to: claim, $0) }) ?? "its value cannot be read" else {
         continue
       }
       return "it would start with an empty volume in place of \(claim) (\(reason)). If you want "

@@ -94,6 +94,11 @@ struct HistoryCommand: AsyncParsableCommand {
         notes.append("The archive begins at \(beginning.rfc3339).")
       }
       guard archive.report.isFull else { return notes }
+      if let share = archive.report.trimmed {
+        return notes + [
+          "It was full, so \(share) has lost its oldest values: that took more than its share."
+        ]
+      }
       let busiest = try archive.reader.busiestObject().map {
         " \($0.key.arguments) takes \($0.percent) % of the newest changes."
       }

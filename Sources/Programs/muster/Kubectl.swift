@@ -58,8 +58,8 @@ struct Kubectl: AsyncParsableCommand {
     let unreadable = objects.filter { !decoder.canRead($0) }.map(\.key.description)
     if !unreadable.isEmpty {
       Terminal.note(
-        "warning: \(escapedForDisplay(shortList(unreadable))) cannot be shown: forgotten, stored "
-          + "without encryption, or under a key that this node lacks")
+        "warning: \(escapedForDisplay(shortList(unreadable))) cannot be shown: "
+          + "\(ObjectChange.reasonsToWithhold), or under a key that this node lacks")
     }
     let code = try await PastServer.with(
       objects.filter(decoder.canRead), at: position.revision, programs: decoder.programs,

@@ -31,6 +31,6 @@ struct LiveKubectl {
   /// Returns the answer to `get --raw`, which is the last line.
   func json(_ words: [String]) async throws -> JSONValue {
     let line = try await run(words).split(separator: "\n").last ?? ""
-    return try JSON.decode(JSONValue.self, Array(line.utf8))
+    return try JSONText(ArraySlice(line.utf8)).decode(JSONValue.self)
   }
 }

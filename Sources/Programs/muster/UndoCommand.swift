@@ -109,7 +109,7 @@ struct UndoCommand: AsyncParsableCommand {
     var undo = Undo(
       of: target.key.arguments, incarnation: target.then.incarnation,
       revision: target.then.revision)
-    undo.keys = plan.keys.map(\.text)
+    undo.keys = plan.keys.map(\.recorded)
     undo.volumes = plan.volumes
     guard undo.keys.reduce(100 * undo.volumes.count, { $0 + $1.utf8.count + 1 }) < Self.sizeLimit
     else {
@@ -140,7 +140,7 @@ struct UndoCommand: AsyncParsableCommand {
     let name = target.key.arguments
     let decoder = try ObjectDecoder(agent.directory)
     guard let past = try await decoder.decode([target.past]).first ?? nil else {
-      throw Failure("\(name) cannot go back: \(UndoSurvey.whyUnreadable(target.past))", .refused)
+      throw Failure("\(name) cannot go back: \(decoder.whyUnreadable(target.past))", .refused)
     }
     let kubectl = try await LiveKubectl(agent.directory, programs: decoder.programs)
     let path = EditUndo.path(of: target.key, like: past)
@@ -164,7 +164,7 @@ struct UndoCommand: AsyncParsableCommand {
           + "(\(why)). If you want "
           + "that, create a claim of that name first", .refused)
     }
-    let text = String(decoding: try JSON.encode(edit.object), as: UTF8.self)
+    let text = String(decoding: try JSONText(encoding: edit.object).bytes, as: UTF8.self)
     _ = try await kubectl.run(["replace", "--raw", path + "?dryRun=All", "-f", "-"], input: text)
     let lines = ["This changes:"] + edit.changes.flatMap(\.lines).map { "  " + $0 }
     guard try confirm(target, lines + claims.lines) else { return }
@@ -184,7 +184,7 @@ struct UndoCommand: AsyncParsableCommand {
     else {
       throw Failure("nothing was changed: it was edited meanwhile. Repeat the command", .refused)
     }
-    let text = String(decoding: try JSON.encode(edit.object), as: UTF8.self)
+    let text = String(decoding: try JSONText(encoding: edit.object).bytes, as: UTF8.self)
     _ = try await kubectl.run(["replace", "--raw", path, "-f", "-"], input: text)
   }
 }

@@ -23,12 +23,6 @@ struct UndoSurvey {
     decoder = try ObjectDecoder(agent.directory)
   }
 
-  static func whyUnreadable(_ object: ObjectChange) -> String {
-    object.isWithheld
-      ? "its value is forgotten, or was stored without encryption"
-      : "this node lacks the key with which it is encrypted. Try an older control-plane node"
-  }
-
   private func wayToContent(of key: ObjectKey) -> String {
     guard key.parts.resource == "namespaces" else { return "" }
     let option = agent.directory.option
@@ -87,7 +81,7 @@ struct UndoSurvey {
     let current = decoder.settings.currentEncryption.map { [$0] } ?? inUse
     for (object, decoded) in zip(opaque, try await decoder.decode(opaque)) {
       guard let decoded else {
-        facts.unusable[object.key] = Self.whyUnreadable(object) + wayToContent(of: object.key)
+        facts.unusable[object.key] = decoder.whyUnreadable(object) + wayToContent(of: object.key)
         continue
       }
       facts.then[object.key] = StoredObject(try JSON.encode(decoded)[...])

@@ -17,12 +17,16 @@ struct UserCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
       commandName: "add", abstract: "Print a kubeconfig for a person.",
       discussion: """
-        It has a key, and is printed only once. The roles hold in all namespaces: admin may do \
-        everything, edit may change workloads and read Secrets, view may read all but Secrets.
+        It has a key, and is printed only once. view may read all but Secrets. edit may change \
+        workloads and read Secrets. admin may also give rights to others.
+
+        Without --namespace, a role holds everywhere, and edit is as strong as admin: its pods can \
+        take over the nodes.
 
         Examples:
 
           muster user add backup-job --role view --ttl 90d > backup-job.conf
+          muster user add ann --role edit --namespace shop > ann.conf
         """)
 
     @OptionGroup var agent: LocalAgent
@@ -30,15 +34,34 @@ struct UserCommand: AsyncParsableCommand {
     var name: String
     @Option(help: "What the user may do.")
     var role: KubernetesUser.Role
+
+    @Option(
+      name: .shortAndLong,
+      help: "Give the role only in this namespace. Repeat it, or use commas, for several.")
+    var namespace: [String] = []
     @Option(help: ArgumentHelp("How long the kubeconfig works.", valueName: "duration"))
     var ttl = "90d"
     @Option(help: .reason)
     var reason = ""
 
     func run() async throws {
-      let request = UserRequest(
+      var request = UserRequest(
         name: name, role: role, seconds: try DurationText.seconds(ttl), reason: reason)
-      Terminal.out(try await agent.client.call(API.addUser(request), timeout: .seconds(30)))
+      guard !namespace.isEmpty else {
+        Terminal.out(try await agent.client.call(API.addUser(request), timeout: .seconds(30)))
+        if role == .edit {
+          Terminal.note(
+            "note: edit in all namespaces is as strong as admin. --namespace limits it.")
+        }
+        return
+      }
+      // An empty name is refused, and never means all namespaces.
+      request.namespaces = namespace.flatMap {
+        $0.split(separator: ",", omittingEmptySubsequences: false)
+      }.map { TypedValue.trimmed($0) }
+      let user = try await agent.client.call(API.addTeamUser(request), timeout: .seconds(30))
+      Terminal.out(user.kubeconfig)
+      for warning in user.warnings { Terminal.note("warning: \(warning)") }
     }
   }
 
@@ -63,9 +86,12 @@ struct UserCommand: AsyncParsableCommand {
     func run() async throws {
       let cluster = try moment.state(try await origin.open())
       let now = moment.at == nil ? Timestamp.now : cluster.lastTime
-      let columns = ["name", "role", "state", "expires"]
+      let columns = ["name", "role", "state", "expires", "namespaces"]
       let rows = cluster.setup.users.values.map(\.value).sorted { $0.name < $1.name }.map {
-        [$0.name, $0.role.rawValue, $0.expires > now ? "valid" : "expired", $0.expires.rfc3339]
+        [
+          $0.name, $0.role.rawValue, $0.expires > now ? "valid" : "expired", $0.expires.rfc3339,
+          $0.namespaces.isEmpty ? "*" : $0.namespaces.joined(separator: ","),
+        ]
       }
       let list = UserList(users: rows.map { Dictionary(uniqueKeysWithValues: zip(columns, $0)) })
       let table = TextTable(header: columns.map { $0.uppercased() }, rows: rows)

@@ -27,7 +27,8 @@ extension SetupEvent {
     case .flagsReported(let node, let flags):
       return "\(cluster.name(of: node)) has flags of its own: \(listOrNone(flags.map(\.key)))"
     case .userAdded(let user):
-      return "\(user.name) has the role \(user.role.rawValue) until \(user.expires.rfc3339)"
+      let scope = user.namespaces.isEmpty ? "" : " in \(shortList(user.namespaces))"
+      return "\(user.name) has the role \(user.role.rawValue)\(scope) until \(user.expires.rfc3339)"
     case .userRevoked(let name): return "\(name) has no rights any more"
     case .rangeAssigned(let range):
       return "the pods of \(cluster.name(of: range.node)) have \(cluster.setup.words(for: range)), "
@@ -59,7 +60,7 @@ extension SetupEvent {
       [
         ("name", .text(user.name)), ("role", .text(user.role.rawValue)),
         ("expires", .text(user.expires.rfc3339)),
-      ]
+      ] + (user.namespaces.isEmpty ? [] : [("namespaces", Document.texts(user.namespaces))])
     case .userRevoked(let name): [("name", .text(name))]
     case .rangeAssigned(let range):
       [

@@ -75,11 +75,11 @@ package struct TimelinePage: Sendable {
   }
 
   /// Escapes data so that it cannot end the script element that holds it.
-  private static func escapedForScript(_ data: Document) -> String {
-    data.line.replacing("<", with: "\\u003c")
+  static func escapedForScript(_ data: Document) -> String {
+    escaping(data.line, ["<": "\\u003c"])
   }
 
   private static func escaped(_ text: String) -> String {
-    text.replacing("&", with: "&amp;").replacing("<", with: "&lt;").replacing(">", with: "&gt;")
+    escaping(text, ["&": "&amp;", "<": "&lt;", ">": "&gt;"])
   }
 }

@@ -52,7 +52,7 @@ extension ControllerCase {
   func users() async throws {
     let bench = try ControllerBench(.access)
     let user = KubernetesUser(id: 5, name: "ops", role: .admin, expires: .now)
-    var isBound: Bool { bench.api[ClusterRoleBinding.self, user.binding.fullName] != nil }
+    var isBound: Bool { bench.api[ClusterRoleBinding.self, user.bindings[0].fullName] != nil }
     bench.host.state.setup.users["ops"] = .init(user, at: 1)
     bench.start()
     try await bench.wait(for: "the binding") { isBound }
@@ -83,5 +83,29 @@ extension ControllerCase {
     objects[Node.all]?["n1"]?.add(.leaving)
     let advice = objects.problems(in: bench.host.cluster())?[NodeID(1)]
     #expect(advice?.hasSuffix("kubectl uncordon n1") == true)
+  }
+
+  @Test("A team has its role only in its namespaces, and no finalizer outlasts a revocation")
+  func team() async throws {
+    let bench = try ControllerBench(.access)
+    var user = KubernetesUser(id: 5, name: "ann", role: .admin, expires: .now)
+    user.namespaces = ["later", "shop"]
+    var roles: [String] {
+      bench.api.all.filter { $0.key.contains("muster:user:") }.values
+        .map { "\($0["metadata"]["namespace"].text) \($0["roleRef"]["name"].text)" }.sorted()
+    }
+    try bench.api.put(Namespace(named: "shop"))
+    bench.host.state.setup.users["ann"] = .init(user, at: 1)
+    bench.start()
+    try await bench.settle()
+    #expect(roles == ["shop admin"])
+    try bench.api.put(Namespace(named: "later"))
+    let name = user.bindings[1].fullName
+    try bench.api.edit(RoleBinding.self, name) { $0.metadata.finalizers = ["example.com/stay"] }
+    try await bench.settle()
+    #expect(roles == ["later admin", "shop admin"])
+    bench.host.state.setup.users = [:]
+    try await bench.settle()
+    #expect(roles == [] && bench.api.writes.contains { $0.hasPrefix("update rolebindings") })
   }
 }

@@ -191,4 +191,40 @@ extension ControllerCase {
     try await bench.settle()
     #expect(["a", "b"].map(bench.addresses) == [[], [99]])
   }
+
+  @Test("No edit of an older Service takes an address that is in use", arguments: [false, true])
+  func tenure(hasPool: Bool) async throws {
+    if hasPool { bench.host.state.settings[SettingKey.pool] = "10.0.0.200" }
+    for name in ["a", "b"] {
+      try bench.api.edit(Service.self, "shop/" + name) { $0.spec.loadBalancerIP = "10.0.0.200" }
+    }
+    bench.start()
+    try await bench.settle()
+    let held = bench.addresses("b")
+    #expect(!held.isEmpty && bench.addresses("a") == held)
+    try bench.api.edit(Service.self, "shop/a") { $0.spec.ports[0].port = 81 }
+    try await bench.settle()
+    #expect(["a", "b"].map(bench.addresses) == [[], held])
+    try bench.api.edit(Service.self, "shop/b") {
+      $0.spec.ports.append(ServicePort(name: "tls", protocol: "TCP", port: 443))
+    }
+    try await bench.settle()
+    #expect(["a", "b"].map(bench.addresses) == [[], held])
+  }
+
+  @Test("A local Service keeps its port while its pods are away")
+  func restart() async throws {
+    var slice = EndpointSlice(named: "web-1", in: "shop")
+    slice.metadata.labels[EndpointSlice.serviceLabel] = "web"
+    try bench.addService("web", port: 90) { $0.spec.externalTrafficPolicy = "Local" }
+    bench.start()
+    for isReady in [true, false, true] {
+      try bench.api.put(slice, with: isReady ? #"{"endpoints": [{"nodeName": "n2"}]}"# : "{}")
+      try await bench.settle()
+      #expect(bench.addresses("web") == (isReady ? [2] : []))
+      bench.clock.timeOfDay.withLock { $0 = $0.adding(seconds: 5) }
+      #expect(bench.api[Service.self, "a-team/rival"]?.addresses.isEmpty != false)
+      try bench.addService("rival", port: 90) { $0.metadata.namespace = "a-team" }
+    }
+  }
 }

@@ -13,7 +13,8 @@ extension ControllerCase {
       bench.host.state.settings["network"] = "on"
       try bench.api.put(NetworkPolicy(named: "closed", in: "shop"))
     },
-    isDone: { $0.alerts.contains { $0.hasSuffix("nothing comes of shop/closed") } })
+    isDone: { $0.alerts.contains { $0.contains("nothing comes of") && $0.contains("shop/closed") } }
+  )
 }
 
 @Suite struct NetworkPolicyControllerTests {

@@ -22,7 +22,8 @@ import Testing
 
   private mutating func pass(_ names: [String], at now: Duration) -> [PlannedChange] {
     var objects = CachedObjects()
-    objects[ConfigMap.all] = ObjectList(names.map { ConfigMap(named: $0) })
+    objects[ConfigMap.all] = ObjectList(
+      names.map { ConfigMap(named: $0, in: $0.hasPrefix("shop") ? "shop" : "") })
     let situation = Situation(
       cluster: Cluster(), objects: objects, isLeading: true, signs: SignsOfLife(at: .zero),
       now: now, wallTime: Timestamp(milliseconds: 0))
@@ -91,5 +92,11 @@ import Testing
       _ = pass([], at: now)
     }
     #expect(writes == 10)
+  }
+
+  @Test("A namespace with many changes delays no other")
+  mutating func turns() {
+    let started = pass((0..<100).map { "a\($0)" } + ["shop"], at: .zero)
+    #expect(started.count == 32 && started.contains { $0.namespace == "shop" })
   }
 }

@@ -53,7 +53,8 @@ struct PolicyWorld {
     }
     let cluster = Cluster(
       id: ClusterID(1), incarnation: 1, formed: Timestamp(milliseconds: 0), nodes: [], setup: setup)
-    return PolicyInputs(policies: policies, pods: pods, namespaces: namespaces, in: cluster)
+    return PolicyInputs(
+      policies: ObjectList(policies), pods: pods, namespaces: namespaces, in: cluster)
   }
 }
 
@@ -67,7 +68,10 @@ extension NodePolicy {
     guard let profile = pod[keyPath: side] else { return true }
     return profiles[profile].contains { allowance in
       let fitsPeer = allowance.peers.map { peers[$0].contains { $0.contains(host) } }
-      return fitsPeer != false && allowance.ports?.contains(port, of: transport) != false
+      let fitsPod = allowance.pods.map { podSets?[$0].contains(pod.uid) == true }
+      let ports = allowance.ports.map { [$0] + (allowance.furtherPorts ?? []) }
+      return ![fitsPeer, fitsPod, ports?.contains { $0.contains(port, of: transport) }].contains(
+        false)
     }
   }
 }

@@ -79,6 +79,7 @@ enum Samples {
       ("cluster.formed", .clusterFormed(ClusterFormed(cluster: cluster, first: controlPlane))),
       ("cluster.imported", .clusterImported(imported(file: digest(0x90)))),
       ("cluster.imported_rehearsal", .clusterImported(rehearsal)),
+      ("user.added_team", .setup(.userAdded(teamUser))),
       ("cluster.imported_log", .clusterImported(imported(file: nil))),
       ("leader.elected", .leaderElected(LeaderElected(node: n1))),
       ("token.issued", .tokenIssued(issued)),
@@ -185,6 +186,11 @@ enum Samples {
     problem: "it ended")
   static let user = KubernetesUser(
     id: 0x1234, name: "deploy", role: .edit, expires: Timestamp(milliseconds: 1_800_000_000_000))
+  static let teamUser = {
+    var member = user
+    member.namespaces = ["shop", "team"]
+    return member
+  }()
   static let holder = AddressHolder(address: .ipv4(0x0a00_0064), node: n2, after: 8)
   static let range = NodeRange(node: n2, number: 3, address: "10.0.0.2/24")
   static let setupEvents: [(String, SetupEvent)] = [

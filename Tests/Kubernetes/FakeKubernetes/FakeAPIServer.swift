@@ -1,6 +1,6 @@
 package import KubernetesClient
 package import KubernetesObjects
-import Platform
+package import Platform
 
 /// An API server in memory, which can refuse, delay and conflict.
 ///
@@ -37,6 +37,12 @@ package final class FakeAPIServer: APITransport {
     requests.filter { !["get", "list", "watch"].contains(where: $0.hasPrefix) }
   }
 
+  /// In bytes.
+  package let largestAnswer = Shared(Int.max)
+
+  /// All objects, by names like `pods shop/web`.
+  package var all: [String: JSONValue] { store.value.all }
+
   package var openWatches: Int { watchCount.value }
 
   /// Sets the fault of all requests whose description begins with a text; nil ends it.
@@ -48,7 +54,7 @@ package final class FakeAPIServer: APITransport {
   /// Creates or replaces an object, as another client would.
   /// - Parameter more: JSON with further fields, which its type may lack.
   package func put<Object: APIObject>(_ object: Object, with more: String = "{}") throws {
-    let fields = try JSON.decode(JSONValue.self, Array(more.utf8))
+    let fields = try JSONText(ArraySlice(more.utf8)).decode(JSONValue.self)
     let json = try JSONValue(encoding: object).merged(with: fields)
     store.withLock { $0[Object.kind, object.fullName] = json }
     changes.raise()
@@ -74,10 +80,12 @@ package final class FakeAPIServer: APITransport {
     try? JSON.decode(type, JSON.encode(json(of: type, fullName)))
   }
 
-  /// Returns the objects that match a query, sorted by their full names.
+  /// Returns the readable objects that match a query, sorted by their full names.
   package func objects<Object>(_ query: ObjectQuery<Object>) throws -> [Object] {
     let page = store.value.page(for: ObjectRequest(listing: query.erased))
-    return try JSON.decode([Object].self, JSON.encode(page["items"]))
+    return try page["items"].elements.map { try JSON.encode($0) }.compactMap {
+      try? JSON.decode(Object.self, $0)
+    }
   }
 
   /// Returns an object with all its fields; `null` if there is none.
@@ -92,7 +100,9 @@ package final class FakeAPIServer: APITransport {
     try await sufferFault(request)
     let answer = store.withLock { store in Result { try store.answer(request) } }
     if request.method != .get { changes.raise() }
-    return try JSON.encode(answer.get())
+    let bytes = try JSONText(encoding: answer.get()).bytes
+    guard bytes.count <= largestAnswer.value else { throw AnswerTooLarge() }
+    return Array(bytes)
   }
 
   package func stream(_ request: ObjectRequest, to handle: ([UInt8]) throws -> Void) async throws {
@@ -104,7 +114,9 @@ package final class FakeAPIServer: APITransport {
       let version = changes.version
       let store = store.value
       try await sufferFault(request)
-      for event in store.events(for: request, after: seen) { try handle(JSON.encode(event)) }
+      for event in store.events(for: request, after: seen) {
+        try handle(Array(JSONText(encoding: event).bytes))
+      }
       seen = store.version
       await changes.wait(above: version)
     }

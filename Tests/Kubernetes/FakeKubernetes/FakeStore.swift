@@ -14,6 +14,12 @@ struct FakeStore: Sendable {
 
   var version: Int { history.count }
 
+  var all: [String: JSONValue] {
+    objects.reduce(into: [:]) { all, entry in
+      for (name, object) in entry.value { all["\(entry.key.resource) \(name)"] = object }
+    }
+  }
+
   subscript(kind: ObjectKind, fullName: String) -> JSONValue? {
     get { objects[kind]?[fullName] }
     set {

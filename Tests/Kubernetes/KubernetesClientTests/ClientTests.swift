@@ -107,4 +107,32 @@ import Testing
     _ = try KubernetesFiles(directory).authority()
     #expect(try connection.session(toOneOf: servers).edition != renewed.edition)
   }
+
+  @Test("Objects that are too large for one page come in smaller pages")
+  func largeObjects() async throws {
+    for number in 0..<30 { try api.put(Secret(named: "s\(number)", in: "shop")) }
+    api.largestAnswer.replace(by: 500)
+    #expect(try await client.list(Secret.all).count == 30)
+  }
+
+  @Test("JSON of any depth is read, and written back as it was", arguments: [1, 250, 300, 5000])
+  func depth(_ levels: Int) throws {
+    let deep =
+      String(repeating: #"{"\"]":["#, count: levels) + #""a \\""#
+      + String(repeating: "]}", count: levels)
+    let text = #"{"deep":\#(deep),"name":"x"}"#
+    let value = try JSONText(ArraySlice(text.utf8)).decode(JSONValue.self)
+    #expect(value["name"] == "x")
+    #expect(try JSONText(encoding: value).bytes.elementsEqual(text.utf8))
+  }
+
+  @Test("A list that is cut off is never taken for a shorter one")
+  func cutOff() throws {
+    let item = #"{"metadata":{"name":"a","resourceVersion":"1"}}"#
+    let whole = Array(#"{"metadata":{"resourceVersion":"1"},"items":[\#(item),\#(item)]}"#.utf8)
+    #expect(try KubernetesClient.Page<Pod>(answer: whole).objects.count == 2)
+    for end in whole.indices {
+      #expect(throws: Failure.self) { try KubernetesClient.Page<Pod>(answer: Array(whole[..<end])) }
+    }
+  }
 }

@@ -50,9 +50,12 @@ struct TestimonyTests {
         + #""apiGroup":"\#(group)"},"responseStatus":{"code":\#(code)},"#
         + #""requestReceivedTimestamp":"\#(start)","stageTimestamp":"\#(end)"}"#
     }
+    let asRobot = #""},"impersonatedUser":{"username":"robot"#
     let lines =
       [line("early", at: 3), line("ann"), line("all", "deletecollection", name: "")] + [
-        line("maker", "create", name: ""), line("other", name: "db"), line("denied", code: 403),
+        line("maker", "create", name: ""), line("sly", query: "?x=dryRun=All"),
+        line("eve" + asRobot), line("muster:node:1" + asRobot), line("other", name: "db"),
+        line("denied", code: 403),
         line("dry", query: "?dryRun=All"), line("custom", group: "lab.example"),
         "{\"verb\":\"patch",
       ] + Array(repeating: line("reader", "get"), count: 400)
@@ -64,6 +67,10 @@ struct TestimonyTests {
       trail.users(
         behind: Inquiry(revision: 1, key: key("deployments/a/web").text, action: $0), at: time(10))
     }
-    #expect(users == [["all", "ann"], ["ann", "maker"]])
+    #expect(
+      users == [
+        ["all", "ann", "eve as robot", "robot", "sly"],
+        ["ann", "eve as robot", "maker", "robot", "sly"],
+      ])
   }
 }

@@ -303,4 +303,15 @@ struct UndoTests {
       #expect(refusal { try ObjectName(words) }.contains("is not one kind"))
     }
   }
+
+  @Test(
+    "Another namespace's object holds up no undo by naming an owner there",
+    arguments: ["shop", "web"])
+  func foreignOwner(_ uid: String) throws {
+    let path = "services/specs/team/odd"
+    let found = try plan(now: [path: object("odd", owner: uid, isEnding: true)]) {
+      $0.then[key(path)] = StoredObject(object("odd", owner: uid))
+    }
+    #expect(try found.keys == plan().keys)
+  }
 }

@@ -81,12 +81,12 @@ extension Program {
             "/registry/configmaps/shop/\(number)", noise.base64EncodedString())
         }
         try await node.succeed("set", "history=2d,16MiB")
-        try await node.waitUntil("status", says: "n1 keeps no new changes of objects")
+        try await node.waitUntil("status", says: "n1 cannot bring back the objects in shop")
         #expect(try await node.run("status").out.contains("muster set history=2d,1GiB"))
         try await node.succeed("set", "history=2d,1GiB")
         _ = try await node.changes()
         try await eventually("the alert ends") {
-          try await !node.run("status").out.contains("keeps no new changes")
+          try await !node.run("status").out.contains("cannot bring back")
         }
       }
     }

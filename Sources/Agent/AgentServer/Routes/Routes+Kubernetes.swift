@@ -12,6 +12,7 @@ import NodeKit
 import NodeOptions
 import NodeRuntime
 import Platform
+import Projections
 import Replication
 
 extension Routes {
@@ -41,7 +42,13 @@ extension Routes {
       },
       perform(API.alerts) { call in
         let (id, alerts) = (try call.member.id, try await call.body)
-        agent.board.note(alerts, from: id)
+        guard case .controlPlane(let node) = agent.mode, case let cluster = await node.cluster(),
+          let sender = cluster.node(id)
+        else { return }
+        let ranges = cluster.setup.podRanges?.whole ?? []
+        let stated =
+          sender.isControlPlane ? alerts : alerts.map { $0.reported(by: sender, podRanges: ranges) }
+        agent.board.note(stated, from: id)
       },
       perform(API.withdraw) { await Drain(agent).setWithdrawn($0.query.flag("on")) },
       answer(API.authority) { call in

@@ -122,7 +122,7 @@ enum PageResponse {
   static func errorPage(_ error: any Error) -> Response {
     let answer = AgentResponse.error(error)
     let words = APIError(describing: error).error
-    let text = words.replacing("&", with: "&amp;").replacing("<", with: "&lt;")
+    let text = escaping(words, ["&": "&amp;", "<": "&lt;"])
     return html(
       "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><title>muster</title>"
         + "<meta name=\"viewport\" content=\"width=device-width\"><h1>muster</h1>"

@@ -32,7 +32,10 @@ extension Routes {
       progress(API.drain) {
         try await Administering(agent).drainForMaintenance($0.target, report: $2)
       },
-      answer(API.addUser) { try await Administering(agent).add($0.body, actor: $0.actor) },
+      answer(API.addUser) {
+        try await Administering(agent).add($0.body, actor: $0.actor).kubeconfig
+      },
+      answer(API.addTeamUser) { try await Administering(agent).add($0.body, actor: $0.actor) },
       answer(API.revokeUser) {
         try await Administering(agent).revoke(
           user: $0.query.text("name") ?? "", actor: $0.actor, reason: $0.query.text("reason") ?? "")

@@ -23,7 +23,7 @@ struct PolicyCalls: FeatureOperation {
 
   /// Waits until this node's rules differ from a version; nil if they do not for a while.
   func update(after version: String) async throws -> PolicyUpdate? {
-    try await agent.longPoll(API.policyRules.query("version=\(version)")) {
+    try await agent.longPoll(API.policyRules.query("version=\(version)&sets=1")) {
       try await update(of: file.name, after: version)
     }
   }
@@ -42,7 +42,10 @@ struct PolicyCalls: FeatureOperation {
   // MARK: On the control plane
 
   /// Does the same for any node.
-  func update(of name: String, after version: String) async throws -> PolicyUpdate? {
+  /// - Parameter hasSets: false for a node of release 0.4.0.
+  func update(of name: String, after version: String, hasSets: Bool = true) async throws
+    -> PolicyUpdate?
+  {
     let node = try agent.controlPlane("list NetworkPolicies")
     let unknown = Failure("it has not got the NetworkPolicies from an API server", .timedOut)
     guard let loop = node.observation?.controllers.loop(of: NetworkPolicyController.self)
@@ -56,10 +59,11 @@ struct PolicyCalls: FeatureOperation {
       try await loop.passes.wait(until: Deadline(after: Self.ignoranceLimit)) {
         controller?.policy != nil
       }
-      guard let current = controller, let policy = current.policy?.part(of: name) else {
+      guard let current = controller, let part = current.policy?.part(of: name) else {
         throw unknown
       }
       seen = current.generation
+      let policy = hasSets ? part : part.withoutSets
       let digest = SettingFiles.digest(of: try JSON.encode(policy)).description
       guard digest != version else { continue }
       // The objects of a node that is cut off may be older than those that the caller knows.
@@ -84,7 +88,8 @@ struct PolicyCalls: FeatureOperation {
     }
     let client = agent.kubernetes
     let inputs = PolicyInputs(
-      policies: try await client.list(NetworkPolicy.all), pods: try await client.list(Pod.all),
+      policies: try await client.objectList(NetworkPolicy.all),
+      pods: try await client.list(Pod.all),
       namespaces: try await client.list(Namespace.all), in: cluster)
     do {
       return try PolicyVerdict(from: source, to: target, in: inputs)

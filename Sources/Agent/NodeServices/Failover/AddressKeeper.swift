@@ -64,9 +64,14 @@ struct AddressKeeper: NodeService {
   private func renew(_ reports: Shared<Reports>, _ news: VersionSignal) async {
     let (cluster, start, signs) = (await log.cluster(), clock.time, memory.signs.value)
     let holders = cluster.setup.failover.holders.values.map(\.value)
-    let (former, released) = reports.withLock {
+    let (former, answers) = reports.withLock {
       $0.former = $0.former.filter { $1 > start && !signs.missesAgent($0, at: start) }
-      return ($0.former, $0.answers.values.flatMap(\.released))
+      return ($0.former, $0.answers)
+    }
+    // A worker never holds the API's address, so it cannot end that lease.
+    let apiLease = holders.first { $0.address == cluster.setup.apiAddress }?.after
+    let released = answers.flatMap { id, answer in
+      answer.released.filter { $0 != apiLease || cluster.node(id)?.isControlPlane != false }
     }
     let ended = released.filter(Set(holders.map(\.after)).contains)
     await withDiscardingTaskGroup { calls in

@@ -2,7 +2,7 @@ package import KubernetesObjects
 import Membership
 import Projections
 
-/// Runs Traefik on every node, behind a Service of the type LoadBalancer.
+/// Runs Traefik on every node or on chosen ones, behind a Service of the type LoadBalancer.
 package struct IngressController: Controller {
   private static let objectName = "muster-ingress"
   private static let image = "docker.io/library/traefik:v3.7.20"
@@ -45,9 +45,38 @@ package struct IngressController: Controller {
     let pod: JSONValue = ["metadata": ["annotations": ["muster/authority": .string(authority)]]]
     let image = JSONValue.string(Self.chooseImage(for: pass.cluster))
     let container = Self.container.merged(with: ["image": image])
-    let hasPod = objects.keepPods(container: container, pod: pod, &pass)
+    let hasPod = Self.placement(&pass).flatMap {
+      objects.keepPods(container: container, pod: pod.merged(with: $0), &pass)
+    }
     let found = objects.isWanted ? finding(objects, hasPod: hasPod, &pass) : nil
     condition.note(found, &pass)
+  }
+
+  /// Returns the fields of its pods that choose their nodes; nil while those are not known. They go
+  /// by names, since a kubelet can label its own Node.
+  private static func placement(_ pass: inout ControllerPass) -> JSONValue? {
+    let mark = "muster/affinity"
+    let query = Manifest<Kinds.DaemonSet>.named(objectName, in: AddOnObjects.namespace)
+    guard let sets = pass.list(query) else { return nil }
+    var terms = pass.cluster.setup[\.ingressNodes].map { name -> JSONValue in
+      ["matchFields": [["key": "metadata.name", "operator": "In", "values": [.string(name)]]]]
+    }
+    if terms.isEmpty {
+      guard
+        sets.contains(where: {
+          $0.body["spec"]["template"]["metadata"]["annotations"][mark] != .null
+        })
+      else { return [:] }
+      // An update cannot remove an affinity, so this one takes every node.
+      terms = [["matchExpressions": [["key": "kubernetes.io/hostname", "operator": "Exists"]]]]
+    }
+    let affinity: JSONValue = [
+      "requiredDuringSchedulingIgnoredDuringExecution": ["nodeSelectorTerms": .array(terms)]
+    ]
+    return [
+      "metadata": ["annotations": .object([mark: "ingress.nodes"])],
+      "spec": ["affinity": ["nodeAffinity": affinity]],
+    ]
   }
 
   /// The earlier image stays while an older leader would put it back. It also stays in a cluster
@@ -69,6 +98,14 @@ package struct IngressController: Controller {
   {
     let query = Manifest<Kinds.Service>.named(objects.name, in: AddOnObjects.namespace)
     guard let hasPod, let services = pass.list(query) else { return nil }
+    let chosen = pass.cluster.setup[\.ingressNodes]
+    if !chosen.isEmpty,
+      !chosen.contains(where: { pass.cluster.node(named: $0)?.runs(.kubelet) == true })
+    {
+      let text = "the ingress is kept to \(shortList(chosen)), where no pods run"
+      return .fails(
+        Alert("add-on", of: objects.name, text: text, fix: "muster set ingress.nodes=NODE,NODE"))
+    }
     guard hasPod else { return .fails(objects.alert("no pod of the ingress is ready", pass)) }
     let given = services.flatMap { $0.body["status"]["loadBalancer"]["ingress"].elements }
     let hosts = given.compactMap { AddressPool.host($0["ip"].text) }

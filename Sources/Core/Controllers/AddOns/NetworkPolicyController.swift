@@ -23,22 +23,23 @@ package struct NetworkPolicyController: Controller {
       if !policies.isEmpty { pass.alerts.append(Self.alert(ignoring: policies.names)) }
       return forget()
     }
+    let hasPolicies = !policies.isEmpty || !policies.unreadable.isEmpty
     var pods: ObjectList<Pod>? = ObjectList()
     var namespaces: ObjectList<Namespace>? = ObjectList()
-    if !policies.isEmpty {
+    if hasPolicies {
       pods = pass.list(Pod.all)
       namespaces = pass.list(Namespace.all)
     }
     guard let pods, let namespaces else { return forget() }
     let current = PolicyInputs(
-      policies: Array(policies.unsorted), pods: Array(pods.unsorted),
+      policies: policies, pods: Array(pods.unsorted),
       namespaces: Array(namespaces.unsorted), in: pass.cluster)
     if current != inputs {
       inputs = current
       policy = ClusterPolicy(current)
       generation += 1
     }
-    if !policies.isEmpty { report(current, &pass) }
+    if hasPolicies { report(current, &pass) }
   }
 
   private mutating func forget() {
@@ -54,12 +55,12 @@ package struct NetworkPolicyController: Controller {
   }
 
   private func report(_ inputs: PolicyInputs, _ pass: inout ControllerPass) {
-    for (policy, reason) in inputs.faults.prefix(Self.alertLimit) {
+    for (policy, text) in inputs.faults.prefix(Self.alertLimit) {
       let place = policy.replacing("/", with: " ")
       pass.alerts.append(
         Alert(
           ConditionID("policy-syntax", kind: Alert.networkPolicy), of: policy,
-          text: "a part of the NetworkPolicy \(policy) allows nothing: \(reason)",
+          text: text,
           fix: "\(pass.kubectl) edit networkpolicy -n \(place)"))
     }
     let since = SettingTable.rows.networkPolicy.definition.since

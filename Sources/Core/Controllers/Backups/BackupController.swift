@@ -164,6 +164,7 @@ struct BackupController: Controller {
     }
     for place in outcome.saved.indices {
       outcome.saved[place].loss = shortened(outcome.saved[place].loss)
+      outcome.saved[place].reason = shortened(outcome.saved[place].reason)
     }
     for (name, backup) in outcome.unfinished.sorted(by: { $0.key > $1.key })
     where !backup.problem.isEmpty {

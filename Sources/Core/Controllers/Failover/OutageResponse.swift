@@ -19,6 +19,8 @@ struct OutageResponse: Sendable {
   /// The last round of deletions, with the uids of its pods.
   private var round: (start: Duration, pods: Set<String>)?
   private var evictionDeadline: Duration?
+  /// The UIDs of the pods that the machine had when it came back. It has never run later ones.
+  private var podsAtReturn: Set<String>?
 
   init(to member: Member, at now: Duration) {
     self.member = member
@@ -92,8 +94,12 @@ struct OutageResponse: Sendable {
 
     // The watch above may lack a pod that came just before the taint.
     guard isTainted, pass.situation.signs.isAlive(member.id, at: pass.now),
-      let left = pass.list(query.anew(for: fence)), !left.contains(where: \.awaitsDeletion)
+      let left = pass.list(query.anew(for: fence))
     else { return }
+    let waiting = Set(left.filter(\.awaitsDeletion).map(\.metadata.uid))
+    let first = podsAtReturn ?? waiting
+    podsAtReturn = first
+    guard first.isDisjoint(with: waiting) else { return }
     recordReturn(fence: fence, &pass)
   }
 

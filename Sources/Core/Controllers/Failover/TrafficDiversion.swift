@@ -59,7 +59,7 @@ struct TrafficDiversion: Sendable {
     var (spared, needed) = (Set<String>(), Set<String>())
     for slice in slices {
       for endpoint in slice.endpoints where isLost(endpoint) {
-        guard let pod = endpoint.pod else { continue }
+        guard let pod = slice.pod(of: endpoint) else { continue }
         // A name of its own in DNS has no other endpoint.
         if served.contains(slice.destination), endpoint.hostname == nil {
           spared.insert(pod)
@@ -86,7 +86,7 @@ struct TrafficDiversion: Sendable {
   ) {
     var edited = slice
     for (place, endpoint) in slice.endpoints.enumerated() {
-      guard let isReady = endpoint.pod.flatMap({ serves[$0] }),
+      guard let isReady = slice.pod(of: endpoint).flatMap({ serves[$0] }),
         isReady != (endpoint.conditions["serving"] ?? true)
       else { continue }
       edited.endpoints[place].conditions["ready"] = isReady
@@ -99,6 +99,12 @@ struct TrafficDiversion: Sendable {
 }
 
 extension EndpointSlice {
+  /// Returns the full name of an endpoint's pod. A slice speaks only for its own namespace.
+  fileprivate func pod(of endpoint: Endpoint) -> String? {
+    guard endpoint.targetRef["namespace"] == metadata.namespace else { return nil }
+    return endpoint.targetRef["name"].map { "\(metadata.namespace)/\($0)" }
+  }
+
   /// Slices that agree in this can stand in for each other.
   fileprivate var destination: [String] {
     [metadata.namespace, metadata.labels[Self.serviceLabel] ?? fullName, addressType]
@@ -109,9 +115,4 @@ extension EndpointSlice {
 extension EndpointSlice.Endpoint {
   fileprivate var isReady: Bool { conditions["ready"] != false && conditions["serving"] != false }
 
-  /// The full name of its pod.
-  fileprivate var pod: String? {
-    guard let namespace = targetRef["namespace"], let name = targetRef["name"] else { return nil }
-    return "\(namespace)/\(name)"
-  }
 }

@@ -30,9 +30,7 @@ package struct LoadBalancerController: Controller {
       candidates = nil
       return
     }
-    let services = list.filter(\.isBalanced).sorted {
-      $0.metadata.creationTimestamp < $1.metadata.creationTimestamp
-    }
+    let services = list.filter(\.isBalanced).map { ($0.rank, $0) }.sorted { $0.0 < $1.0 }.map(\.1)
     given = given.filter { list[$0.key] != nil }
     guard let homes = homes(of: services, &pass), let nodes = pass.list(Node.all) else { return }
     let excluded = Set(
@@ -133,7 +131,12 @@ package struct LoadBalancerController: Controller {
       let machines = machines(Array(members.prefix(Self.nodeLimit)) + further, &pass)
     else { return }
     let plan = ServiceAddresses(services, on: machines, homes: homes)
-    for service in services { publish(plan.addresses[service.fullName] ?? [], of: service, &pass) }
+    for service in services {
+      let name = service.fullName
+      publish(
+        plan.addresses[name] ?? [], of: service,
+        else: plan.problems[name] == nil ? .idle : .refused, &pass)
+    }
     report(plan, &pass)
   }
 
@@ -149,21 +152,28 @@ package struct LoadBalancerController: Controller {
     guard let pods = pass.list(Pod.all), replies.count == members.count else { return nil }
     // No program listens at these.
     var hostPorts: [String: [String]] = [:]
-    for pod in pods.unsorted { hostPorts[pod.spec.nodeName, default: []] += pod.hostPorts }
+    for pod in pods.unsorted where !pod.hasFinished {
+      hostPorts[pod.spec.nodeName, default: []] += pod.hostPorts
+    }
     return zip(members, replies).compactMap { member, reply in
       guard case .ports(let ports) = reply.result else { return nil }
-      return ServiceAddresses.Machine(member, ports: ports + hostPorts[member.name, default: []])
+      var machine = ServiceAddresses.Machine(member, ports: ports)
+      machine.podPorts = Set(hostPorts[member.name] ?? [])
+      return machine
     }
   }
 
   // MARK: The result
 
-  private mutating func publish(_ hosts: [Host], of service: Service, _ pass: inout ControllerPass)
-  {
+  /// - Parameter standing: that of a Service which gets no address.
+  private mutating func publish(
+    _ hosts: [Host], of service: Service, else standing: Service.Standing = .refused,
+    _ pass: inout ControllerPass
+  ) {
     given[service.fullName] = Set(hosts + service.addresses)
-    guard hosts != service.addresses else { return }
+    let now = pass.situation.wallTime
     pass.updateStatus(of: service, to: "set the addresses of the Service \(service.fullName)") {
-      $0.status.loadBalancer.ingress = hosts.map { .init(ip: $0.description) }
+      $0.record(hosts, hosts.isEmpty ? standing : .served, at: now)
     }
   }
 

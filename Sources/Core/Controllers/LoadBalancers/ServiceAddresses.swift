@@ -15,8 +15,10 @@ struct ServiceAddresses: Sendable {
     var name: String
     var host: Host
     var ports: Set<String>
+    /// The host ports of its pods.
+    var podPorts: Set<String> = []
 
-    /// - Parameter ports: those that its programs and pods use, like `TCP/22`.
+    /// - Parameter ports: those that its programs use, like `TCP/22`.
     init(_ member: Member, ports: [String]) {
       let endpoints = member.record.endpoints
       let tcp = Self.reservedPorts + endpoints.all.map { Int($0.port) }
@@ -35,12 +37,15 @@ struct ServiceAddresses: Sendable {
 
   /// Gives each Service one address of a pool for each of its families. It keeps those that it has.
   /// - Parameters:
-  ///   - services: the oldest first.
+  ///   - services: in the order of their ranks.
   ///   - isUsable: returns whether an address may be given out anew.
   init(_ services: [Service], pool: AddressPool, isUsable: (Host) -> Bool) {
     for service in services { take(from: pool, for: service, service.addresses.contains) }
-    let choosy = services.filter { !$0.requests(in: pool).isEmpty }
-    for service in choosy + services { take(from: pool, for: service, isUsable) }
+    let byAge = services.sorted {
+      ($0.metadata.creationTimestamp, $0.fullName) < ($1.metadata.creationTimestamp, $1.fullName)
+    }
+    let choosy = byAge.filter { !$0.requests(in: pool).isEmpty }
+    for service in choosy + byAge { take(from: pool, for: service, isUsable) }
     for service in services where addresses[service.fullName] == nil {
       let namesAddress = service.spec.loadBalancerIP != nil || !service.requests(in: pool).isEmpty
       problems[service.fullName] =
@@ -87,18 +92,39 @@ struct ServiceAddresses: Sendable {
   /// - Parameter homes: the names of the nodes with a ready pod, for each local Service.
   init(_ services: [Service], on machines: [Machine], homes: [String: Set<String>]) {
     var machines = machines.filter { AddressPool.host($0.host.description) != nil }
+    var holders: [String: Service] = [:]
+    for service in services.reversed() {
+      for port in service.heldPorts { holders[port] = service }
+    }
     for service in services {
+      // Where a holder has no pod just now, another Service would get its clients.
+      let contested = service.ports.subtracting(service.heldPorts).filter { port in
+        guard let holder = holders[port] else { return false }
+        return holder.metadata.namespace != service.metadata.namespace || holder.addresses.isEmpty
+      }
+      if let port = contested.min(), let holder = holders[port] {
+        problems[service.fullName] = "has no address: the Service \(holder.fullName) has \(port)"
+        continue
+      }
       let fitting = machines.indices.filter { place in
         let hasPod = homes[service.fullName]?.contains(machines[place].name) ?? true
         return hasPod && service.families.contains(machines[place].host.isIPv6)
       }
-      let free = fitting.filter { machines[$0].ports.isDisjoint(with: service.ports) }
-      for place in free { machines[place].ports.formUnion(service.ports) }
+      let ports = service.ports
+      // A later pod takes no address away. A program of the machine does: it may be SSH.
+      let held = service.tenure == nil ? [] : service.addresses
+      let free = fitting.filter { place in
+        let machine = machines[place]
+        return machine.ports.isDisjoint(with: ports)
+          && (held.contains(machine.host) || machine.podPorts.isDisjoint(with: ports))
+      }
+      for place in free { machines[place].ports.formUnion(ports) }
       addresses[service.fullName] = free.map { machines[$0].host }
       if free.isEmpty, let first = fitting.first {
-        let taken = machines[first].ports.intersection(service.ports).sorted()
+        let taken = machines[first].ports.union(machines[first].podPorts).intersection(ports)
+          .sorted()
         problems[service.fullName] =
-          "has no address: the nodes or an older Service use \(joinedList(taken, "and"))"
+          "has no address: the nodes or another Service use \(shortList(taken))"
       }
       noteMissingFamily(of: service)
     }
@@ -116,6 +142,16 @@ extension Service {
 
   var addresses: [Host] { status.loadBalancer.ingress.compactMap { AddressPool.host($0.ip) } }
 
+  /// All by which it can compete with another Service for an address.
+  var terms: String {
+    let wishes = [
+      spec.externalTrafficPolicy, spec.loadBalancerIP, annotation("loadBalancerIPs"),
+      annotation("allow-shared-ip"),
+    ]
+    let parts = [ports.sorted(), spec.ipFamilies, wishes.map { $0 ?? "-" }]
+    return parts.map { $0.joined(separator: " ") }.joined(separator: "; ")
+  }
+
   /// Returns an annotation that charts set for MetalLB.
   private func annotation(_ name: String) -> String? {
     metadata.annotations["metallb.io/" + name]
@@ -126,7 +162,7 @@ extension Service {
   fileprivate func requests(in pool: AddressPool) -> [Host] {
     let texts = (spec.loadBalancerIP ?? annotation("loadBalancerIPs") ?? "").split {
       ", ".contains($0)
-    }
+    }.prefix(8)
     return texts.compactMap { AddressPool.host(String($0)) }.filter { host in
       pool.hosts.contains(host) && families.contains(host.isIPv6)
     }

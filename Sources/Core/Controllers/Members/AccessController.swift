@@ -84,16 +84,43 @@ struct AccessController: Controller {
   }
 
   private func planUsers(_ bindings: ObjectList<ClusterRoleBinding>, _ pass: inout ControllerPass) {
+    keepUsers(in: bindings, &pass) { _ in true }
+    // The admin of a team can take muster's label off a binding.
+    guard let bindings = pass.list(RoleBinding.all) else { return }
+    let hasTeams = pass.cluster.setup.users.values.contains { !$0.value.namespaces.isEmpty }
+    let namespaces = hasTeams ? pass.list(Namespace.all) : nil
+    keepUsers(in: bindings, &pass) { namespaces?[$0]?.metadata.isEnding == false }
+  }
+
+  /// Keeps the users' bindings of one kind.
+  /// - Parameter exists: returns whether a namespace takes new objects.
+  private func keepUsers<Binding>(
+    in bindings: ObjectList<Binding>, _ pass: inout ControllerPass, exists: (String) -> Bool
+  ) {
     let users = pass.cluster.setup.users.values.map(\.value).sorted { $0.name < $1.name }
-    let valid = Set(users.map(\.binding.fullName))
-    for binding in bindings {
-      let name = binding.fullName
-      guard name.hasPrefix(Self.userPrefix), !valid.contains(name) else { continue }
-      pass.change("delete the binding \(name) of a revoked user", .write(.delete, binding))
+    let valid = Set(users.flatMap(\.bindings).map(\.fullName))
+    for binding in bindings where binding.metadata.name.hasPrefix(Self.userPrefix) {
+      let id = binding.metadata.name.dropFirst(Self.userPrefix.count)
+      guard id.count == 16, UInt64(id, radix: 16) != nil, !valid.contains(binding.fullName) else {
+        continue
+      }
+      pass.change(
+        "delete the binding \(binding.fullName) of a revoked user", steps: Self.removal(of: binding)
+      )
     }
-    for user in users where bindings[user.binding.fullName] == nil {
-      pass.change("give the user \(user.name) the rights", .write(.create, user.binding))
+    for user in users {
+      for case let binding as Binding in user.bindings
+      where bindings[binding.fullName] == nil && exists(binding.metadata.namespace) {
+        pass.change("give the user \(user.name) the rights", .write(.create, binding))
+      }
     }
+  }
+
+  /// A binding that a finalizer keeps still gives its rights.
+  private static func removal(of binding: some APIObject) -> [PlannedChange.Step] {
+    var free = binding
+    free.metadata.finalizers = []
+    return [free == binding ? .write(.delete, binding) : .write(.update(from: binding), free)]
   }
 }
 
@@ -101,10 +128,43 @@ extension KubernetesUser {
   /// The name in the user's certificate and in the audit log.
   package var commonName: String { "\(AccessController.userPrefix)\(name):\(hex(id))" }
 
-  /// The object that gives the user the rights.
-  package var binding: ClusterRoleBinding {
-    var binding = ClusterRoleBinding.managed(AccessController.userPrefix + hex(id))
-    binding.bind(user: commonName, toRole: role == .admin ? "cluster-admin" : role.rawValue)
-    return binding
+  /// The objects that give the user the rights.
+  package var bindings: [any APIObject] {
+    let name = AccessController.userPrefix + hex(id)
+    guard !namespaces.isEmpty else {
+      var binding = ClusterRoleBinding.managed(name)
+      binding.bind(user: commonName, toRole: role == .admin ? "cluster-admin" : role.rawValue)
+      return [binding]
+    }
+    // With cluster-admin, a team could take the label of Pod Security off its namespace.
+    return namespaces.map { namespace in
+      var binding = RoleBinding.managed(name, in: namespace)
+      binding.bind(user: commonName, toRole: role.rawValue)
+      return binding
+    }
+  }
+
+  /// Returns the ways in which the user could hurt others from some namespaces, each with its cure.
+  package func warnings(about namespaces: [Namespace], _ setup: KubernetesSetup) -> [String] {
+    guard role != .view, !namespaces.isEmpty else { return [] }
+    let key = "\(Component.apiserver.rawValue).enable-admission-plugins"
+    let plugins = setup[key].map(TypedValue.items) ?? []
+    let denial = "DenyServiceExternalIPs"
+    let theft =
+      "with externalIPs, a Service can take the traffic of any address. To refuse new ones:\n"
+      + "  muster set \(key)=\((plugins + [denial]).joined(separator: ","))"
+    return namespaces.compactMap(warning) + (plugins.contains(denial) ? [] : [theft])
+  }
+
+  /// Returns how the user could get from a namespace to the whole cluster; nil if no way is known.
+  private func warning(about namespace: Namespace) -> String? {
+    let label = "pod-security.kubernetes.io/enforce"
+    let place = namespace.fullName
+    if place == "kube-system" {
+      return "with the service accounts of kube-system, \(name) is as strong as an admin"
+    }
+    if ["baseline", "restricted"].contains(namespace.metadata.labels[label]) { return nil }
+    return "Pod Security in \(place) lets a pod take over its node, and so the cluster. To prevent "
+      + "that:\n  muster kubectl label --overwrite namespace \(place) \(label)=baseline"
   }
 }

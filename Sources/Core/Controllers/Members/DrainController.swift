@@ -53,7 +53,7 @@ package struct DrainController: Controller {
     }
     // Network plugins and storage drivers tolerate every taint, and so stay to the end.
     let hasDaemons = pods.contains {
-      $0.metadata.isOwned(by: "DaemonSet") && $0.tolerations(of: .leaving).isEmpty
+      $0.metadata.isOwned(by: "DaemonSet") && !$0.isOnlyKept && $0.tolerations(of: .leaving).isEmpty
     }
     let waitsForDaemons = purpose == .departure && hasDaemons
     if moving.isEmpty, waitsForDaemons, let node {
@@ -67,7 +67,10 @@ package struct DrainController: Controller {
   private func evictions(of pods: ObjectList<Pod>, _ pass: inout ControllerPass)
     -> (now: [Pod], later: [Pod])?
   {
-    guard purpose == .turn else { return (pods.filter { !$0.isOfNode }, []) }
+    guard purpose == .turn else {
+      let unreadable = pods.unreadable.sorted { $0.key < $1.key }.map(\.value)
+      return (pods.filter { !$0.isOfNode && !$0.isOnlyKept } + unreadable, [])
+    }
     guard let placement = pass.placement(for: pods) else { return nil }
     // The node that had the last turn is still cordoned, or not Ready yet.
     let cluster = pass.cluster

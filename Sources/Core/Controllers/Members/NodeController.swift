@@ -65,7 +65,8 @@ struct NodeController: Controller {
     else { return }
     // The successor of an evicted pod would start beside it, and write to the same volume.
     let isWriterEnding = pods.contains { pod in
-      pod.metadata.isEnding && !pod.hasFinished && (!pod.claims.isEmpty || pod.writesToMachine)
+      pod.metadata.isEnding && !pod.hasFinished && !pod.isOnlyKept
+        && (!pod.claims.isEmpty || pod.writesToMachine)
     }
     if isWriterEnding, node.spec.unschedulable { return }
     pass.update(node, to: "uncordon the Node \(member.name)") {

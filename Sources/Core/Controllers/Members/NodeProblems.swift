@@ -43,7 +43,7 @@ extension Node {
     if has(.leaving) { return "it is drained to leave; to keep it: kubectl uncordon \(fullName)" }
     guard isReady else {
       let words = status.conditions.ready?.message ?? "its kubelet has not reported yet"
-      return escapedForDisplay(String(words.prefix(300)))
+      return escapedForDisplay(words, upTo: 300)
     }
     return address == nil ? "the Node has no address" : nil
   }

@@ -52,8 +52,21 @@ package struct ControllerPass {
   /// Does the same for objects on which no alert depends. After a nil from `list`, the alerts of
   /// the last complete pass stay.
   mutating func listIfKnown<Object>(_ query: ObjectQuery<Object>) -> ObjectList<Object>? {
-    queries.insert(query.erased)
-    return situation.objects[query]
+    let list = situation.objects[query]
+    if queries.insert(query.erased).inserted, let list { warnOfUnreadable(in: list) }
+    return list
+  }
+
+  private mutating func warnOfUnreadable<Object>(in list: ObjectList<Object>) {
+    for (name, object) in list.unreadable.sorted(by: { $0.key < $1.key }).prefix(5) {
+      let namespace = object.metadata.namespace
+      alerts.append(
+        Alert(
+          "object-syntax", of: name,
+          text: "muster cannot read the \(Object.kind.name) \(quoted(name))",
+          fix: "upgrade muster, or change it. To list it: \(kubectl) get \(Object.kind.resource)"
+            + (namespace.isEmpty ? "" : " -n \(namespace)")))
+    }
   }
 
   /// Has an errand run, and returns its reply; nil until the first attempt has ended. The reply is

@@ -28,6 +28,11 @@ package struct PlannedChange: Sendable {
     return "\(action) \(write.object.fullName)"
   }
 
+  /// That of the object which it writes last; empty if there is none.
+  var namespace: String {
+    if case .write(let write) = steps.last { write.object.metadata.namespace } else { "" }
+  }
+
   /// The errand, if the change consists of nothing else.
   var errand: Errand? {
     guard steps.count == 1, case .errand(let errand) = steps[0] else { return nil }

@@ -69,14 +69,22 @@ package struct Reconciliation: Sendable {
   }
 
   /// The changes that can start now: new ones in the controller's order, and then the retries that
-  /// have waited longest.
+  /// have waited longest. Namespaces take turns, so that one with many changes delays no other.
   private var due: [PlannedChange] {
     let waiting = wanted.map { (change: $0, earlier: attempts[$0.id] ?? Attempts(at: $0)) }
       .filter { !$0.earlier.isRunning && $0.earlier.notBefore <= now }
       .sorted { $0.earlier.notBefore < $1.earlier.notBefore }
     let running = attempts.values.count { $0.isRunning && !$0.isJob }
     var chosen: [PlannedChange] = []
-    for (change, earlier) in waiting {
+    var turns: [String: Int] = [:]
+    for change in wanted where attempts[change.id]?.isRunning == true {
+      turns[change.namespace, default: 0] += 1
+    }
+    let queue = waiting.map { change, earlier in
+      turns[change.namespace, default: 0] += 1
+      return (change: change, earlier: earlier, turn: turns[change.namespace, default: 0])
+    }
+    for (change, earlier, _) in queue.sorted(by: { $0.turn < $1.turn }) {
       let places = earlier.failure == nil ? Self.places : Self.places / 2
       guard running + chosen.count < places else { continue }
       if !chosen.contains(where: { $0.id == change.id }) { chosen.append(change) }

@@ -4,9 +4,10 @@ extension [Pod] {
   /// Puts those together whose claims share one of these pods, as a database's files and its log
   /// do.
   package func groups<Item>(of items: [Item], by claim: (Item) -> String) -> [[Item]] {
-    var neighbours: [String: [String]] = [:]
-    for claims in map(\.claims) {
-      for name in claims { neighbours[name, default: []] += claims }
+    var claimsOfPods = map(\.claims)
+    var users: [String: [Int]] = [:]
+    for (pod, claims) in claimsOfPods.enumerated() {
+      for name in claims { users[name, default: []].append(pod) }
     }
     var left = Dictionary(grouping: items, by: claim)
     return items.compactMap { item in
@@ -15,7 +16,7 @@ extension [Pod] {
       while let name = open.popLast() {
         guard let found = left.removeValue(forKey: name) else { continue }
         group += found
-        open += neighbours[name] ?? []
+        for pod in users[name] ?? [] { open += exchange(&claimsOfPods[pod], with: []) }
       }
       return group.isEmpty ? nil : group.sorted { claim($0) < claim($1) }
     }

@@ -205,7 +205,9 @@ struct TransferController: Controller {
     of claim: PersistentVolumeClaim, _ volume: PersistentVolume?, for transfer: Transfer,
     _ pass: inout ControllerPass
   ) -> Bool {
-    guard let all = pass.list(ObjectQuery<Pod>(namespace: claim.metadata.namespace)) else {
+    guard let all = pass.list(ObjectQuery<Pod>(namespace: claim.metadata.namespace)),
+      all.unreadable.isEmpty
+    else {
       return false
     }
     let target = pass.cluster.name(of: transfer.value.to)

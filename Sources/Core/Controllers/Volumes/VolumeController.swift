@@ -69,7 +69,9 @@ struct VolumeController: Controller {
     }
     label(for: usable, and: isCurrent ? new : [], &pass)
     warnOfDeleted(
-      claims.filter { $0.metadata.isEnding && volumes[$0.spec.volumeName ?? ""] != nil }, &pass)
+      claims.filter {
+        $0.metadata.isEnding && volumes[$0.spec.volumeName ?? ""]?.claim == $0.fullName
+      }, &pass)
     for claim in new where claim.spec.volumeName == nil {
       provide(for: claim, followsLabel: isCurrent, &pass)
     }
@@ -130,7 +132,10 @@ struct VolumeController: Controller {
     for claim: PersistentVolumeClaim, on member: Member, followsLabel: Bool,
     _ pass: inout ControllerPass
   ) -> ChangeFailure? {
-    guard let classes = pass.list(StorageClass.all) else { return nil }
+    // The claim's author can write the annotation that names the provisioner.
+    guard let classes = pass.list(StorageClass.all),
+      [nil, Self.provisioner].contains(classes[claim.spec.storageClassName]?.provisioner)
+    else { return nil }
     let reply = pass.ask(
       "make a folder for the claim \(claim.fullName) on \(member.name)",
       .makeFolder(volume: claim.plannedVolume, on: member.id))

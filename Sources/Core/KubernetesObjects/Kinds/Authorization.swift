@@ -49,3 +49,19 @@ package struct ClusterRoleBinding: APIObject {
     subjects = [Reference(kind: "User", name: user)]
   }
 }
+
+/// Gives a user the rights of a `ClusterRole` in one namespace.
+package struct RoleBinding: APIObject {
+  package static let kind: ObjectKind = Kinds.RoleBinding.kind
+  package var metadata: ObjectMetadata = .init()
+  var roleRef: ClusterRoleBinding.Reference?
+  var subjects: [ClusterRoleBinding.Reference] = []
+
+  package init() {}
+
+  /// Makes it give a role to one user, and to no other.
+  package mutating func bind(user: String, toRole role: String) {
+    roleRef = .init(kind: "ClusterRole", name: role)
+    subjects = [.init(kind: "User", name: user)]
+  }
+}

@@ -16,6 +16,7 @@ package struct Service: APIObject {
 
   package struct Status: OmittedIfEmpty, Sendable {
     package var loadBalancer: Balancer = .init()
+    package var conditions: [ObjectCondition] = []
 
     package init() {}
   }

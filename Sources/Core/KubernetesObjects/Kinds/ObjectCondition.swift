@@ -1,4 +1,4 @@
-/// A condition of a Node or a pod.
+/// A condition of a Node, a pod or a Service.
 package struct ObjectCondition: Codable, Equatable, Sendable {
   package var type: String
   /// `True`, `False` or `Unknown`.
@@ -9,6 +9,12 @@ package struct ObjectCondition: Codable, Equatable, Sendable {
   var lastHeartbeatTime: String?
   var lastProbeTime: String?
   var observedGeneration: Int?
+
+  package init(type: String, status: String = "", message: String? = nil) {
+    self.type = type
+    self.status = status
+    self.message = message
+  }
 }
 
 extension [ObjectCondition] {

@@ -121,11 +121,13 @@ package struct Pod: APIObject {
   /// The UID by which its kubelet knows it. That of a static pod is not its mirror's.
   package var localUID: String { metadata.annotations[Self.mirrorAnnotation] ?? metadata.uid }
 
-  /// The numbers of its containers' ports, by protocol and name, like `TCP/http`.
+  /// The numbers of its containers' ports, by protocol and name, like `TCP/http`. Each number
+  /// of a name costs the policies of other namespaces a rule, so only the first four count.
   package var namedPorts: [String: [Int]] {
     (spec.containers + spec.initContainers).flatMap(\.ports).reduce(into: [:]) { all, port in
       guard let name = port.name, let number = port.containerPort else { return }
-      all["\(port.protocol ?? "TCP")/\(name)", default: []].append(number)
+      let key = "\(port.protocol ?? "TCP")/\(name)"
+      if all[key, default: []].count < 4 { all[key, default: []].append(number) }
     }
   }
 

@@ -27,6 +27,11 @@ package struct LabelSelector: Codable, Hashable, Sendable {
   var matchLabels: [String: String]
   var matchExpressions: [LabelCondition]
 
+  /// The labels and values that it compares; 1 at least.
+  package var size: Int {
+    max(1, matchExpressions.reduce(matchLabels.count) { $0 + max(1, $1.values.count) })
+  }
+
   /// Returns whether it chooses an object with these labels.
   package func matches(_ labels: [String: String]) -> Bool {
     matchLabels.allSatisfy { labels[$0.key] == $0.value }

@@ -35,6 +35,9 @@ package struct SettingTable: Sendable {
   package let ingress = SettingRow(
     "ingress", .onOff, older: "off", since: "0.4.0", help: "whether Traefik serves Ingresses",
     page: "ReachingApplications.md")
+  package let ingressNodes = SettingRow(
+    "ingress.nodes", .nodeNames, since: "0.5.0", help: "the only nodes that run the ingress",
+    page: "ReachingApplications.md")
   package let metricsServer = SettingRow(
     "metrics-server", .onOff, older: "off", since: "0.4.0",
     help: "whether kubectl top and autoscalers get figures", page: "Charts.md")

@@ -140,6 +140,15 @@ extension SettingType<AddressPool?> {
 }
 
 extension SettingType<[String]> {
+  static var nodeNames: Self {
+    let syntax = SettingSyntax(summary: "a list of nodes", normalized: compactList) { key, value in
+      let names = value.split(separator: ",", omittingEmptySubsequences: false)
+      return names.allSatisfy { NodeName.rfc1123Error(String($0)) == nil }
+        ? nil : "\(key) is a list of nodes like n1,n2, not \(quoted(value))"
+    }
+    return Self(syntax: syntax) { $0.map(TypedValue.items) ?? [] }
+  }
+
   static var hosts: Self {
     let syntax = SettingSyntax(summary: "a list of names and addresses", normalized: compactList) {
       key, value in

@@ -36,6 +36,14 @@ package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
     return [0, 1].flatMap { part($0, bits: bits + 1).subtracting(overlapping) }
   }
 
+  /// Returns some ranges in order, without those that lie in others.
+  package static func union(_ ranges: [AddressRange]) -> [AddressRange] {
+    ranges.sorted {
+      ($0.isIPv6 ? 1 : 0, $0.first, $0.bits) < ($1.isIPv6 ? 1 : 0, $1.first, $1.bits)
+    }
+    .reduce(into: []) { all, next in if all.last?.overlaps(next) != true { all.append(next) } }
+  }
+
   /// Returns the address in a text like `10.0.0.2/24`.
   package static func host(in text: String) -> Host? {
     try? Host(parsing: String(text.prefix { $0 != "/" }))

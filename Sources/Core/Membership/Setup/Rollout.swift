@@ -48,7 +48,7 @@ package struct Rollout: Hashable, Sendable {
   func moved(to stage: RolloutPosition.Stage, _ step: RolloutStep?, because problem: String)
     -> RolloutPosition
   {
-    let text = escapedForDisplay(String(problem.unicodeScalars.prefix(700)))
+    let text = escapedForDisplay(problem, upTo: 700)
     return RolloutPosition(after: positionIndex, stage: stage, step: step, problem: text)
   }
 

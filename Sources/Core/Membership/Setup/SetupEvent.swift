@@ -92,6 +92,8 @@ package struct KubernetesUser: Hashable, Sendable {
   package var name: String
   package var role: Role
   package var expires: Timestamp
+  /// The only ones in which the role holds; none for all.
+  package var namespaces: [String] = []
 
   package init(id: UInt64, name: String, role: Role, expires: Timestamp) {
     (self.id, self.name, self.role, self.expires) = (id, name, role, expires)

@@ -113,7 +113,7 @@ package enum VolumeEvent: Hashable, Sendable {
 
   /// Returns a text as short and as plain as the log needs it.
   package static func recordable(_ problem: String) -> String {
-    escapedForDisplay(String(problem.unicodeScalars.prefix(400)))
+    escapedForDisplay(problem, upTo: 400)
   }
 }
 

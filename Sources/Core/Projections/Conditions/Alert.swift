@@ -1,3 +1,5 @@
+package import Membership
+
 /// A condition that fails, as `status`, `health` and `doctor` report it.
 package struct Alert: Codable, Hashable, Sendable {
   /// Two agents run as one member, for example after its disk was copied.
@@ -19,6 +21,8 @@ package struct Alert: Codable, Hashable, Sendable {
 
   /// The subject of a condition that is about no single node or object.
   package static let wholeCluster: String = "cluster"
+
+  fileprivate static let senderMark = " (reported by "
 
   /// One of the kinds above; a newer node may send others.
   package var kind: String
@@ -49,6 +53,20 @@ package struct Alert: Codable, Hashable, Sendable {
   /// Returns whether it is the failure of one of some conditions.
   package func isOne(of ids: ConditionID...) -> Bool { ids.contains { $0.name == condition } }
 
+  /// Returns it as the statement of a worker, which speaks only for itself. The doctor of another
+  /// node would advise to open its firewall for a probe's source.
+  package func reported(by worker: Member, podRanges: [AddressRange]) -> Alert {
+    var alert = self
+    alert.text = "\(String(text.unicodeScalars.prefix(1700)))\(Self.senderMark)\(worker.name))"
+    if let probe {
+      let isFromPods = probe.source.map(podRanges.map(\.description).contains) ?? true
+      if probe.from != worker.name || probe.port != nil || !isFromPods { alert.probe = nil }
+    }
+    // That of a probe is its other end.
+    if alert.probe == nil, node != worker.id.description { alert.node = nil }
+    return alert
+  }
+
   package var isAboutKubernetes: Bool {
     [Self.kubernetes, Self.networkPolicy, Self.failover].contains(kind)
   }
@@ -59,6 +77,9 @@ extension [Alert] {
   package var distinct: [Alert] {
     // An older node passes an alert on without its condition.
     var seen: Set<[String?]> = []
-    return filter { seen.insert([$0.kind, $0.node, $0.text, $0.fix]).inserted }
+    return filter { alert in
+      let end = alert.text.firstRange(of: Alert.senderMark)?.lowerBound ?? alert.text.endIndex
+      return seen.insert([alert.kind, alert.node, String(alert.text[..<end]), alert.fix]).inserted
+    }
   }
 }

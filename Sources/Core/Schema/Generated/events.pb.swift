@@ -1746,6 +1746,9 @@ nonisolated struct WireUserAdded: Sendable {
   /// Milliseconds since 1970-01-01 UTC.
   var expires: Int64 = 0
 
+  /// The only ones in which the role holds; none for all. Event schema 5.
+  var namespaces: [String] = []
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   init() {}
@@ -4930,7 +4933,7 @@ nonisolated extension WireFlagsReported: SwiftProtobuf.Message, SwiftProtobuf._M
 
 nonisolated extension WireUserAdded: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".UserAdded"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}name\0\u{1}role\0\u{1}expires\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}name\0\u{1}role\0\u{1}expires\0\u{1}namespaces\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -4942,6 +4945,7 @@ nonisolated extension WireUserAdded: SwiftProtobuf.Message, SwiftProtobuf._Messa
       case 2: try { try decoder.decodeSingularStringField(value: &self.name) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.role) }()
       case 4: try { try decoder.decodeSingularInt64Field(value: &self.expires) }()
+      case 5: try { try decoder.decodeRepeatedStringField(value: &self.namespaces) }()
       default: break
       }
     }
@@ -4960,6 +4964,9 @@ nonisolated extension WireUserAdded: SwiftProtobuf.Message, SwiftProtobuf._Messa
     if self.expires != 0 {
       try visitor.visitSingularInt64Field(value: self.expires, fieldNumber: 4)
     }
+    if !self.namespaces.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.namespaces, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -4968,6 +4975,7 @@ nonisolated extension WireUserAdded: SwiftProtobuf.Message, SwiftProtobuf._Messa
     if lhs.name != rhs.name {return false}
     if lhs.role != rhs.role {return false}
     if lhs.expires != rhs.expires {return false}
+    if lhs.namespaces != rhs.namespaces {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -6,13 +6,11 @@ import Platform
 
 /// Sends requests over an `APIConnection`.
 package struct HTTPTransport: APITransport {
-  private struct AnswerTooSlow: Error {}
 
   /// How long the beginning of an answer may take, and all of it.
   private static let headLimit = TimeAmount.seconds(5)
   private static let bodyLimit = Duration.seconds(30)
   private static let largestBody = 64 << 20
-  private static let largestLine = 16 << 20
   private static let onlyMetadata =
     "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 
@@ -47,7 +45,7 @@ package struct HTTPTransport: APITransport {
           rest = rest[(end + 1)...]
         }
         line += rest
-        guard line.count < Self.largestLine else {
+        guard line.count < Self.largestBody else {
           throw Failure("the API server sent too large an object")
         }
       }
@@ -101,10 +99,16 @@ package struct HTTPTransport: APITransport {
 
   private static func collect(_ body: HTTPClientResponse.Body) async throws -> [UInt8] {
     try await withThrowingTaskGroup(of: [UInt8].self) { race in
-      race.addTask { Array(buffer: try await body.collect(upTo: largestBody)) }
+      race.addTask {
+        do {
+          return Array(buffer: try await body.collect(upTo: largestBody))
+        } catch is NIOTooManyBytesError {
+          throw AnswerTooLarge()
+        }
+      }
       race.addTask {
         try await Task.sleep(for: bodyLimit)
-        throw AnswerTooSlow()
+        throw AnswerTooLarge()
       }
       defer { race.cancelAll() }
       return try await race.next() ?? []

@@ -42,7 +42,7 @@ package struct PolicyTable: Sendable {
         [answers] + toItself + ["jump sent", "jump received"]),
       chain("incoming", on: "input priority -5", [answers, neighbours, "jump sent"]),
     ]
-    let parts = sets + side(.sent) + side(.received) + hooks
+    let parts = sets + podSets + side(.sent) + side(.received) + hooks
     return "table \(Self.name)\ndelete table \(Self.name)\ntable \(Self.name) {\n\(parts.joined())}"
   }
 
@@ -51,7 +51,7 @@ package struct PolicyTable: Sendable {
     return "chain \(name) {\n\((head + rules).joined(separator: "\n"))\n}\n"
   }
 
-  // MARK: Peers
+  // MARK: Sets
 
   private static func setName(_ number: Int, isIPv6: Bool) -> String {
     "peers\(number)_v\(isIPv6 ? 6 : 4)"
@@ -66,6 +66,15 @@ package struct PolicyTable: Sendable {
           + (members.allSatisfy(\.isSingle) ? "" : "flags interval\n")
           + (members.isEmpty ? "" : "elements = { \(elements) }\n") + "}\n"
       }
+    }
+  }
+
+  private var podSets: [String] {
+    let byUID = Dictionary(grouping: guarded, by: \.rights.uid)
+    return (policy.podSets ?? []).enumerated().map { number, uids in
+      let devices = uids.flatMap { byUID[$0] ?? [] }.map { "\"\($0.device)\"" }
+      let elements = devices.isEmpty ? "" : "elements = { \(devices.joined(separator: ", ")) }\n"
+      return "set pods\(number) {\ntype ifname\n\(elements)}\n"
     }
   }
 
@@ -107,10 +116,14 @@ package struct PolicyTable: Sendable {
 
   private func rules(_ allowance: Allowance, _ side: Side) -> [String] {
     let ports = allowance.ports.map { ports in
-      let numbers = ports.first == ports.last ? "\(ports.first)" : "\(ports.first)-\(ports.last)"
-      return "meta l4proto \(Self.number(of: ports.transport)) th dport \(numbers) "
+      let numbers = ([ports] + (allowance.furtherPorts ?? [])).map {
+        $0.first == $0.last ? "\($0.first)" : "\($0.first)-\($0.last)"
+      }
+      let set = numbers.count == 1 ? numbers[0] : "{ \(numbers.joined(separator: ", ")) }"
+      return "meta l4proto \(Self.number(of: ports.transport)) th dport \(set) "
     }
-    let rest = (ports ?? "") + "return"
+    let pods = allowance.pods.map { "\(side.device) @pods\($0) " }
+    let rest = (ports ?? "") + (pods ?? "") + "return"
     guard let peers = allowance.peers else { return [rest] }
     return ranges.map(\.isIPv6).map { isIPv6 in
       "\(isIPv6 ? "ip6" : "ip") \(side.peerAddress) @\(Self.setName(peers, isIPv6: isIPv6)) \(rest)"

@@ -157,7 +157,7 @@ package struct ResticRepository: Sendable {
     let shown = escapedForDisplay(target.description)
     if output.ending == .timedOut {
       let retry = output.errorLines.first { !$0.hasPrefix("{") }?.split(separator: ": ").last
-      let reason = retry.map { " (\(escapedForDisplay(String($0.prefix(200)))))" } ?? ""
+      let reason = retry.map { " (\(escapedForDisplay(String($0), upTo: 200)))" } ?? ""
       let hint = reason.firstRange(of: "does not exist") == nil ? "" : ". Create the bucket first"
       throw Failure("\(shown) gives no useful answer in time\(reason)\(hint)", .unreachable)
     }

@@ -146,7 +146,8 @@ final class ChangeStream: FolderSink {
     var names: [Name] = []
     for _ in 0..<(try count(upTo: 1 << 28)) {
       let name = try text()
-      guard name[0] != 0, strcspn(name, "/") == name.count - 1, strcmp(name, ".") != 0,
+      guard name[0] != 0, name.count <= 1024, strcspn(name, "/") == name.count - 1,
+        strcmp(name, ".") != 0,
         strcmp(name, "..") != 0
       else { throw Self.malformed }
       names.append(name)

@@ -1,0 +1,72 @@
+// The routes come from the source of `API`, so a new one is tried without a change here. It has to
+// refuse a party, unless that party's list below has it.
+
+import Foundation
+import Testing
+
+extension Program {
+  @Suite("Who may call which route")
+  struct RouteAccessTests {
+    /// They say whether the agent lives, or ask for the secret of an invitation.
+    private static let ofAnyone: Set = [
+      "live", "ready", "healthy", "version", "admit", "microK8sHealth", "microK8sJoin",
+      "microK8sOldJoin", "microK8sSign",
+    ]
+    /// Their handlers look at whose key it is.
+    private static let ofAnyKey = ofAnyone.union([
+      "standing", "membership", "succession", "holdings", "inviteLostNode", "program",
+      "volumeContent", "volumeDigest", "volumeChanges",
+    ])
+    private static let ofWorker = ofAnyKey.union([
+      "status", "nodes", "health", "endpoints", "whatIf", "policy", "datastore", "commands",
+      "certificate", "skew", "alerts", "authority",
+      "nodeSettings", "settingFile", "tarball", "policyRules", "ranges", "probePeer", "volumePlace",
+      "restic", "comeback", "grants",
+    ])
+
+    /// Prints each route that is not refused.
+    private static let client = #"""
+      import http.client, re, ssl, sys
+      source, address, identity, *allowed = sys.argv[1:]
+      text = open(source).read()
+      routes = re.findall(r'static let (\w+) = [^=]*?\(\s*\.(\w+), "(.*?)", \.(\w+)', text)
+      assert len(routes) == text.count('static let') > 100
+      assert set(allowed) < {route[0] for route in routes}
+      tls = ssl._create_unverified_context()
+      if identity: tls.load_cert_chain(identity + '/node.crt', identity + '/node.key')
+      for name, method, path, access in routes:
+          if name in allowed: continue
+          server = http.client.HTTPSConnection(address, 25000, context=tls, timeout=60)
+          server.request(method, path.replace(':', ''))
+          status = server.getresponse().status
+          server.close()
+          if status != (404 if access == 'local' else 403): print(name, status)
+      """#
+
+    @Test("A worker, a removed node and a stranger are refused all routes but theirs")
+    func refusals() async throws {
+      try await withSandbox { sandbox in
+        let node = try await sandbox.startNode("n1")
+        let worker = try await sandbox.startNode("w1")
+        try await node.admit(worker, worker: true)
+        let source = ReleaseTests.root.path + "/Sources/Node/AgentAPI/API.swift"
+        let identity = worker.data + "-identity"
+        try FileManager.default.copyItem(atPath: worker.data + "/identity", toPath: identity)
+        func expectOnly(_ allowed: Set<String>, with identity: String, at server: Node) async throws
+        {
+          let words = ["-c", Self.client, source, server.address, identity] + allowed
+          let outcome = try await Tool("python3", words, sandbox.folder).result()
+          #expect(
+            outcome.code == 0 && outcome.out.isEmpty,
+            "\(identity) at \(server.address): \(outcome.out) \(outcome.err)")
+        }
+        for server in [node, worker] {
+          try await expectOnly(Self.ofWorker, with: identity, at: server)
+          try await expectOnly(Self.ofAnyone, with: "", at: server)
+        }
+        try await node.succeed("remove-node", "w1", "--force", "--reason", "stolen")
+        try await expectOnly(Self.ofAnyKey, with: identity, at: node)
+      }
+    }
+  }
+}
