@@ -44,7 +44,16 @@ let package = Package(
       swiftSettings: settings),
     .systemLibrary(name: "CYAML"),
     .target(name: "YAML", dependencies: ["CYAML"], swiftSettings: settings),
-    .target(name: "Platform", dependencies: ["Membership"], swiftSettings: settings),
+    .target(name: "CLinux"),
+    .systemLibrary(name: "CZlib"),
+    .target(name: "Zlib", dependencies: ["CZlib"], swiftSettings: settings),
+    .target(name: "Platform", dependencies: ["CLinux", "Membership"], swiftSettings: settings),
+    .target(name: "History", dependencies: ["Membership"], swiftSettings: settings),
+    // A program of its own, which builds without Protobuf and BoringSSL.
+    .executableTarget(
+      name: "fuzz-objects",
+      dependencies: ["Datastore", "History", "Membership", "Platform", "Zlib"],
+      path: "Sources/Objects", swiftSettings: settings),
     .target(name: "AgentAPI", dependencies: ["Platform"], swiftSettings: settings),
     .target(
       name: "Files",

@@ -1,0 +1,1 @@
+../../../../Sources/Storage/History/Timestamp+RFC3339.swift

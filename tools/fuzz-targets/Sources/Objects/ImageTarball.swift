@@ -1,0 +1,1 @@
+../../../../Sources/Kubernetes/Distribution/ImageTarball.swift

@@ -1,0 +1,1 @@
+../../../../Sources/Platform/Platform/JSON.swift
