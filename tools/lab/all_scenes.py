@@ -11,6 +11,7 @@ import failover
 import faults
 import hosts
 import moves
+import parties
 import past
 import policies
 import procedures
@@ -38,5 +39,6 @@ GROUPS = {
     "hosts": scenes_of(hosts, bad_programs),
     "applications": scenes_of(applications, policies),
     "volumes": scenes_of(moves, backups, restores, bad_disks),
+    "security": scenes_of(parties),
     "history": scenes_of(undo, past),
 }

@@ -191,6 +191,13 @@ def ingress(cluster: Cluster) -> None:
     holder.boot()
     cluster.wait_until_whole(server, more_pods=3, more_endpoints=3)
 
+    refused("the ingress is kept only to members", server, "muster set ingress.nodes=n9", "no node")
+    pods = "muster kubectl --namespace kube-system get pods -o custom-columns=:spec.nodeName --no-headers"
+    for command, nodes in ("set ingress.nodes=n2", "n2"), ("unset ingress.nodes", "n1 n2 n3"):
+        cluster.type(server, f"muster {command}")
+        expect(f"it runs on {nodes}", server, f"echo on $({pods} | sort).", f"on {nodes}.")
+        expect("and serves", desk, secure, "web\n")
+
     server.shell("muster kubectl delete ingress/shop ingress/echo secret/shop")
     cluster.type(server, "muster disable ingress && muster unset load-balancer-pool")
     expect("disable leaves nothing", server, OWN_OBJECTS, "none left")

@@ -159,17 +159,19 @@ class PolicyLoad:
             return False
         return True
 
-    def allow(self) -> None:
-        rules = {"ingress": [{"from": peers("caller"), "ports": [{"port": PORT}]}]}
+    def allow(self, peer_count: int = 1, port_count: int = 1) -> None:
+        blocks = [{"ipBlock": {"cidr": f"172.20.{each // 100}.{each % 100 * 2}/32"}} for each in range(1, peer_count)]
+        ports = [{"port": PORT + 2 * each} for each in range(port_count)]
+        rules = {"ingress": [{"from": peers("caller") + blocks, "ports": ports}]}
         self.api.send("POST", POLICIES.format("default"), policy("allow", "callee", rules))
 
-    def seconds_to_enforce(self) -> tuple[float, float]:
+    def seconds_to_enforce(self, peer_count: int = 1, port_count: int = 1) -> tuple[float, float]:
         """Returns the seconds until a new policy holds, and until its deletion does."""
         with inside(self.client):
             if self._connects():
                 raise LabError("the connection is open without its policy")
             start = time.monotonic()
-            self.allow()
+            self.allow(peer_count, port_count)
             wait_until("the allowed connection", self._connects, seconds=60, pause=0)
             allowed = time.monotonic()
             self.api.send("DELETE", POLICIES.format("default") + "/allow", {})
