@@ -59,7 +59,7 @@ import Testing
   private static let names: Set<String> = [
     "actor", "name", "failureDomain", "domainField", "version", "versionField", "subject", "key",
     "volume", "claim", "from", "snapshot", "reclaimPolicy", "node", "formerNodes", "gone",
-    "retried", "original",
+    "retried", "original", "namespaces",
   ]
 
   /// Returns all addresses and texts in a value, each with the name of its property.
