@@ -26,7 +26,7 @@ extension Program {
 
     /// Prints each route that is not refused.
     private static let client = #"""
-      import http.client, re, ssl, sys
+      import http.client, json, re, ssl, sys
       source, address, identity, *allowed = sys.argv[1:]
       text = open(source).read()
       routes = re.findall(r'static let (\w+) = [^=]*?\(\s*\.(\w+), "(.*?)", \.(\w+)', text)
@@ -38,7 +38,10 @@ extension Program {
           if name in allowed: continue
           server = http.client.HTTPSConnection(address, 25000, context=tls, timeout=60)
           server.request(method, path.replace(':', ''))
-          status = server.getresponse().status
+          answer = server.getresponse()
+          status = answer.status
+          # A removed node is told only that.
+          if status == 500 and json.load(answer)['code'] == 'departed': status = 403
           server.close()
           if status != (404 if access == 'local' else 403): print(name, status)
       """#
