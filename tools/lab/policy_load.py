@@ -102,6 +102,9 @@ class PolicyLoad:
         rules = {"caller": {"egress": [{"to": peers("callee")}]}, "callee": {"ingress": [{"from": MONITORS}]}}
         for app, rule in rules.items():
             self.api.send("POST", POLICIES.format("default"), policy(app, app, rule))
+        self._await_rules(self.worker, is_guarded=True)
+        with inside(self.client):
+            wait_until("the first policies", lambda: not self._connects())
 
     @property
     def pod_count(self) -> int:
