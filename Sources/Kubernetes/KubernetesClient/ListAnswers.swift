@@ -69,7 +69,8 @@ struct WatchEvent<Object: APIObject> {
   /// - Throws: `RefusedRequest` if the server ends the watch with an error.
   init(line: [UInt8]) throws {
     if let body = try? JSON.decode(Body.self, line), body.type != "ERROR" {
-      (type, object) = (body.type, body.object)
+      type = body.type
+      object = body.object
       return
     }
     let text = JSONText(line[...])

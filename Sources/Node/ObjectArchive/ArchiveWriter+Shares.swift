@@ -1,5 +1,5 @@
-// A full archive loses its oldest files. Before that, whoever takes more than a share of it loses
-// the oldest values alone. The changes themselves stay listed.
+// When the archive is full, an object or namespace that takes more than its share loses its oldest
+// values first. Its changes stay listed. Only then are the oldest files deleted.
 
 package import Datastore
 import Zlib

@@ -1,6 +1,5 @@
-// Whoever may edit a Service chooses its type and ports, so its age gives it no right to an
-// address. A condition in its status, which only controllers write, says since when it has had
-// them.
+// An old Service can be edited to ask for any port, so addresses do not go by age. A condition in
+// its status, which only controllers write, says since when it has had its present ports.
 
 import KubernetesObjects
 import Membership
