@@ -17,3 +17,30 @@ __asm__(".symver earlier_hypotf, hypotf@" FIRST_VERSION);
 double __wrap_hypot(double x, double y) { return earlier_hypot(x, y); }
 float __wrap_hypotf(float x, float y) { return earlier_hypotf(x, y); }
 #endif
+
+// The Swift libraries of Debian's suite sid, which the package for arm64 has, also call these.
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#if defined(__aarch64__) && !__GLIBC_PREREQ(2, 38)
+// The forms of C23 differ only in that they accept the prefix 0b.
+long __isoc23_strtol(const char *text, char **end, int base) { return strtol(text, end, base); }
+long long __isoc23_strtoll(const char *text, char **end, int base) { return strtoll(text, end, base); }
+
+int __isoc23_sscanf(const char *text, const char *format, ...) {
+  va_list values;
+  va_start(values, format);
+  int count = vsscanf(text, format, values);
+  va_end(values);
+  return count;
+}
+
+size_t strlcpy(char *to, const char *from, size_t size) { return snprintf(to, size, "%s", from); }
+
+// std::__glibcxx_assert_fail of libstdc++ 12.
+void _ZSt21__glibcxx_assert_failPKciS0_S0_(const char *file, int line, const char *function, const char *condition) {
+  if (file && function && condition) fprintf(stderr, "%s:%d: %s: %s does not hold\n", file, line, function, condition);
+  abort();
+}
+#endif
