@@ -208,7 +208,7 @@ let layers: [Target] = [
   // Fetches and keeps the programs of Kubernetes. Never knows a node or a log.
   library(
     "Sources/Kubernetes/Distribution",
-    ["Membership", "NodeFiles", "Platform", "Crypto"]),
+    ["Membership", "NodeFiles", "Platform", "Projections", "Crypto"]),
   // Routes, tunnel and firewall for the pods of one node. Never knows the log, only a `RangeTable`.
   library(
     "Sources/Kubernetes/PodNetwork",
@@ -238,9 +238,9 @@ let layers: [Target] = [
   library(
     "Sources/Kubernetes/Components",
     [
-      "AgentAPI", "Certificates", "Membership", "NodeFiles", "NodeOptions", "Platform",
-      "PodNetwork", "Probes", "Projections", "Proxy", "Transport", "YAML", "AsyncHTTPClient",
-      "Crypto", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
+      "AgentAPI", "Certificates", "KubernetesObjects", "Membership", "NodeFiles", "NodeOptions",
+      "Platform", "PodNetwork", "Probes", "Proxy", "Transport", "YAML", "AsyncHTTPClient", "Crypto",
+      "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
     ]),
   // The folders of volumes: their trash, their way between nodes, and their backups with restic.
   // Never knows the log or an object.
@@ -248,7 +248,7 @@ let layers: [Target] = [
     "Sources/Kubernetes/Volumes",
     [
       "AgentAPI", "CLinux", "Components", "History", "Membership", "NodeFiles", "Platform",
-      "Projections", "Crypto",
+      "Projections", "YAML", "Crypto",
     ]),
   // Shows a state as objects of Kubernetes. Never knows a connection.
   library("Sources/Kubernetes/KubernetesAPI", ["History", "Membership", "Projections"]),
@@ -269,18 +269,25 @@ let layers: [Target] = [
   library(
     "Sources/Agent/NodeKit",
     [
-      "AgentAPI", "Components", "ControllerLoop", "Controllers", "Datastore", "KubernetesClient",
-      "KubernetesObjects", "Membership", "NodeFiles", "NodeOptions", "Platform", "Projections",
-      "Proxy", "Transport", "Logging", "NIOCore",
+      "AgentAPI", "Components", "ControllerLoop", "Controllers", "Datastore", "Distribution",
+      "KubernetesClient", "KubernetesObjects", "Membership", "NodeFiles", "NodeOptions", "Platform",
+      "Projections", "Proxy", "Transport", "Logging", "NIOCore",
     ]),
   // The features. Each has its routes, keepers and commands, and knows neither `RunningNode` nor
   // another feature.
   library(
     "Sources/Agent/StorageFeature",
     [
-      "AgentAPI", "Components", "ControllerLoop", "Controllers", "Distribution", "KubernetesClient",
+      "AgentAPI", "Components", "ControllerLoop", "Controllers", "KubernetesClient",
       "KubernetesObjects", "Membership", "NodeFiles", "NodeKit", "NodeOptions", "Platform",
       "Projections", "Volumes", "Logging", "NIOCore",
+    ]),
+  library(
+    "Sources/Agent/CertificateFeature",
+    [
+      "AgentAPI", "Certificates", "Controllers", "History", "KubernetesClient", "KubernetesObjects",
+      "Membership", "NodeFiles", "NodeKit", "NodeOptions", "Platform", "Projections", "YAML",
+      "Crypto", "Logging",
     ]),
   library(
     "Sources/Agent/NetworkFeature",
@@ -316,12 +323,12 @@ let layers: [Target] = [
   library(
     "Sources/Agent/NodeCommands",
     [
-      "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "DatastoreNode",
-      "Distribution", "EventLog", "History", "Hooks", "KubernetesClient", "KubernetesObjects",
-      "Membership", "MicroK8s", "Monitoring", "NodeChanges", "NodeFiles", "NodeKit", "NodeOptions",
-      "NodeRuntime", "Platform", "PodNetwork", "Projections", "Proxy", "Raft", "Replication",
-      "Reports", "Schema", "SoftwareFeature", "StorageFeature", "Transport", "WorkerProxy",
-      "Logging", "NIOCore", "NIOPosix",
+      "AgentAPI", "CertificateFeature", "Certificates", "Components", "ControllerLoop",
+      "Controllers", "DatastoreNode", "Distribution", "EventLog", "History", "Hooks",
+      "KubernetesClient", "KubernetesObjects", "Membership", "MicroK8s", "Monitoring",
+      "NodeChanges", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "Platform", "PodNetwork",
+      "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema", "SoftwareFeature",
+      "StorageFeature", "Transport", "WorkerProxy", "Logging", "NIOCore", "NIOPosix",
     ]),
   // The handlers of the routes, and the read-only Kubernetes API.
   library(
@@ -329,22 +336,22 @@ let layers: [Target] = [
     [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "DatastoreNode",
       "EventLog", "History", "HistoryFeature", "Hooks", "KubernetesAPI", "Membership", "MicroK8s",
-      "Monitoring", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime",
-      "ObjectArchive", "Platform", "Projections", "Proxy", "Replication", "Reports", "Schema",
-      "StorageFeature", "Transport", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore",
-      "HummingbirdTLS", "Logging", "NIOCore", "NIOHTTP1", "NIOHTTPTypes", "NIOPosix", "NIOSSL",
-      "ServiceLifecycle",
+      "Monitoring", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
+      "NodeRuntime", "ObjectArchive", "Platform", "Projections", "Proxy", "Replication", "Reports",
+      "Schema", "StorageFeature", "Transport", "Crypto", "HTTPTypes", "Hummingbird",
+      "HummingbirdCore", "HummingbirdTLS", "Logging", "NIOCore", "NIOHTTP1", "NIOHTTPTypes",
+      "NIOPosix", "NIOSSL", "ServiceLifecycle",
     ]),
   // The jobs in the background, and `Services`, which lists them.
   library(
     "Sources/Agent/NodeServices",
     [
-      "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "Datastore",
-      "Distribution", "EtcdAPI", "HistoryFeature", "Hooks", "KubernetesClient", "KubernetesObjects",
-      "Membership", "NetworkFeature", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
-      "NodeRuntime", "Platform", "PodNetwork", "Projections", "Proxy", "Replication", "Schema",
-      "SoftwareFeature", "StorageFeature", "Transport", "Volumes", "WorkerProxy", "AsyncHTTPClient",
-      "Logging", "NIOCore", "NIOHTTP1", "NIOSSL",
+      "AgentAPI", "CertificateFeature", "Certificates", "Components", "ControllerLoop",
+      "Controllers", "Datastore", "Distribution", "EtcdAPI", "HistoryFeature", "Hooks",
+      "KubernetesClient", "KubernetesObjects", "Membership", "NetworkFeature", "NodeCommands",
+      "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "Platform", "PodNetwork", "Projections",
+      "Proxy", "Replication", "Schema", "SoftwareFeature", "StorageFeature", "Transport", "Volumes",
+      "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1", "NIOSSL",
     ]),
   // Options, signals and wiring. Only `muster agent` imports it.
   library(
@@ -370,6 +377,13 @@ let layers: [Target] = [
     [
       "AgentAPI", "Certificates", "DatastoreCopy", "EventLog", "History", "Membership",
       "NodeChanges", "NodeFiles", "NodeOptions", "Platform", "Reports", "Crypto", "CryptoExtras",
+    ]),
+  // Reads the files that operators give for settings. Never runs in the agent.
+  library(
+    "Sources/Operations/SettingInput",
+    [
+      "Backup", "Components", "Membership", "NodeOptions", "Platform", "Volumes", "YAML",
+      "SwiftASN1",
     ]),
   // Shows objects as they were, and plans an undo. Never runs in the agent.
   library(
@@ -411,8 +425,8 @@ let layers: [Target] = [
       "Agent", "AgentAPI", "Backup", "CLinux", "Components", "DatastoreCopy", "Distribution",
       "Doctor", "History", "KubernetesObjects", "Membership", "NetworkPolicies", "NodeChanges",
       "NodeFiles", "NodeOptions", "ObjectArchive", "PastObjects", "Platform", "PodNetwork",
-      "Projections", "Reports", "Volumes", "WorkerProxy", "YAML", "ArgumentParser", "NIOCore",
-      "NIOPosix",
+      "Projections", "Reports", "SettingInput", "Volumes", "WorkerProxy", "YAML", "ArgumentParser",
+      "NIOCore", "NIOPosix",
     ]),
   program("Sources/Programs/muster-sim", ["Raft", "Scenarios", "Simulator"]),
   // Without package access, it sees Raft as other packages do.
@@ -476,8 +490,8 @@ let laws: [Target] = [
     "Tests/Kubernetes/ComponentsTests",
     [
       "AgentAPI", "Certificates", "Components", "Distribution", "KubernetesObjects", "Membership",
-      "NodeFiles", "NodeServices", "Platform", "PodNetwork", "Probes", "Projections", "Transport",
-      "Volumes", "Logging",
+      "NodeFiles", "NodeServices", "Platform", "PodNetwork", "Probes", "Projections",
+      "SettingInput", "Transport", "Volumes", "Logging",
     ]),
   tests(
     "Tests/Kubernetes/KubernetesTests",
@@ -498,12 +512,13 @@ let laws: [Target] = [
   tests(
     "Tests/Agent/AgentTests",
     [
-      "AgentAPI", "AgentServer", "Certificates", "Components", "Datastore", "Distribution",
-      "EventLog", "FakeKubernetes", "History", "HistoryFeature", "Hooks", "KubernetesClient",
-      "KubernetesObjects", "Membership", "NetworkFeature", "NetworkPolicies", "NodeChanges",
-      "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "NodeServices",
-      "Platform", "PodNetwork", "Probes", "Projections", "Raft", "Replication", "Reports", "Schema",
-      "SoftwareFeature", "StorageFeature", "Volumes", "WorkerProxy", "Logging", "NIOCore",
+      "AgentAPI", "AgentServer", "CertificateFeature", "Certificates", "Components", "Controllers",
+      "Datastore", "Distribution", "EventLog", "FakeKubernetes", "History", "HistoryFeature",
+      "Hooks", "KubernetesClient", "KubernetesObjects", "Membership", "NetworkFeature",
+      "NetworkPolicies", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
+      "NodeRuntime", "NodeServices", "Platform", "PodNetwork", "Probes", "Projections", "Raft",
+      "Replication", "Reports", "Schema", "SoftwareFeature", "StorageFeature", "Volumes",
+      "WorkerProxy", "Logging", "NIOCore",
     ]),
   tests(
     "Tests/Operations/BackupTests",

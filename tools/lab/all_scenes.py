@@ -7,9 +7,12 @@ import applications
 import backups
 import bad_disks
 import bad_programs
+import boards
+import certificates
 import failover
 import faults
 import hosts
+import life
 import moves
 import parties
 import past
@@ -17,6 +20,7 @@ import policies
 import procedures
 import restores
 import rollouts
+import routes
 import undo
 from scenes import SCENES
 
@@ -38,6 +42,9 @@ GROUPS = {
     "failover": scenes_of(failover),
     "hosts": scenes_of(hosts, bad_programs),
     "applications": scenes_of(applications, policies),
+    "sites": scenes_of(routes, certificates),
+    "life": scenes_of(life),
+    "boards": scenes_of(boards),
     "volumes": scenes_of(moves, backups, restores, bad_disks),
     "security": scenes_of(parties),
     "history": scenes_of(undo, past),

@@ -25,7 +25,8 @@ ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}[os.uname().machine]
 OWN_OBJECTS = (
     "muster kubectl get --all-namespaces --output name "
     "daemonsets,pods,services,serviceaccounts,configmaps,clusterroles,clusterrolebindings,rolebindings,"
-    "ingressclasses,apiservices | grep -E 'muster-(ingress|metrics)|^ingressclass|metrics.k8s.io' || echo none left"
+    "ingresses,validatingadmissionpolicies,ingressclasses,apiservices "
+    "| grep -E '/muster-|^ingressclass|metrics.k8s.io' || echo none left"
 )
 ADDRESS = "10.0.0.210"
 INGRESS = """
@@ -84,9 +85,9 @@ def loader() -> Path:
 
 def add_traefik() -> None:
     """conda-forge's Traefik stands in for the version that muster names."""
-    controller = (ROOT / "Sources/Core/Controllers/AddOns/IngressController.swift").read_text()
-    for image in re.findall(r"traefik:v[\d.]+", controller):
-        add_image(image, [loader(), PROGRAMS / "traefik"])
+    (versions,) = re.findall(r'case \.traefik: (\[.*\])', (ROOT / "Sources/Core/Projections/Pin.swift").read_text())
+    for version in json.loads(versions):
+        add_image(f"traefik:v{version}", [loader(), PROGRAMS / "traefik"])
 
 
 def add_metrics_server() -> None:

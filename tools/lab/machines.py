@@ -316,7 +316,8 @@ def share(package: Path) -> None:
     """Puts muster's package into /shared, with Swift's libraries if its program needs them."""
     shared = LAB / "shared"
     shared.mkdir(parents=True, exist_ok=True)
-    shutil.copy(package, shared / "muster.deb")
+    if package != shared / "muster.deb":
+        shutil.copy(package, shared / "muster.deb")
     run("dpkg-deb", "--extract", package, LAB / "unpacked")
     for library in re.findall(r"=> (/\S*/swift/\S*)", run("ldd", LAB / "unpacked/usr/bin/muster")):
         if not (shared / "libraries" / Path(library).name).exists():
@@ -346,6 +347,8 @@ def save_journals(scene: str = "last") -> None:
 
 
 def down() -> None:
+    if any(LAB.glob("uml/n[1-9]*")):
+        run(TOOLS / "uml", "down")
     for machine in [*machines(), Machine("desk")]:
         machine.scrap()
 

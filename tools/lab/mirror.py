@@ -30,19 +30,24 @@ def publish(name: str, members: dict[str, Path]) -> None:
         checksum.write_text(hashlib.file_digest(content, "sha256").hexdigest())
 
 
+def newest(name: str) -> Path:
+    """Returns the /usr with the newest build of a program that the lab has."""
+    newer = LAB / "newer" / name / "usr"
+    return newer if newer.exists() else LAB / "debian/usr"
+
+
 def add_release(programs: Path) -> str:
     """Publishes a release of Kubernetes, and the companions from the lab's Debian. Returns the release."""
     release = run(programs / "kubelet", "--version").split()[-1].removeprefix("v")
     for name in KUBERNETES:
         publish(f"v{release}/{name}", {"": programs / name})
     (FOLDER / f"stable-{release.rpartition('.')[0]}.txt").write_text(f"v{release}")
-    usr = LAB / "debian/usr"
     runtime = ["containerd", "containerd-shim-runc-v2", "ctr"]
-    newer = LAB / "containerd"
-    folder = newer if newer.exists() else usr / "bin"
-    publish("containerd", {f"bin/{name}": folder / name for name in runtime})
-    publish("runc", {"": usr / "sbin/runc"})
-    publish("plugins", {f"./{path.name}": path for path in (usr / "lib/cni").iterdir()})
+    publish("containerd", {f"bin/{name}": newest("containerd") / "bin" / name for name in runtime})
+    publish("runc", {"": newest("runc") / "sbin/runc"})
+    publish("plugins", {f"./{path.name}": path for path in (newest("plugins") / "lib/cni").iterdir()})
+    if (LAB / "newer/runc").exists() and not (LAB / "shared/runc").exists():
+        shutil.copytree(LAB / "newer/runc/libraries", LAB / "shared/runc")
     publish("coredns", {"coredns": programs / "coredns"})
     return release
 
@@ -53,8 +58,8 @@ def locate(path: str) -> Path | None:
         return FOLDER / f"{match[1] or ''}{match[2]}"
     if match := re.fullmatch(r"github\.com/restic/restic/releases/download/v[\d.]+/([\w.]+)", path):
         return FOLDER / "restic" / match[1]
-    if match := re.fullmatch(r"github\.com/\w+/(\w+)/releases/download/v[\d.]+/([\w.-]+)", path):
-        return FOLDER / (match[1] + (".sha256" if ".sha256" in match[2] else ""))
+    if match := re.fullmatch(r"github\.com/[\w-]+/(\w+)/releases/download/v[\d.]+/([\w.-]+)", path):
+        return FOLDER / (match[1] + (".sha256" if re.search("sha256|checksums", match[2]) else ""))
     if match := re.fullmatch(r"get\.helm\.sh/helm-v[\d.]+-linux-\w+\.tar\.gz(\.sha256sum)?", path):
         return FOLDER / ("helm.sha256" if match[1] else "helm")
     return None

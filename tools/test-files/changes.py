@@ -6,6 +6,7 @@ import re
 import subprocess
 from pathlib import Path
 
+PLAYED_PAGES = r"Program/ManualTests|lab/(board-nfs|certificates|chores|providers|unattended)"
 NO_PART = r"(?!)"
 PROGRAM_SUITES = r"Program\w*/.*|package|upgrades/.*"
 UNIT_TESTS = r"\w+Tests(\..*)?"
@@ -14,12 +15,15 @@ OF_CORE_ALONE = r"simulation|seeds|(Membership|Monitoring|Projections|Raft|Repli
 # The beginning of a path, and the parts that such a file can touch. The first rule that fits decides.
 # A file that no rule fits touches every part.
 RULES = [
+    (r"Sources/Manual/(HTTPS|Ingress|Migrating|Operating|SharedStorage|Unattended)\.md", PLAYED_PAGES),
     (r"(?!Fixtures/).*\.md$", r"(Program/Manual|Projections|Schema)Tests.*|package|lab/(first-application|total-loss)"),
     (r"\.ci/round", r"lab/walk/.*"),
     (r"\.ci/|Tests/Tools/|Tests/Programs/TidyTests/", NO_PART),
     (r"tools/(bench|endurance|fuzz|lint|check-links|ruff|record-release|test$|test-lanes)", NO_PART),
     (r"tools/test-files/(times|unlinted|allowed-skips|tidy|\w+\.py)", NO_PART),
     (r"tools/lab/(first-application|bare\.py|promises\.py|ubuntu-ip)", r"lab/first-application"),
+    (r"tools/lab/(boards\.py|uml)", r"lab/board-.*"),
+    (r"tools/check-pins", r"lab/pins"),
     (r"tools/lab/(own-kernel|vm)", r"lab/own-kernel"),
     (r"tools/lab/(bench-\w+|policy_load\.py|stand_ins\.py)", NO_PART),
     (r"tools/lab/package-upgrade", r"lab/package-upgrade"),

@@ -31,6 +31,7 @@ final class Roles: RoleHost {
   init(_ agent: RunningNode) {
     self.agent = agent
     let features = AgentAccess(agent).makeFeatures()
+    agent.features.replace(by: features)
     let listeners = Listeners(agent, features: features)
     self.listeners = listeners
     notify = { notice in agent.tasks.start { await Following(agent).follow(notice) } }
@@ -189,6 +190,9 @@ final class Roles: RoleHost {
     guard let node = agent.componentNode, let folder = agent.settings.kubernetes else {
       return besideComponents.start(services.withoutComponents())
     }
+    do { try await KernelDefaults(agent.directory).note() } catch {
+      agent.logger.warning("a purge will not put back all of the kernel's settings: \(error)")
+    }
     let supervisor = Supervisor(
       node, folder: folder, prerequisites: Prerequisites(), host: ComponentCluster(agent),
       group: agent.httpGroup, logger: agent.logger)
@@ -225,7 +229,7 @@ final class Roles: RoleHost {
     await withdraws ? supervisor.endWithAgent() : supervisor.end()
   }
 
-  /// Stops the components, before this node changes its cluster or role.
+  /// Stops the components, before this node changes its cluster, or becomes an arbiter.
   private func stopComponents() async {
     await releaseComponents()
     await agent.failover.addresses.clear(keepsServices: false)

@@ -17,4 +17,6 @@ final class ArchiveExchange: Sendable {
   /// The revisions that the last undo wrote on this node, with who asked for it.
   let undone: Shared<[UInt64: String]> = .init([:])
 
+  /// Whether the next round is to fetch the past, since a peer is about to leave.
+  let wantsBackfill: Shared<Bool> = .init(false)
 }

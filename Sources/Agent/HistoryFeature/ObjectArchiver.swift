@@ -151,7 +151,9 @@ struct ObjectArchiver: Keeper {
       }
     }
     try await noteLeftOut(&memory, limit, setting)
-    if clock.time >= memory.nextBackfill { await backfill(&memory, within: limit, in: cluster) }
+    if shared.wantsBackfill.replace(by: false) || clock.time >= memory.nextBackfill {
+      await backfill(&memory, within: limit, in: cluster)
+    }
   }
 
   /// Changes the archive on a thread that may wait for the disk. The keeper always waits for its

@@ -3,6 +3,7 @@ import History
 package import Membership
 import NodeFiles
 package import NodeKit
+import NodeOptions
 package import ObjectArchive
 import Platform
 import Reports
@@ -48,6 +49,25 @@ package struct ObjectHistory: AgentFeature {
     case .worker: return [ArchiveRemover(directory: agent.directory)]
     case .components, .noComponents: return []
     }
+  }
+
+  package func lacks(comparedWith member: Member, in cluster: Cluster) async throws -> [Lack] {
+    // A node that is gone has nothing left to give.
+    guard let limit = cluster.setup[\.history], !agent.settings.isArbiter, !member.record.isArbiter,
+      !member.isSuspected
+    else { return [] }
+    let theirs = try await archiving.files(of: member, after: 0)
+    let own = shared.reader.value?.catalog ?? Catalog()
+    let missing =
+      own.segments.isEmpty
+      ? theirs.segments : own.wanted(of: theirs, within: limit, at: agent.clock.wall)
+    guard !missing.isEmpty else { return [] }
+    return [
+      Lack("the history of objects") {
+        shared.wantsBackfill.replace(by: true)
+        if let problem = try await archiving.update().problem { throw Failure(problem) }
+      }
+    ]
   }
 
   package func routes<Server: RouteServer>(on server: Server) -> [Server.Served] {

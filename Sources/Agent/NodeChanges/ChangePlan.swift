@@ -36,6 +36,8 @@ extension NodeChange {
   func plan(for file: NodeFile, _ settings: Settings) -> ChangePlan {
     let directory = settings.dataDirectory
     let stop: [ChangeStep] = [.role(.saveWaitingHooks), .role(.stopNode(keepsKubernetes: false))]
+    // The next start ends the components that the new role lacks.
+    let pause: [ChangeStep] = [.role(.saveWaitingHooks), .role(.stopNode(keepsKubernetes: true))]
     let start: [ChangeStep] = [.role(.startNode), .role(.announce)]
     switch self {
     case .firstStart:
@@ -61,12 +63,12 @@ extension NodeChange {
         preparation: [
           .storeMembership(answer), .createEmptyLog(unlessLog: false), .storeBundle(answer),
         ],
-        steps: stop + [.recordForHooks(.role(since: answer.index)), .commit, .settle] + start)
+        steps: pause + [.recordForHooks(.role(since: answer.index)), .commit, .settle] + start)
     case .demotion(let list, let index):
       // A worker must not keep files that only the control plane gets.
       return ChangePlan(
         purpose: "go on as a worker",
-        steps: stop + [
+        steps: pause + [
           .removeTree(directory.received), .storeWorkerState { try WorkerState(list).encoded() },
           .recordForHooks(.demotion(list, since: index)), .commit, .settle, .role(.startNode),
         ])

@@ -1,5 +1,6 @@
 package import AgentAPI
 import Components
+import Distribution
 import KubernetesClient
 package import Membership
 import NodeFiles
@@ -39,6 +40,7 @@ package struct Configuring: NodeOperation {
     do {
       let own = try await fetchSettings(supervisor)
       try await supervisor?.adopt(own)
+      try ProgramStore(directory).note(versions: own.versions ?? [:])
       return own
     } catch {
       // A leader is expected any moment; if not, status says so.

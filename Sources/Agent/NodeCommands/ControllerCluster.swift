@@ -1,8 +1,11 @@
 import AgentAPI
+import CertificateFeature
 import Components
 import ControllerLoop
 package import Controllers
 import Hooks
+import KubernetesClient
+import KubernetesObjects
 import Logging
 package import Membership
 import NodeFiles
@@ -60,6 +63,11 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
       guard let address else { throw Failure("no name server answers", .timedOut) }
       return .resolved(address)
     case .connect(let host, let port): return .accepts(await Fencing(agent).accepts(host, port))
+    case .orderCertificate(let order):
+      return .ordered(await Ordering(access).run(order, in: cluster().setup))
+    case .listKeys(let name, let namespace, _):
+      let secret = try await access.kubernetes.get(KeySecret.self, named: name, in: namespace)
+      return .keys(secret?.data.keys.sorted() ?? [])
     case .readKubeletAuthority:
       let (certificates, root) = try directory.kubeletAuthority()
       return .authority(certificates: certificates, root: root)

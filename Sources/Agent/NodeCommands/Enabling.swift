@@ -1,6 +1,8 @@
 import AgentAPI
+import CertificateFeature
 import ControllerLoop
 import Controllers
+import Distribution
 import KubernetesClient
 import KubernetesObjects
 import Membership
@@ -35,6 +37,35 @@ struct Enabling: NodeOperation {
         "note: muster's DNS listens at port \(KubernetesNames.dnsPort) of the nodes. With another "
           + "network, NetworkPolicies must allow that in place of port 53 of the kube-dns pods. "
           + "Or run DNS as pods: see \"another network plugin\" in the manual's AddOns.md")
+    }
+    return notes
+  }
+
+  /// Fetches the tools that a plan needs, and asks the authority for certificates.
+  /// - Returns: notes for the operator.
+  func prepare(_ plan: RolloutPlan, in cluster: Cluster) async throws -> [String] {
+    var next = cluster.setup
+    for change in plan.changes { next.settings[change.key] = change.value.map { .init($0, at: 0) } }
+    let keys = plan.changes.map(\.key)
+    let isForCertificates = next[\.acmeEmail] != nil && keys.contains { $0.hasPrefix("acme.") }
+    var notes: [String] = []
+    do {
+      if isForCertificates {
+        notes.append("note: " + (try await SiteCertificates(access).terms(of: next)))
+      }
+      for pin in Tool.pins
+      where keys.contains(pin.key) && next[pin.key] != nil || pin == .lego && isForCertificates {
+        let program = try await ToolSupply(access).program(Tool(pin, version: next[pin.key]))
+        if pin == .lego { try await SiteCertificates.requireProvider(of: next, lego: program) }
+      }
+    } catch {
+      throw refusal("\(error)")
+    }
+    if Companion.allCases.contains(where: { keys.contains(SettingKey.version + $0.rawValue) }),
+      let release = next.programs?.release
+    {
+      notes.append(
+        "note: the nodes get that version with the next upgrade: muster upgrade \(release)")
     }
     return notes
   }
@@ -114,25 +145,29 @@ struct Enabling: NodeOperation {
   // MARK: Afterwards
 
   /// Waits until the add-ons of a plan that run as pods work.
+  /// - Returns: why new pods fail while the old ones serve; nil if they work.
   func awaitPods(of plan: RolloutPlan, on node: ControlPlane, _ report: ProgressHandler)
-    async throws
+    async throws -> String?
   {
-    guard let controllers = node.kubernetes.value?.controllers else { return }
-    if plan.turnsOn(.ingress) {
-      try await wait(for: .ingress, report) {
-        controllers.controller(IngressController.self)?.condition.finding
+    guard let controllers = node.kubernetes.value?.controllers else { return nil }
+    let setup = await node.cluster().setup
+    for addOn in [AddOn.ingress, .metricsServer]
+    where setup.has(addOn) && (plan.turnsOn(addOn) || !plan.changes(toPodsOf: addOn).isEmpty) {
+      let rejection = try await wait(for: addOn, report) {
+        let condition =
+          addOn == .ingress
+          ? controllers.controller(IngressController.self)?.condition
+          : controllers.controller(MetricsServerController.self)?.condition
+        return condition?.setupIndex ?? 0 >= setup.index ? condition?.finding : nil
       }
+      if let rejection { return rejection }
     }
-    if plan.turnsOn(.metricsServer) {
-      try await wait(for: .metricsServer, report) {
-        controllers.controller(MetricsServerController.self)?.condition.finding
-      }
-    }
+    return nil
   }
 
   private func wait(
     for addOn: AddOn, _ report: ProgressHandler, finding: () -> AddOnCondition.Finding?
-  ) async throws {
+  ) async throws -> String? {
     let deadline = Deadline(after: Self.startLimit)
     let silence = Deadline(after: Self.silentWait)
     var problem: Alert?
@@ -140,8 +175,11 @@ struct Enabling: NodeOperation {
     report(ProgressLine(progress: "start the pods of \(addOn.rawValue)"))
     while !deadline.hasPassed {
       switch finding() {
-      case .works(let sentence): return report(ProgressLine(output: sentence))
-      case .fails(let alert): problem = alert
+      case .works(let sentence):
+        report(ProgressLine(output: sentence))
+        return nil
+      case .rejects(let alert): return alert.text
+      case .fails(let alert), .restarts(let alert): problem = alert
       case nil: break
       }
       if let problem, silence.hasPassed, said.insert(problem.text).inserted {
@@ -158,5 +196,14 @@ struct Enabling: NodeOperation {
 extension RolloutPlan {
   fileprivate func turnsOn(_ addOn: AddOn) -> Bool {
     changes.contains(Setting(addOn.rawValue, "on"))
+  }
+
+  /// Returns the changes with which the pods of an add-on start anew.
+  func changes(toPodsOf addOn: AddOn) -> [Setting] {
+    changes.filter { change in
+      addOn == .ingress
+        ? change.key == Pin.traefik.key || change.key.hasPrefix(SettingKey.traefik)
+        : change.key == Pin.metricsServer.key
+    }
   }
 }

@@ -1,5 +1,6 @@
 package import AgentAPI
 import Components
+import Controllers
 import Hooks
 import Logging
 package import Membership
@@ -136,10 +137,16 @@ package struct Floating: NodeOperation {
     return .otherLink
   }
 
+  /// Returns the ports that this machine's programs use.
+  package func ownPorts() async -> [String] {
+    let hasNoRules = await agent.supervisor.value?.hasNoPods == true
+    return ProcFiles.openPorts().sorted() + (hasNoRules ? [LoadBalancerController.stoppedMark] : [])
+  }
+
   /// Returns the ports that a node's programs use.
   func ports(of member: Member) async throws -> [String] {
     try await access.call(API.ports, at: member, timeout: .seconds(2)) {
-      Array(ProcFiles.openPorts())
+      await ownPorts()
     }
   }
 

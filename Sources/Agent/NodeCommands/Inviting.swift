@@ -70,4 +70,15 @@ package struct Inviting: NodeOperation {
     let token = invitation.token ?? invitation.workerToken ?? ""
     return "\(settings.clusterAddress)/\(token)/\(invitation.check)"
   }
+
+  /// Returns the answer of an `InvitationProof` for an invitation that still admits nodes.
+  package func proof(_ id: String) async throws -> String {
+    let cluster = try await agent.controlPlane("invite nodes").cluster()
+    let open = cluster.tokens.filter { $0.state(at: .now, recorded: cluster.lastTime) == .active }
+    let proofs = open.flatMap(\.issued.secrets).lazy.map { InvitationProof($0.hash) }
+    guard let proof = proofs.first(where: { $0.id == id }) else {
+      throw Failure("there is no such invitation", .refused)
+    }
+    return proof.answer(check: identity.check)
+  }
 }

@@ -163,10 +163,12 @@ extension Joining {
         key.map($0.key.bytes.elementsEqual) ?? ($0.address == connection.address)
       })
     else { return }
+    let other = file.role == .worker ? "control-plane" : "worker"
     throw APIError(
       "cannot join: \(settings.name) is already a member: wrong machine? Type the command on the "
         + "machine that is to join this cluster. If this machine is a copy of \(settings.name), "
-        + "stop its agent, move \(directory.path) aside and start it again: it is a new node then",
+        + "stop its agent, move \(directory.path) aside and start it again: it is a new node then"
+        + ". To change its role, run on a server: muster role \(settings.name) \(other)",
       code: "member", .dangerous)
   }
 }

@@ -33,11 +33,15 @@ package struct Leaving: NodeOperation {
     try await changes.begin(.leave, after: .departure)
     defer { changes.end() }
     if localLeave.reset == true, file.departed == nil { return try await reset(actor, report) }
+    let deadline = Deadline(seconds: localLeave.timeoutSeconds / 2)
     if localLeave.force != true, await !agent.isAlone {
       try await DatastoreQueries(agent).requireNoDatastoreClients(to: "leave")
       if case .controlPlane(let node) = mode, !localLeave.local {
         try await RoleChanging(agent).requireOtherAPIServer(
           than: file.nodeID, to: "leave", on: node)
+        if let id = file.nodeID, let member = await node.cluster().node(id) {
+          try await Handover(agent).require(of: member, on: node, until: deadline, report)
+        }
       }
     }
     var intent =

@@ -68,6 +68,13 @@ package struct Previewing: NodeOperation {
       if volumes.isCertain, isCommand { preview.costsAvailability = true }
       if !volumes.isCertain { preview.isUncertain = true }
     }
+    if (Self.endingVerbs + ["demote"]).contains(verb), case .controlPlane(let node) = mode,
+      let member = await node.cluster().node(matching: target)
+    {
+      for note in await Handover(agent).notes(about: member, on: node) {
+        preview.text += "  note: \(note)\n"
+      }
+    }
     for warning in await drainWarnings(verb, of: target) { preview.text += "  note: \(warning)\n" }
   }
 

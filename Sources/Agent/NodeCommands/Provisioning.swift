@@ -26,6 +26,8 @@ struct Provisioning: NodeOperation {
     "kube-controller-manager.kube-api-burst": "200",
     // A dead machine changes several EndpointSlices, and all but the first would wait a second.
     "kube-proxy.iptables-min-sync-period": "250ms",
+    // At 85 %, where the collection of images would begin, the node takes no pods for five minutes.
+    "kubelet.image-gc-high-threshold": "75", "kubelet.image-gc-low-threshold": "70",
   ]
 
   /// Returns the table's values for a new cluster, and its programs if muster has fetched them.
@@ -36,6 +38,11 @@ struct Provisioning: NodeOperation {
     guard let set else { return values }
     values[SettingKey.programs] = set.description
     values.merge(Self.firstFlags) { $1 }
+    if !settings.address.isLoopback,
+      SettingTable.rows.cniPlugins.definition.obstacle(in: cluster) == nil
+    {
+      values[SettingKey.cniPlugins] = try store.plugins?.description
+    }
     if try await !canConnectPods(with: set) { values[AddOn.network.rawValue] = "off" }
     if set.digests[Component.dns.rawValue] == nil { values[AddOn.dns.rawValue] = "off" }
     return values

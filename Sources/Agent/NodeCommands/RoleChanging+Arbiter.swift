@@ -77,6 +77,9 @@ extension RoleChanging {
           + "another control-plane node first: muster add-node", code: "last-apiserver", .dangerous
       )
     }
+    if isArbiter {
+      try await Handover(agent).require(of: member, on: node, until: deadline, report)
+    }
     try await Drain(agent).draining(member, on: node, until: deadline, report) {
       try await setArbiter(isArbiter, on: member)
     }

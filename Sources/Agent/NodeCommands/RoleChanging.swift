@@ -65,8 +65,8 @@ package struct RoleChanging: NodeOperation {
         .digest
       if !member.isControlPlane { try await setArbiter(isArbiter, on: member) }
     }
-    if !isArbiter, let note = KubeletRestart.note(for: [member.record.kubernetes]) {
-      report(ProgressLine(progress: note))
+    if role == .worker {
+      try await Handover(agent).require(of: member, on: node, until: deadline, report)
     }
     report(ProgressLine(progress: "ask the cluster: \(member.name) \(role.name)"))
     let request = Membership.Request(

@@ -32,7 +32,7 @@ package struct RollingOut: NodeOperation {
     switch request.action {
     case .begin(var plan, let isDryRun):
       if plan.task == .set {
-        plan = try effective(plan, in: cluster.setup, report)
+        plan = try effective(plan.withIngress(in: cluster.setup), in: cluster.setup, report)
         if plan.changes.isEmpty {
           return report(ProgressLine(output: "The cluster has these settings already."))
         }
@@ -60,11 +60,29 @@ package struct RollingOut: NodeOperation {
       }
     try await follow(node, isStopWanted: isStopWanted, report)
     if case .begin(let plan, _) = request.action {
-      try await Enabling(agent).awaitPods(of: plan, on: node, report)
+      try await awaitPods(
+        of: plan.withIngress(in: cluster.setup), after: cluster.setup, actor: actor, on: node,
+        report)
     }
     if let address = await node.cluster().sharedAPIAddress, address != cluster.sharedAPIAddress {
       await Floating(agent).awaitAPI(at: address)
     }
+  }
+
+  /// Waits for the pods of add-ons, and takes back the settings with which new ones fail.
+  private func awaitPods(
+    of plan: RolloutPlan, after earlier: KubernetesSetup, actor: String, on node: ControlPlane,
+    _ report: ProgressHandler
+  ) async throws {
+    guard let why = try await Enabling(agent).awaitPods(of: plan, on: node, report) else { return }
+    let keys = [.ingress, .metricsServer].flatMap(plan.changes(toPodsOf:)).map(\.key)
+    guard !keys.isEmpty else { throw Failure("\(why). See: muster status") }
+    try await configuring.append(
+      .rolloutBegun(RolloutPlan(changing: keys.map { Setting($0, earlier[$0]) })), actor: actor,
+      reason: "the new pods failed")
+    _ = try await configuring.confirmed(to: "take the change back")
+    try await follow(node, isStopWanted: false) { _ in }
+    throw Failure("\(joinedList(keys, "and")) was taken back, since \(why)")
   }
 
   /// Returns a plan with the defaults of what it unsets, and without what the cluster has already.
@@ -176,7 +194,10 @@ package struct RollingOut: NodeOperation {
       }
     }
     if plan.task == .upgrade { try requireFitting(releases, in: cluster) }
-    if withFiles { notes += try await TargetCheck(access).check(plan, in: cluster) }
+    if withFiles {
+      notes += try await TargetCheck(access).check(plan, in: cluster)
+      notes += try await Enabling(agent).prepare(plan, in: cluster)
+    }
     let drained = members.filter {
       turns.contains($0.id) && plan.drains($0, upgradingTo: releases.keys.first)
     }
@@ -345,29 +366,5 @@ package struct RollingOut: NodeOperation {
     let text = sentence + (isPaused ? "\nnext: muster rollout resume, or muster rollout abort" : "")
     guard rollout.position.stage == .finished || isWanted else { throw Failure(text) }
     report(ProgressLine(output: "T" + text.dropFirst() + (isPaused ? "" : ".")))
-  }
-}
-
-extension RolloutPlan {
-  /// Whether the kubelets have turns only for settings that the agents follow, without a restart.
-  fileprivate var concernsOnlyNetwork: Bool {
-    let keys = [AddOn.networkPolicy.rawValue, SettingKey.probes, SettingKey.podMTU]
-    return task == .set && changes.allSatisfy { keys.contains($0.key) }
-  }
-
-  /// Returns whether a member's turn begins with a drain.
-  fileprivate func drains(_ member: Member, upgradingTo release: String?) -> Bool {
-    guard task == .upgrade else { return task == .reboot }
-    return release.flatMap { KubernetesRelease($0) }?.minor != member.record.kubernetes?.minor
-  }
-
-  /// What a stage of a new key for Secrets is for; nil for other plans.
-  fileprivate var purpose: String? {
-    if rewritesSecrets { return "the previous key for Secrets is retired" }
-    if changes.contains(where: { $0.key == SettingKey.secretsKey }) {
-      return "the API servers write Secrets with the new key"
-    }
-    return changes.first?.key == SettingKey.nextSecretsKey
-      ? "the API servers learn a new key for Secrets" : nil
   }
 }

@@ -74,10 +74,13 @@ package struct Submitting: NodeOperation {
   {
     guard let id = CommandID(removal.command) else { throw Failure.missingCommandID }
     let remains = try await removalNotes(for: removal.target)
+    let deadline = Deadline(after: timeout)
+    let losses = try await Handover(agent).salvage(
+      removal.target, within: removal.force ? timeout / 3 : .zero)
     var appended = try await append(
       .removeNode(.init(target: removal.target, force: removal.force)), id: id, actor: actor,
-      reason: removal.reason, timeout: timeout)
-    appended.notes = remains.map { (appended.notes ?? []) + $0 }
+      reason: removal.reason, timeout: max(deadline.remaining, timeout / 2))
+    appended.notes = remains.map { (appended.notes ?? []) + losses + $0 }
     return appended
   }
 

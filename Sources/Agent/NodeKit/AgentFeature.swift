@@ -1,4 +1,5 @@
 package import Logging
+package import Membership
 package import NodeFiles
 package import NodeOptions
 
@@ -9,6 +10,24 @@ package protocol AgentFeature: Sendable {
   func routes<Server: RouteServer>(on server: Server) -> [Server.Served]
   /// Returns new keepers for a lifetime that begins.
   func keepers(for lifetime: KeeperLifetime) -> [any Keeper]
+  /// Returns what this control-plane node would lack if another one went away.
+  func lacks(comparedWith member: Member, in cluster: Cluster) async throws -> [Lack]
+}
+
+extension AgentFeature {
+  package func lacks(comparedWith member: Member, in cluster: Cluster) async throws -> [Lack] { [] }
+}
+
+/// Something that the cluster needs, and that this node does not have.
+package struct Lack: Sendable {
+  /// Like `the image shop:1`. It is the same on all nodes.
+  package let title: String
+  package let fetch: @Sendable () async throws -> Void
+
+  package init(_ title: String, fetch: @escaping @Sendable () async throws -> Void) {
+    self.title = title
+    self.fetch = fetch
+  }
 }
 
 /// For how long keepers run. A node has one of the first two, and one of the others.

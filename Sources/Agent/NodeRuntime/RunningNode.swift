@@ -59,6 +59,8 @@ package final class RunningNode: Sendable {
 
   /// Nil while muster runs no Kubernetes here.
   package let supervisor = Shared<Supervisor?>(nil)
+  /// Empty until the agent serves.
+  package let features: Shared<[any AgentFeature]> = .init([])
   /// The connections to Kubernetes. Each is opened when it is first used.
   package let administratorConnection: APIConnection
   let nodeConnection: APIConnection

@@ -1,3 +1,4 @@
+import CertificateFeature
 import HistoryFeature
 import NetworkFeature
 package import NodeKit
@@ -8,7 +9,7 @@ extension NodeAccess {
   /// Creates all features of an agent.
   package func makeFeatures() -> [any AgentFeature] {
     [
-      Networking(self), Software(self), Storage(self),
+      Networking(self), Software(self), Storage(self), SiteCertificates(self),
       ObjectHistory(self, volumes: VolumeCalls(self).perform),
     ]
   }

@@ -96,6 +96,16 @@ package struct Services: Sendable {
       DuplicateWatch(
         moves: state.addressChanges, log: node, client: client,
         found: { state.noteDuplicate($0.node, at: [$0.from, $0.to]) }, clock: clock),
+      agent.context.key.map { key in
+        WorkerFinder(
+          leading: { await node.driver.withReplica(\.isLeader) ? await node.observed() : nil },
+          notice: {
+            try ServerNotice(
+              EndpointsAnswer($0), from: key,
+              authority: KubernetesFiles(agent.directory).authority())
+          },
+          client: client, clock: clock, logger: logger)
+      },
       predecessor.map {
         PredecessorNotifier(
           predecessor: $0, name: settings.name, address: settings.clusterAddress,

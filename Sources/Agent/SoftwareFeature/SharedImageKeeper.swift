@@ -66,7 +66,7 @@ struct SharedImageKeeper: Keeper {
       text:
         "\(node) lacks \(form)\(isPlugins ? "the CNI plugins" : "the image \(image)"): \(reason)",
       fix: isPlugins
-        ? "muster enable cni-plugins"
+        ? "muster enable cni-plugins; to do without them: muster disable cni-plugins"
         : "import its file again, or give it up: muster images remove \(image)")
   }
 

@@ -1,10 +1,11 @@
 import AgentAPI
 import Distribution
-import Membership
+package import Membership
 import NodeFiles
 package import NodeKit
 import NodeOptions
 import Platform
+import Projections
 
 /// The programs of Kubernetes, and the images that muster brings to every node.
 package struct Software: AgentFeature {
@@ -23,6 +24,33 @@ package struct Software: AgentFeature {
     case .noComponents: programFetcher().map { [$0] } ?? []
     case .controlPlane, .worker: []
     }
+  }
+
+  package func lacks(comparedWith member: Member, in cluster: Cluster) async throws -> [Lack] {
+    guard !agent.settings.isArbiter else { return [] }
+    let store = ProgramStore(agent.directory)
+    let tarballs = Tarball.all(in: cluster.setup.settings.mapValues(\.value))
+    var lacks = tarballs.filter { !TarballStore(agent.directory).has($0.value) }.map {
+      key, tarball in
+      let image = key.trimmingPrefix(SettingKey.image)
+      return Lack(key == SettingKey.cniPlugins ? "the CNI plugins" : "the image \(image)") {
+        try await TarballSupply(agent).fetch(tarball)
+      }
+    }
+    if let set = cluster.setup.programs, agent.settings.takesPrograms,
+      !store.all.contains(where: { $0.release == set.release })
+    {
+      lacks.append(
+        Lack("the programs of Kubernetes") { _ = try await ProgramSupply(agent).folder(of: set) })
+    }
+    let uses = [(Pin.restic, SettingKey.backupTarget), (.lego, SettingTable.rows.acmeEmail.name)]
+    for (pin, key) in uses
+    where try cluster.setup[key] != nil && !agent.directory.exists(store.path(of: store.tool(pin)))
+    {
+      lacks.append(
+        Lack("the program \(pin.rawValue)") { _ = try await ToolSupply(agent).program(pin) })
+    }
+    return lacks
   }
 
   private func programFetcher() -> (any Keeper)? {
@@ -51,6 +79,10 @@ package struct Software: AgentFeature {
   package func routes<Server: RouteServer>(on server: Server) -> [Server.Served] {
     [
       server.answer(API.program, ProgramSupply(agent).chunk),
+      server.answer(API.tool) { call in
+        try await ToolSupply(agent).chunk(
+          of: call.text("name") ?? "", at: Int64(clamping: call.number("offset")))
+      },
       server.answer(API.tarball) { call in
         guard let digest = call.text("digest").flatMap({ Digest($0) }) else {
           throw Failure("the path has no digest", .usage)

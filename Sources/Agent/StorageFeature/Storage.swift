@@ -76,10 +76,6 @@ package struct Storage: AgentFeature {
       server.answer(API.volumeDigest) { try await VolumeSending(agent).digest($0) },
       server.stream(API.volumeContent) { try await VolumeSending(agent).archive($0) },
       server.stream(API.volumeChanges) { try await VolumeSending(agent).changes($0) },
-      server.answer(API.restic) { call in
-        let offset = Int64(clamping: try call.number("offset"))
-        return try await ResticSupply(agent).chunk(of: call.text("name") ?? "", at: offset)
-      },
     ]
   }
 

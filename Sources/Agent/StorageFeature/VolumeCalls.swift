@@ -118,7 +118,7 @@ package struct VolumeCalls: FeatureOperation {
   /// Opens a repository on this node.
   func repository(of name: String, in setup: KubernetesSetup) async throws -> ResticRepository {
     let access = try await access(to: [name], in: setup)
-    let program = try await ResticSupply(agent).program()
+    let program = try await ToolSupply(agent).program(.restic)
     var repository = try ResticRepository(name, with: access, program: program, in: directory)
     repository.hasCache = false
     return repository

@@ -93,7 +93,7 @@ struct VolumeWork: FeatureOperation {
     -> @Sendable (String) throws -> ResticRepository
   {
     guard let access = request.access else { throw Failure("the request names no target") }
-    let program = try await ResticSupply(agent).program()
+    let program = try await ToolSupply(agent).program(.restic)
     return { try ResticRepository($0, with: access, program: program, in: directory) }
   }
 

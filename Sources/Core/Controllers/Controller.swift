@@ -29,6 +29,8 @@ package let standingControllers: [any Controller] = [
   BackupController(),
   NetworkPolicyController(),
   IngressController(),
+  IngressRouteController(),
+  CertificateController(),
   MetricsServerController(),
   FailoverController(),
   LoadBalancerController(),

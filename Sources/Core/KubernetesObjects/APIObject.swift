@@ -24,6 +24,13 @@ extension APIObject {
     return object
   }
 
+  /// Returns such an object, which `allManaged(for:)` finds.
+  package static func managed(_ name: String, in namespace: String, for purpose: String) -> Self {
+    var object = managed(name, in: namespace)
+    object.metadata.labels[ObjectMetadata.purposeLabel] = purpose
+    return object
+  }
+
   /// The name with its namespace, like `default/web`; just the name if it has no namespace.
   package var fullName: String {
     metadata.namespace.isEmpty ? metadata.name : "\(metadata.namespace)/\(metadata.name)"
@@ -38,8 +45,11 @@ package struct ObjectKind: Hashable, Sendable {
   package let resource: String
   /// Like `storage.k8s.io/v1`.
   package let apiVersion: String
+  /// Whether lists and watches leave out all other fields, which are large or secret.
+  package let hasOnlyMetadata: Bool
 
-  init(_ name: String, resource: String, apiVersion: String = "v1") {
+  init(_ name: String, resource: String, apiVersion: String = "v1", onlyMetadata: Bool = false) {
+    hasOnlyMetadata = onlyMetadata
     self.name = name
     self.resource = resource
     self.apiVersion = apiVersion
@@ -55,6 +65,7 @@ package struct ObjectMetadata: OmittedIfEmpty, Sendable {
   }
 
   static let managedLabel = ["app.kubernetes.io/managed-by": "muster"]
+  static let purposeLabel = "muster/purpose"
 
   package var name: String = ""
   package var namespace: String = ""
@@ -69,6 +80,11 @@ package struct ObjectMetadata: OmittedIfEmpty, Sendable {
   package var finalizers: [String] = []
 
   package init() {}
+
+  /// Returns whether muster made the object for a purpose.
+  package func isManaged(for purpose: String) -> Bool {
+    isManaged && labels[Self.purposeLabel] == purpose
+  }
 
   /// Whether muster made the object.
   package var isManaged: Bool { Self.managedLabel.allSatisfy { labels[$0.key] == $0.value } }

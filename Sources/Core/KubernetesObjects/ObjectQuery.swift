@@ -52,6 +52,13 @@ extension APIObject {
     ObjectQuery(labels: ObjectMetadata.managedLabel)
   }
 
+  /// Returns a query for those that muster made for a purpose.
+  package static func allManaged(for purpose: String, in namespace: String = "") -> ObjectQuery<
+    Self
+  > {
+    ObjectQuery(namespace: namespace, labels: managed("", in: "", for: purpose).metadata.labels)
+  }
+
   /// Returns a query for one object, which need not exist.
   package static func named(_ name: String, in namespace: String = "") -> ObjectQuery<Self> {
     ObjectQuery(namespace: namespace, fields: ["metadata.name": name])

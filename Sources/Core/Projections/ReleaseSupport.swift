@@ -4,7 +4,7 @@ package import Membership
 package struct ReleaseSupport: Sendable {
   /// From the project's release schedule, in seconds since 1970.
   private static let ends: [Int: Int64] = [
-    33: 1_782_604_800, 34: 1_793_059_200, 35: 1_803_772_800, 36: 1_814_140_800,
+    33: 1_782_604_800, 34: 1_793_059_200, 35: 1_803_772_800, 36: 1_814_140_800, 37: 1_824_681_600,
   ]
 
   private let minor: Int

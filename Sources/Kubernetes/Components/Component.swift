@@ -24,13 +24,19 @@ package struct ComponentNode: Sendable {
   /// Its proxy to all API servers; nil if it has none.
   var proxy: Address?
 
-  /// Components must not outlive a change of this text: they keep objects and credentials of their
-  /// cluster in memory.
+  /// Its cluster, id and role. Components must not outlive a change of the first two: they keep
+  /// objects and credentials of their cluster in memory.
   var scope: String
   /// Whether muster has fetched its programs. Only then does it run a containerd among them.
   var hasManagedPrograms = false
   /// Why Kubernetes cannot use the node's address; nil if it can.
   var addressProblem: String?
+  var marks = NodeMarks()
+
+  /// Returns whether two scopes differ in the role at most.
+  static func isSameMember(_ one: String?, _ other: String?) -> Bool {
+    one != nil && one?.split(separator: "/").prefix(2) == other?.split(separator: "/").prefix(2)
+  }
 
   /// Where components answer clients on this machine only. Nodes on loopback share a machine.
   var loopback: Host { address.isLoopback ? address : .ipv4(0x7f00_0001) }
@@ -61,6 +67,7 @@ extension ComponentNode {
       proxy: hasProxy ? settings.proxyAddress : nil,
       scope: "\(file.cluster)/\(file.node)/\(file.role.rawValue)")
     hasManagedPrograms = settings.hasManagedPrograms
+    marks = settings.options.marks
     if case .name(let name) = settings.address, name != "localhost",
       address.isLoopback || address == settings.address
     {

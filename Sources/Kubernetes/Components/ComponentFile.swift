@@ -16,6 +16,13 @@ enum ComponentFile: Hashable, Sendable {
   /// The resolv.conf for pods that use the machine's DNS.
   case resolver
 
+  /// Those that a worker has, too.
+  static let ofEveryRole: [ComponentFile] = [
+    .authority(.kubernetes), .certificate(.node), .certificate(.kubelet), .kubeconfig(.kubelet),
+    .kubeconfig(.proxy), .kubeconfig(.dns), .kubeletConfiguration, .runtimeConfiguration,
+    .dnsConfiguration, .resolver,
+  ]
+
   func path(in directory: DataDirectory) -> String {
     let name =
       switch self {

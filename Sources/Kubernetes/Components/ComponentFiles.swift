@@ -30,7 +30,9 @@ struct ComponentFiles: Sendable {
       let old = try directory.read(path).map { String(decoding: $0, as: UTF8.self) } ?? ""
       let new = try await content(of: file, old: old)
       if new != old { try directory.write(Array(new.utf8), to: path) }
-      digest.update(data: Array(new.utf8))
+      let decisive =
+        file == .runtimeConfiguration ? new.replacing(OwnRuntime.hookAnnotations, with: "") : new
+      digest.update(data: Array(decisive.utf8))
     }
     return hex(digest.finalize().prefix(16))
   }
@@ -171,7 +173,7 @@ struct ComponentFiles: Sendable {
       cgroupDriver: \(plan.machine.usesSystemdCgroups ? "systemd" : "cgroupfs")
       failSwapOn: false
       failCgroupV1: false
-      \(plan.isHardened ? Hardening.kubelet(for: node.role) : "")
+      \(plan.isHardened ? Hardening.kubelet(for: plan.machine.kubeletRole ?? node.role) : "")
       """
   }
 }

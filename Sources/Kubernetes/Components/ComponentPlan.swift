@@ -4,6 +4,7 @@
 
 import Membership
 import NodeFiles
+import NodeOptions
 import PodNetwork
 
 /// How one component is run.
@@ -46,6 +47,7 @@ struct ComponentPlan: Sendable {
       }
     flags = own.overridden(by: chosen)
     if component == .apiserver { keepRestrictions() }
+    if component == .kubelet { addMarks() }
   }
 
   /// The flags for whose change it restarts. That for metrics waits for the next restart, since a
@@ -65,6 +67,16 @@ struct ComponentPlan: Sendable {
     let key = SettingKey.behind(name, of: component)
     return overrides.has(name)
       ? "args/\(component.rawValue)" : settings[key] == nil ? "muster" : "setting \(key)"
+  }
+
+  /// The node's labels and taints add to those of the flags.
+  private mutating func addMarks() {
+    let labels = (flags.list("node-labels") + node.marks.labels).map(NodeMarks.forKubelet)
+    let taints = flags.list("register-with-taints") + node.marks.taints
+    for (name, list) in [("node-labels", labels), ("register-with-taints", taints)]
+    where list != flags.list(name) {
+      flags = flags.overridden(by: [name: list.joined(separator: ",")])
+    }
   }
 
   /// Without NodeRestriction, any kubelet could take over the cluster. So one more plugin does not

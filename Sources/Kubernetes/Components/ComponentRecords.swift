@@ -24,6 +24,9 @@ struct ComponentRecords: Codable, Equatable, Sendable {
   var settings: [Component: [String: String]]?
   /// Whether they are not known yet. No component starts then: it might store Secrets in the clear.
   var awaitsSettings: Bool?
+  /// Whether the kubelet has started on a worker; nil unless the role has changed since. It keeps
+  /// that configuration while it runs, since a restart makes pods unready.
+  var hasKubeletOfWorker: Bool?
   var isStopped = false
   /// Whether its pods and their network were removed with that.
   var hasNoPods: Bool?
@@ -50,9 +53,15 @@ struct ComponentRecords: Codable, Equatable, Sendable {
       hasNoPods = nil
     }
     guard scope != new else { return }
-    scope = new
-    pinned = nil
-    forgetReleaseAndSettings()
+    let old = exchange(&scope, with: new)
+    guard ComponentNode.isSameMember(old, new) else {
+      pinned = nil
+      return forgetReleaseAndSettings()
+    }
+    // The pods' network and policies stay as they are until the new role has its settings.
+    hasKubeletOfWorker = hasKubeletOfWorker ?? old?.hasSuffix("/worker")
+    release = nil
+    awaitsSettings = true
   }
 
   mutating func forgetReleaseAndSettings() {

@@ -62,6 +62,9 @@ enum OwnRuntime {
     return (mask ?? .max) & 1 << 24 != 0
   }
 
+  /// The part of the configuration for which a containerd of release 0.4.0 is not restarted.
+  static let hookAnnotations = #", "\#(PreStopHook.annotation)", "\#(PreStopHook.portsAnnotation)""#
+
   /// Returns the configuration, in the version that containerd 1 and 2 both read.
   static func configuration(programs: String, _ directory: DataDirectory) -> String {
     let (cri, plugins) = (#"plugins."io.containerd.grpc.v1.cri""#, NetworkPlugins())
@@ -86,7 +89,7 @@ enum OwnRuntime {
       [\(cri).containerd.runtimes.runc]
       runtime_type = "io.containerd.runc.v2"
       runtime_path = \(quoted(programs + "/containerd-shim-runc-v2"))
-      container_annotations = ["\(ContainerShutdown.graceAnnotation)"]
+      container_annotations = ["\(ContainerShutdown.graceAnnotation)"\(hookAnnotations)]
       [\(cri).containerd.runtimes.runc.options]
       BinaryName = \(quoted(programs + "/runc"))
       Root = "\(runcRoot)"

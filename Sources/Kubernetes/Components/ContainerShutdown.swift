@@ -1,7 +1,7 @@
 import Platform
 
-/// Sends SIGTERM to the containers of muster's own runtime, and gives each its pod's grace period.
-/// It needs neither containerd nor a kubelet.
+/// Ends the containers of muster's own runtime: each gets its preStop hook, SIGTERM, and its pod's
+/// grace period. It needs neither containerd nor a kubelet.
 struct ContainerShutdown {
   /// The kubelet gives each container this annotation, and containerd passes it on to runc.
   static let graceAnnotation = "io.kubernetes.pod.terminationGracePeriod"
@@ -49,25 +49,44 @@ struct ContainerShutdown {
 
   /// Returns once every container has ended, or was killed at the end of its time.
   private func terminate(_ ids: [String]) async {
-    var ending: [(id: String, pid: Int32, deadline: Deadline)] = []
-    for id in ids {
-      do {
-        let state = try JSON.decode(State.self, Array(try await tool("state", id).utf8))
-        guard let grace = state.grace else { continue }
-        _ = try await tool("kill", id, "TERM")
-        ending.append((id, state.pid, Deadline(after: min(grace, limit))))
-      } catch {
-        warn("the container \(id) got no SIGTERM, and is killed if it still runs: \(error)")
+    await withDiscardingTaskGroup { endings in
+      for id in ids {
+        do {
+          let state = try JSON.decode(State.self, Array(try await tool("state", id).utf8))
+          guard let grace = state.grace else { continue }
+          endings.addTask { await terminate(id, state, within: min(grace, limit)) }
+        } catch {
+          warn("the container \(id) got no SIGTERM, and is killed if it still runs: \(error)")
+        }
       }
     }
-    while !ending.isEmpty {
-      guard (try? await Task.sleep(for: Self.pollInterval)) != nil else { return }
-      ending.removeAll { !Self.isRunning($0.pid) }
-      guard let late = ending.firstIndex(where: \.deadline.hasPassed) else { continue }
-      let id = ending.remove(at: late).id
-      do { _ = try await tool("kill", id, "KILL") } catch {
-        warn("the container \(id) was not killed at the end of its grace period: \(error)")
+  }
+
+  private func terminate(_ id: String, _ state: State, within grace: Duration) async {
+    var left = grace
+    if state.annotations?[PreStopHook.annotation] != nil, grace > .zero {
+      let end = Deadline(after: grace)
+      do {
+        try await PreStopHook(state.annotations ?? [:])?.run(
+          exec: [runc, "--root", root, "exec", id], pid: state.pid, within: grace)
+      } catch {
+        warn("the preStop hook of the container \(id) has failed: \(error)")
       }
+      guard Self.isRunning(state.pid) else { return }
+      // As with the kubelet, a slow hook leaves two seconds.
+      left = max(end.remaining, .seconds(2))
+    }
+    do { _ = try await tool("kill", id, "TERM") } catch {
+      return warn("the container \(id) got no SIGTERM, and is killed if it still runs: \(error)")
+    }
+    let deadline = Deadline(after: left)
+    repeat {
+      guard (try? await Task.sleep(for: Self.pollInterval)) != nil, Self.isRunning(state.pid) else {
+        return
+      }
+    } while !deadline.hasPassed
+    do { _ = try await tool("kill", id, "KILL") } catch {
+      warn("the container \(id) was not killed at the end of its grace period: \(error)")
     }
   }
 

@@ -47,6 +47,11 @@ struct ImageImport: ImageImporter {
   /// containerd unpacks the compressed ones.
   private static let suffixes = [".tar", ".tar.gz", ".tgz", ".tar.zst"]
   private static let importLimit = Duration.seconds(3600)
+  #if arch(arm64)
+    private static let architecture = "arm64"
+  #else
+    private static let architecture = "amd64"
+  #endif
 
   init(_ directory: DataDirectory, programs: String) {
     self.directory = directory
@@ -167,9 +172,24 @@ struct ImageImport: ImageImporter {
       options += ([Self.pinned] + labels).flatMap { ["--label", $0] }
     }
     // That takes a third less time than containerd's transfer service, but unpacks no gzip.
-    if isPlain, help.firstRange(of: "--local") != nil { options.append("--local") }
+    if isPlain, help.firstRange(of: "--local") != nil {
+      // Without a platform, it wants the files for 386, too, which Docker lists and leaves out.
+      options += ["--local", "--platform", "linux/\(Self.architecture)"]
+    }
     try await LocalMachine.run(ctr + ["import"] + options + [path], .init(limit: Self.importLimit))
+    try await completeNames()
     try await sync()
+  }
+
+  /// containerd keeps a short name like `web:1` as skopeo writes it. Kubernetes finds only full
+  /// ones.
+  private func completeNames() async throws {
+    for name in try await list("labels.\(quoted(Self.pinLabel))==pinned")
+    where !name.hasPrefix("sha256:") && !name.hasPrefix("import-") {
+      guard let full = ImageName(name)?.description, full != name else { continue }
+      try await LocalMachine.run(ctr + ["tag", "--local", "--force", name, full])
+      try await LocalMachine.run(ctr + ["remove", name])
+    }
   }
 
   /// The runtime also knows an image by its id, and frees it only without that name, too.

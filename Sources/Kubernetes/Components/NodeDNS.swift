@@ -20,9 +20,11 @@ enum NodeDNS {
   /// Returns CoreDNS's configuration.
   /// - Parameter zones: the operator's server blocks.
   static func configuration(_ plan: ComponentPlan, kubeconfig: String, zones: String) -> String {
-    let upstream = plan.machine.resolvers.filter { $0 != plan.ranges.dnsAddress }.prefix(15).map(
-      \.description)
-    let clients = plan.ranges.pods.split(separator: ",").joined(separator: " ")
+    let rules =
+      plan.machine.privateNames.map { forwarding($0, to: plan.machine.upstream, plan) }
+      + [forwarding(".", to: plan.machine.resolvers, plan)]
+    let clients = [plan.ranges.pods, plan.settings[SettingTable.rows.dnsClients.name] ?? ""].flatMap
+    { $0.split(separator: ",") }.joined(separator: " ")
     // The node's own address may be a public one.
     let access =
       plan.machine.podAddress == nil
@@ -50,7 +52,7 @@ enum NodeDNS {
           pods insecure
           fallthrough in-addr.arpa ip6.arpa
         }
-        \(upstream.isEmpty ? "" : forwarding(to: upstream))
+        \(rules.joined(separator: "\n  "))
         cache 30
         loadbalance
       }
@@ -58,38 +60,35 @@ enum NodeDNS {
       """
   }
 
+  /// Replaces a line number of the generated file in a message by that of the operator's zones.
+  static func locating(_ message: String, in configuration: String, zones: String) -> String {
+    guard let mark = message.firstRange(of: "/Corefile:") else { return message }
+    let digits = message[mark.upperBound...].prefix(while: \.isNumber)
+    let later = configuration.split(separator: "\n", omittingEmptySubsequences: false).dropFirst(
+      Int(digits) ?? 0
+    ).count { !$0.isEmpty && $0 != "  import node" }
+    let own = zones.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
+    guard let index = own.indices.filter({ !own[$0].isEmpty }).dropLast(later).last else {
+      return message
+    }
+    let start =
+      message[..<mark.lowerBound].lastIndex(of: " ").map(message.index(after:))
+      ?? message.startIndex
+    return message[..<start] + "\(SettingKey.dnsZones), line \(index + 1)"
+      + message[digits.endIndex...]
+  }
+
   /// The servers are asked in their order, as the machine does: a later one may know fewer names.
-  private static func forwarding(to servers: [String]) -> String {
-    let rule = "forward . " + servers.joined(separator: " ")
+  private static func forwarding(_ zone: String, to hosts: [Host], _ plan: ComponentPlan) -> String
+  {
+    let servers = hosts.filter { $0 != plan.ranges.dnsAddress }.prefix(15).map(\.description)
+    guard !servers.isEmpty else { return "" }
+    let rule = "forward \(zone) " + servers.joined(separator: " ")
     return servers.count == 1 ? rule : rule + " {\n    policy sequential\n  }"
   }
 
   /// Corefiles of other clusters name port 53, at which pods reach this server's own port.
   private static func withoutUsualPort(_ head: Substring) -> String {
     [" ", "\t", ",", "{"].reduce(String(head)) { $0.replacing(":53" + $1, with: $1) }
-  }
-}
-
-/// What a plan needs to know about its machine.
-struct MachineFacts: Equatable, Sendable {
-  /// The folder of muster's own containerd; nil if the node uses the machine's runtime.
-  var ownRuntime: String?
-  var usesSystemdCgroups = false
-  /// The node's address among the pods; nil without muster's network.
-  var podAddress: Host?
-  /// The name servers in /etc/resolv.conf.
-  var resolvers: [Host] = []
-  /// The file with the servers behind systemd's resolver, if the machine has one.
-  var upstreamFile: String?
-
-  mutating func readResolvers() {
-    let upstream = "/run/systemd/resolve/resolv.conf"
-    resolvers = NodeDNS.servers(in: FileSystem.text(of: "/etc/resolv.conf"))
-    upstreamFile = FileStatus(upstream) == nil ? nil : upstream
-  }
-
-  /// Whether pods reach none of the machine's name servers.
-  var resolvesOnLoopback: Bool {
-    upstreamFile == nil && !resolvers.isEmpty && resolvers.allSatisfy(\.isLoopback)
   }
 }

@@ -51,6 +51,8 @@ package enum PodRemoval {
             try await unmount(["/var/lib/kubelet/pods/", "/var/lib/kubelet/plugins/"])
           }
         }
+        // One of the rules guards what route_localnet opens.
+        await remove("the kernel's settings", KernelDefaults(directory).restore)
         await remove("the kubelet's rules") {
           try await removeRules()
           try directory.remove(mark(in: directory))

@@ -1,7 +1,7 @@
 import FoundationEssentials
 import Membership
 import NodeFiles
-package import Platform
+import Platform
 
 /// What muster's containerd is told about registries: their mirrors, CAs and passwords.
 package struct RegistryFiles {
@@ -65,11 +65,7 @@ package struct RegistryFiles {
 
   /// Returns the file that the cluster keeps for an operator's `USER:PASSWORD`. The log has its
   /// digest, so a random line keeps others from guessing the password by that.
-  package static func login(from text: String, salt: [UInt8]) throws(Failure) -> [UInt8] {
-    let lines = text.split(whereSeparator: \.isNewline)
-    guard lines.count == 1, lines[0].split(separator: ":", maxSplits: 1).count == 2 else {
-      throw Failure("that file must have one line, like USER:PASSWORD", .usage)
-    }
-    return Array("\(lines[0])\n\(hex(salt))\n".utf8)
+  package static func file(ofLogin login: String, salt: [UInt8]) -> [UInt8] {
+    Array("\(login)\n\(hex(salt))\n".utf8)
   }
 }

@@ -34,6 +34,8 @@ extension Supervisor {
       try await PodRemoval.run(in: node.directory, longestGrace: PodRemoval.graceOfStop) {
         [logger] in logger.warning("\($0)")
       }
+      isRemovingPods = false
+      try await nextRound()
       try saving.get()
       result = Self.stoppedText(in: node.directory)
     case .start:

@@ -3,6 +3,7 @@
 package import Logging
 import Membership
 package import NodeFiles
+import Platform
 
 extension Supervisor {
   /// Stops components and deletes their credentials, unless they are those of `node`.
@@ -11,10 +12,20 @@ extension Supervisor {
   ) async {
     guard node != nil || directory.exists(directory.components) else { return }
     let launcher = SystemLauncher(directory)
-    let foreign = launcher.running().filter { $0.scope != node?.scope }
+    let foreign = launcher.running().filter { process in
+      guard let node else { return true }
+      return !ComponentNode.isSameMember(process.scope, node.scope)
+        || !process.component.belongs(to: node.role)
+    }
     await launcher.stopAll(foreign, hasDatastore: false)
     var records = ComponentRecords.load(directory)
     guard node == nil || records.scope != node?.scope else { return }
+    if ComponentNode.isSameMember(records.scope, node?.scope) {
+      do { try removeFilesOfServer(in: directory) } catch {
+        logger.error("keys of the earlier role are not deleted: \(error)")
+      }
+      return
+    }
     do { try directory.removeTree(ComponentFile.folder(in: directory)) } catch {
       logger.debug("the files of the components are not deleted: \(error)")
     }
@@ -24,6 +35,18 @@ extension Supervisor {
     guard records != before else { return }
     do { try records.save(directory) } catch {
       logger.debug("the records of the components are not saved: \(error)")
+    }
+  }
+
+  /// Leaves only the files of the components that every role has.
+  static func removeFilesOfServer(in directory: DataDirectory) throws {
+    let folder = ComponentFile.folder(in: directory)
+    let kept =
+      ComponentFile.ofEveryRole.map { $0.path(in: directory) } + [
+        RegistryFiles.folder(in: directory), folder + "/files",
+      ]
+    for name in try PathReading.names(in: folder) where !kept.contains("\(folder)/\(name)") {
+      try directory.removeTree("\(folder)/\(name)")
     }
   }
 

@@ -51,7 +51,7 @@ extension Supervisor {
 
   /// Reads what all plans need to know about the machine.
   private func surveyMachine() {
-    machine.readResolvers()
+    machine.read()
     machine.podAddress = records.has(.network) ? prerequisites.network.address : nil
     machine.ownRuntime = rules.containerd.folder(on: self)
     if machine.ownRuntime != nil { machine.usesSystemdCgroups = OwnRuntime.usesSystemd }

@@ -133,7 +133,10 @@ extension Supervisor {
   private func logProblem(of component: Component, _ text: String) async -> ComponentProblem {
     let fix = launcher.outputCommand(component)
     logger.warning("\(component.rawValue): \(text); see: \(fix)")
-    return ComponentProblem(text: text, fix: fix, lastLines: await launcher.lastLines(component))
+    let lines = await launcher.lastLines(component).map {
+      rules[component].explained($0.replacing("\t", with: " "), on: self)
+    }
+    return ComponentProblem(text: text, fix: fix, lastLines: lines)
   }
 
   private func fail(_ state: ComponentState, _ text: String) async {

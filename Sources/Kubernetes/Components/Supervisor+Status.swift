@@ -11,6 +11,8 @@ extension Supervisor {
 
   /// Whether an operator has stopped the components.
   package var isStopped: Bool { records.isStopped }
+  /// Whether the pods and the rules of Services were removed with that.
+  package var hasNoPods: Bool { records.hasNoPods == true }
 
   /// The state of all components.
   package var answer: ComponentsAnswer {
@@ -31,7 +33,9 @@ extension Supervisor {
       rules.kubelet.trouble(on: self), rules.kubeProxy.trouble(on: self),
     ]
     answer.troubles = troubles.compactMap(\.self)
-    answer.notes = [rules.kubelet.note(on: self), rules.coreDNS.note(on: self)].compactMap(\.self)
+    answer.notes = [
+      rules.kubelet.note(on: self), rules.coreDNS.note(on: self), rules.containerd.note(on: self),
+    ].compactMap(\.self)
     return answer
   }
 

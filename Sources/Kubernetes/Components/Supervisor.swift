@@ -137,8 +137,13 @@ package actor Supervisor {
     defer { saveRecordsIfPossible() }
     if uptime >= Self.steadyAfter { records.unsteadyStarts = nil }
     guard !records.isStopped else {
-      await launcher.stopAll(states.values.compactMap(\.process), hasDatastore: true)
+      // Pods resolve names until they have ended.
+      let dns = isRemovingPods ? states[.dns]?.process : nil
+      await launcher.stopAll(
+        states.values.compactMap(\.process).filter { $0.component != dns?.component },
+        hasDatastore: true)
       resetStates()
+      states[.dns]?.process = dns
       return
     }
     await checkPrograms()

@@ -1,5 +1,6 @@
 import Membership
 import Platform
+import Projections
 
 /// A program that Kubernetes needs beside itself, and that has releases of its own.
 package enum Companion: String, CaseIterable, Sendable {
@@ -9,14 +10,7 @@ package enum Companion: String, CaseIterable, Sendable {
 
   /// The version that muster takes, followed by those that its earlier releases took.
   var versions: [ProgramVersion] {
-    let numbers: [[Int]] =
-      switch self {
-      case .containerd: [[2, 3, 7], [2, 3, 6], [2, 2, 7]]
-      case .runc: [[1, 4, 4], [1, 4, 3], [1, 4, 1]]
-      case .plugins: [[1, 9, 1], [1, 9, 0]]
-      case .coredns: [[1, 14, 7], [1, 14, 2]]
-      }
-    return numbers.map(ProgramVersion.init)
+    (Pin(rawValue: rawValue)?.versions ?? []).compactMap { ProgramVersion($0[...]) }
   }
 
   /// Returns the versions to ask a source for, the best first. None is older than what runs.
@@ -43,8 +37,6 @@ package enum Companion: String, CaseIterable, Sendable {
 /// A version like `1.4.3`.
 package struct ProgramVersion: Comparable, Hashable, Sendable, CustomStringConvertible {
   private let numbers: [Int]
-
-  fileprivate init(_ numbers: [Int]) { self.numbers = numbers }
 
   package init?(_ text: Substring) {
     let parts = text.trimmingPrefix("v").split(separator: ".", omittingEmptySubsequences: false)

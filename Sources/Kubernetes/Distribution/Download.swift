@@ -1,13 +1,14 @@
 // What the projects publish, and where. A mirror has the same paths, beginning with the host.
 
 import Membership
+package import Projections
 
 /// One published file.
 package struct Download: Equatable, Sendable {
   /// Without the scheme.
-  var address: String
+  package var address: String
   /// The address of the file with its SHA-256.
-  var checksum: String
+  package var checksum: String
   /// The paths of the programs in an archive. Empty if the file is itself the one program.
   var members: [String] = []
   var programs: [String]
@@ -15,9 +16,9 @@ package struct Download: Equatable, Sendable {
   var name: String { String(address.split(separator: "/").last ?? "") }
 
   /// What `muster init` takes without `--version`: the newest patch of this minor release.
-  package static let defaultRelease: String = "1.36"
+  package static let defaultRelease: String = Pin.kubernetes.versions[0]
   /// What muster 0.3.0 took, and so what a mirror for it has.
-  static let earlierDefault: String = "1.34.3"
+  static let earlierDefault: String = Pin.kubernetes.versions[1]
 
   static func kubernetes(_ release: KubernetesRelease, for architecture: String) -> [Download] {
     (Component.all(for: .controlPlane).map(\.rawValue) + ["kubectl"]).map {
@@ -60,23 +61,40 @@ package struct Download: Equatable, Sendable {
     }
   }
 
-  static let helmVersion = "4.2.0"
-
-  static func helm(for architecture: String) -> Download {
-    let address = "get.helm.sh/helm-v\(helmVersion)-linux-\(architecture).tar.gz"
-    return Download(
-      address: address, checksum: address + ".sha256sum", members: ["linux-\(architecture)/helm"],
-      programs: ["helm"])
-  }
-
-  static let resticVersion = "0.18.1"
-
-  /// It is one program, compressed with bzip2.
-  static func restic(for architecture: String) -> Download {
-    let folder = "github.com/restic/restic/releases/download/v\(resticVersion)/"
-    return Download(
-      address: folder + "restic_\(resticVersion)_linux_\(architecture).bz2",
-      checksum: folder + "SHA256SUMS", programs: ["restic"])
+  /// Returns the files of a version; none for an image.
+  package static func all(of pin: Pin, _ version: String, for architecture: String) -> [Download] {
+    switch pin {
+    case .kubernetes:
+      let release = KubernetesRelease(version) ?? KubernetesRelease(version + ".0")
+      return release.map { kubernetes($0, for: architecture) } ?? []
+    case .containerd, .runc, .plugins, .coredns:
+      guard let companion = Companion(rawValue: pin.rawValue),
+        let number = ProgramVersion(version[...])
+      else { return [] }
+      return [of(companion, number, for: architecture)]
+    case .helm:
+      let address = "get.helm.sh/helm-v\(version)-linux-\(architecture).tar.gz"
+      return [
+        Download(
+          address: address, checksum: address + ".sha256sum",
+          members: ["linux-\(architecture)/helm"], programs: ["helm"])
+      ]
+    case .restic:
+      let folder = "github.com/restic/restic/releases/download/v\(version)/"
+      return [
+        Download(
+          address: folder + "restic_\(version)_linux_\(architecture).bz2",
+          checksum: folder + "SHA256SUMS", programs: ["restic"])
+      ]
+    case .lego:
+      let folder = "github.com/go-acme/lego/releases/download/v\(version)/"
+      return [
+        Download(
+          address: folder + "lego_v\(version)_linux_\(architecture).tar.gz",
+          checksum: folder + "lego_\(version)_checksums.txt", members: ["lego"], programs: ["lego"])
+      ]
+    case .traefik, .metricsServer: return []
+    }
   }
 
   /// Finds its digest in a file that has one alone, or lines as sha256sum(1) prints them.

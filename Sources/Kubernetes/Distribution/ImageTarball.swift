@@ -83,7 +83,9 @@ package struct ImageTarball: Sendable {
 
   private mutating func take(_ images: [(names: [String], processors: Set<String>)]) throws {
     guard let first = images.first else {
-      throw Self.refusal("it has no image with a name; save one by its name, not by its id")
+      throw Self.refusal(
+        "it has no image with a name; save one by its name, not by its id. For skopeo, that is "
+          + "oci-archive:FILE:NAME:TAG")
     }
     for text in images.flatMap(\.names).sorted().prefix(Self.nameLimit + 1) {
       guard let name = ImageName(text), Self.hasLowerCasePath(name) else {
@@ -111,10 +113,10 @@ package struct ImageTarball: Sendable {
     !name.description.drop { $0 != "/" }.prefix { $0 != ":" }.contains(where: \.isUppercase)
   }
 
-  /// containerd takes these names as they are, so Kubernetes finds only full ones.
+  /// The second annotation may be a mere tag, like `latest`.
   private static func name(of entry: Descriptor) -> String? {
     ["io.containerd.image.name", "org.opencontainers.image.ref.name"]
-      .compactMap { entry.annotations?[$0] }.first { ImageName($0)?.description == $0 }
+      .compactMap { entry.annotations?[$0] }.first { $0.contains(":") || $0.contains("/") }
   }
 
   /// An index may name processors whose files were not saved.

@@ -48,6 +48,7 @@ extension ProgramSource {
       for name in file.programs { try store.directory.remove("\(ready)/\(name)") }
       let (path, digest) = try await verified(file) { progress(file, $0) }
       try await unpack(file, at: path, to: ready)
+      if file.programs == ProgramSet.networkPlugins { try keepPlugins(at: path, digest: digest) }
       for name in file.programs {
         digests[name] =
           file.members.isEmpty ? digest : try await ChunkedFile.digestAside(of: "\(ready)/\(name)")

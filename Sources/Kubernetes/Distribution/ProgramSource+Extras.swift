@@ -4,76 +4,49 @@ import Glibc
 package import Membership
 import NodeFiles
 import Platform
-
-extension ProgramStore {
-  /// Where Helm is, once it has been fetched.
-  package var helm: String { "\(directory.programs)/helm-\(Download.helmVersion)" }
-
-  /// Tells this release's restic for this processor from others.
-  package static var resticName: String { "restic-\(Download.resticVersion)-\(architecture)" }
-  /// Where restic is, once it has been fetched.
-  package var restic: String { "\(directory.programs)/\(Self.resticName)" }
-
-  /// Returns a part of restic for another node.
-  package func chunk(ofRestic name: String, at offset: Int64) throws -> [UInt8] {
-    guard name == Self.resticName, directory.exists(restic) else { throw Failure("it lacks it") }
-    return try ChunkedFile.chunk(of: restic, at: offset)
-  }
-
-  /// Gets restic from a control-plane node, which has verified it.
-  package func fetchRestic(from read: TarballStore.Reader) async throws {
-    let lock = try lock()
-    defer { close(lock) }
-    let part = restic + ".part"
-    try directory.remove(part)
-    try await ChunkedFile.receive(into: part, limit: Self.fileLimit, from: read)
-    try install(part, as: restic)
-  }
-}
+import Projections
 
 extension ProgramSource {
-  /// Gets Helm, and verifies it.
-  package func fetchHelm(progress: FetchProgress.Handler) async throws {
+  /// Gets a tool, and verifies it.
+  package func fetch(_ tool: Tool, progress: FetchProgress.Handler) async throws {
     let lock = try store.lock()
     defer { close(lock) }
     try store.directory.makeFolder(staging)
+    let name = tool.pin.rawValue
+    let program = "\(staging)/\(name)"
+    let file = Download.all(of: tool.pin, tool.version, for: ProgramStore.architecture)[0]
     if isUnpacked {
-      guard Self.isFile(text + "/helm") else {
+      guard Self.isFile("\(text)/\(name)") else {
         throw Failure(
-          "the programs came from \(text), which lacks helm. Put it there, or into PATH")
+          "the programs came from \(text), which lacks \(name). Put its release "
+            + "\(tool.version) there")
       }
-      try await LocalMachine.run(["install", "--", text + "/helm", staging], .patient)
+      try await LocalMachine.run(["install", "--", "\(text)/\(name)", staging], .patient)
+    } else if file.address.hasSuffix(".bz2") {
+      guard LocalMachine.find("bzip2") != nil else {
+        throw Failure("\(name) is compressed with bzip2. Run: apt-get install bzip2")
+      }
+      try store.directory.move(try await verified(file, showing: progress), to: program + ".bz2")
+      try await LocalMachine.run(["bzip2", "-d", "-f", program + ".bz2"], .patient)
     } else {
-      let file = Download.helm(for: ProgramStore.architecture)
       try await unpack(file, at: try await verified(file, showing: progress), to: staging)
     }
-    try store.install(staging + "/helm", as: store.helm)
+    try store.install(program, as: store.path(of: tool))
     try store.directory.removeTree(staging)
   }
 
-  /// Gets restic, and verifies it.
-  package func fetchRestic(progress: FetchProgress.Handler) async throws {
-    let lock = try store.lock()
-    defer { close(lock) }
-    try store.directory.makeFolder(staging)
-    let program = staging + "/restic"
-    if isUnpacked {
-      guard Self.isFile(text + "/restic") else {
-        throw Failure(
-          "the programs came from \(text), which lacks restic. Put its release "
-            + "\(Download.resticVersion) there")
-      }
-      try await LocalMachine.run(["install", "--", text + "/restic", staging], .patient)
-    } else {
-      guard LocalMachine.find("bzip2") != nil else {
-        throw Failure("restic is compressed with bzip2. Run: apt-get install bzip2")
-      }
-      let path = try await verified(.restic(for: ProgramStore.architecture), showing: progress)
-      try store.directory.move(path, to: program + ".bz2")
-      try await LocalMachine.run(["bzip2", "-d", "-f", program + ".bz2"], .patient)
+  /// Keeps the archive from which a set has its four plugins, so that nodes can get all of them.
+  func keepPlugins(at path: String, digest: Digest) throws {
+    let copy = path + ".kept"
+    try store.directory.remove(copy)
+    guard link(path, copy) == 0, let size = FileStatus(copy)?.size else {
+      throw Failure.system("store", copy)
     }
-    try store.install(program, as: store.restic)
-    try store.directory.removeTree(staging)
+    let archives = TarballStore(store.directory)
+    try store.directory.makeFolder(archives.folder)
+    try archives.keep(copy, as: digest)
+    let tarball = Tarball(digest: digest, size: size, architectures: [ProgramStore.architecture])
+    try store.directory.write(Array(tarball.description.utf8), to: store.pluginNote)
   }
 
   /// Gets the archive of all CNI plugins, of which a set has four.
@@ -101,5 +74,18 @@ extension ProgramSource {
     try await verified(file) {
       progress(FetchProgress(name: file.name, done: 0, total: 1, bytes: $0))
     }.path
+  }
+}
+
+extension ProgramStore {
+  fileprivate var pluginNote: String { directory.images + "/.cni-plugins" }
+
+  /// The archive of all CNI plugins that came with the last download; nil if it is not here.
+  package var plugins: Tarball? {
+    get throws {
+      try PathReading.text(of: pluginNote).flatMap { Tarball($0) }.flatMap {
+        TarballStore(directory).has($0) ? $0 : nil
+      }
+    }
   }
 }

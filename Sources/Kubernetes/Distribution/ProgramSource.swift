@@ -92,8 +92,11 @@ package struct ProgramSource: Sendable {
       var running: ProgramVersion?
       if let model, !isCopy { running = try await companion.version(in: store.folder(of: model)) }
       let chosen = choices.last { $0.companion == companion }.map { [$0.version] }
-      let versions =
-        chosen ?? companion.candidates(after: running)
+      let set = try store.chosenVersion(of: companion.rawValue).flatMap { ProgramVersion($0[...]) }
+        .map { [$0] }
+      let usual = companion.candidates(after: running)
+      // The set that is copied may be older than that setting.
+      let versions = chosen ?? (isCopy ? (set ?? []) + usual : set ?? usual)
       files.append(versions.map { Download.of(companion, $0, for: architecture) })
     }
     return files.filter { wanted.contains($0[0].programs[0]) }

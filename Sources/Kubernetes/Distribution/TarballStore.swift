@@ -49,7 +49,7 @@ package struct TarballStore: Sendable {
     return tarball
   }
 
-  private func keep(_ file: String, as digest: Digest) throws {
+  func keep(_ file: String, as digest: Digest) throws {
     let descriptor = open(file, O_RDONLY | O_NOFOLLOW | O_CLOEXEC)
     guard descriptor >= 0 else { throw Failure.system("open", file) }
     defer { close(descriptor) }

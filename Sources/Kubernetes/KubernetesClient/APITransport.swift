@@ -33,6 +33,15 @@ package struct ObjectRequest: Sendable {
   /// Whether the items of a list are to have only their metadata.
   var wantsOnlyMetadata = false
 
+  /// The media type of the answer.
+  var acceptedType: String {
+    guard wantsOnlyMetadata || kind.hasOnlyMetadata && method == .get && name.isEmpty else {
+      return "application/json"
+    }
+    let form = parameters["watch"] == nil ? "PartialObjectMetadataList" : "PartialObjectMetadata"
+    return "application/json;as=\(form);g=meta.k8s.io;v=v1"
+  }
+
   /// Like `/api/v1/nodes/n1/status`.
   package var path: String {
     let root = kind.apiVersion.contains("/") ? "/apis/" : "/api/"

@@ -2,7 +2,7 @@ import Glibc
 import Platform
 
 /// The switches in /proc/sys that the pods' network needs.
-enum KernelSettings {
+package enum KernelSettings {
   private static let base = "/proc/sys/net/"
 
   /// Returns what `uname -r` prints.
@@ -55,7 +55,8 @@ enum KernelSettings {
     for device in devices { try await set("\(base)\(folder)/\(device)/\(name)", new) }
   }
 
-  private static func set(_ path: String, _ value: String) async throws {
+  /// Writes one value.
+  package static func set(_ path: String, _ value: String) async throws {
     try await LocalMachine.change(path) { path in
       let descriptor = open(path, O_WRONLY | O_CLOEXEC)
       guard descriptor >= 0 else { throw Failure.system("write", path) }

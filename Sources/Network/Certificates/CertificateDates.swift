@@ -16,6 +16,13 @@ package enum CertificateDates {
       Int64(certificate.notValidAfter.timeIntervalSince1970)
     )
   }
+
+  /// Returns the validity period of the first certificate of a chain.
+  package static func validity(ofLeafInPEM text: String) throws -> ClosedRange<Int64> {
+    let leaf = try Certificate.all(inPEM: text).first ?? Certificate(pemEncoded: text)
+    let start = max(0, Int64(leaf.notValidBefore.timeIntervalSince1970))
+    return start...max(start, Int64(leaf.notValidAfter.timeIntervalSince1970))
+  }
 }
 
 extension Certificate {

@@ -21,6 +21,8 @@ package struct CertifiedKey: Sendable {
 
   /// For example `CN=kube-apiserver`.
   package var subject: String { certificate.subject.description }
+  /// When it begins, in seconds since 1970.
+  package var start: Int64 { Int64(certificate.notValidBefore.timeIntervalSince1970) }
   /// When it expires, in seconds since 1970.
   package var end: Int64 { Int64(certificate.notValidAfter.timeIntervalSince1970) }
 

@@ -87,6 +87,18 @@ package enum API {
   // MARK: Membership, between nodes
 
   package static let admit = Route<JoinRequest, JoinAnswer>(.POST, "/v1/join", .newcomer)
+  /// Proves to a machine that has only the secret of an invitation whom it talks to.
+  package static let invitationProof = Get<String>(.GET, "/v1/join/proof", .anyone, on: .cluster)
+  /// Tells a worker the control plane, of which it may know no node.
+  package static let serverNotice = Route<ServerNotice, Nothing>(
+    .POST, "/v1/servers", .anyKey, on: .cluster)
+  /// What this node lacks of that which the node with the id `node` has, each with the reason. With
+  /// the parameter `fetch`, it fetches that.
+  package static let takeOver = Route<Nothing, [String: String]>(
+    .POST, "/v1/handover", .controlPlane, on: .cluster)
+  /// The digests of all files that settings have named.
+  package static let settingFiles = Get<[String]>(
+    .GET, "/v1/handover/files", .controlPlane, on: .cluster)
   package static let standing = Get<SelfAnswer>(.GET, "/v1/self", .anyKey)
   package static let membership = Get<JoinAnswer>(.GET, "/v1/membership", .anyKey)
   package static let succession = Route<SuccessionNotice, SuccessionAnswer>(
@@ -137,6 +149,11 @@ package enum API {
 
   package static let program = Route<ProgramRequest, [UInt8]>(
     .POST, "/v1/programs", .anyKey, on: .cluster)
+  /// A part of restic or another tool, by the parameters `name` and `offset`.
+  package static let tool = Get<[UInt8]>(.GET, "/v1/programs/restic", .member, on: .cluster)
+  /// The answer to a challenge of HTTP-01, for which the ingress asks.
+  package static let challenge = Get<String>(
+    .GET, "/.well-known/acme-challenge/:token", .anyone, on: .cluster)
   /// A part of a `Tarball`, from the parameter `offset` on.
   package static let tarball = Get<[UInt8]>(.GET, "/v1/archives/:digest", .member, on: .cluster)
   /// Waits until the caller's rules differ from the parameter `version`; nil if they have not.
@@ -184,8 +201,6 @@ package enum API {
   /// What has changed in it since the pass of the parameter `since`. `pass` names this one.
   package static let volumeChanges = Get<[UInt8]>(
     .GET, "/v1/volumes/changes", .anyKey, on: .cluster)
-  /// A part of restic, by the parameters `name` and `offset`.
-  package static let restic = Get<[UInt8]>(.GET, "/v1/programs/restic", .member, on: .cluster)
 
   // MARK: The archive of objects
 

@@ -1,6 +1,7 @@
-// JSON types about the settings, rollouts and users of Kubernetes.
-
 package import Membership
+import Projections
+
+// JSON types about the settings, rollouts and users of Kubernetes.
 
 /// What one node has to run with, as a leader has confirmed it.
 package struct NodeSettings: Codable, Equatable, Sendable {
@@ -25,6 +26,8 @@ package struct NodeSettings: Codable, Equatable, Sendable {
   /// The cluster's `ProgramSet`. Release 0.3.0 sends neither this nor what follows.
   package var programs: String?
   package var trashGivesWay: Bool?
+  /// The settings `version.NAME`, by their names.
+  package var versions: [String: String]?
 
   /// Creates those of a cluster that has none.
   package init() {}
@@ -34,6 +37,9 @@ package struct NodeSettings: Codable, Equatable, Sendable {
     (version, isRecorded) = ([cluster.incarnation, setup.index], setup.since != nil)
     programs = setup.programs?.description
     trashGivesWay = setup[\.trashGivesWay]
+    versions = Pin.allCases.reduce(into: [String: String]()) {
+      $0[$1.rawValue] = $1.chosen(in: setup)
+    }
     for component in Component.all(for: member.record.role) + Component.companions {
       components[component] = setup.settings(of: component, on: member)
     }

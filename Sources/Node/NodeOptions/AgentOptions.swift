@@ -28,6 +28,8 @@ package struct AgentOptions: Equatable, Sendable {
   package var metrics: String?
   /// The folder with the programs of Kubernetes.
   package var kubernetes: String?
+  package var labels: [String] = []
+  package var taints: [String] = []
   /// For a new Kubernetes; later, the settings of these names count.
   package var podRange: String?
   package var serviceRange: String?
@@ -173,6 +175,7 @@ package struct AgentOptions: Equatable, Sendable {
       chosenAddresses: extraAddresses.isEmpty ? [] : extra)
     settings.use(programs: settings.dataDirectory.managedPrograms)
     try requireValidFirstSettings()
+    try marks.validate()
     let ports = [settings.clusterPort, settings.datastorePort, settings.apiserverPort]
     guard Set(ports).count == ports.count else {
       throw Failure(

@@ -32,7 +32,7 @@ package struct FirstOptions {
 
   /// The options of the agent that `muster init` takes.
   package static let definitions = OptionDefinition.all.filter {
-    (["name", "address"] + networkKeys).contains($0.name)
+    (["name", "address", "label", "taint"] + networkKeys).contains($0.name)
   }
 
   private var given: AgentOptions
@@ -43,6 +43,30 @@ package struct FirstOptions {
     given = flags
     given.dataDirectory = directory.path
     self.node = node
+  }
+
+  /// The options in `agent.yaml`.
+  private var stored: AgentOptions {
+    get throws {
+      var options = AgentOptions()
+      options.dataDirectory = given.dataDirectory
+      return try options.merged()
+    }
+  }
+
+  /// Refuses other labels or taints for a Node that has registered already.
+  package func requireSameMarks() throws {
+    let old = try stored.marks
+    let changes = [
+      ("label", given.marks.labels, old.labels), ("taint", given.marks.taints, old.taints),
+    ]
+    guard let (verb, new, _) = changes.first(where: { !$0.1.isEmpty && $0.1 != $0.2 }) else {
+      return
+    }
+    throw Failure(
+      "this Node has registered already, and nothing was changed. On a server, run:\n"
+        + "  muster kubectl \(verb) --overwrite node \(node?.name ?? "NAME") "
+        + new.joined(separator: " "), .refused)
   }
 
   /// Whether a range or the domain was given.
@@ -73,12 +97,14 @@ package struct FirstOptions {
   /// - Throws: `Failure` if a value is malformed, or differs from the one that the node has.
   func changes(network: Network) throws -> [OptionDefinition] {
     try given.requireValidFirstSettings()
+    try given.marks.validate()
     if given.name != nil { _ = try given.nodeName(nil) }
     if let address = given.address { _ = try AgentOptions.host(address, "--address") }
     return try Self.definitions.filter { option in
       guard let value = given.firstSettings[option.name] ?? option.text(in: given) else {
         return false
       }
+      if case .list = option.property { return try option.text(in: stored) != value }
       guard let present = try presentValue(of: option, network) else { return true }
       guard Self.normalized(value) == Self.normalized(present) else {
         throw refusal(option.name, value, present: present)

@@ -101,6 +101,10 @@ package struct OptionDefinition: Sendable {
   private static let services: [OptionDefinition] = [
     Self("kubernetes", .folder(\.kubernetes), "Run Kubernetes from the programs in this folder"),
     Self(
+      "label", .list(\.labels, "key=value"), "A label with which the Node registers, repeatable"),
+    Self(
+      "taint", .list(\.taints, "key=value:effect"), "Likewise a taint, like gpu=true:NoSchedule"),
+    Self(
       "pod-range", .text(\.podRange, "range"),
       "The addresses of a new cluster's pods; two ranges with a comma for dual stack",
       default: "10.244.0.0/16"),

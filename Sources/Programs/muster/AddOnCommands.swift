@@ -138,9 +138,9 @@ struct StopCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "stop", abstract: "Stop Kubernetes and all pods on this node, until muster start.",
     discussion: """
-      The pods get SIGTERM and their grace period. Then their mounts, routes and rules are \
-      removed. To move them first: muster maintenance enter NODE --drain. The agent goes on, and \
-      the node keeps its vote.
+      The pods get their preStop hooks, SIGTERM and their grace period. Then their mounts, routes \
+      and rules are removed. To move them first: muster maintenance enter NODE --drain. The agent \
+      goes on, and the node keeps its vote.
 
       Examples:
 

@@ -9,6 +9,7 @@ import Membership
 import NodeFiles
 import NodeOptions
 import Platform
+import Projections
 import Volumes
 import YAML
 
@@ -19,7 +20,7 @@ enum BackupSettings {
     let directory = agent.directory
     try await agent.follow(RolloutRequest(.check(RolloutPlan(changing: changes))))
     let store = ProgramStore(directory)
-    _ = try await restic(from: store.current?.source, into: store)
+    _ = try await FetchDisplay.tool(.restic, from: store.current?.source, into: store)
     let origin = try HistoryOrigin.parse(["--data-dir", directory.path])
     let setup = try AtOption.parse([]).state(try await origin.open()).setup
     guard setup[\.backupKey] == nil, !changes.contains(where: { $0.key == SettingKey.backupKey })
@@ -31,33 +32,6 @@ enum BackupSettings {
       "note: the key is \(directory.backupKey). Keep a copy on another machine: without it, nobody "
         + "can read the backups")
     return [try GivenSetting("\(SettingKey.backupKey)=\(directory.backupKey)")]
-  }
-
-  /// Returns the path of restic, after fetching it if necessary.
-  static func restic(from source: String?, into store: ProgramStore) async throws -> String {
-    guard !LocalAgent.exists(store.restic) else { return store.restic }
-    let source = try ProgramSource(source ?? "", into: store)
-    try await FetchDisplay.run { try await source.fetchRestic(progress: $0) }
-    FetchDisplay.restoreSignals()
-    return store.restic
-  }
-
-  /// The log has the digest of the key, from which a passphrase could be guessed.
-  static func key(in secret: BackupSecret) throws(Failure) -> BackupKey {
-    guard let key = BackupKey(secret.text) else {
-      throw Failure(
-        "backups to a target need a key of 64 random hex digits, and no passphrase. Create one "
-          + "with openssl rand -hex 32 >FILE, and add: backup.key=FILE", .usage)
-    }
-    return key
-  }
-
-  static func credentials(in bytes: [UInt8]) throws(Failure) -> BucketCredentials {
-    let text: String
-    do throws(TextError) { text = try TextFile.decode(bytes) } catch {
-      throw Failure("that file", error, .usage)
-    }
-    return try BucketCredentials(parsing: TextFile.normalizeTypography(text))
   }
 }
 

@@ -36,6 +36,10 @@ enum CommandLineArguments {
         break
       }
     }
+    if path == ["backup"], let word = rest.first, ["list", "ls"].contains(word) {
+      throw ValidationError(
+        "to list backups: muster volume list. To save to that file: muster backup ./\(word)")
+    }
     if !path.isEmpty { return path + options + rest }
     guard let word = rest.first, word != "help" else { return arguments }
     // `promote NODE` means `role NODE control-plane`.
@@ -80,6 +84,11 @@ enum CommandLineArguments {
     let others = [
       "inspect": "muster doctor checks this machine; muster bundle packs a report for others",
       "refresh-certs": "muster renews certificates by itself",
+      "drain": "to move the pods off a node: muster maintenance enter NODE --drain",
+      "cordon": "muster kubectl cordon NODE",
+      "uncordon": "after a drain: muster maintenance exit NODE. Else: muster kubectl uncordon NODE",
+      "uninstall":
+        "muster leave takes this node out; apt purge muster then deletes all but volumes",
     ]
     if let advice = others[word.lowercased()] {
       return ValidationError("there is no command \(word): \(advice)")

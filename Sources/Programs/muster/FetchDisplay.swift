@@ -2,6 +2,7 @@ import Distribution
 import Glibc
 import Membership
 import Platform
+import Projections
 
 /// Shows how far a download is. Ctrl-C ends curl, too.
 enum FetchDisplay {
@@ -33,5 +34,20 @@ enum FetchDisplay {
   /// Has Ctrl-C end the command again, after a fetch.
   static func restoreSignals() {
     for number in [SIGINT, SIGTERM, SIGHUP] { signal(number, SIG_DFL) }
+  }
+}
+
+extension FetchDisplay {
+  /// Returns the path of a tool, after fetching it if necessary.
+  static func tool(_ pin: Pin, from source: String?, into store: ProgramStore) async throws
+    -> String
+  {
+    let tool = try store.tool(pin)
+    if !LocalAgent.exists(store.path(of: tool)) {
+      let source = try ProgramSource(source ?? "", into: store)
+      try await run { try await source.fetch(tool, progress: $0) }
+      restoreSignals()
+    }
+    return store.path(of: tool)
   }
 }

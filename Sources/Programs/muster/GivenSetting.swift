@@ -5,13 +5,13 @@ import DatastoreCopy
 import Membership
 import NodeOptions
 import Platform
+import SettingInput
 import Volumes
 import YAML
 
 /// A change from the command line or from a file. Its errors name its line.
 struct GivenSetting {
   private static let fileLimit = 64 << 10
-  private static let certificateStart = Array("-----BEGIN CERTIFICATE-----".utf8)
 
   let setting: Setting
   /// Like `settings.txt:3`; nil on the command line.
@@ -51,7 +51,9 @@ struct GivenSetting {
     return try zip(1..., lines).compactMap { number, line in
       let content = TypedValue.trimmed(line)
       if content.isEmpty || content.hasPrefix("#") { return nil }
-      return try GivenSetting(content, at: "\(escapedForDisplay(path)):\(number)")
+      // As in `args/`, a blank and # begin a comment.
+      let end = content.firstRange(of: " #")?.lowerBound ?? content.endIndex
+      return try GivenSetting(String(content[..<end]), at: "\(escapedForDisplay(path)):\(number)")
     }
   }
 
@@ -73,38 +75,19 @@ struct GivenSetting {
     // What is wrong with the key comes before what is wrong with the file.
     if let why = SettingKey.problem(Setting(key, "none")) { throw failure(why) }
     do throws(Failure) {
-      var bytes = try SettingFiles.content(of: path)
-      if key.hasPrefix(SettingKey.registryLogin) { bytes = try Self.login(in: bytes) }
-      if key.hasPrefix(SettingKey.registryCA), bytes.firstRange(of: Self.certificateStart) == nil {
-        throw Failure("that file has no certificate in the PEM format", .usage)
-      }
-      if key == SettingKey.backupKey {
-        bytes = try BackupSettings.key(in: BackupSecret(bytes, origin: path)).file
-      }
-      if key == SettingKey.backupCredentials {
-        bytes = try BackupSettings.credentials(in: bytes).file(salt: Random.bytes(16))
-      }
-      if key == SettingKey.previousSecretsKey { _ = try SettingFiles.secretsKeys(in: bytes) }
+      let bytes = try SettingFileReader.read(
+        SettingFiles.content(of: path), for: key, salt: Random.bytes(16))
       return (Setting(key, SettingKey.value(ofFile: SettingFiles.digest(of: bytes))), bytes)
     } catch {
       // What stands in place of the path may be the password itself.
       if key.hasPrefix(SettingKey.registryLogin), FileStatus(path) == nil {
         throw failure("\(key) takes the path of a file with the line USER:PASSWORD")
       }
-      if [SettingKey.backupKey, SettingKey.backupCredentials].contains(key), FileStatus(path) == nil
-      {
+      if SettingTable.definition(of: key)?.syntax.isSecret == true, FileStatus(path) == nil {
         throw failure("\(key) takes the path of a file, and there is none at that path")
       }
       throw failure(error.message, error.exitCode)
     }
-  }
-
-  private static func login(in bytes: [UInt8]) throws(Failure) -> [UInt8] {
-    let text: String
-    do throws(TextError) { text = try TextFile.decode(bytes) } catch {
-      throw Failure("that file", error, .usage)
-    }
-    return try RegistryFiles.login(from: text, salt: Random.bytes(16))
   }
 
   /// Adds to the cluster's refusal the lines whose key, flag or address it mentions.

@@ -3,6 +3,7 @@ import Distribution
 import Membership
 import NodeFiles
 import Platform
+import Projections
 
 struct Helm: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -23,12 +24,10 @@ struct Helm: AsyncParsableCommand {
     let program = try ClientProgram(arguments)
     try await program.passKubeconfig(mayUseProxy: true)
     let store = ProgramStore(program.directory)
-    if !program.directory.exists(store.helm) {
-      if let path = program.find("helm") { try program.run(path, as: "helm") }
-      let source = try ProgramSource(store.current?.source ?? "", into: store)
-      try await FetchDisplay.run { try await source.fetchHelm(progress: $0) }
-      FetchDisplay.restoreSignals()
+    if let path = program.find("helm"), try store.chosenVersion(of: Pin.helm.rawValue) == nil {
+      try program.run(path, as: "helm")
     }
-    try program.run(store.helm, as: "helm")
+    try program.run(
+      try await FetchDisplay.tool(.helm, from: store.current?.source, into: store), as: "helm")
   }
 }

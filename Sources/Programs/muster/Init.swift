@@ -42,11 +42,15 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       valueName: "release"))
   var version: String?
   @OptionGroup var source: SourceOption
+  @Option(file: "Admit the machines that have this secret of 32 hex digits, for an hour.")
+  var tokenFile: String?
+  @Flag(help: "Keep applications off all control-plane nodes, also off later ones.")
+  var dedicatedServers = false
   @Flag(help: "Only get the programs, and print their folder.")
   var fetchOnly = false
 
   func validate() throws {
-    if fetchOnly, node.given != AgentOptions() {
+    if fetchOnly, node.given != AgentOptions() || tokenFile != nil || dedicatedServers {
       throw ValidationError(
         "--fetch-only starts no node, so it takes only --version, --from and --with")
     }
@@ -59,6 +63,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       let words = CommandLine.arguments.dropFirst().map(shellQuoted)
       throw Failure("run it as root: sudo muster \(words.joined(separator: " "))")
     }
+    let token = try tokenFile.map(SharedToken.init)
     let optionsFile = try await checkedOptionsFile()
     try directory.prepare()
     if fetchOnly {
@@ -88,9 +93,16 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
     let isChanged = isNew || optionsFile != nil
     guard try await AgentUnit(directory).start(anew: isChanged) || !isChanged else {
       return Terminal.out(
-        "The programs are here. Start or restart the agent: muster agent\(directory.option)\n")
+        "The programs are here. Start or restart the agent: muster agent\(directory.option)\n"
+          + (token != nil || dedicatedServers ? "Then repeat this command.\n" : ""))
     }
-    try await waitUntilReady()
+    let release = try await waitUntilReady()
+    if dedicatedServers {
+      let plan = RolloutPlan(changing: [Setting(SettingTable.rows.dedicatedServers.name, "on")])
+      try await agent.follow(RolloutRequest(.begin(plan, isDryRun: false)))
+    }
+    try await token?.invite(by: agent)
+    Terminal.out(Self.advice(release))
   }
 
   /// Returns the new content of `agent.yaml`; nil if the flags change nothing.
@@ -98,6 +110,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
     guard node.given != AgentOptions() else { return nil }
     let file = try NodeFile.load(agent.directory)
     let options = FirstOptions(node.given, in: agent.directory, node: file)
+    if agent.directory.hasRunKubernetes { try options.requireSameMarks() }
     guard let file, options.concernsNetwork else { return try options.checkedFile() }
     guard file.role == .controlPlane else { return try options.checkedFile(network: .unknown) }
     let history = try await HistoryReader.open(agent.directory).history
@@ -134,7 +147,8 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
     var nodes: [Row]
   }
 
-  private func waitUntilReady() async throws {
+  /// - Returns: the release of Kubernetes.
+  private func waitUntilReady() async throws -> String {
     let name = try NodeFile.load(agent.directory)?.name
     var deadline = Deadline(after: Self.stepLimit)
     var said: Set<String> = []
@@ -166,7 +180,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
           if let why = try await ProbeWait(agent: agent, limit: Self.stepLimit).obstacle() {
             throw Failure("Kubernetes runs, but \(why)")
           }
-          return Terminal.out(Self.advice(answer.version ?? ""))
+          return answer.version ?? ""
         } else {
           state = "the namespace default has no ServiceAccount"
         }

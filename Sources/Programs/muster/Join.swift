@@ -6,7 +6,7 @@ import NodeFiles
 import NodeOptions
 import Platform
 
-struct Join: AsyncParsableCommand {
+struct Join: AsyncParsableCommand, TakesAgentOptions {
   static let configuration = CommandConfiguration(
     commandName: "join",
     abstract: "Join this node to the cluster that printed the connection string.",
@@ -21,7 +21,10 @@ struct Join: AsyncParsableCommand {
         muster join 10.0.0.1:25000/TOKEN/CHECK
         muster join 10.0.0.1:25000/TOKEN/CHECK --worker
         muster join 10.0.0.1:25000/TOKEN/CHECK --replace n3
+        muster join 10.0.0.1 --token-file /root/token --wait 15m --label disk=ssd
       """)
+
+  static let definitions = OptionDefinition.all.filter { ["label", "taint"].contains($0.name) }
 
   @OptionGroup var agent: LocalAgent
   @Argument(
@@ -45,6 +48,14 @@ struct Join: AsyncParsableCommand {
       "On a new machine, the address that others use (default: the default route's).",
       valueName: "addr"))
   var address: String?
+  @OptionGroup var marks: AgentFlags<Self>
+  @Option(
+    file: "Join with the secret of muster init --token-file. The connection is then only HOST.")
+  var tokenFile: String?
+  @Option(
+    help: ArgumentHelp("How long to wait for a server that is not up yet.", valueName: "duration"),
+    transform: { try DurationText.seconds($0) })
+  var wait: Int64?
   @Flag(help: "Only check whether it would be admitted.")
   var dryRun = false
   @Flag(
@@ -66,7 +77,7 @@ struct Join: AsyncParsableCommand {
 
   func run() async throws {
     let text = connection == ["-"] ? try Self.read() : connection.joined(separator: " ")
-    let string = cancel ? "" : try JoinString(parsing: text).text
+    let string = cancel ? "" : try await awaitServer(text).text
     var body = LocalJoin(
       connection: string, worker: worker || JoinString.isForWorker(text), dryRun: dryRun,
       replaces: replace, name: name, cancel: cancel, force: force, timeoutSeconds: Double(timeout))
@@ -89,6 +100,27 @@ struct Join: AsyncParsableCommand {
     if !dryRun, !cancel, !arbiter { await warnUnlessPodsWork() }
   }
 
+  private func awaitServer(_ text: String) async throws -> JoinString {
+    guard tokenFile != nil || wait != nil || marks.given != AgentOptions() else {
+      return try JoinString(parsing: text)
+    }
+    let deadline = Deadline(after: .seconds(wait ?? 0))
+    try agent.directory.requireReadable()
+    let node = try NodeFile.load(agent.directory)
+    // A mistake shows before the wait.
+    let options = FirstOptions(marks.given, in: agent.directory, node: node)
+    try marks.given.marks.validate()
+    if node?.joinedBy != nil { try options.requireSameMarks() }
+    if let tokenFile {
+      return try await SharedToken(file: tokenFile).connection(to: text, for: node, until: deadline)
+    }
+    let string = try JoinString(parsing: text)
+    if wait != nil, node?.joinedBy != string.digest {
+      _ = try await ServerWait.answer(API.live, of: string.address, until: deadline)
+    }
+    return string
+  }
+
   /// The node has joined, so nothing here changes the exit code.
   private func warnUnlessPodsWork() async {
     do {
@@ -105,7 +137,7 @@ struct Join: AsyncParsableCommand {
     if directory.isFresh, directory.hasService, geteuid() != 0 {
       throw Failure("run it as root: repeat the command with sudo before it")
     }
-    var flags = AgentOptions()
+    var flags = marks.given
     flags.address = address
     // An existing node gets its new name from the join itself.
     if directory.isFresh { flags.name = name }
@@ -118,13 +150,18 @@ struct Join: AsyncParsableCommand {
     if dryRun, directory.isFresh, directory.hasService {
       throw Failure("muster join --dry-run needs the agent: systemctl enable --now muster")
     }
-    guard !dryRun, !directory.exists(directory.nodeFile) else { return }
+    let isNew = !directory.exists(directory.nodeFile)
+    guard !dryRun, isNew || optionsFile != nil else { return }
     if let optionsFile {
       try directory.prepare()
       try directory.write(optionsFile, to: directory.configFile)
     }
     if directory.isFresh || optionsFile != nil || !directory.exists(directory.lock) {
-      _ = try await AgentUnit(directory).start(anew: optionsFile != nil)
+      guard try await AgentUnit(directory).start(anew: optionsFile != nil) || isNew else {
+        throw Failure(
+          "\(directory.configFile) has the options. Restart the agent, and repeat the command",
+          .refused)
+      }
     }
   }
 

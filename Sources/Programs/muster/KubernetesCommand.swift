@@ -18,7 +18,7 @@ struct KubernetesCommand: AsyncParsableCommand {
       Examples:
 
         muster kubernetes status
-        muster kubernetes upgrade --from /opt/kubernetes/1.35
+        muster kubernetes upgrade --from /opt/kubernetes/1.37
       """,
     subcommands: [
       ShowComponents.self, ShowCertificates.self, Restart.self, Stop.self, Start.self, Upgrade.self,
@@ -160,7 +160,7 @@ struct KubernetesCommand: AsyncParsableCommand {
 
         Examples:
 
-          muster kubernetes upgrade --from /opt/kubernetes/1.35
+          muster kubernetes upgrade --from /opt/kubernetes/1.37
         """)
 
     @OptionGroup var agent: LocalAgent

@@ -25,7 +25,10 @@ struct Leave: AsyncParsableCommand {
   @Option(duration: TimeoutOption.help)
   var timeout: Int64 = 60
 
-  @Flag(help: "Leave although an API server on this machine uses the datastore. It loses it.")
+  @Flag(
+    help: ArgumentHelp(
+      "Leave although an API server on this machine uses the datastore. It loses it.",
+      discussion: "It also gives up the images and the history that only this node has."))
   var force = false
   @Flag(help: "Cancel a leave that is under way or timed out, unless the cluster has recorded it.")
   var cancel = false
@@ -52,7 +55,7 @@ struct Leave: AsyncParsableCommand {
     try await ProgressStream.follow(
       API.leave(
         LocalLeave(local: local, cancel: cancel, force: force, timeoutSeconds: Double(timeout))),
-      of: agent.client, timeout: timeout,
+      of: agent.client, timeout: timeout + timeout / 2,
       lost: "the agent ended while the node was leaving. It goes on by itself when it runs again "
         + "(see muster status) if the cluster took it in; else this node stays a member",
       interrupted: "the agent goes on leaving for up to \(timeout) s. muster leave --cancel ends "

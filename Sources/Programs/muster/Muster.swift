@@ -60,7 +60,7 @@ struct Muster: AsyncParsableCommand {
           Bundle.self, ExamineLog.self, DigestFolder.self, CopyFolder.self,
         ]),
       CommandGroup(
-        name: "History",
+        name: "Event log",
         subcommands: [
           Events.self, Show.self, Diff.self, BlameCommand.self, WhyCommand.self, Bisect.self,
           Timeline.self, UI.self, ProviderCommand.self, Replay.self, Verify.self, Export.self,
@@ -68,6 +68,32 @@ struct Muster: AsyncParsableCommand {
         ]),
       CommandGroup(name: "Other", subcommands: [APIServerProxy.self, VersionCommand.self]),
     ])
+
+  /// The help that fits a screen of 24 lines.
+  private static let overview = """
+    OVERVIEW: \(configuration.abstract)
+
+    USAGE: muster <subcommand>
+
+      init          Make this machine a Kubernetes that runs pods.
+      add-node      Print the command with which another machine joins.
+      join          Join a cluster, as a server or with --worker.
+      leave         Take this node out of its cluster.
+      remove-node   Remove a node that left, or that is gone.
+      status        Show the nodes, what is wrong, and what to type next.
+
+      kubectl       Run kubectl; muster config prints a kubeconfig.
+      enable        Turn on add-ons, like the ingress.
+      set           Change settings of the whole cluster.
+      upgrade       Take every node to another release of Kubernetes.
+      backup        Save the cluster and its volumes.
+      undo          Bring back what was deleted or changed.
+      doctor        Find the cause of a problem on this machine.
+
+    All commands: muster help all      One command: muster help <subcommand>
+    The manual:   /usr/share/doc/muster/manual
+
+    """
 
   /// Puts a space before a time like `-15m`, or a range like `-15m..-5m`, so that the parser does
   /// not take it for an option.
@@ -90,7 +116,9 @@ struct Muster: AsyncParsableCommand {
     }
     var warns = false
     do {
-      let words = try CommandLineArguments.normalized(Array(CommandLine.arguments.dropFirst()))
+      var words = try CommandLineArguments.normalized(Array(CommandLine.arguments.dropFirst()))
+      if [[], ["--help"], ["-h"], ["help"]].contains(words) { return Terminal.out(overview) }
+      if words == ["help", "all"] { words = ["--help"] }
       var command = try await asyncParseAsRoot(words.map(Self.escapedTime))
       warns = !(type(of: command) is any ReportsFaultTolerance.Type)
       if var command = command as? any AsyncParsableCommand {

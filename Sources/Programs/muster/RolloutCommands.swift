@@ -56,15 +56,15 @@ struct UpgradeCommand: AsyncParsableCommand {
 
       Examples:
 
-        muster upgrade 1.35
+        muster upgrade 1.37
         muster upgrade 1.36 --with runc=1.4.4
-        muster upgrade /opt/kubernetes/1.35
+        muster upgrade /opt/kubernetes/1.37
       """)
 
   @OptionGroup var agent: LocalAgent
   @Argument(
     help: ArgumentHelp(
-      "A release, or the folder with its programs. With --kubernetes, 1.35 is the folder 1.35 "
+      "A release, or the folder with its programs. With --kubernetes, 1.37 is the folder 1.37 "
         + "beside the one in use.",
       valueName: "version-or-folder"), completion: .directory)
   var target: String
@@ -76,7 +76,7 @@ struct UpgradeCommand: AsyncParsableCommand {
   @OptionGroup var secret: BackupSecretOptions
   @OptionGroup var options: RolloutOptions
 
-  /// The release that the argument names; nil for a folder, even if that is called `v1.35`.
+  /// The release that the argument names; nil for a folder, even if that is called `v1.37`.
   private var release: String? {
     guard let number = TypedValue.release(target) else { return nil }
     let isFolder = number != target && FileStatus(target, followingLinks: true) != nil

@@ -9,6 +9,7 @@ import Membership
 import NodeFiles
 import Platform
 import Projections
+import SettingInput
 import Volumes
 
 struct TargetOptions: ParsableArguments {
@@ -52,14 +53,15 @@ struct TargetOptions: ParsableArguments {
       throw Failure("the key of backups at a target has 64 hex digits, and this is none", .identity)
     }
     let credentials = try credentials.map {
-      try BackupSettings.credentials(in: SettingFiles.content(of: $0))
+      try BucketCredentials(parsing: SettingFileReader.text(of: SettingFiles.content(of: $0)))
     }
     try directory.requireReadable()
     let store = ProgramStore(directory)
     var repository = try ResticRepository(
       SavedData.cluster,
       with: key.access(to: target, credentials: credentials, for: [SavedData.cluster]),
-      program: try await BackupSettings.restic(from: from ?? store.current?.source, into: store),
+      program: try await FetchDisplay.tool(
+        .restic, from: from ?? store.current?.source, into: store),
       in: directory)
     repository.hasCache = false
     let snapshot = try await choose(among: repository.backups(), at: target)

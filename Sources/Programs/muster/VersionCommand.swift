@@ -1,5 +1,8 @@
 import ArgumentParser
+import Distribution
 import NodeOptions
+import Projections
+import Reports
 
 struct VersionCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
@@ -11,7 +14,13 @@ struct VersionCommand: ParsableCommand {
   @Option(name: formatNames(), help: "How to print it.")
   var format = TextOrJSON.pretty
 
-  func run() {
+  @Flag(help: "Print the versions of the programs and images that muster fetches.") var pins = false
+
+  func run() throws {
+    if pins {
+      let list = PinList()
+      return Terminal.out(try Rendering.text(list, pretty: list.pretty, format: format.rawValue))
+    }
     switch format {
     case .pretty:
       let commit = Version.commit.map { "commit \($0)\n" } ?? ""
@@ -27,5 +36,30 @@ struct VersionCommand: ParsableCommand {
           + "\"protocol\":\(Version.protocolNumber),"
           + "\"schemaVersion\":1,\"version\":\"\(Version.program)\"}\n")
     }
+  }
+}
+
+/// What `muster version --pins` prints.
+private struct PinList: Encodable {
+  struct Row: Encodable {
+    var name: String
+    var version: String
+    var image: String?
+    /// Each file for both processors, with the file that has its SHA-256.
+    var files: [[String: String]]
+  }
+
+  let schemaVersion = 1
+  let pins = Pin.allCases.map { pin in
+    let version = pin.versions[0]
+    let files = ["amd64", "arm64"].flatMap { Download.all(of: pin, version, for: $0) }
+    return Row(
+      name: pin.rawValue, version: version, image: pin.repository.map { _ in pin.image(version) },
+      files: files.map { ["address": $0.address, "checksum": $0.checksum] })
+  }
+
+  var pretty: String {
+    TextTable(header: ["NAME", "VERSION"], rows: pins.map { [$0.name, $0.image ?? $0.version] })
+      .render()
   }
 }

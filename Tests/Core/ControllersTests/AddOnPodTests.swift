@@ -90,24 +90,31 @@ extension ControllerCase {
     try await bench.wait(for: "health") { bench.alerts.isEmpty }
   }
 
-  @Test("An operator's edit stays until muster's own fields change")
+  @Test("An operator's edit outlasts muster's changes, and is named where both change one field")
   func edits() async throws {
     let bench = try ControllerBench(.ingress)
-    var policy: JSONValue? {
-      bench[Kinds.Service.self, ingressName]?.body["spec"]["externalTrafficPolicy"]
+    var container: JSONValue {
+      bench[Kinds.DaemonSet.self, ingressName]?.body["spec"]["template"]["spec"]["containers"]
+        .elements.first ?? .null
     }
+    bench.host.state.members[0] = FakeHost.member(1, release: "0.5.0")
     bench.start()
     try await bench.settle()
-    try bench.api.edit(Manifest<Kinds.Service>.self, ingressName) {
-      $0.body["spec"]["externalTrafficPolicy"] = "Cluster"
+    let edited = container.merged(with: [
+      "image": "mine:1", "args": .array(container["args"].elements + ["--accesslog"]),
+    ])
+    try bench.api.edit(Manifest<Kinds.DaemonSet>.self, ingressName) {
+      $0.body["spec"]["template"]["spec"]["containers"] = [edited]
     }
+    bench.host.state.settings["traefik.log.level"] = "INFO"
     try await bench.settle()
-    #expect(policy == "Cluster")
-    try bench.api.edit(Manifest<Kinds.Service>.self, ingressName) {
-      $0.metadata.annotations["muster/version"] = "earlier"
-    }
+    #expect(container["args"].elements.suffix(2) == ["--accesslog", "--log.level=INFO"])
+
+    bench.host.state.settings["traefik.log.level"] = nil
+    bench.host.state.settings["version.traefik"] = "3.7.99"
     try await bench.settle()
-    #expect(policy == "Local")
+    #expect(container == edited)
+    #expect(bench.alerts.contains { $0.contains("image") })
   }
 
   @Test("The ingress restarts at each stage of a new CA")
@@ -162,6 +169,7 @@ extension ControllerCase {
   @Test("The ingress keeps to chosen nodes by their names, and takes all again")
   func chosenNodes() async throws {
     let bench = try ControllerBench(.ingress)
+    try bench.enableIngress()
     var terms: [JSONValue]? {
       let pod = bench[Kinds.DaemonSet.self, ingressName]?.body["spec"]["template"]["spec"]
       return pod?["affinity"]["nodeAffinity"].fields.values.first?["nodeSelectorTerms"].elements

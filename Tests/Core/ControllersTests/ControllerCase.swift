@@ -6,7 +6,7 @@ struct ControllerCase: Sendable, CustomTestStringConvertible {
   /// Each stands in the file with the tests of its controller.
   static let all: [ControllerCase] = [
     .access, .nodes, .dns, .volumes, .networkPolicy, .failover, .loadBalancers, .drain,
-    .endedPods, .ingress, .metricsServer, .transfers, .backups,
+    .endedPods, .ingress, .metricsServer, .transfers, .backups, .ingressRoutes, .certificates,
   ]
 
   let controller: any Controller

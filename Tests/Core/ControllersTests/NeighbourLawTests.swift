@@ -43,6 +43,8 @@ extension ControllerBench {
     var all = api.all.filter { $0.value["metadata"]["namespace"].text != namespace }.mapValues {
       $0.merged(with: ["metadata": ["uid": .null, "resourceVersion": .null]])
     }
+    // The record of an order has a digest of a UID.
+    all = all.filter { !$0.key.contains("/muster-acme-") }
     all["backups"] = "\(host.state.setup.volumes.saved.keys.sorted())"
     guard let part = group.controller(NetworkPolicyController.self)?.policy?.part(of: "n2") else {
       return all

@@ -135,8 +135,6 @@ import Testing
 
   private func line(for row: SettingDefinition) -> String {
     let name = row.page.map { "[`\(row.name)`](\($0))" } ?? "`\(row.name)`"
-    var meaning = row.help
-    if row.since != SettingDefinition.firstRelease { meaning += "; needs muster \(row.since)" }
     let value = row.setBy.map { "set by `\($0)`" } ?? row.syntax.summary
     var older = row.older ?? ""
     var new = row.new ?? older
@@ -145,6 +143,6 @@ import Testing
     var restarts = row.restarts.map(\.rawValue).joined(separator: ", ")
     if row.name == "COMPONENT.FLAG" { restarts = "that component" }
     if row.setBy != nil { restarts = "" }
-    return "| \(name) | \(meaning) | \(value) | \(new) | \(older) | \(restarts) |"
+    return "| \(name) | \(row.help) | \(value) | \(new) | \(older) | \(restarts) |"
   }
 }

@@ -91,7 +91,7 @@ import Testing
   func registries() throws {
     let files = SettingFiles(directory, as: .controlPlane)
     let logins = try [1, 2].map {
-      try files.store(try RegistryFiles.login(from: "ann:se:cret\r\n", salt: [$0]))
+      try files.store(RegistryFiles.file(ofLogin: "ann:se:cret", salt: [$0]))
     }
     #expect(logins[0] != logins[1])
     let registries = RegistryFiles(
@@ -103,6 +103,5 @@ import Testing
     #expect(registries.hostFiles["docker.io"]?.contains("override_path = true\nca = ") == true)
     #expect(registries.hostFiles["hub.example"]?.hasPrefix("ca = ") == true)
     #expect(try registries.logins().contains(Data("ann:se:cret".utf8).base64EncodedString() + "\""))
-    #expect(throws: Failure.self) { try RegistryFiles.login(from: "secret", salt: []) }
   }
 }

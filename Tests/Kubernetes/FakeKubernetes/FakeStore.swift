@@ -9,26 +9,27 @@ struct FakeStore: Sendable {
     var new: JSONValue?
   }
 
-  private var objects: [ObjectKind: [String: JSONValue]] = [:]
+  /// By their resources, since several types may stand for one.
+  private var objects: [String: [String: JSONValue]] = [:]
   private var history: [Revision] = []
 
   var version: Int { history.count }
 
   var all: [String: JSONValue] {
     objects.reduce(into: [:]) { all, entry in
-      for (name, object) in entry.value { all["\(entry.key.resource) \(name)"] = object }
+      for (name, object) in entry.value { all["\(entry.key) \(name)"] = object }
     }
   }
 
   subscript(kind: ObjectKind, fullName: String) -> JSONValue? {
-    get { objects[kind]?[fullName] }
+    get { objects[kind.resource]?[fullName] }
     set {
       let next = JSONValue.string(String(version + 1))
       var revision = Revision(kind: kind, old: self[kind, fullName], new: newValue)
       revision.old?["metadata"]["resourceVersion"] = next
       revision.new?["metadata"]["resourceVersion"] = next
       if revision.new?["metadata"]["uid"] == .null { revision.new?["metadata"]["uid"] = next }
-      objects[kind, default: [:]][fullName] = revision.new
+      objects[kind.resource, default: [:]][fullName] = revision.new
       history.append(revision)
     }
   }
@@ -71,7 +72,7 @@ struct FakeStore: Sendable {
   }
 
   func page(for request: ObjectRequest) -> JSONValue {
-    let all = objects[request.kind, default: [:]].sorted { $0.key < $1.key }
+    let all = objects[request.kind.resource, default: [:]].sorted { $0.key < $1.key }
     let start = request.parameters["continue"] ?? ""
     let rest = all.filter { $0.key >= start && request.selects($0.value) }
     let size = Int(request.parameters["limit"] ?? "") ?? .max
@@ -82,7 +83,8 @@ struct FakeStore: Sendable {
   }
 
   func events(for request: ObjectRequest, after version: Int) -> [JSONValue] {
-    history[version...].filter { $0.kind == request.kind }.compactMap { revision in
+    history[version...].filter { $0.kind.resource == request.kind.resource }.compactMap {
+      revision in
       if let new = revision.new, request.selects(new) {
         return .object(["type": .string(revision.old == nil ? "ADDED" : "MODIFIED"), "object": new])
       }

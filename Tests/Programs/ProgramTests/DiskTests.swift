@@ -46,6 +46,28 @@ extension ProgramInTrouble {
     }
 
     @Test(
+      "A log that was written with pages of 16 KiB goes on with 4 KiB, and the reverse",
+      .enabled(if: Shim.pages != nil, "no C compiler (cc) here"), arguments: [16_384, 4096])
+    func pageSizes(first: Int) async throws {
+      try await withSandbox { sandbox in
+        let node = sandbox.addNode("n1")
+        var written: [String] = []
+        for isLarge in [first > 4096, first == 4096, first > 4096] {
+          node.environment = isLarge ? ["LD_PRELOAD": Shim.pages ?? ""] : [:]
+          try await node.start()
+          try await node.succeed("add-node")
+          let found = try await node.events().map(\.hash)
+          #expect(found.starts(with: written) && found.count > written.count)
+          written = found
+          #expect(try await node.stop() == 0)
+        }
+        // Both of LMDB's first pages have its magic number.
+        let file = try Data(contentsOf: URL(filePath: node.data + "/log/data.mdb"))
+        #expect(file[16..<20] == file[first + 16..<first + 20])
+      }
+    }
+
+    @Test(
       "If the leader's disk stalls, another node leads, and no acknowledged event is lost",
       .enabled(if: Shim.disk != nil, "no C compiler (cc) here"))
     func stall() async throws {

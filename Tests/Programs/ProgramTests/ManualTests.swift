@@ -61,10 +61,12 @@ extension Program {
       }
     }
 
-    /// The lab runs the examples of "First application" and "Backups", which need real pods.
+    /// The lab runs the examples that need real pods.
     private static func pagesWithExamples() throws -> [String] {
       try pages.filter { page in
         try !["/FirstApplication.md", "/Backups.md"].contains(where: page.hasSuffix)
+          && !String(contentsOf: root.appending(path: page), encoding: .utf8).contains(
+            "<!-- played in the lab -->")
           && !ManualPage(root.appending(path: page)).examples.isEmpty
       }
     }

@@ -7,21 +7,21 @@ import Testing
 extension Program {
   @Suite("Who may call which route")
   struct RouteAccessTests {
-    /// They say whether the agent lives, or ask for the secret of an invitation.
+    /// They say whether the agent lives, or ask for an invitation or an authority's token.
     private static let ofAnyone: Set = [
       "live", "ready", "healthy", "version", "admit", "microK8sHealth", "microK8sJoin",
-      "microK8sOldJoin", "microK8sSign",
+      "microK8sOldJoin", "microK8sSign", "invitationProof", "challenge",
     ]
     /// Their handlers look at whose key it is.
     private static let ofAnyKey = ofAnyone.union([
       "standing", "membership", "succession", "holdings", "inviteLostNode", "program",
-      "volumeContent", "volumeDigest", "volumeChanges",
+      "volumeContent", "volumeDigest", "volumeChanges", "serverNotice",
     ])
     private static let ofWorker = ofAnyKey.union([
       "status", "nodes", "health", "endpoints", "whatIf", "policy", "datastore", "commands",
       "certificate", "skew", "alerts", "authority",
       "nodeSettings", "settingFile", "tarball", "policyRules", "ranges", "probePeer", "volumePlace",
-      "restic", "comeback", "grants",
+      "tool", "comeback", "grants",
     ])
 
     /// Prints each route that is not refused.

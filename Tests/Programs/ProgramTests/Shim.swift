@@ -7,6 +7,7 @@ enum Shim {
   /// The path of the library; nil without a C compiler.
   static let disk = build("disk")
   static let clock = build("clock")
+  static let pages = build("pages")
 
   private static func build(_ name: String) -> String? {
     let source = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
@@ -19,7 +20,7 @@ enum Shim {
     guard (try? compiler.run()) != nil else { return nil }
     compiler.waitUntilExit()
     atexit {
-      for name in ["disk", "clock"] {
+      for name in ["disk", "clock", "pages"] {
         unlink(NSTemporaryDirectory() + "/muster-\(name)-shim-program-\(getpid()).so")
       }
     }

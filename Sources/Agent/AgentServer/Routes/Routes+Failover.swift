@@ -27,7 +27,7 @@ extension Routes {
         }
         return try await Floating(agent).fitness(for: host, probes: call.query.flag("probe"))
       },
-      answer(API.ports) { _ in ProcFiles.openPorts().sorted() },
+      answer(API.ports) { _ in await Floating(agent).ownPorts() },
     ]
   }
 }

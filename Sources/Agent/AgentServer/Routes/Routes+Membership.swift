@@ -3,6 +3,7 @@
 import AgentAPI
 import Membership
 import NodeCommands
+import NodeRuntime
 import Platform
 import Projections
 
@@ -33,6 +34,16 @@ extension Routes {
       answer(API.succession) {
         try Succeeding(agent).handleSuccession(await $0.body, from: $0.key)
       },
+      answer(API.invitationProof) { try await Inviting(agent).proof($0.query.text("id") ?? "") },
+      perform(API.serverNotice) { call in
+        guard case .worker(let worker) = agent.mode else { throw APIError.forbidden }
+        try worker.follow(try await call.body, from: call.key)
+      },
+      answer(API.takeOver) { call in
+        try await Handover(agent).takeOver(
+          from: call.query.text("node").flatMap { NodeID($0) }, fetches: call.query.flag("fetch"))
+      },
+      answer(API.settingFiles) { _ in try await Handover(agent).settingFiles() },
       answer(API.role) { _ in RoleChanging(agent).roleAnswer() },
       answer(API.reach) { call in
         try call.check(.anyKey)

@@ -12,7 +12,7 @@ package import AgentAPI
 import Components
 import Hooks
 import Logging
-import Membership
+package import Membership
 import NodeFiles
 import NodeOptions
 package import Platform
@@ -38,6 +38,10 @@ package final class WorkerNode: HookEndpointsSource {
   private let pollEnds = VersionSignal()
   /// Whether the latest list could not be saved.
   private let isUnsaved = Shared(false)
+  /// Whether the last poll has reached a server.
+  private let isAnswered = Shared(false)
+  /// The list of a `ServerNotice`, until the next poll takes it.
+  private let noticedList = Shared<EndpointsAnswer?>(nil)
   /// The servers last written to provider.yaml.
   private let written = Shared<[Address]>([])
 
@@ -159,7 +163,9 @@ package final class WorkerNode: HookEndpointsSource {
     while !Task.isCancelled {
       let start = MonotonicClock.now()
       do {
+        if let list = noticedList.replace(by: nil) { _ = accept(list) }
         let answer = try await longPoll(wait)
+        isAnswered.replace(by: true)
         lastContact.replace(by: MonotonicClock.now())
         let isNewer = accept(answer)
         failures = 0
@@ -186,6 +192,7 @@ package final class WorkerNode: HookEndpointsSource {
           try? await Task.sleep(for: .milliseconds(50))
           continue
         }
+        isAnswered.replace(by: false)
         failures += 1
         wait = 0
         if failures == 1 { context.logger.warning("endpoints cannot be refreshed: \(error)") }
@@ -194,6 +201,18 @@ package final class WorkerNode: HookEndpointsSource {
           for: .milliseconds(UInt64(pause / 2) + Random.number() % UInt64(pause)))
       }
     }
+  }
+
+  /// Takes the list of a server that has come looking for this worker. While a known server
+  /// answers, no other counts: a former one may have kept the key of the CA.
+  package func follow(_ notice: ServerNotice, from key: Digest) throws {
+    let authorities = try KubernetesFiles(context.directory).authorityPEM()?.certificate ?? ""
+    guard notice.isProven(for: key, by: authorities) else { throw APIError.forbidden }
+    guard !isAnswered.value, timeWithoutContact > .seconds(30),
+      notice.list.incarnation == endpoints.incarnation, notice.list.index > endpoints.index
+    else { return }
+    noticedList.replace(by: notice.list)
+    pollEnds.raise()
   }
 
   /// Only the start of a poll counts as contact, and after 30 s without one a worker is missed.

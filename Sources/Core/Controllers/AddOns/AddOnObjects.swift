@@ -5,10 +5,16 @@ import Projections
 /// The objects of an add-on that runs as pods in `kube-system`.
 ///
 /// muster creates those that are missing. It writes an existing one only if its own fields for that
-/// have changed, as with a new release. So an operator's edits last until then.
+/// have changed, as with a new release. An operator's edits of its DaemonSet last even then.
 struct AddOnObjects {
   static let namespace = "kube-system"
   private static let versionAnnotation = "muster/version"
+  private static let recordAnnotation = "muster/fields"
+  /// Those with which operators keep applications off the control plane.
+  static let serverTolerations: JSONValue = .array(
+    [NodeController.controlPlaneLabel, "CriticalAddonsOnly"].map {
+      ["key": .string($0), "operator": "Exists"]
+    })
   private static let rbac = "rbac.authorization.k8s.io"
 
   /// Like `muster-ingress`.
@@ -48,6 +54,21 @@ struct AddOnObjects {
     keep(Kinds.ClusterRoleBinding.self, named: name, binding(to: "ClusterRole", name), &pass)
   }
 
+  /// Keeps further rights of its pods, while a part of the add-on needs them.
+  func keepRights(
+    for part: String, if isNeeded: Bool, rules: JSONValue, _ pass: inout ControllerPass
+  ) {
+    let role = "\(name)-\(part)"
+    only(if: isNeeded).keep(Kinds.ClusterRole.self, named: role, ["rules": rules], &pass)
+    only(if: isNeeded).keep(
+      Kinds.ClusterRoleBinding.self, named: role, binding(to: "ClusterRole", role), &pass)
+  }
+
+  /// Returns the objects of a part of the add-on.
+  func only(if isNeeded: Bool) -> AddOnObjects {
+    AddOnObjects(name: name, isWanted: isWanted && isNeeded)
+  }
+
   /// Returns the fields of a binding that gives its pods a role.
   func binding(to kind: JSONValue, _ role: String) -> JSONValue {
     let account: JSONValue = [
@@ -59,10 +80,9 @@ struct AddOnObjects {
     ]
   }
 
-  /// Keeps its DaemonSet, whose one container has no privileges.
+  /// Returns the fields of its DaemonSet, whose one container has no privileges.
   /// - Parameter pod: further fields of the pods' template.
-  /// - Returns: whether a pod is ready; nil while that is not known.
-  func keepPods(container: JSONValue, pod: JSONValue, _ pass: inout ControllerPass) -> Bool? {
+  func daemonSet(container: JSONValue, pod: JSONValue) -> JSONValue {
     let security: JSONValue = [
       "runAsNonRoot": true, "runAsUser": 65532, "runAsGroup": 65532,
       "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true,
@@ -79,10 +99,46 @@ struct AddOnObjects {
       "selector": ["matchLabels": selector], "updateStrategy": strategy,
       "template": template.merged(with: pod),
     ]
-    keep(Kinds.DaemonSet.self, named: name, in: Self.namespace, ["spec": fields], &pass)
-    return pass.list(Manifest<Kinds.DaemonSet>.named(name, in: Self.namespace)).map { sets in
-      sets.contains { ![.null, 0].contains($0.body["status"]["numberReady"]) }
+    return ["spec": fields]
+  }
+
+  /// Keeps its DaemonSet, and returns how far its pods are; nil while that is not known.
+  /// - Parameter earlier: the fields of release 0.4.0, which left no record of them.
+  func keepPods(_ fields: JSONValue, earlier: JSONValue, _ pass: inout ControllerPass) -> AddOnPods?
+  {
+    var conflicts: [String] = []
+    let planned = pass.changes.count
+    pass.keep(Manifest<Kinds.DaemonSet>.self, named: name, in: Self.namespace, if: isWanted) {
+      object in
+      var merge = Self.merge(for: object.metadata.annotations, fields, earlier: earlier)
+      object.body = merge.apply(fields, to: object.body)
+      object.metadata.annotations[Self.versionAnnotation] = fields.fingerprint
+      object.metadata.annotations[Self.recordAnnotation] = "\(fields.fingerprint) \(merge.record)"
+      conflicts = merge.conflicts
     }
+    if !conflicts.isEmpty {
+      pass.alerts.append(
+        Alert(
+          ConditionID("add-on-edit", kind: Alert.failover), of: name,
+          text: escapedForDisplay(
+            "an edit of the DaemonSet \(name) overrides muster's \(shortList(conflicts))"),
+          fix:
+            "make the edit a setting, or drop all edits: \(pass.kubectl) -n \(Self.namespace) "
+            + "delete daemonset \(name) --cascade=orphan"
+        ))
+    }
+    guard isWanted else { return nil }
+    return AddOnPods(of: name, isWritten: pass.changes.count == planned, &pass)
+  }
+
+  private static func merge(
+    for annotations: [String: String], _ fields: JSONValue, earlier: JSONValue
+  ) -> FieldMerge {
+    guard let version = annotations[versionAnnotation] else { return FieldMerge(record: "") }
+    if let record = annotations[recordAnnotation], record.hasPrefix(version + " ") {
+      return FieldMerge(record: record.dropFirst(version.count))
+    }
+    return FieldMerge(after: version == fields.fingerprint ? fields : earlier)
   }
 
   /// Returns an alert whose advice shows the pods.

@@ -1,5 +1,6 @@
 import KubernetesObjects
 import Membership
+import Projections
 
 /// Leads the Service `kube-dns` to the CoreDNS on each node, and gives CoreDNS its rights.
 struct DNSController: Controller {
@@ -23,6 +24,7 @@ struct DNSController: Controller {
       $0.bind(user: "system:kube-proxy", toRole: Self.role)
     }
 
+    if isOn, !setup.has(.network) { warnOfRefusedPods(&pass) }
     let members = pass.cluster.nodes.filter {
       $0.runs(.kubelet) || ($0.isActive && $0.record.isKeyless)
     }
@@ -41,6 +43,36 @@ struct DNSController: Controller {
       $0.ports = ports(KubernetesNames.dnsPort)
       $0.endpoints = endpoints
     }
+  }
+
+  /// Without muster's network, CoreDNS listens at the node's address, and answers only known
+  /// ranges.
+  private func warnOfRefusedPods(_ pass: inout ControllerPass) {
+    let setup = pass.cluster.setup
+    guard let pods = pass.listIfKnown(Pod.all), let isIPv6 = setup.ranges?.dnsAddress?.isIPv6 else {
+      return
+    }
+    let allowed = setup[\.podRange] + setup[\.dnsClients]
+    let addresses = pods.unsorted.filter { !$0.spec.hostNetwork && !$0.hasFinished }.flatMap(
+      \.status.addresses
+    ).compactMap(AddressRange.host)
+    let foreign = addresses.filter { host in
+      host.isIPv6 == isIPv6 && !setup[\.podRange].contains { $0.contains(host) }
+    }
+    guard
+      let refused = foreign.filter({ host in !allowed.contains { $0.contains(host) } }).map(
+        \.description
+      ).min()
+    else { return }
+    let ranges = (isIPv6 ? [48, 32, 16] : [16, 12, 8]).compactMap {
+      AddressRange("\(refused)/\($0)")
+    }
+    let range = ranges.first { foreign.allSatisfy($0.contains) }?.description ?? "RANGE"
+    pass.alerts.append(
+      Alert(
+        ConditionID("dns-clients", kind: Alert.failover),
+        text: "DNS refuses the pod at \(refused), which is outside of the pod-range",
+        fix: "name the range of your network plugin: muster set dns.clients=\(range)"))
   }
 
   private func ports(_ number: Int) -> [ServicePort] {

@@ -5,10 +5,7 @@ import Projections
 /// Runs metrics-server on every control-plane node, so that one is left while there is an API.
 package struct MetricsServerController: Controller {
   private static let objectName = "muster-metrics-server"
-  private static let image = "registry.k8s.io/metrics-server/metrics-server:v0.8.1"
   private static let apiName = "v1beta1.metrics.k8s.io"
-  /// Those with which operators keep applications off the control plane.
-  private static let serverTaints = [NodeController.controlPlaneLabel, "CriticalAddonsOnly"]
   /// Finds the APIService, which may be that of another metrics-server.
   package static let apiQuery: ObjectQuery<Manifest<Kinds.APIService>> = Manifest.named(apiName)
 
@@ -24,15 +21,18 @@ package struct MetricsServerController: Controller {
     ]
     objects.keep(
       Kinds.Service.self, named: objects.name, in: AddOnObjects.namespace, ["spec": service], &pass)
-    guard let hasPod = keepPods(objects, &pass), let apis = pass.list(Self.apiQuery) else {
+    let pods = keepPods(objects, &pass)
+    guard let apis = pass.list(Self.apiQuery) else {
       return condition.note(nil, &pass)
     }
     let api = apis[Self.apiName]
     // An API that nobody serves keeps every namespace from being deleted.
-    if hasPod || api != nil {
+    if pods?.hasReady == true || api != nil {
       objects.keep(Kinds.APIService.self, named: Self.apiName, ["spec": Self.api], &pass)
     }
-    let found = objects.isWanted ? finding(objects, hasPod: hasPod, api: api, pass) : nil
+    let found = pods.map {
+      $0.finding(about: name, objects, pass) ?? finding(objects, api: api, pass)
+    }
     condition.note(found, &pass)
   }
 
@@ -55,7 +55,7 @@ package struct MetricsServerController: Controller {
   }
 
   /// The pods verify kubelets by a CA that they read only at their start, so they restart with it.
-  private func keepPods(_ objects: AddOnObjects, _ pass: inout ControllerPass) -> Bool? {
+  private func keepPods(_ objects: AddOnObjects, _ pass: inout ControllerPass) -> AddOnPods? {
     var certificates = ""
     var version = JSONValue.null
     if objects.isWanted {
@@ -70,22 +70,28 @@ package struct MetricsServerController: Controller {
     let spec: JSONValue = [
       "nodeSelector": .object([NodeController.controlPlaneLabel: ""]),
       // With every taint tolerated, a node that shuts down would get and reject pod after pod.
-      "tolerations": .array(Self.serverTaints.map { ["key": .string($0), "operator": "Exists"] }),
+      "tolerations": AddOnObjects.serverTolerations,
       "volumes": [
         ["name": "tmp", "emptyDir": ["medium": "Memory"]],
         ["name": "kubelets", "configMap": ["name": .string(objects.name)]],
       ],
     ]
     let metadata: JSONValue = ["annotations": ["muster/authority": .string(version.fingerprint)]]
+    let pin = Pin.metricsServer
+    func fields(_ version: String) -> JSONValue {
+      objects.daemonSet(
+        container: Self.container.merged(with: ["image": .string(pin.image(version))]),
+        pod: ["metadata": metadata, "spec": spec])
+    }
     return objects.keepPods(
-      container: Self.container, pod: ["metadata": metadata, "spec": spec], &pass)
+      fields(pin.chosen(in: pass.cluster.setup) ?? pin.versions[0]),
+      earlier: fields(pin.versions[pin.versions.count - 1]), &pass)
   }
 
   /// The API servers keep trying an APIService, and write the outcome into its status.
   private func finding(
-    _ objects: AddOnObjects, hasPod: Bool, api: Manifest<Kinds.APIService>?, _ pass: ControllerPass
+    _ objects: AddOnObjects, api: Manifest<Kinds.APIService>?, _ pass: ControllerPass
   ) -> AddOnCondition.Finding {
-    guard hasPod else { return .fails(objects.alert("no pod of metrics-server is ready", pass)) }
     let available = api?.body["status"]["conditions"].elements.first { $0["type"] == "Available" }
     guard available?["status"] == "True" else {
       let reason = available?["message"].text ?? "it is not registered yet"
@@ -108,7 +114,7 @@ package struct MetricsServerController: Controller {
   ]
 
   private static let container: JSONValue = [
-    "name": "metrics-server", "image": .string(image),
+    "name": "metrics-server",
     "args": .array(arguments.map(JSONValue.string)),
     "resources": ["requests": ["cpu": "20m", "memory": "48Mi"]],
     "volumeMounts": [

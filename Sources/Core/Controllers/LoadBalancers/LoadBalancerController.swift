@@ -13,6 +13,10 @@ package struct LoadBalancerController: Controller {
   /// How often a node is asked for its ports, and the link about an address that is taken.
   private static let portInterval = Duration.seconds(30)
   private static let probeInterval = Duration.seconds(60)
+  /// A program that restarts within this time finds its port as it left it.
+  private static let portMemory = Duration.seconds(600)
+  /// Stands among the ports of a machine after `muster stop`, which forwards nothing.
+  package static let stoppedMark: String = "stopped"
 
   package let name: String = "load-balancers"
   /// The nodes that could hold each address of the pool that is in use; nil while that is not
@@ -23,6 +27,8 @@ package struct LoadBalancerController: Controller {
   /// The Services without an address, and when the last of them was first seen.
   private var unserved: Set<String> = []
   private var lastArrival = Duration.zero
+  /// When a program of each machine last had a port.
+  private var portUses: [NodeID: [String: Duration]] = [:]
 
   package mutating func plan(_ pass: inout ControllerPass) {
     guard pass.cluster.setup.balancesLoad else { return takeAddressesBack(&pass) }
@@ -133,6 +139,11 @@ package struct LoadBalancerController: Controller {
     let plan = ServiceAddresses(services, on: machines, homes: homes)
     for service in services {
       let name = service.fullName
+      if let wish = service.spec.loadBalancerIP, let own = plan.addresses[name], !own.isEmpty,
+        !own.map(\.description).contains(wish)
+      {
+        warn(ofIgnored: wish, of: name, &pass)
+      }
       publish(
         plan.addresses[name] ?? [], of: service,
         else: plan.problems[name] == nil ? .idle : .refused, &pass)
@@ -140,8 +151,19 @@ package struct LoadBalancerController: Controller {
     report(plan, &pass)
   }
 
+  private func warn(ofIgnored wish: String, of service: String, _ pass: inout ControllerPass) {
+    guard pass.alerts.count < Self.alertLimit else { return }
+    let pool = AddressPool.host(wish)?.description ?? "FIRST-LAST"
+    pass.alerts.append(
+      Alert(
+        ConditionID("service-address", kind: Alert.failover), of: service,
+        text:
+          "the Service \(service) has the nodes' addresses, since a loadBalancerIP needs a pool",
+        fix: "with an address for each LoadBalancer: muster set \(SettingKey.pool)=\(pool)"))
+  }
+
   /// Returns nil until each member was asked. One whose agent is away keeps the ports that it had.
-  private func machines(_ members: [Member], _ pass: inout ControllerPass)
+  private mutating func machines(_ members: [Member], _ pass: inout ControllerPass)
     -> [ServiceAddresses.Machine]?
   {
     let replies = members.compactMap { member in
@@ -156,8 +178,16 @@ package struct LoadBalancerController: Controller {
       hostPorts[pod.spec.nodeName, default: []] += pod.hostPorts
     }
     return zip(members, replies).compactMap { member, reply in
-      guard case .ports(let ports) = reply.result else { return nil }
+      guard case .ports(let ports) = reply.result, !ports.contains(Self.stoppedMark) else {
+        return nil
+      }
+      var uses = (portUses[member.id] ?? [:]).filter {
+        $0.value >= max(lastArrival, reply.time - Self.portMemory)
+      }
+      for port in ports { uses[port] = reply.time }
+      portUses[member.id] = uses
       var machine = ServiceAddresses.Machine(member, ports: ports)
+      machine.recentPorts = Set(uses.keys)
       machine.podPorts = Set(hostPorts[member.name] ?? [])
       return machine
     }

@@ -17,6 +17,8 @@ struct ServiceAddresses: Sendable {
     var ports: Set<String>
     /// The host ports of its pods.
     var podPorts: Set<String> = []
+    /// Those that its programs had a short while ago.
+    var recentPorts: Set<String> = []
 
     /// - Parameter ports: those that its programs use, like `TCP/22`.
     init(_ member: Member, ports: [String]) {
@@ -115,6 +117,10 @@ struct ServiceAddresses: Sendable {
       let held = service.tenure == nil ? [] : service.addresses
       let free = fitting.filter { place in
         let machine = machines[place]
+        if !held.isEmpty, !held.contains(machine.host), !machine.recentPorts.isDisjoint(with: ports)
+        {
+          return false
+        }
         return machine.ports.isDisjoint(with: ports)
           && (held.contains(machine.host) || machine.podPorts.isDisjoint(with: ports))
       }

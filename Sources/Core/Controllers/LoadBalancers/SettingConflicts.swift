@@ -1,4 +1,5 @@
 package import Membership
+import Projections
 
 extension KubernetesSetup {
   private static let proxyMode = "\(Component.proxy.rawValue).proxy-mode"
@@ -9,6 +10,7 @@ extension KubernetesSetup {
   /// that has such settings already can still change all others.
   package func conflict(after changes: [Setting]) -> String? {
     partition(after: changes) ?? excess(after: changes)
+      ?? changes.compactMap { Pin.problem($0) ?? TraefikPod.problem($0) }.first
   }
 
   private func excess(after changes: [Setting]) -> String? {

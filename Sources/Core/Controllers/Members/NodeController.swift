@@ -8,6 +8,10 @@ struct NodeController: Controller {
   static let controlPlaneLabel = "node-role.kubernetes.io/control-plane"
   /// Has the last address that muster gave a Node.
   static let addressAnnotation = "muster/address"
+  /// Marks the taint of the setting `dedicated-servers`. An operator's own one stays.
+  private static let dedicatedAnnotation = "muster/dedicated"
+  /// For so long after its registration, a Node can ask for role labels.
+  private static let roleSeconds: Int64 = 600
 
   let name = "nodes"
   let needsLeadership = false
@@ -31,10 +35,66 @@ struct NodeController: Controller {
           $0.spec.podCIDR = $0.spec.podCIDRs.first
         }
       }
+      giveRoles(to: node, &pass)
+      dedicate(node, if: member.isControlPlane && setup[\.dedicatedServers], &pass)
+      warnOfBudgets(on: node, member, &pass)
       endDrain(of: node, member, &pass)
       giveAddress(to: node, member, &pass)
     }
     for node in nodes { warnIfLeftBehind(node, &pass) }
+  }
+
+  /// A kubelet may not set role labels, so it registers with others that stand for them.
+  private func giveRoles(to node: Node, _ pass: inout ControllerPass) {
+    let prefix = KubernetesNames.requestedRoleLabel
+    let requests = node.metadata.labels.filter { $0.key.hasPrefix(prefix) }
+    guard !requests.isEmpty,
+      node.metadata.creationTimestamp
+        > pass.situation.wallTime.adding(seconds: -Self.roleSeconds).rfc3339
+    else { return }
+    pass.update(node, to: "give the Node \(node.fullName) its role labels") { node in
+      for (key, value) in requests {
+        let role = String(key.dropFirst(prefix.count))
+        node.metadata.labels[key] = nil
+        if !KubernetesNames.reservedRoles.contains(role) {
+          node.metadata.labels[KubernetesNames.roleLabel + role] = value
+        }
+      }
+    }
+  }
+
+  private func dedicate(_ node: Node, if isWanted: Bool, _ pass: inout ControllerPass) {
+    let taint = Taint(key: Self.controlPlaneLabel, effect: "NoSchedule")
+    pass.update(node, to: "set the taints of the Node \(node.fullName)") { node in
+      if isWanted, !node.has(taint) {
+        node.add(taint)
+        node.metadata.annotations[Self.dedicatedAnnotation] = "true"
+      } else if !isWanted,
+        node.metadata.annotations.removeValue(forKey: Self.dedicatedAnnotation) != nil
+      {
+        node.remove(taint)
+      }
+    }
+  }
+
+  private func warnOfBudgets(on node: Node, _ member: Member, _ pass: inout ControllerPass) {
+    guard node.spec.unschedulable, let budgets = pass.listIfKnown(PodDisruptionBudget.all),
+      !budgets.isEmpty,
+      let pods = pass.listIfKnown(Pod.on(node: member.name))
+    else { return }
+    let movable = pods.filter { !$0.isOfNode && !$0.metadata.isEnding }
+    for budget in budgets {
+      let held = movable.filter(budget.holds).map(\.fullName)
+      guard !held.isEmpty else { continue }
+      let place = budget.metadata.namespace
+      pass.alerts.append(
+        Alert(
+          ConditionID("drain-budget", kind: Alert.failover), of: budget.fullName,
+          text: escapedForDisplay(
+            "the disruption budget \(budget.fullName) blocks the drain of \(member.name): "
+              + "it holds \(shortList(held))"),
+          fix: "add a replica, or relax the budget. See: \(pass.kubectl) -n \(place) get pdb"))
+    }
   }
 
   /// Its machine may come back, so only the operator can give its pods up. Kubernetes takes it for

@@ -26,7 +26,11 @@ struct Attempts: Sendable {
   init(at change: PlannedChange) {
     action = change.action
     isQuestion = change.isQuestion
-    isJob = if case .volumeJob = change.errand { true } else { false }
+    isJob =
+      switch change.errand {
+      case .volumeJob, .orderCertificate: true
+      default: false
+      }
   }
 
   mutating func end(with outcome: ChangeOutcome, at now: Duration) {

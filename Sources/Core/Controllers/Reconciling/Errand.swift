@@ -18,12 +18,16 @@ package enum Errand: Hashable, Sendable {
   /// Opens a TCP connection, and closes it.
   case connect(Host, port: UInt16)
   case readKubeletAuthority
+  /// Asks which keys a Secret has. The cache has no content of users' Secrets.
+  case listKeys(ofSecret: String, namespace: String, version: String)
+  /// Ends when the Secret has the certificate, or the order has failed.
+  case orderCertificate(CertificateOrder)
 
   /// Whether it changes nothing, and so needs neither leadership nor a majority.
   var isQuestion: Bool {
     switch self {
-    case .makeFolder, .trashFolder, .volumeJob, .switchOff: false
-    case .findFolder, .listPorts, .probe, .resolve, .connect, .readKubeletAuthority: true
+    case .makeFolder, .trashFolder, .volumeJob, .switchOff, .orderCertificate: false
+    case .findFolder, .listPorts, .probe, .resolve, .connect, .readKubeletAuthority, .listKeys: true
     }
   }
 }
@@ -38,12 +42,14 @@ package enum ErrandResult: Equatable, Sendable {
   case notSwitchedOff(problem: String?)
   /// Like `TCP/22`.
   case ports([String])
+  case keys([String])
   case addressIsFree(Bool)
   /// The IP address of a name; the name itself if it has none.
   case resolved(Host)
   case accepts(Bool)
   /// The certificates differ at each reading. Those of the Kubernetes CA, `root`, do not.
   case authority(certificates: String, root: String)
+  case ordered(OrderOutcome)
 }
 
 /// What became of the attempts at an errand.

@@ -30,13 +30,30 @@ package struct Manifest<Kind: ManifestKind>: APIObject {
   }
 }
 
-/// The kinds that add-ons consist of.
+/// The kinds that add-ons consist of, or look at.
 package enum Kinds {
   private static let rbac = "rbac.authorization.k8s.io/v1"
+
+  package enum AdmissionPolicy: ManifestKind {
+    package static let kind: ObjectKind = .init(
+      "ValidatingAdmissionPolicy", resource: "validatingadmissionpolicies",
+      apiVersion: "admissionregistration.k8s.io/v1")
+  }
+
+  package enum AdmissionPolicyBinding: ManifestKind {
+    package static let kind: ObjectKind = .init(
+      "ValidatingAdmissionPolicyBinding", resource: "validatingadmissionpolicybindings",
+      apiVersion: "admissionregistration.k8s.io/v1")
+  }
 
   package enum APIService: ManifestKind {
     package static let kind: ObjectKind = .init(
       "APIService", resource: "apiservices", apiVersion: "apiregistration.k8s.io/v1")
+  }
+
+  package enum Certificate: ManifestKind {
+    package static let kind: ObjectKind = .init(
+      "Certificate", resource: "certificates", apiVersion: "cert-manager.io/v1")
   }
 
   package enum ClusterRole: ManifestKind {
@@ -56,9 +73,33 @@ package enum Kinds {
       "DaemonSet", resource: "daemonsets", apiVersion: "apps/v1")
   }
 
+  package enum GatewayClass: ManifestKind {
+    package static let kind: ObjectKind = .init(
+      "GatewayClass", resource: "gatewayclasses", apiVersion: "gateway.networking.k8s.io/v1")
+  }
+
+  package enum HTTPRoute: ManifestKind {
+    package static let kind: ObjectKind = .init(
+      "HTTPRoute", resource: "httproutes", apiVersion: "gateway.networking.k8s.io/v1")
+  }
+
   package enum IngressClass: ManifestKind {
     package static let kind: ObjectKind = .init(
       "IngressClass", resource: "ingressclasses", apiVersion: "networking.k8s.io/v1")
+  }
+
+  package enum IngressRoute: ManifestKind {
+    package static let kind: ObjectKind = .init(
+      "IngressRoute", resource: "ingressroutes", apiVersion: "traefik.io/v1alpha1")
+  }
+
+  package enum Middleware: ManifestKind {
+    package static let kind: ObjectKind = .init(
+      "Middleware", resource: "middlewares", apiVersion: "traefik.io/v1alpha1")
+  }
+
+  package enum Pod: ManifestKind {
+    package static let kind: ObjectKind = KubernetesObjects.Pod.kind
   }
 
   package enum RoleBinding: ManifestKind {

@@ -47,8 +47,10 @@ extension KubernetesSetup {
 }
 
 extension SettingTable {
-  /// The rows to whose first values `muster unset` returns.
-  fileprivate static let resettable = recorded.filter { $0.setBy == nil }
+  /// The rows to whose first values `muster unset` returns. The plugins have no value for "off".
+  fileprivate static let resettable = recorded.filter {
+    $0.setBy == nil && $0.name != SettingKey.cniPlugins
+  }
 
   /// Returns the values that a new cluster records, except those that a member is too old for.
   /// - Parameter hasPrograms: whether muster has fetched the cluster's programs.

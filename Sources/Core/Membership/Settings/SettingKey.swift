@@ -28,6 +28,8 @@ package enum SettingKey {
   package static let registryLogin: String = "registry-login."
   /// `image.NAME` has the archive of that image.
   package static let image: String = "image."
+  package static let traefik: String = "traefik."
+  package static let version: String = "version."
   package static let cniPlugins: String = SettingTable.rows.cniPlugins.name
   /// The operator's own configuration for encrypted Secrets.
   package static let ownEncryption: String = "kube-apiserver.encryption-provider-config"

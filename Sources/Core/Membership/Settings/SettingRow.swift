@@ -124,7 +124,7 @@ extension SettingTable {
   package static let named: [SettingDefinition] = recorded + [release] + policy.map(\.definition)
   /// All rows, in the order of the help and the manual.
   package static let all: [SettingDefinition] =
-    [flags, mirrors, authorities, logins, images] + named
+    [flags, mirrors, authorities, logins, images, traefikFlags, versions] + named
 
   private static let byName = Dictionary(named.map { ($0.name, $0) }) { first, _ in first }
 
@@ -135,6 +135,8 @@ extension SettingTable {
     if key.hasPrefix(SettingKey.registryCA) { return authorities }
     if key.hasPrefix(SettingKey.registryLogin) { return logins }
     if key.hasPrefix(SettingKey.image) { return images }
+    if key.hasPrefix(SettingKey.traefik) { return traefikFlags }
+    if key.hasPrefix(SettingKey.version) { return versions }
     guard let (component, name) = SettingKey.flag(key) else { return nil }
     var row = flags
     row.restarts = [component]

@@ -25,6 +25,9 @@ package struct SettingTable: Sendable {
   package let dnsZones = SettingRow(
     "dns.zones", .file, restarts: [.dns], since: "0.3.0", help: "further zones for CoreDNS",
     page: "AddOns.md")
+  package let dnsClients = SettingRow(
+    "dns.clients", .ranges, restarts: [.dns], since: "0.5.0",
+    help: "the addresses that another network plugin gives to pods", page: "AddOns.md")
   package let storage = SettingRow(
     "hostpath-storage", .onOff, new: "on", older: "off", needsPrograms: true, since: "0.3.0",
     help: "whether claims get folders on the nodes as volumes", page: "AddOns.md")
@@ -34,13 +37,39 @@ package struct SettingTable: Sendable {
     page: "Volumes.md")
   package let ingress = SettingRow(
     "ingress", .onOff, older: "off", since: "0.4.0", help: "whether Traefik serves Ingresses",
-    page: "ReachingApplications.md")
+    page: "Ingress.md")
   package let ingressNodes = SettingRow(
     "ingress.nodes", .nodeNames, since: "0.5.0", help: "the only nodes that run the ingress",
-    page: "ReachingApplications.md")
+    page: "Ingress.md")
+  package let ingressGuard = SettingRow(
+    "ingress.guard", .onOff, new: "on", older: "off", needsPrograms: true, since: "0.5.0",
+    help: "whether an Ingress is refused if its protection would have no effect", page: "Ingress.md"
+  )
   package let metricsServer = SettingRow(
     "metrics-server", .onOff, older: "off", since: "0.4.0",
     help: "whether kubectl top and autoscalers get figures", page: "Charts.md")
+
+  // MARK: Certificates for Ingresses
+
+  package let acmeEmail = SettingRow(
+    "acme.email", .word("an email address", with: "@._+-") { $0.split(separator: "@").count == 2 },
+    since: "0.5.0",
+    help: "the contact with which muster orders certificates for Ingresses", page: "HTTPS.md")
+  package let acmeDirectory = SettingRow(
+    "acme.directory", .word("a URL with https", with: ":/._~[]%-") { $0.hasPrefix("https://") },
+    since: "0.5.0",
+    help: "the ACME directory of another authority than Let's Encrypt", page: "HTTPS.md")
+  package let acmeCA = SettingRow(
+    "acme.ca", .file, since: "0.5.0", help: "the CA of that directory's server", page: "HTTPS.md")
+  package let acmeDNS = SettingRow(
+    "acme.dns", .word("a DNS provider of lego", with: "-") { $0 != "manual" }, since: "0.5.0",
+    help: "the provider for DNS-01, in place of HTTP-01", page: "HTTPS.md")
+  package let acmeCredentials = SettingRow(
+    "acme.credentials", .secretFile, since: "0.5.0",
+    help: "lego's variables, such as that provider's token", page: "HTTPS.md")
+  package let acmeResolvers = SettingRow(
+    "acme.resolvers", .hosts, since: "0.5.0",
+    help: "the name servers that lego asks, in place of the machine's", page: "HTTPS.md")
 
   // MARK: Names and addresses
 
@@ -66,6 +95,9 @@ package struct SettingTable: Sendable {
   package let failover = SettingRow(
     "failover", .onOff, new: "on", older: "off", restarts: [.kubelet], since: "0.3.0",
     help: "whether traffic and pods move off a machine that is down", page: "Failover.md")
+  package let dedicatedServers = SettingRow(
+    "dedicated-servers", .onOff, older: "off", since: "0.5.0",
+    help: "whether a taint keeps new pods off the control-plane nodes", page: "Unattended.md")
   package let probes = SettingRow(
     "probes", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.kubelet],
     since: "0.4.0", help: "whether nodes try what a pod does, and adapt the network to it",
@@ -138,6 +170,13 @@ extension SettingTable {
   static let images = SettingDefinition(
     name: "image.NAME", syntax: .image, restarts: [.containerd], since: "0.4.0",
     help: "an image that every node has", page: "Images.md")
+  static let traefikFlags = SettingDefinition(
+    name: "traefik.FLAG", syntax: SettingType.text.syntax, since: "0.5.0",
+    help: "an argument of the ingress", page: "Ingress.md")
+  static let versions = SettingDefinition(
+    name: "version.PROGRAM",
+    syntax: SettingType.word("a version or an image", with: "._/:@-") { _ in true }.syntax,
+    since: "0.5.0", help: "another version than muster's own choice", page: "Versions.md")
   static let release = SettingDefinition(
     name: "kubernetes", syntax: SettingType.text.syntax, setBy: "muster upgrade",
     help: "the releases that the nodes report")

@@ -64,6 +64,20 @@ extension SettingType<String?> {
     return Self(syntax: syntax) { $0 }
   }
 
+  /// Letters and digits of ASCII, and some signs.
+  static func word(
+    _ summary: String, with signs: String, _ fits: @escaping @Sendable (String) -> Bool
+  ) -> Self {
+    Self(
+      summary,
+      parse: { text in
+        let isPlain = text.allSatisfy {
+          $0.isASCII && ($0.isLetter || $0.isNumber || signs.contains($0))
+        }
+        return (1...250).contains(text.count) && isPlain && fits(text) ? text : nil
+      })
+  }
+
   static var domain: Self {
     let syntax = SettingSyntax(
       summary: "a domain", normalized: { $0.lowercased() },

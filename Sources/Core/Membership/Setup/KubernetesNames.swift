@@ -8,4 +8,10 @@ package enum KubernetesNames {
   package static let probeUIDPrefix: String = "probe"
   /// Where CoreDNS listens on each node.
   package static let dnsPort: Int = 1053
+
+  /// Begins a role label, and the label that stands for it while a kubelet registers its Node.
+  package static let roleLabel: String = "node-role.kubernetes.io/"
+  package static let requestedRoleLabel: String = "role.muster/"
+  /// The roles that no node may give itself.
+  package static let reservedRoles: Set<String> = ["control-plane", "master", "etcd"]
 }

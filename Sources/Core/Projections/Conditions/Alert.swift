@@ -18,6 +18,8 @@ package struct Alert: Codable, Hashable, Sendable {
   package static let networkPolicy: String = "network-policy"
   /// Pods wait for a fence, or a floating address or a Service for a node.
   package static let failover: String = "failover"
+  /// An Ingress is not served as it is written, or has no certificate yet.
+  package static let ingress: String = "ingress"
 
   /// The subject of a condition that is about no single node or object.
   package static let wholeCluster: String = "cluster"
@@ -68,7 +70,7 @@ package struct Alert: Codable, Hashable, Sendable {
   }
 
   package var isAboutKubernetes: Bool {
-    [Self.kubernetes, Self.networkPolicy, Self.failover].contains(kind)
+    [Self.kubernetes, Self.networkPolicy, Self.failover, Self.ingress].contains(kind)
   }
 }
 

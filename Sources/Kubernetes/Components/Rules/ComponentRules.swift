@@ -76,6 +76,9 @@ class ComponentRules {
   /// Throws why the process must not start.
   func willStart(on supervisor: isolated Supervisor) throws {}
 
+  /// Returns a line of a failed process's output as the operator should read it.
+  func explained(_ line: String, on supervisor: isolated Supervisor) -> String { line }
+
   // MARK: Before and after the rounds
 
   /// Sees the process and the records that the last agent left behind.

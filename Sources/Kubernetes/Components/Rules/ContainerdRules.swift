@@ -24,6 +24,12 @@ final class ContainerdRules: ComponentRules {
     supervisor.runs(.containerd) ? supervisor.probe.kernelObstacle : nil
   }
 
+  func note(on supervisor: isolated Supervisor) -> String? {
+    guard supervisor.runs(.containerd), supervisor.machine.stacksAppArmor else { return nil }
+    return "with this kernel's AppArmor, what kubectl exec or a probe starts may be unable to send "
+      + "signals; see \"Ubuntu\" in the manual's Requirements.md"
+  }
+
   /// Returns the folder of its program; nil if the node uses the machine's runtime.
   func folder(on supervisor: isolated Supervisor) -> String? {
     supervisor.runs(.containerd) ? supervisor.programs[.containerd]?.path : nil

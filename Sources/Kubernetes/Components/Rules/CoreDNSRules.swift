@@ -33,6 +33,16 @@ final class CoreDNSRules: ComponentRules {
     return await super.mayStart(state, on: supervisor)
   }
 
+  override func explained(_ line: String, on supervisor: isolated Supervisor) -> String {
+    let node = supervisor.node
+    let digest = SettingKey.file(supervisor.records.settings(of: .dns)[SettingKey.dnsZones])
+    guard let zones = digest.flatMap(SettingFiles(node.directory, as: node.role).read) else {
+      return line
+    }
+    let configuration = FileSystem.text(of: ComponentFile.dnsConfiguration.path(in: node.directory))
+    return NodeDNS.locating(line, in: configuration, zones: String(decoding: zones, as: UTF8.self))
+  }
+
   /// Refuses to turn the add-on on without its program.
   func requirePossible(_ changes: [String: String], on supervisor: isolated Supervisor) throws {
     if AddOn.dns.isOn(in: changes), isMissing(on: supervisor) {

@@ -100,6 +100,10 @@ final class KubeletRules: ComponentRules {
 
   /// The kubelet needs the same cgroup driver as the machine's containerd.
   override func willPlan(_ state: ComponentState, on supervisor: isolated Supervisor) async {
+    if state.process == nil || state.mustRestart { supervisor.records.hasKubeletOfWorker = nil }
+    supervisor.machine.kubeletRole = supervisor.records.hasKubeletOfWorker.map {
+      $0 ? .worker : .controlPlane
+    }
     guard supervisor.machine.ownRuntime == nil else { return }
     guard state.process == nil || runtime == nil else { return }
     if supervisor.probe.hasRuntime(at: ComponentPlan.defaultRuntime) {

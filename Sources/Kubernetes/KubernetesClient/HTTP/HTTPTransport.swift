@@ -11,8 +11,6 @@ package struct HTTPTransport: APITransport {
   private static let headLimit = TimeAmount.seconds(5)
   private static let bodyLimit = Duration.seconds(30)
   private static let largestBody = 64 << 20
-  private static let onlyMetadata =
-    "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 
   private let connection: APIConnection
   private let kubelet: String?
@@ -84,7 +82,7 @@ package struct HTTPTransport: APITransport {
     var message = session.request(request.target)
     message.method = HTTPMethod(rawValue: request.method.rawValue)
     message.headers.add(
-      name: "accept", value: request.wantsOnlyMetadata ? Self.onlyMetadata : "application/json")
+      name: "accept", value: request.acceptedType)
     if let kubelet {
       message.headers.add(name: "impersonate-user", value: "system:node:\(kubelet)")
       message.headers.add(name: "impersonate-group", value: "system:nodes")

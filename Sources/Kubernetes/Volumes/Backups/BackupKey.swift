@@ -3,6 +3,7 @@ import Crypto
 import FoundationEssentials
 package import Membership
 package import Platform
+import YAML
 
 /// The one key that an operator keeps. Each volume has a password that follows from it, so a node
 /// that saves its own volumes can read no others.
@@ -50,25 +51,18 @@ package struct BucketCredentials: Sendable {
   /// Reads lines as a shell, Docker or AWS's own file has them. No message quotes them.
   package init(parsing text: String) throws(Failure) {
     var variables: [String: String] = [:]
-    for (number, line) in zip(
-      1..., text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline))
-    {
-      let content = TypedValue.trimmed(line)
-      guard let first = content.first, !"#;[".contains(first) else { continue }
-      let parts = content.trimmingPrefix("export ").split(separator: "=", maxSplits: 1)
-      let typed = TypedValue.trimmed(parts.first ?? "").uppercased()
-      let name = ["REGION", "AWS_REGION"].contains(typed) ? "AWS_DEFAULT_REGION" : typed
-      guard parts.count == 2, (Self.required + Self.optional).contains(name) else {
+    let lines: [VariableFile.Variable]
+    do { lines = try VariableFile.parse(text) } catch {
+      throw Failure("line \(error.line ?? 1) of the credentials: \(error.reason)", .usage)
+    }
+    for line in lines {
+      let name = ["REGION", "AWS_REGION"].contains(line.name) ? "AWS_DEFAULT_REGION" : line.name
+      guard (Self.required + Self.optional).contains(name) else {
         let names = joinedList(Self.required + Self.optional, "or")
-        throw Failure("line \(number) of the credentials does not set \(names)", .usage)
+        throw Failure("line \(line.line) of the credentials does not set \(names)", .usage)
       }
-      var value = TypedValue.trimmed(parts[1])
-      if value.count > 1, value.first == value.last, value.first == "\"" || value.first == "'" {
-        value = String(value.dropFirst().dropLast())
-      }
-      guard !value.isEmpty, isPrintable(value), variables.updateValue(value, forKey: name) == nil
-      else {
-        throw Failure("line \(number) of the credentials has no value, or a second one", .usage)
+      guard isPrintable(line.value), variables.updateValue(line.value, forKey: name) == nil else {
+        throw Failure("line \(line.line) of the credentials has no value, or a second one", .usage)
       }
     }
     guard Self.required.allSatisfy(variables.keys.contains) else {
@@ -80,7 +74,6 @@ package struct BucketCredentials: Sendable {
   /// Returns what the setting's file has. The log has its digest, which the salt keeps from telling
   /// anything.
   package func file(salt: [UInt8]) -> [UInt8] {
-    let lines = variables.map { "\($0)=\"\($1)\"\n" }.sorted()
-    return Array(("# \(hex(salt))\n" + lines.joined()).utf8)
+    Array(VariableFile.text(of: variables, comment: hex(salt)).utf8)
   }
 }

@@ -31,7 +31,8 @@ struct JobLawTests {
     try machine.write(kind == .save ? mount : "", to: "/proc/self/mounts")
     try machine.write("THAWED\n", to: FakeNode.freezer)
     for file in [
-      "/target/cluster/config", ProgramStore(node.directory).restic, "/data-containerd/x",
+      "/target/cluster/config", ProgramStore(node.directory).path(of: .init(.restic, version: nil)),
+      "/data-containerd/x",
       Self.container,
     ] { try machine.write("", to: file) }
     node.log.admit(2)

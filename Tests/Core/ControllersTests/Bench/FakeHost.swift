@@ -25,6 +25,8 @@ final class FakeHost: ControllerHost {
     var missing: [NodeID] = []
     /// Answers in place of the usual ones.
     var results: [Errand: Result<ErrandResult, Failure>] = [:]
+    /// Carries out the order of a certificate.
+    var authority: @Sendable (CertificateOrder) throws -> OrderOutcome = { _ in .init(.nothing) }
   }
 
   let signals = [VersionSignal()]
@@ -112,10 +114,12 @@ final class FakeHost: ControllerHost {
     case .trashFolder: .noFolder
     case .volumeJob(let job, _): .jobEnded(VolumeJobResult(saved: saved(by: job)))
     case .switchOff: .notSwitchedOff(problem: nil)
+    case .listKeys(let name, _, _): .keys([name])
     case .listPorts: .ports([])
     case .probe: .addressIsFree(true)
     case .resolve(let host): .resolved(host)
     case .connect: .accepts(true)
+    case .orderCertificate(let order): .ordered(try state.authority(order))
     case .readKubeletAuthority: .authority(certificates: "CA \(errands.value.count)", root: "root")
     }
   }

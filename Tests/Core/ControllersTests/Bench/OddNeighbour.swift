@@ -84,6 +84,15 @@ struct OddNeighbour {
         "metadata": ["labels": labels],
         "endpoints": [["nodeName": "n2", "targetRef": target], ["nodeName": "n3"]],
       ])
+    let host: JSONValue = "\(count).odd.example"
+    let path: JSONValue = [
+      "path": pick(["/", "", "/`)"]), "pathType": "Prefix", "backend": ["service": ["name": "web"]],
+    ]
+    let tls: JSONValue = [
+      "hosts": ["shop.example"], "secretName": pick(["shop-tls", "../shop/shop-tls"]),
+    ]
+    try put(
+      Ingress.self, ["spec": ["rules": [["host": host, "http": ["paths": [path]]]], "tls": [tls]]])
     try put(RoleBinding.self, ["metadata": ["labels": victim("clusterrolebindings")["labels"]]])
     let later: JSONValue = [
       "spec": ["nodeName": "n2", "volumes": 1, "accessModes": 1, "egress": 1]

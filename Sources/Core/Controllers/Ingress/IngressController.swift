@@ -4,13 +4,9 @@ import Projections
 
 /// Runs Traefik on every node or on chosen ones, behind a Service of the type LoadBalancer.
 package struct IngressController: Controller {
-  private static let objectName = "muster-ingress"
-  private static let image = "docker.io/library/traefik:v3.7.20"
-  /// The first release of muster with that image, and the image of the releases before it.
-  private static let imageSince = "0.5.0"
-  private static let earlierImage = "docker.io/library/traefik:v3.7.1"
+  static let objectName = "muster-ingress"
   /// The first is the default. The second is MicroK8s's.
-  private static let classes = ["traefik", "public"]
+  static let classes = ["traefik", "public"]
   private static let defaultAnnotation = "ingressclass.kubernetes.io/is-default-class"
   /// The ports of its Service.
   package static let ports: [String] = ["TCP/80", "TCP/443"]
@@ -40,15 +36,16 @@ package struct IngressController: Controller {
     ]
     objects.keep(
       Kinds.Service.self, named: objects.name, in: AddOnObjects.namespace, ["spec": service], &pass)
-    // Traefik reads the CA only at its start, so it restarts at each stage of a rotation.
-    let authority = pass.cluster.rotation.map { "\($0.certificate) \($0.stage.name)" } ?? "first"
-    let pod: JSONValue = ["metadata": ["annotations": ["muster/authority": .string(authority)]]]
-    let image = JSONValue.string(Self.chooseImage(for: pass.cluster))
-    let container = Self.container.merged(with: ["image": image])
-    let hasPod = Self.placement(&pass).flatMap {
-      objects.keepPods(container: container, pod: pod.merged(with: $0), &pass)
+    guard let providers = IngressProviders(isWanted: objects.isWanted, &pass),
+      let placement = Self.placement(&pass)
+    else {
+      return condition.note(nil, &pass)
     }
-    let found = objects.isWanted ? finding(objects, hasPod: hasPod, &pass) : nil
+    providers.keepObjects(objects, &pass)
+    OwnRoutes.keepObjects(objects.only(if: providers.isCurrent), &pass)
+    let pod = TraefikPod(cluster: pass.cluster, providers: providers, objects: objects)
+    let found = objects.keepPods(pod.daemonSet(placement), earlier: pod.earlierDaemonSet, &pass)
+      .flatMap { finding(objects, pods: $0, &pass) }
     condition.note(found, &pass)
   }
 
@@ -79,25 +76,13 @@ package struct IngressController: Controller {
     ]
   }
 
-  /// The earlier image stays while an older leader would put it back. It also stays in a cluster
-  /// that has imported only that one, since its nodes may reach no registry.
-  private static func chooseImage(for cluster: Cluster) -> String {
-    func isImported(_ name: String) -> Bool {
-      cluster.setup.settings[SettingKey.image + name] != nil
-    }
-    let hasOlderServer = cluster.nodes.contains {
-      $0.isActive && $0.isControlPlane && $0.record.reported.precedes(imageSince)
-    }
-    return hasOlderServer || (isImported(earlierImage) && !isImported(image)) ? earlierImage : image
-  }
-
   private mutating func finding(
-    _ objects: AddOnObjects, hasPod: Bool?, _ pass: inout ControllerPass
+    _ objects: AddOnObjects, pods: AddOnPods, _ pass: inout ControllerPass
   )
     -> AddOnCondition.Finding?
   {
     let query = Manifest<Kinds.Service>.named(objects.name, in: AddOnObjects.namespace)
-    guard let hasPod, let services = pass.list(query) else { return nil }
+    guard let services = pass.list(query) else { return nil }
     let chosen = pass.cluster.setup[\.ingressNodes]
     if !chosen.isEmpty,
       !chosen.contains(where: { pass.cluster.node(named: $0)?.runs(.kubelet) == true })
@@ -106,7 +91,7 @@ package struct IngressController: Controller {
       return .fails(
         Alert("add-on", of: objects.name, text: text, fix: "muster set ingress.nodes=NODE,NODE"))
     }
-    guard hasPod else { return .fails(objects.alert("no pod of the ingress is ready", pass)) }
+    if let problem = pods.finding(about: "the ingress", objects, pass) { return problem }
     let given = services.flatMap { $0.body["status"]["loadBalancer"]["ingress"].elements }
     let hosts = given.compactMap { AddressPool.host($0["ip"].text) }
     guard let first = hosts.first else {
@@ -141,29 +126,5 @@ package struct IngressController: Controller {
     AddOnObjects.rule(
       ["get", "list", "watch"], on: ["ingresses", "ingressclasses"], in: "networking.k8s.io"),
     AddOnObjects.rule(["update"], on: ["ingresses/status"], in: "networking.k8s.io"),
-  ]
-
-  private static let arguments = [
-    "--entrypoints.web.address=:8000",
-    "--entrypoints.web.asdefault=true",
-    "--entrypoints.websecure.address=:8443",
-    "--entrypoints.websecure.asdefault=true",
-    "--entrypoints.websecure.http.tls=true",
-    // A pod that ends serves until the nodes send it no more.
-    "--entrypoints.web.transport.lifecycle.requestacceptgracetimeout=5s",
-    "--entrypoints.websecure.transport.lifecycle.requestacceptgracetimeout=5s",
-    "--entrypoints.ping.address=:8080",
-    "--ping.entrypoint=ping",
-    // Without this, the path /a would also get the requests for /about.
-    "--providers.kubernetesingress.strictprefixmatching=true",
-    "--providers.kubernetesingress.ingressendpoint.publishedservice=kube-system/\(objectName)",
-    "--global.checknewversion=false",
-    "--global.sendanonymoususage=false",
-  ]
-
-  private static let container: JSONValue = [
-    "name": "traefik", "args": .array(arguments.map(JSONValue.string)),
-    "resources": ["requests": ["cpu": "20m", "memory": "48Mi"]],
-    "readinessProbe": ["httpGet": ["path": "/ping", "port": 8080], "periodSeconds": 2],
   ]
 }

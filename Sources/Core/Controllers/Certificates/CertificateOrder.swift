@@ -1,0 +1,96 @@
+package import KubernetesObjects
+package import Membership
+
+/// One attempt to get a certificate into a Secret. Times are in seconds since 1970.
+package struct CertificateOrder: Hashable, Sendable {
+  /// Where the ingress answers the challenges of HTTP-01.
+  package static let challengePath: String = "/.well-known/acme-challenge"
+
+  package let namespace: String
+  package let secret: String
+  package let names: [String]
+  /// The address of the authority's directory.
+  package let directory: String
+  package let time: Int64
+
+  /// Finds the Service at whose addresses a challenge can be tried.
+  package static let ingress: ObjectQuery<Service> = Service.named(
+    IngressController.objectName, in: AddOnObjects.namespace)
+
+  /// Returns the Secret with a new certificate; nil if the existing one is somebody else's.
+  /// - Parameter data: `tls.crt` and `tls.key`, in Base64.
+  package func filled(
+    _ existing: KeySecret?, with data: [String: String], valid: ClosedRange<Int64>
+  ) -> KeySecret? {
+    guard existing.map({ DeliveredCertificate($0) != nil }) ?? true else { return nil }
+    var new =
+      existing ?? KeySecret.managed(secret, in: namespace, for: CertificateController.purpose)
+    new.type = "kubernetes.io/tls"
+    new.data.merge(data) { _, own in own }
+    let words =
+      [DeliveredCertificate.seal(of: new), directory, "\(valid.lowerBound)", "\(valid.upperBound)"]
+      + names
+    new.metadata.annotations[DeliveredCertificate.annotation] = words.joined(separator: " ")
+    return new
+  }
+}
+
+/// How an order ended.
+package struct OrderOutcome: Equatable, Sendable {
+  /// What it has cost of the authority's limits.
+  package enum Cost: String, Sendable { case nothing, failure, certificate }
+
+  package var cost: Cost
+  /// Empty if the Secret has the certificate.
+  package var problem: String
+  /// The names to which the authority has objected.
+  package var blamed: [String] = []
+  /// The time before which the authority wants no further attempt.
+  package var retryAfter: Int64 = 0
+
+  package init(_ cost: Cost, problem: String = "") {
+    self.cost = cost
+    self.problem = problem
+  }
+}
+
+/// What muster has put into a Secret.
+struct DeliveredCertificate {
+  static let annotation = "muster/certificate"
+
+  let directory: String
+  let start: Int64
+  let end: Int64
+  let names: [String]
+
+  /// Returns nil for a copy under another name, and if somebody has put another certificate there.
+  init?(_ secret: KeySecret) {
+    let words = (secret.metadata.annotations[Self.annotation] ?? "").split(separator: " ").map(
+      String.init)
+    guard secret.metadata.isManaged(for: CertificateController.purpose), words.count > 4,
+      words[0] == Self.seal(of: secret),
+      let start = UInt32(words[2]), let end = UInt32(words[3]), start < end
+    else { return nil }
+    directory = words[1]
+    self.start = Int64(start)
+    self.end = Int64(end)
+    names = Array(words[4...])
+  }
+
+  static func seal(of secret: KeySecret) -> String {
+    JSONValue.string("\(secret.fullName) \(secret.data["tls.crt"] ?? "")").fingerprint
+  }
+
+  var lifetime: Int64 { end - start }
+  /// With a third of its life left. One for less than ten days is renewed at half of its life.
+  var renewal: Int64 { end - lifetime / (lifetime < 10 * 86_400 ? 2 : 3) }
+  /// Half of the time for its renewal has passed then.
+  var alarm: Int64 { (renewal + end) / 2 }
+}
+
+extension KubernetesSetup {
+  /// The directory of the authority that gives the certificates for Ingresses.
+  package var acmeDirectory: String {
+    self[\.acmeDirectory] ?? "https://acme-v02.api.letsencrypt.org/directory"
+  }
+}

@@ -1,0 +1,147 @@
+import KubernetesObjects
+import Membership
+
+/// Finds out whether Traefik would let strangers reach what an Ingress protects.
+struct ProtectionCheck {
+  /// Why a protection has no effect, and the cure.
+  struct Gap {
+    let reason: String
+    let fix: String
+    /// Whether Traefik leaves out the route. Its requests then go to the next rule that matches.
+    var dropsRoute = false
+  }
+
+  private let providers: IngressProviders
+  /// The TLS options that the routes of each host ask for.
+  private var options: [String: Set<String>] = [:]
+  /// The full names of the Ingresses that answer with 403.
+  private var denied: Set<String> = []
+
+  init(_ all: ObjectList<Ingress>, _ providers: IngressProviders) {
+    self.providers = providers
+    for ingress in all.unsorted {
+      if ingress.isOwnRoute {
+        guard ingress.metadata.namespace == AddOnObjects.namespace else { continue }
+        if let name = ingress.metadata.annotations["muster/for"] { denied.insert(name) }
+      } else if let option = tlsOptions(of: ingress) {
+        for rule in ingress.spec.rules where !rule.paths.isEmpty {
+          options[rule.host, default: []].insert(option)
+        }
+      }
+    }
+  }
+
+  /// Returns an empty text for the default options; nil if it has no route for HTTPS.
+  private func tlsOptions(of ingress: Ingress) -> String? {
+    switch providers.provider(of: ingress) {
+    case .nginx: ingress[nginx: "auth-tls-secret"] == nil ? "" : ingress.fullName
+    case .standard where ingress.entryPoints.contains("websecure"):
+      ingress[router: "tls.options"].map { $0 == "default" ? "" : $0 } ?? ""
+    default: nil
+    }
+  }
+
+  /// Returns nil if an Ingress has no protection, or that works.
+  func gap(in ingress: Ingress, _ provider: IngressProviders.Provider, _ pass: inout ControllerPass)
+    -> Gap?
+  {
+    let check = IngressCheck(ingress: ingress, providers: providers)
+    if let annotation = IngressGuard.ignoredAnnotation(of: ingress, by: provider) {
+      let fix = IngressGuard.className(for: annotation).map { check.changeOfClass(to: $0, pass) }
+      let removal = "\(pass.command("annotate", ingress)) \(annotation)-"
+      return Gap(
+        reason: "its annotation \(annotation) has no effect",
+        fix: fix ?? "replace it with a middleware, and remove it: \(removal)")
+    }
+    // Traefik gives a host the default options if its routes disagree.
+    if tlsOptions(of: ingress)?.isEmpty == false,
+      let rule = ingress.spec.rules.first(where: { options[$0.host, default: []].count > 1 })
+    {
+      return Gap(
+        reason:
+          "another Ingress serves \(rule.host) without its client certificates or TLS options",
+        fix: "put all paths of that host into one Ingress")
+    }
+    guard provider == .nginx else { return missingMiddleware(of: ingress, &pass) }
+    if let snippet = IngressGuard.snippets.first(where: {
+      ingress.metadata.annotations[$0]?.isEmpty == false
+    }),
+      let fix = check.commandToSet(
+        "providers.kubernetesingressnginx.allowsnippetannotations", true, pass)
+    {
+      return Gap(
+        reason: "it has a \(snippet)", fix: "if you trust all namespaces: \(fix)", dropsRoute: true)
+    }
+    return unusablePassword(of: ingress, &pass) ?? unusableClientCA(of: ingress, &pass)
+  }
+
+  /// After any error, Traefik 3.7.1 asks for no password.
+  private func unusablePassword(of ingress: Ingress, _ pass: inout ControllerPass) -> Gap? {
+    guard let type = ingress[nginx: "auth-type"] else { return nil }
+    let form = ingress[nginx: "auth-secret-type"] ?? "auth-file"
+    guard ["basic", "digest"].contains(type), ["auth-file", "auth-map"].contains(form) else {
+      return Gap(
+        reason: "its auth-type or auth-secret-type is unknown", fix: pass.command("edit", ingress))
+    }
+    return unusableSecret(
+      "auth-secret", of: ingress, needing: form == "auth-file" ? "auth" : nil, &pass)
+  }
+
+  private func unusableClientCA(of ingress: Ingress, _ pass: inout ControllerPass) -> Gap? {
+    guard let name = ingress[nginx: "auth-tls-secret"] else { return nil }
+    guard name.contains("/") else {
+      return Gap(
+        reason: "its auth-tls-secret is not like NAMESPACE/NAME", fix: pass.command("edit", ingress)
+      )
+    }
+    return unusableSecret("auth-tls-secret", of: ingress, needing: "ca.crt", &pass)
+  }
+
+  /// - Parameter key: nil if any key will do.
+  private func unusableSecret(
+    _ annotation: String, of ingress: Ingress, needing key: String?, _ pass: inout ControllerPass
+  ) -> Gap? {
+    guard let secrets = pass.list(Secret.all) else { return nil }
+    let namespace = ingress.metadata.namespace
+    let name = String((ingress[nginx: annotation] ?? "").trimmingPrefix(namespace + "/"))
+    let gap = Gap(
+      reason:
+        "its namespace lacks the \(annotation) \(quoted(name)) with the key \(key ?? "of a user")",
+      fix: "create that Secret in \(namespace)")
+    guard let secret = secrets["\(namespace)/\(name)"] else { return gap }
+    let errand = Errand.listKeys(
+      ofSecret: name, namespace: namespace, version: secret.metadata.resourceVersion)
+    guard case .keys(let keys) = pass.ask("read the Secret \(secret.fullName)", errand)?.result
+    else {
+      return denied.contains(ingress.fullName) ? gap : nil
+    }
+    return keys.contains { $0 == key ?? $0 } ? nil : gap
+  }
+
+  private func missingMiddleware(of ingress: Ingress, _ pass: inout ControllerPass) -> Gap? {
+    let named = (ingress[router: "middlewares"].map(TypedValue.items) ?? []).filter { !$0.isEmpty }
+    guard let missing = named.first(where: { !exists($0, &pass) }) else { return nil }
+    let fix =
+      providers.hasMiddlewares
+      ? "name it as NAMESPACE-NAME@kubernetescrd. See: \(pass.kubectl) get middlewares -A"
+      : "\(pass.kubectl) apply -f \(IngressProviders.middlewareDefinitions)"
+    return Gap(reason: "there is no middleware \(quoted(missing))", fix: fix, dropsRoute: true)
+  }
+
+  private func exists(_ middleware: String, _ pass: inout ControllerPass) -> Bool {
+    guard !middleware.hasSuffix("@file") else {
+      // The operator may have added files to that ConfigMap.
+      let maps = pass.list(
+        ConfigMap.named(IngressController.objectName, in: AddOnObjects.namespace))
+      let name = middleware.prefix { $0 != "@" }
+      let files = maps?.map(\.data.values) ?? []
+      return files.joined().contains { $0.contains("\(name):") || $0.contains(".\(name).") }
+    }
+    guard providers.hasMiddlewares, let all = pass.list(Manifest<Kinds.Middleware>.all) else {
+      return false
+    }
+    return all.names.contains {
+      $0.split { "/.-".contains($0) }.joined(separator: "-") + "@kubernetescrd" == middleware
+    }
+  }
+}

@@ -1,0 +1,60 @@
+import Membership
+import Platform
+
+/// What a plan needs to know about its machine.
+struct MachineFacts: Equatable, Sendable {
+  /// The folder of muster's own containerd; nil if the node uses the machine's runtime.
+  var ownRuntime: String?
+  var usesSystemdCgroups = false
+  /// The node's address among the pods; nil without muster's network.
+  var podAddress: Host?
+  /// The name servers in /etc/resolv.conf.
+  var resolvers: [Host] = []
+  /// The file with the servers behind systemd's resolver, if the machine has one.
+  var upstreamFile: String?
+
+  /// The names that systemd's resolver answers with a loopback address from /etc/hosts, at which a
+  /// pod would reach itself. CoreDNS asks the servers behind that resolver for them.
+  var privateNames: [String] = []
+  var upstream: [Host] = []
+  /// The role for which the running kubelet is configured, if that is not the node's.
+  var kubeletRole: NodeRole?
+  /// Whether `runc exec` gets a label that containerd's AppArmor profile does not know.
+  var stacksAppArmor = false
+
+  /// - Parameter text: returns the content of a file; empty if there is none.
+  mutating func read(
+    text: (String) -> String = {
+      $0.hasPrefix("/proc/") ? ProcFiles.text($0) ?? "" : FileSystem.text(of: $0)
+    }
+  ) {
+    let file = "/run/systemd/resolve/resolv.conf"
+    resolvers = NodeDNS.servers(in: text("/etc/resolv.conf"))
+    upstreamFile = text(file).isEmpty ? nil : file
+    let kernel = text("/proc/sys/kernel/osrelease").split { !$0.isNumber }.compactMap { Int($0) }
+    stacksAppArmor =
+      text("/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined") == "1\n"
+      && !kernel.lexicographicallyPrecedes([6, 17])
+    upstream = resolvers.contains(.ipv4(0x7f00_0035)) ? NodeDNS.servers(in: text(file)) : []
+    let lines = upstream.isEmpty ? [] : text("/etc/hosts").split(whereSeparator: \.isNewline)
+    // A longer list is one of blocked sites.
+    privateNames = Set(lines.prefix(100).flatMap(Self.loopbackNames).prefix(20)).sorted()
+  }
+
+  private static func loopbackNames(in line: Substring) -> [String] {
+    let words = line.prefix { $0 != "#" }.split(whereSeparator: \.isWhitespace).map {
+      $0.lowercased()
+    }
+    guard let address = words.first, address.hasPrefix("127.") || address == "::1" else {
+      return []
+    }
+    return words.dropFirst().filter {
+      NodeName.rfc1123Error($0) == nil && !["ip6-", "localhost"].contains(where: $0.hasPrefix)
+    }
+  }
+
+  /// Whether pods reach none of the machine's name servers.
+  var resolvesOnLoopback: Bool {
+    upstreamFile == nil && !resolvers.isEmpty && resolvers.allSatisfy(\.isLoopback)
+  }
+}

@@ -1,0 +1,67 @@
+import FoundationEssentials
+import Membership
+import Platform
+import YAML
+
+/// Finds `USER:PASSWORD` in a file with that line, or in the `config.json` of Docker or Podman.
+enum RegistryLogin {
+  private struct DockerConfiguration: Decodable {
+    struct Entry: Decodable {
+      var auth: String?
+      var username: String?
+      var password: String?
+    }
+
+    var auths: [String: Entry]
+  }
+
+  private static let advice = "Give a file with one line, like USER:PASSWORD"
+
+  static func read(_ text: String, for host: String) throws(Failure) -> String {
+    let login = text.first { !$0.isWhitespace } == "{" ? try docker(text, host) : try line(in: text)
+    let parts = login.split(separator: ":", maxSplits: 1)
+    guard parts.count == 2, !login.hasPrefix(":"), !login.contains(where: \.isNewline),
+      !parts[0].contains(where: { $0.isWhitespace || $0 == "=" }),
+      parts[1].first?.isWhitespace == false
+    else { throw Failure("that file has no login. \(advice)", .usage) }
+    return login
+  }
+
+  private static func line(in text: String) throws(Failure) -> String {
+    let lines = text.split(separator: "\n").map { TypedValue.trimmed($0) }.filter {
+      !$0.isEmpty && !$0.hasPrefix("#")
+    }
+    guard lines.count == 1, let value = VariableFile.value(in: lines[0][...]) else {
+      throw Failure("that file must have one line, like USER:PASSWORD", .usage)
+    }
+    guard value == lines[0] || !lines[0].hasPrefix(value) else {
+      throw Failure(
+        "the end of that line may be a comment. Put quotes around USER:PASSWORD", .usage)
+    }
+    return String(value)
+  }
+
+  private static func docker(_ text: String, _ host: String) throws(Failure) -> String {
+    // The decoder's error might quote the file.
+    guard let entries = try? JSON.decode(DockerConfiguration.self, Array(text.utf8)).auths else {
+      throw Failure("that file is no config.json with \"auths\". \(advice)", .usage)
+    }
+    let fitting = entries.filter { server(in: $0.key) == server(in: host) }
+    guard let entry = fitting.min(by: { $0.key < $1.key })?.value else {
+      throw Failure("that config.json has no login for \(host). Run: docker login \(host)", .usage)
+    }
+    if let data = entry.auth.flatMap({ Data(base64Encoded: $0) }), !data.isEmpty {
+      return TypedValue.trimmed(String(decoding: data, as: UTF8.self).filter { !$0.isNewline })
+    }
+    guard let user = entry.username, let password = entry.password else {
+      throw Failure("that config.json leaves the password to a credential store. \(advice)", .usage)
+    }
+    return "\(user):\(password)"
+  }
+
+  private static func server(in address: String) -> String {
+    let host = address.trimmingPrefix("https://").trimmingPrefix("http://").prefix { $0 != "/" }
+      .lowercased()
+    return ["index.docker.io", "registry-1.docker.io"].contains(host) ? "docker.io" : host
+  }
+}

@@ -1,0 +1,166 @@
+import FakeKubernetes
+import KubernetesObjects
+import Membership
+import Platform
+import Projections
+import Raft
+import Testing
+
+@testable import Controllers
+
+private let day: Int64 = 86_400
+
+extension ControllerBench {
+  fileprivate func addSite(_ name: String, in namespace: String = "shop", hosts: [String]) throws {
+    var ingress = Ingress(name, in: namespace, hosts: hosts)
+    ingress.spec.tls = [.init(hosts: hosts, secretName: "\(name)-tls")]
+    try api.put(ingress)
+  }
+
+  /// Its certificates last 90 days.
+  fileprivate func setAuthority(refusing bad: String) {
+    host.state.authority = { [api] order in
+      guard !order.names.contains(bad) else {
+        var outcome = OrderOutcome(.failure, problem: "no such host")
+        outcome.blamed = [bad]
+        return outcome
+      }
+      let old = api[KeySecret.self, "\(order.namespace)/\(order.secret)"]
+      if let new = order.filled(
+        old, with: ["tls.crt": "AAAA"], valid: order.time...order.time + 90 * day)
+      {
+        try api.put(new)
+      }
+      return OrderOutcome(.certificate)
+    }
+  }
+
+  fileprivate var orders: [CertificateOrder] {
+    host.errands.value.compactMap {
+      if case .orderCertificate(let order) = $0 { order } else { nil }
+    }
+  }
+
+  fileprivate func certified(_ secret: String) -> [String]? {
+    api[KeySecret.self, secret].flatMap(DeliveredCertificate.init)?.names
+  }
+
+  fileprivate func pass(days: Int64) async throws {
+    clock.timeOfDay.replace(by: clock.wall.adding(seconds: days * day))
+    clock.advance(by: .seconds(days * day))
+    try await settle()
+  }
+}
+
+extension ControllerCase {
+  static let certificates = ControllerCase(
+    controller: CertificateController(), request: "create ingresses muster-redirect",
+    prepare: { bench in
+      try bench.enableIngress()
+      bench.host.state.settings["acme.email"] = "me@example.org"
+      bench.setAuthority(refusing: "bad.example")
+      try bench.addSite("shop", hosts: ["shop.example"])
+    },
+    isDone: { $0.api[Ingress.self, "kube-system/muster-redirect"] != nil },
+    isRestDone: { $0.certified("shop/shop-tls") != nil })
+}
+
+@Suite struct SiteCertificateTests {
+  private func certifiedShop() async throws -> ControllerBench {
+    let bench = try ControllerBench(.certificates)
+    bench.start()
+    try await bench.wait(for: "the certificate") { ControllerCase.certificates.isDone(bench) }
+    try await bench.settle()
+    return bench
+  }
+
+  @Test("It renews with a third of the time left, and raises the alarm weeks before the end")
+  func renewal() async throws {
+    let bench = try await certifiedShop()
+    try await bench.pass(days: 59)
+    #expect(bench.orders.count == 1)
+    bench.setAuthority(refusing: "shop.example")
+    try await bench.pass(days: 2)
+    try await bench.wait(for: "the reason") {
+      bench.alerts.contains { $0.hasSuffix("no such host") }
+    }
+    #expect(!bench.alerts.contains { $0.hasSuffix("is not renewed") })
+    try await bench.pass(days: 15)
+    #expect(bench.alerts.contains { $0.hasSuffix("is not renewed") })
+    bench.setAuthority(refusing: "")
+    try await bench.pass(days: 1)
+    try await bench.wait(for: "the renewal") { bench.alerts.isEmpty }
+  }
+
+  @Test("A bad name keeps no other name of its Secret from a certificate")
+  func badName() async throws {
+    let bench = try await certifiedShop()
+    try bench.addSite("blog", hosts: ["bad.example", "blog.example"])
+    try await bench.wait(for: "the good name") {
+      bench.certified("shop/blog-tls") == ["blog.example"]
+    }
+  }
+
+  @Test("A certificate is served although an earlier Secret of its Ingress is missing")
+  func behindMissing() async throws {
+    let bench = try await certifiedShop()
+    try bench.api.edit(Ingress.self, "shop/shop") {
+      $0.spec.tls.insert(.init(hosts: ["bad.example"], secretName: "bad-tls"), at: 0)
+    }
+    try await bench.settle()
+    #expect(
+      try bench.api.objects(Ingress.all).contains { $0.spec.tls.first?.secretName == "shop-tls" })
+  }
+
+  @Test("Another namespace gets no certificate for a served host, and stops no renewal")
+  func foreignHost() async throws {
+    let bench = try await certifiedShop()
+    bench.host.state.settings["acme.dns"] = "rfc2136"
+    try bench.addSite("same", in: "other", hosts: ["shop.example"])
+    try bench.addSite("above", in: "other", hosts: ["*.example"])
+    try await bench.pass(days: 61)
+    try await bench.wait(for: "both alerts") { bench.alerts.count == 2 }
+    #expect(bench.orders.map(\.namespace) == ["shop", "shop"])
+  }
+
+  @Test("A Secret is left alone if somebody else has made it, or has put a certificate into it")
+  func foreignSecret() async throws {
+    let bench = try await certifiedShop()
+    try bench.api.put(KeySecret(named: "own-tls", in: "shop"))
+    try bench.api.edit(KeySecret.self, "shop/shop-tls") { $0.data["tls.crt"] = "BBBB" }
+    try await bench.settle()
+    try bench.addSite("own", hosts: ["own.example"])
+    try await bench.pass(days: 80)
+    #expect(bench.orders.count == 1)
+    for secret in try bench.api.objects(KeySecret.all) {
+      #expect(bench.orders[0].filled(secret, with: [:], valid: 1...2) == nil)
+    }
+  }
+
+  @Test(
+    "Whatever leaders and owners do, orders stay within Let's Encrypt's limits", arguments: 1...10)
+  func limits(seed: Int) {
+    var random = SplitMix64(seed: UInt64(seed))
+    var records = ["a", "b", "c"].map {
+      OrderRecord(namespace: "shop", secret: $0, names: ["shop.example"], directory: "d")
+    }
+    var now: Int64 = 1_800_000_000
+    var times: [OrderOutcome.Cost: [Int64]] = [:]
+    for step in 0..<200 {
+      let place = records.indices.randomElement(using: &random)!
+      var record = records[place]
+      now = max(
+        now, OrderPacing(records).nextTime(of: record, circumstances: "\(step)", renewing: nil))
+      record.begin(at: now, term: 1, circumstances: "\(step)")
+      let fate = Int.random(in: 0..<10, using: &random)
+      // Otherwise its leader dies.
+      if fate < 6 { record.end(with: .init(fate == 0 ? .certificate : .failure), at: now) }
+      times[fate == 0 ? .certificate : .failure, default: []].append(now)
+      records[place] = OrderRecord(record.data, at: now)
+    }
+    for (cost, window) in [(OrderOutcome.Cost.failure, 3600), (.certificate, 7 * day)] {
+      let all = times[cost] ?? []
+      #expect(all.count > 5 && zip(all, all.dropFirst(4)).allSatisfy { $1 - $0 >= window })
+    }
+  }
+}

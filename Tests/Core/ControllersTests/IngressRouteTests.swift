@@ -1,0 +1,154 @@
+import FakeKubernetes
+import KubernetesObjects
+import Membership
+import Platform
+import Projections
+import Raft
+import Testing
+
+@testable import Controllers
+
+extension Ingress {
+  /// Leads one path on some hosts to the Service `web`.
+  init(
+    _ name: String, in namespace: String = "shop", hosts: [String], path: String = "/",
+    type: String = "Prefix"
+  ) {
+    self.init(named: name, in: namespace)
+    spec.rules = hosts.map {
+      Rule(host: $0, paths: [Path(path, type: type, to: .init(service: "web", port: 80))])
+    }
+  }
+}
+
+extension ControllerBench {
+  func enableIngress() throws {
+    host.state.members[0] = FakeHost.member(1, release: "0.5.0")
+    host.state.settings["ingress"] = "on"
+    try api.put(Service(named: "web", in: "shop"), with: #"{"spec": {"ports": [{"port": 80}]}}"#)
+  }
+
+  fileprivate func ownRoutes(_ kind: String) throws -> [Ingress] {
+    try api.objects(Ingress.all).filter { $0.metadata.name.hasPrefix("muster-\(kind)") }
+  }
+}
+
+extension ControllerCase {
+  static let ingressRoutes = ControllerCase(
+    controller: IngressRouteController(), request: "create ingresses muster-ready",
+    prepare: { bench in
+      try bench.enableIngress()
+      try bench.api.put(Ingress("api", hosts: ["shop.example"], path: "/api"))
+      try bench.api.put(Ingress("login", hosts: ["shop.example"], path: "/api/in", type: "Exact"))
+    },
+    isDone: { $0.api[Ingress.self, "kube-system/muster-ready"] != nil },
+    isRestDone: { (try? $0.ownRoutes("rank"))?.isEmpty == false })
+}
+
+@Suite struct IngressRouteTests {
+  @Test(
+    "Of the paths that match a request, the most specific one has the highest priority",
+    arguments: 1...20)
+  func ranking(seed: Int) {
+    var random = SplitMix64(seed: UInt64(seed))
+    // Both lists end with what is most specific, and all of it matches a.example/a/b/c.
+    let hosts = ["", "*.example", "a.example"]
+    let places = [
+      ("/", "Prefix"), ("/a/", "Prefix"), ("/a/b", "Prefix"), ("/a/b/c", "Prefix"),
+      ("/a/b/c", "Exact"),
+    ]
+    var paths: [IngressPath] = []
+    for host in hosts {
+      for (path, type) in places where Bool.random(using: &random) {
+        let ingress = Ingress("\(paths.count)", hosts: [host], path: path, type: type)
+        paths.append(
+          IngressPath(
+            ingress.spec.rules[0].paths[0], on: host, of: ingress, .standard, isDenied: false))
+      }
+    }
+    let copies = RouteRanking(paths.shuffled(using: &random)).copies
+    let priorities = paths.map { path in
+      let copy = copies.first {
+        $0.metadata.annotations["muster/for"] == path.ingress.metadata.name
+      }
+      return copy?[router: "priority"].flatMap { Int($0) } ?? path.usualPriority
+    }
+    #expect(priorities == Set(priorities).sorted())
+  }
+
+  @Test(
+    "A password without effect is named, and closes the site only in a new cluster",
+    arguments: [true, false])
+  func guarded(isNew: Bool) async throws {
+    let bench = try ControllerBench(.ingressRoutes)
+    bench.host.state.settings["ingress.guard"] = isNew ? "on" : nil
+    var vault = Ingress("vault", hosts: ["vault.example"])
+    vault.metadata.annotations[Ingress.nginxPrefix + "auth-type"] = "basic"
+    try bench.api.put(vault)
+    bench.start()
+    try await bench.wait(for: "the Event") {
+      bench.api.writes.contains { $0.hasPrefix("create events") }
+    }
+    try await bench.settle()
+    #expect(bench.alerts.contains { $0.contains(isNew ? "answers with 403" : "open to anybody") })
+    #expect(
+      try bench.ownRoutes("deny").flatMap(\.spec.rules).map(\.host)
+        == (isNew ? ["vault.example"] : []))
+
+    bench.api.remove(Ingress.self, "shop/vault")
+    try await bench.settle()
+    #expect(try bench.ownRoutes("deny") == [] && bench.alerts == [])
+  }
+
+  /// The keys of annotations are `router.NAME` for Traefik, and plain names for nginx.
+  private func bench(with annotations: [String: String], in className: String, on host: String)
+    async throws -> ControllerBench
+  {
+    let bench = try ControllerBench(.ingressRoutes)
+    bench.host.state.settings["ingress.guard"] = "on"
+    // Each has its own name as its only key.
+    for name in ["auth", "htpasswd", "ca.crt"] {
+      try bench.api.put(Secret(named: name, in: "shop"))
+    }
+    var vault = Ingress("vault", hosts: [host], path: "/vault")
+    vault.spec.ingressClassName = className
+    for (key, value) in annotations {
+      let prefix = key.hasPrefix("router.") ? Ingress.traefikPrefix : Ingress.nginxPrefix
+      vault.metadata.annotations[prefix + key] = value
+    }
+    try bench.api.put(vault)
+    bench.start()
+    try await bench.settle()
+    return bench
+  }
+
+  @Test(
+    "A path is closed exactly if Traefik would drop its protection",
+    arguments: [
+      ("nginx", "own", ["auth-type": "basic", "auth-secret": "auth"], false),
+      ("nginx", "own", ["auth-type": "basic", "auth-secret": "htpasswd"], true),
+      ("nginx", "own", ["auth-type": "Basic", "auth-secret": "auth"], true),
+      ("nginx", "own", ["auth-tls-secret": "shop/ca.crt"], false),
+      ("nginx", "own", ["auth-tls-secret": "shop/none"], true),
+      ("nginx", "shop", ["auth-tls-secret": "shop/ca.crt"], true),
+      ("nginx", "own", ["server-snippet": "deny all;"], true),
+      ("traefik", "own", ["router.tls.options": "shop-strict@kubernetescrd"], false),
+      ("traefik", "shop", ["router.tls.options": "shop-strict@kubernetescrd"], true),
+      ("traefik", "own", ["router.middlewares": "shop-auth@kubernetescrd"], true),
+      ("traefik", "own", ["router.middlewares": "auth@file"], true),
+    ])
+  func protections(className: String, host: String, annotations: [String: String], isClosed: Bool)
+    async throws
+  {
+    let bench = try await bench(with: annotations, in: className, on: host + ".example")
+    #expect(try bench.ownRoutes("deny").count == (isClosed ? 1 : 0))
+  }
+
+  @Test(
+    "What the standard provider passes over is named",
+    arguments: ["rewrite-target", "router.entrypoints", "router.tls.certresolver"])
+  func ignored(annotation: String) async throws {
+    let bench = try await bench(with: [annotation: "other"], in: "public", on: "own.example")
+    try await bench.wait(for: "the alert") { bench.alerts.contains { $0.contains("shop/vault") } }
+  }
+}
