@@ -336,11 +336,11 @@ let layers: [Target] = [
     [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "DatastoreNode",
       "EventLog", "History", "HistoryFeature", "Hooks", "KubernetesAPI", "Membership", "MicroK8s",
-      "Monitoring", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
-      "NodeRuntime", "ObjectArchive", "Platform", "Projections", "Proxy", "Replication", "Reports",
-      "Schema", "StorageFeature", "Transport", "Crypto", "HTTPTypes", "Hummingbird",
-      "HummingbirdCore", "HummingbirdTLS", "Logging", "NIOCore", "NIOHTTP1", "NIOHTTPTypes",
-      "NIOPosix", "NIOSSL", "ServiceLifecycle",
+      "Monitoring", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime",
+      "ObjectArchive", "Platform", "Projections", "Proxy", "Replication", "Reports", "Schema",
+      "StorageFeature", "Transport", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore",
+      "HummingbirdTLS", "Logging", "NIOCore", "NIOHTTP1", "NIOHTTPTypes", "NIOPosix", "NIOSSL",
+      "ServiceLifecycle",
     ]),
   // The jobs in the background, and `Services`, which lists them.
   library(

@@ -212,9 +212,9 @@ extension HealthFacts {
   /// Nil if muster runs no Kubernetes.
   fileprivate var kubernetes: (Bool, String)? {
     var problems = alerts.filter { $0.kind == Alert.kubernetes }.map(\.text)
-    // After a restore, the node takes a moment to report that it lacks the programs.
-    let hasAPIServer = cluster.controlPlane.contains { $0.record.reported.duty == .apiServer }
-    if problems.isEmpty, cluster.setup.programs != nil, !hasAPIServer {
+    // After a restore, the node takes a moment to report that it lacks the programs, and later
+    // to report their release.
+    if problems.isEmpty, cluster.setup.programs != nil, !cluster.runsKubernetes {
       problems.append("no control-plane node runs Kubernetes yet")
     }
     guard cluster.runsKubernetes || !problems.isEmpty else { return nil }

@@ -20,9 +20,6 @@ enum NodeDNS {
   /// Returns CoreDNS's configuration.
   /// - Parameter zones: the operator's server blocks.
   static func configuration(_ plan: ComponentPlan, kubeconfig: String, zones: String) -> String {
-    let rules =
-      plan.machine.privateNames.map { forwarding($0, to: plan.machine.upstream, plan) }
-      + [forwarding(".", to: plan.machine.resolvers, plan)]
     let clients = [plan.ranges.pods, plan.settings[SettingTable.rows.dnsClients.name] ?? ""].flatMap
     { $0.split(separator: ",") }.joined(separator: " ")
     // The node's own address may be a public one.
@@ -52,12 +49,27 @@ enum NodeDNS {
           pods insecure
           fallthrough in-addr.arpa ip6.arpa
         }
-        \(rules.joined(separator: "\n  "))
+        \(forwarding(to: plan.machine.resolvers, plan))
         cache 30
         loadbalance
       }
-      \(blocks)
+      \(hasRoot ? "" : bypass(plan, zones: zones))\(blocks)
       """
+  }
+
+  /// Returns the block for the machine's private names, except those that another block may serve.
+  private static func bypass(_ plan: ComponentPlan, zones: String) -> String {
+    let words = zones.lowercased().split { !$0.isLetter && !$0.isNumber && !".-".contains($0) }
+    let served = (words + [plan.domain[...]]).map { $0.split(separator: ".").reversed() }
+    let names = plan.machine.privateNames.filter { name in
+      let labels = name.split(separator: ".").reversed()
+      return !served.contains {
+        !$0.isEmpty && (labels.starts(with: $0) || $0.starts(with: labels))
+      }
+    }
+    let rule = forwarding(to: plan.machine.upstream, plan)
+    guard !names.isEmpty, !rule.isEmpty else { return "" }
+    return "\(names.joined(separator: " ")) {\n  import node\n  \(rule)\n  cache 30\n}\n"
   }
 
   /// Replaces a line number of the generated file in a message by that of the operator's zones.
@@ -79,11 +91,10 @@ enum NodeDNS {
   }
 
   /// The servers are asked in their order, as the machine does: a later one may know fewer names.
-  private static func forwarding(_ zone: String, to hosts: [Host], _ plan: ComponentPlan) -> String
-  {
+  private static func forwarding(to hosts: [Host], _ plan: ComponentPlan) -> String {
     let servers = hosts.filter { $0 != plan.ranges.dnsAddress }.prefix(15).map(\.description)
     guard !servers.isEmpty else { return "" }
-    let rule = "forward \(zone) " + servers.joined(separator: " ")
+    let rule = "forward . " + servers.joined(separator: " ")
     return servers.count == 1 ? rule : rule + " {\n    policy sequential\n  }"
   }
 

@@ -125,4 +125,13 @@ import Volumes
     let ported = NodeDNS.configuration(plan, kubeconfig: "k", zones: "lan:53 b:5353 c:53{\n}")
     #expect(ported.contains("lan b:5353 c{\n  import node"))
   }
+
+  @Test("A private name gets a block, unless the cluster or a zone of the operator may serve it")
+  func privateNames() {
+    let machine = MachineFacts(
+      privateNames: ["git.example", "local", "n1.lan"], upstream: [.ipv4(0x0a00_0035)])
+    let plan = ComponentPlan(.dns, on: .temporary(), overrides: [:], machine: machine)
+    let file = NodeDNS.configuration(plan, kubeconfig: "k", zones: "lan.:53 {\n}")
+    #expect(file.contains("\ngit.example {\n  import node\n  forward . 10.0.0.53\n"))
+  }
 }

@@ -8,7 +8,6 @@ import Hummingbird
 import Membership
 import NIOCore
 import NIOHTTP1
-import NodeChanges
 import NodeCommands
 import NodeFiles
 import NodeKit
@@ -236,19 +235,11 @@ extension Routes {
     }
     let node = try agent.controlPlane("tell its health")
     async let condition = DatastoreQueries(agent).settledDatastoreCondition(node)
-    // Between the download and the components, no keeper reports that Kubernetes is missing.
-    let wasStarting = agent.changes.current == .programs
     let answers = try await replicas(awaitsOneIndex: false)
-    let isStarting = wasStarting || agent.changes.current == .programs
     let datastore = await condition
     let view = await ClusterView.current(on: node, timeout: .milliseconds(1000))
     var facts = HealthFacts(view, answers)
     facts.datastore = datastore
-    if isStarting {
-      let name = agent.settings.name
-      facts.alerts.append(
-        Alert("programs", of: name, text: "Kubernetes is starting on \(name)", fix: "wait"))
-    }
     if let address = view.state.sharedAPIAddress {
       facts.reachesAPIAddress = await Floating(agent).reachesAPI(at: address)
     }
