@@ -81,7 +81,7 @@ def bad_programs(cluster: Cluster) -> None:
     server.shell(f"{notes.KUBECTL} create --validate=false -f -", stdin=OBJECTS)
     first = container(server)
     wrap(server)
-    expect("a claim that is not saved is named", server, "muster volume list", "NOT SAVED", "notes/by-hand")
+    expect("a claim that is not saved is named", server, "muster volume list", "not saved", "notes/by-hand")
 
     with faults(server, ip="hangs", nft="fails", ctr="fails", restic="fails"):
         server.shell(f"/opt/real/ip route flush {ROUTE}")
@@ -90,7 +90,7 @@ def bad_programs(cluster: Cluster) -> None:
         expect("the doctor knows it, too", server, "muster doctor || true", "MU-K8S-13", f"nft {WORDS}")
         server.shell("rm /run/fault-nft /run/fault-restic")
         notes.write(server, "second")
-        expect("a backup does not wait for an ip that hangs", server, "muster backup", "Saved", "lacks notes/by-hand")
+        expect("a backup does not wait for an ip that hangs", server, "muster backup", "Saved", "saved: notes/by-hand")
         expect_failing(server, "pod-network", "ip did not end in time")
         expect_failing(server, "local-images", f"ctr {WORDS}")
     expect("all recovers by itself", server, "muster health")
