@@ -77,15 +77,13 @@ extension Program {
       }
     }
 
-    @Test("Help begins with the ten commands of every day")
+    @Test("Help fits one screen, and begins with init and MicroK8s's five commands")
     func help() async throws {
       try await withSandbox { sandbox in
         let lines = try await MusterProcess(["--help"], in: sandbox.folder).result().lines
-        let group = lines.drop { !$0.hasSuffix("SUBCOMMANDS:") }.prefix { !$0.isEmpty }
-        let names = group.compactMap { $0.prefixMatch(of: /\s\s([a-z-]+)/)?.1 }
-        #expect(
-          names.joined(separator: " ")
-            == "init add-node join status kubectl config set upgrade backup doctor")
+        let names = lines.compactMap { $0.prefixMatch(of: /\s\s([a-z-]+)/)?.1 }
+        #expect(names.prefix(6) == ["init", "add-node", "join", "leave", "remove-node", "status"])
+        #expect(lines.count <= 24 && lines.contains { $0.contains("muster help all") })
       }
     }
 
