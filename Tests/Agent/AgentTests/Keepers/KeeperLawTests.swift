@@ -28,7 +28,8 @@ struct KeeperLawTests {
       node.components.set([:])
       return keepers(node, .worker, .components(node.components), .noComponents)
     }
-    return [first, last]
+    // That feature has no keeper. If it gets one, the test of all sources fails.
+    return name == "SiteCertificates" ? [] : [first, last]
   }
 
   private static let fullDisk = KeeperLaws(description: "a full disk") { node in

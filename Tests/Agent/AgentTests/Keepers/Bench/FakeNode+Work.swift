@@ -22,8 +22,6 @@ extension FakeNode {
       setup.withLock { $0.settings["history"] = .init("7d,1GiB", at: 1) }
       try machine.write("", to: "/data/history/another-cluster/1-1.base")
       try changeObject()
-    // It has no keeper.
-    case "SiteCertificates": break
     default: Issue.record("the fake node has no work for the feature \(feature)")
     }
   }
