@@ -110,7 +110,7 @@ package struct Handover: NodeOperation {
   func notes(about member: Member, on node: ControlPlane) async -> [String] {
     let (cluster, health) = await node.observed()
     guard member.isControlPlane, cluster.controlPlane.count > 1 else { return [] }
-    // The command itself asks again, and waits.
+    // The command itself asks again, waits, and names the reason.
     let only =
       await TimeLimit.run(.seconds(1)) {
         try? await onlyCopies(on: member, in: cluster, fetches: false)
@@ -120,6 +120,8 @@ package struct Handover: NodeOperation {
       notes.append(
         "only \(member.name) has \(shortList(only.keys.sorted())); another server has to fetch that"
       )
+    } else if only == nil, cluster.setup.since != nil {
+      notes.append("it is not known yet whether only \(member.name) has some images or keys")
     }
     let absent = cluster.nodes.filter {
       $0.isActive && !$0.isControlPlane && !$0.record.isKeyless

@@ -155,6 +155,22 @@ struct HookProcessTests {
     #expect(outcome.output.count == HookProcess.outputLimit)
   }
 
+  @Test("A program that is open for writing is waited for, but not for ever")
+  func beingWritten() async throws {
+    let scratch = try ScratchDataDirectory()
+    defer { scratch.remove() }
+    try scratch.addHook("run", "true")
+    let hook = HookProcess(
+      program: scratch.directory.hooks + "/run", environment: [], input: [], limit: 120_000_000_000)
+    let writer = open(scratch.directory.hooks + "/run", O_WRONLY | O_CLOEXEC)
+    let start = ContinuousClock.now
+    let refused = await hook.run(onStart: { _ in }, mustStop: { false })
+    #expect(refused.end == .unstarted("cannot start it: Text file busy"))
+    #expect(ContinuousClock.now - start >= .seconds(2))
+    close(writer)
+    #expect(await hook.run(onStart: { _ in }, mustStop: { false }).end == .exit(0))
+  }
+
   @Test("A stopping agent ends it; a missing file and a file that is no program differ")
   func otherEnds() async throws {
     let scratch = try ScratchDataDirectory()

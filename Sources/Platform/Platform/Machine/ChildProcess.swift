@@ -15,12 +15,29 @@ package enum ChildProcess {
     case ownGroup(openFiles: UInt64, errors: Int32? = nil)
   }
 
-  /// Starts a program. Every child of muster begins here.
+  /// Starts a program. Every child of muster begins here. For a program that is being written, it
+  /// waits two seconds at most.
   /// - Parameter words: its arguments, the first of which is its name.
   /// - Returns: its process id; nil, with errno set, if it cannot be started.
   package static func start(
     _ program: String, _ words: [String], environment: [String], input: Int32 = STDIN_FILENO,
     output: Int32 = STDOUT_FILENO, _ separation: Separation = .none
+  ) -> Int32? {
+    // A file cannot run while it is open for writing. One that was just written may still be open
+    // in the child of another thread, until that has started its own program.
+    var pause: UInt32 = 1_000
+    while true {
+      let child = startOnce(
+        program, words, environment: environment, input: input, output: output, separation)
+      guard child == nil, errno == ETXTBSY, pause < 2_000_000 else { return child }
+      usleep(pause)
+      pause *= 2
+    }
+  }
+
+  private static func startOnce(
+    _ program: String, _ words: [String], environment: [String], input: Int32, output: Int32,
+    _ separation: Separation
   ) -> Int32? {
     let arguments = words.map { strdup($0) } + [nil]
     let variables = environment.map { strdup($0) } + [nil]
