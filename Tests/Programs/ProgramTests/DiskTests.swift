@@ -46,12 +46,13 @@ extension ProgramInTrouble {
     }
 
     @Test(
-      "A log that was written with pages of 16 KiB goes on with 4 KiB, and the reverse",
+      "Events and objects that were written with pages of 16 KiB go on with 4 KiB, and the reverse",
       .enabled(if: Shim.pages != nil, "no C compiler (cc) here"), arguments: [16_384, 4096])
     func pageSizes(first: Int) async throws {
       try await withSandbox { sandbox in
         let node = sandbox.addNode("n1")
         var written: [String] = []
+        var stored: [StoredObject] = []
         for isLarge in [first > 4096, first == 4096, first > 4096] {
           node.environment = isLarge ? ["LD_PRELOAD": Shim.pages ?? ""] : [:]
           try await node.start()
@@ -59,11 +60,21 @@ extension ProgramInTrouble {
           let found = try await node.events().map(\.hash)
           #expect(found.starts(with: written) && found.count > written.count)
           written = found
+          // Within a page of either size, of only one, and of neither.
+          for size in [100, 5000, 40_000] {
+            let value = String(repeating: "v", count: size)
+            try await node.putObject("/registry/\(stored.count)/\(size)", value)
+          }
+          let objects = try await node.objects().objects
+          #expect(objects.starts(with: stored) && objects.count == stored.count + 3)
+          stored = objects
           #expect(try await node.stop() == 0)
         }
         // Both of LMDB's first pages have its magic number.
-        let file = try Data(contentsOf: URL(filePath: node.data + "/log/data.mdb"))
-        #expect(file[16..<20] == file[first + 16..<first + 20])
+        for folder in ["log", "log/datastore/records-1"] {
+          let file = try Data(contentsOf: URL(filePath: "\(node.data)/\(folder)/data.mdb"))
+          #expect(file[16..<20] == file[first + 16..<first + 20])
+        }
       }
     }
 
