@@ -85,7 +85,9 @@ package struct FolderDigest {
       guard !text.elementsEqual("security.selinux".utf8) else { continue }
       let size = lgetxattr(path, Array(name) + [0], &block, Self.attributeLimit)
       guard size >= 0 else { throw Self.failure(of: path) }
-      hash.update(data: text + Array("\0\(size)\0".utf8) + block[..<size])
+      hash.update(data: text)
+      hash.update(data: Array("\0\(size)\0".utf8))
+      hash.update(data: block[..<size])
     }
   }
 
