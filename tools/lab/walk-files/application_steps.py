@@ -3,7 +3,7 @@
 import os
 
 import mirror
-from applications import ARCHITECTURE, PROGRAMS, add_metrics_server, add_traefik, image_archive
+from applications import ARCHITECTURE, PROGRAMS, add_metrics_server, image_archive
 from deck import step
 from machines import DESK
 from world import World
@@ -52,10 +52,9 @@ def switch(world: World, add_on: str) -> None:
     world.type(world.server(), f"muster {'disable' if world.has(add_on) else 'enable'} {add_on}")
 
 
-@step("enable", "disable", copies=2, needs=lambda _: (PROGRAMS / "traefik").exists())
+@step("enable", "disable", copies=2)
 def switch_ingress(world: World) -> None:
-    """The ingress is turned on, or off again."""
-    add_traefik()
+    """The ingress is turned off, until muster advises it again."""
     switch(world, "ingress")
 
 

@@ -78,7 +78,7 @@ spec:
           volumeMounts: [{name: data, mountPath: /data}]
           readinessProbe: {tcpSocket: {port: writer}, periodSeconds: 2, timeoutSeconds: 2}
 ---
-# It does nothing until a step enables the ingress.
+# For this, muster advises the operator to enable the ingress.
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata: {name: shop}
