@@ -28,6 +28,8 @@ extension Machine {
   }
 
   private mutating func recordLeaderContact(from peer: PeerID) {
+    if let last = lastLeaderContact, last.term == term { noteSilence(since: last.time) }
+    lastLeaderContact = (term, now.monotonic)
     restartElectionTimer()
     leader = peer
   }

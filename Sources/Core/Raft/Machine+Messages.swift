@@ -43,7 +43,9 @@ extension Machine {
     if let problem = message.inconsistency { throw .impossible(problem) }
     // A forwarded request has no term, and tells nothing about its first sender.
     if message.term > 0, let position = position(of: message.from) {
-      let endsAbstention = leaderState.members[position].abstains && !message.abstains
+      let member = leaderState.members[position]
+      if !member.isLearner, let last = member.lastContact { noteSilence(since: last) }
+      let endsAbstention = member.abstains && !message.abstains
       leaderState.members[position].recordMessage(abstaining: message.abstains, at: now.monotonic)
       // What the member stored while it abstained counts from now on.
       if endsAbstention, advanceCommit() { broadcastAppend() }

@@ -2,7 +2,7 @@
 
 extension Machine {
   /// The time since this node last heard from the leader or started an election.
-  private var electionElapsed: UInt64 { now.monotonic - electionTimerStart }
+  var electionElapsed: UInt64 { now.monotonic - electionTimerStart }
 
   /// Whether this node heard from the leader so recently that it rejects other candidates.
   var isInLease: Bool {
@@ -25,13 +25,15 @@ extension Machine {
   private mutating func tickFollower() {
     guard mayCampaign else {
       // This node does not campaign, so nothing else makes it forget a leader that stepped down.
-      if options.checkQuorum, electionElapsed >= randomizedElectionTimeout { leader = nil }
+      if options.checkQuorum, now.monotonic >= timeoutEnd { leader = nil }
       return
     }
     if let schedule = campaignSchedule, now.monotonic >= schedule.at {
       restartElectionTimer()
       self.campaignSchedule = nextSchedule(after: schedule)
-    } else if electionElapsed >= randomizedElectionTimeout {
+    } else if now.monotonic >= timeoutEnd {
+      // A majority granted the pre-vote, so it is alive, but its votes are late.
+      if role == .candidate { noteSilence(since: electionTimerStart) }
       restartElectionTimer()
     } else {
       return
@@ -40,28 +42,40 @@ extension Machine {
   }
 
   private mutating func tickLeader() {
-    if electionElapsed >= options.electionTimeout {
+    if now.monotonic >= timeoutEnd {
       restartElectionTimer()
       if options.checkQuorum { checkQuorum() }
       // A transfer that takes longer than an election timeout has failed.
       abortTransfer()
     }
-    guard roleState.isLeader else { return }
-    let isDue = now.monotonic - leaderState.lastHeartbeat >= options.heartbeatInterval
-    guard isDue else { return }
+    guard roleState.isLeader, now.monotonic >= nextHeartbeat else { return }
     leaderState.lastHeartbeat = now.monotonic
     broadcastHeartbeat()
   }
 
+  /// When this leader's next heartbeat is due.
+  var nextHeartbeat: UInt64 {
+    let state = leaderState
+    // Heartbeats also repeat the probes of members that are not up to date.
+    let mayRest = isLeaderWatched && state.members.allSatisfy { $0.state == .replicate }
+    let interval = mayRest ? options.electionTimeout / 2 : options.heartbeatInterval
+    guard options.alignsHeartbeats else { return state.lastHeartbeat.addingSaturated(interval) }
+    return state.lastHeartbeat.nextMultiple(of: interval)
+  }
+
   mutating func restartElectionTimer() {
     electionTimerStart = now.monotonic
+    extraTimeout = options.adaptsToLoad ? patience.extra(at: now.monotonic) : 0
+    graceEnd = nil
     campaignSchedule = nil
   }
 
   mutating func resetRandomizedElectionTimeout() {
     let timeout = max(1, options.electionTimeout)
+    // Under overload, a candidate needs most of the time that it may take.
+    let least = extraTimeout > 0 ? timeout / 2 : 0
     randomizedElectionTimeout = timeout.addingSaturated(
-      UInt64.random(in: 0..<timeout, using: &random))
+      UInt64.random(in: least..<timeout, using: &random))
   }
 
   /// Sets the randomized election timeout until the next change of role. For tests and recorded

@@ -53,6 +53,14 @@ public struct Machine: Sendable {
   /// The next campaign that does not wait for the election timeout, after a start or the loss of
   /// the leader.
   var campaignSchedule: CampaignSchedule?
+  var patience: Patience
+  /// What `patience` adds to the current timeout.
+  package internal(set) var extraTimeout: UInt64 = 0
+  /// Until when this node waits because it was not running at the end of the current timeout.
+  var graceEnd: UInt64?
+  var lastLeaderContact: (term: Term, time: UInt64)?
+  /// See `rely(onWatchOf:at:)`.
+  var watchedNode: PeerID?
   var random: SplitMix64
   /// Whether this node may have forgotten votes or acknowledgements. It then neither votes nor
   /// campaigns, and its messages say so.
@@ -105,6 +113,7 @@ public struct Machine: Sendable {
     now = time
     electionTimerStart = time.monotonic
     randomizedElectionTimeout = options.electionTimeout
+    patience = Patience(timeout: options.electionTimeout)
     random = SplitMix64(seed: options.seed)
     handedOutState = HardState(term: term, vote: vote, commit: log.committed)
     durableCommit = hardState.commit
@@ -176,6 +185,7 @@ public struct Machine: Sendable {
   }
 
   mutating func advanceClock(to time: Time) {
+    noteOwnDelay(until: time.monotonic)
     now.monotonic = max(now.monotonic, time.monotonic)
     now.stamp = time.stamp
   }
@@ -218,12 +228,12 @@ public struct Machine: Sendable {
   /// nothing is due.
   public var deadline: UInt64 {
     if haltReason != nil { return .max }
-    if case .leader(let leaderState) = roleState {
-      return min(
-        leaderState.lastHeartbeat.addingSaturated(options.heartbeatInterval),
-        electionTimerStart.addingSaturated(options.electionTimeout))
+    let due = timeoutEnd
+    if roleState.isLeader {
+      // The check of the quorum can wait for a heartbeat. A failed transfer holds up writes.
+      let isUrgent = !options.alignsHeartbeats || transferTarget != nil
+      return isUrgent ? min(nextHeartbeat, due) : nextHeartbeat
     }
-    let due = electionTimerStart.addingSaturated(randomizedElectionTimeout)
     // A node that does not campaign still has to forget a silent leader.
     guard mayCampaign else { return leader != nil && options.checkQuorum ? due : .max }
     return min(due, campaignSchedule?.at ?? .max)
@@ -231,6 +241,11 @@ public struct Machine: Sendable {
 }
 
 extension UInt64 {
+  /// Returns the next larger multiple. Timers that end at such times share their wake-ups.
+  package func nextMultiple(of step: UInt64) -> UInt64 {
+    (self - self % step).addingSaturated(step)
+  }
+
   /// Returns the sum, or `UInt64.max` on overflow.
   func addingSaturated(_ other: UInt64) -> UInt64 {
     let (sum, overflow) = addingReportingOverflow(other)

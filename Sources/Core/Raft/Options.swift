@@ -49,6 +49,10 @@ extension Machine {
     /// index gets no response. And a follower's read has its term, so it needs no heartbeat if that
     /// follower and the leader are a majority.
     package var savesMessages = false
+    /// Timeouts grow while nodes are slow (`Patience`). Not for lease-based reads.
+    package var adaptsToLoad: Bool = false
+    /// Heartbeats are due at multiples of their interval, so that other work can share the wake-up.
+    package var alignsHeartbeats: Bool = false
     public var readOnly = ReadMode.safe
     /// After a start, voters campaign one after another, about this far apart. They retry with
     /// growing delays until the election timeout takes over. If nil, they wait for the election

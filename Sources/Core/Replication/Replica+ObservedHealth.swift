@@ -29,8 +29,8 @@ extension Replica {
         index: observed.lag.map { cluster.lastIndex - min(cluster.lastIndex, $0) })
     }
     return ObservedHealth(
-      observer: options.node, hasLeader: raft.leader != nil, healthyVoters: healthy,
-      observations: byNode,
+      observer: options.node, hasLeader: raft.leader != nil && !raft.isLeaderOverdue,
+      healthyVoters: healthy, observations: byNode,
       unobserved: unobserved(besides: byNode), unhealthyReasons: unhealthyReasons, age: age,
       stalledElection: stalledElection)
   }

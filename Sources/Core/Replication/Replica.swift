@@ -37,8 +37,7 @@ package struct Replica: Sendable {
       self.node = node
       self.name = name
       self.raft = raft
-      // Links are up within about 50 ms, so nodes that start together can elect a leader soon.
-      self.raft.firstElectionDelay = 100_000_000
+      self.raft.useReplicaTimers()
     }
   }
 
@@ -144,7 +143,9 @@ package struct Replica: Sendable {
     var due = min(
       raft.deadline, requests.deadline ?? .max, reads.deadline ?? .max, unanimousElection.deadline)
     if isLeader, let checkDue = roleReconciler.deadline { due = min(due, checkDue) }
-    if raft.leader != nil { due = min(due, amnesiaCheck.nextCheck, nextReport) }
+    // A follower's report usually leaves with its answer to a heartbeat.
+    let reportDue = nextReport + (isLeader ? 0 : 2 * options.raft.heartbeatInterval)
+    if raft.leader != nil { due = min(due, amnesiaCheck.nextCheck, reportDue) }
     return due
   }
 

@@ -47,7 +47,7 @@ struct RoleReconciler: Sendable {
   /// How many entries a node may lag behind and still count as caught up.
   static let caughtUpLag: UInt64 = 256
   /// The time between two checks, in nanoseconds.
-  static let interval: UInt64 = 200_000_000
+  static let interval: UInt64 = 250_000_000
   private(set) var nextCheck: UInt64 = 0
 
   /// When the next check is due.
@@ -84,7 +84,7 @@ struct RoleReconciler: Sendable {
 
   mutating func didCheck(at now: UInt64) {
     isCheckDue = false
-    nextCheck = now + Self.interval
+    nextCheck = now.nextMultiple(of: Self.interval)
   }
 
   /// Returns when a node was last in contact, or since when this leader expects contact.
@@ -254,7 +254,7 @@ extension Replica {
   }
 
   /// When the next report is due.
-  var nextReport: UInt64 { roleReconciler.lastReport + 1_000_000_000 }
+  var nextReport: UInt64 { roleReconciler.lastReport.nextMultiple(of: 1_000_000_000) }
 
   /// Sends a report once a second. A leader tells all control-plane nodes what it observes. Others
   /// tell the leader of their own health and of workers in contact.
@@ -299,10 +299,12 @@ extension Replica {
     return !roleReconciler.arrivals.isDisjoint(with: caughtUp)
   }
 
-  /// Whether the disk is full, or has not finished a write for an election timeout.
+  /// Whether the disk is full, or has not finished a write for an election timeout. Under
+  /// overload it gets longer: all nodes write slowly then, and a handover would fail.
   var isDiskUnfit: Bool {
     guard !diskFull, let oldest = pendingWriteTimes.first else { return diskFull }
-    return now.monotonic - min(now.monotonic, oldest) > options.raft.electionTimeout
+    let limit = options.raft.electionTimeout + 4 * raft.extraTimeout
+    return now.monotonic - min(now.monotonic, oldest) > limit
   }
 
   /// Hands over if this node's disk or clock is unfit, or its datastore is broken and the

@@ -7,7 +7,7 @@ package import Replication
 
 /// What the node's host provides.
 package struct DatastoreHost: Sendable {
-  /// Sends encoded frames to a peer.
+  /// Sends encoded frames to a peer. Any thread may call it.
   package var send: @Sendable (_ frames: [[UInt8]], _ peer: PeerID) -> Void
   /// The datastore cannot go on. The host keeps serving everything else. If it is outvoted, its
   /// objects differ from those of a majority, and the host replaces them.
@@ -44,6 +44,21 @@ package struct DatastoreHost: Sendable {
     self.randomNumber = randomNumber
     self.clock = clock
     self.logger = logger
+  }
+
+  /// Sends everything for one peer at once.
+  func send(messages: [Message], after notes: [(to: PeerID, note: DatastoreNote)] = []) {
+    var byPeer: [(peer: PeerID, frames: [[UInt8]])] = []
+    func add(_ frame: DatastoreFrame, for peer: PeerID) {
+      if let place = byPeer.firstIndex(where: { $0.peer == peer }) {
+        byPeer[place].frames.append(frame.encoded())
+      } else {
+        byPeer.append((peer, [frame.encoded()]))
+      }
+    }
+    for (peer, note) in notes { add(.note(note), for: peer) }
+    for message in messages { add(.raft(message), for: message.to) }
+    for (peer, frames) in byPeer { send(frames, peer) }
   }
 }
 

@@ -39,7 +39,7 @@ package final class DatastoreNode {
   private var willRun = false
   private var timer: Scheduled<Void>?
   private var timerDue = UInt64.max
-  private var clockTask: RepeatedTask?
+  private var nextSecond: UInt64 = 0
   private var reported: DatastoreProgress?
   private var reportedIndex: UInt64 = 0
   /// Whether the thread of the records has work. It then has `upkeep`, too.
@@ -107,12 +107,11 @@ package final class DatastoreNode {
     (size, sizeLimit) = (try records.size(), options.sizeLimit)
     let node = NIOLoopBound(self, eventLoop: loop)
     appender = LogAppender(log: log, thread: threads.next(), clock: host.clock) { result in
+      // From this thread, so that peers need not wait for the event loop.
+      if case .success(let jobs) = result { host.send(messages: jobs.flatMap(\.released)) }
       loop.execute { node.value.appended(result) }
     }
     service = EtcdService(backend: self, progressInterval: options.progressInterval)
-    clockTask = loop.scheduleRepeatedTask(initialDelay: .zero, delay: .seconds(1)) { _ in
-      node.value.everySecond()
-    }
     if options.isDoubtful {
       replica.step(options.hasLostObjects ? .lostObjects : .trust(false), at: now)
     }
@@ -147,8 +146,7 @@ package final class DatastoreNode {
     if replica.raft.abstains, !isDoubtStored { storeDoubt(true) }
     logFindings(effects)
     meter.record(effects, leader: replica.leader, at: now)
-    for (peer, note) in effects.notes { host.send([DatastoreFrame.note(note).encoded()], peer) }
-    send(effects.messages)
+    send(effects.messages, after: effects.notes)
     append(effects.appends)
     // Only what is on the disk survives the next crash.
     if isDoubtStored, !replica.raft.abstains, unfinishedJobs == 0, blockedJobs == nil {
@@ -167,7 +165,8 @@ package final class DatastoreNode {
       report()
     }
     flushIfDue(now, isWanted: effects.needsFlush)
-    schedule(effects.deadline)
+    if now >= nextSecond { everySecond() }
+    if !isStopped { schedule(min(effects.deadline, nextSecond)) }
   }
 
   private func storeDoubt(_ abstains: Bool) {
@@ -215,6 +214,7 @@ package final class DatastoreNode {
   private func write(_ jobs: [AppendJob]) {
     if unfinishedJobs == 0, !jobs.contains(where: \.mustSync) {
       // Nothing has to be written, so the log's thread need not wake up.
+      host.send(messages: jobs.flatMap(\.released))
       finish(jobs)
       if replica.raft.hasEffects { runSoon() }
     } else {
@@ -225,10 +225,7 @@ package final class DatastoreNode {
 
   private func finish(_ jobs: [AppendJob]) {
     let now = host.clock()
-    for job in jobs {
-      send(job.released)
-      replica.step(.appended(job.ack), at: now)
-    }
+    for job in jobs { replica.step(.appended(job.ack), at: now) }
   }
 
   /// Whether the records are those of the job's snapshot.
@@ -257,22 +254,17 @@ package final class DatastoreNode {
     }
   }
 
-  private func send(_ messages: [Message]) {
-    var byPeer: [(PeerID, [[UInt8]])] = []
+  private func send(_ messages: [Message], after notes: [(to: PeerID, note: DatastoreNote)]) {
+    var small: [Message] = []
     for message in messages {
       if case .snapshot(let snapshot) = message.body {
         catchingUp[message.to] = snapshot.index
         sendSnapshot(to: message.to)
-        continue
-      }
-      let frame = DatastoreFrame.raft(message).encoded()
-      if let place = byPeer.firstIndex(where: { $0.0 == message.to }) {
-        byPeer[place].1.append(frame)
       } else {
-        byPeer.append((message.to, [frame]))
+        small.append(message)
       }
     }
-    for (peer, frames) in byPeer { host.send(frames, peer) }
+    host.send(messages: small, after: notes)
   }
 
   private func appended(_ result: Result<[AppendJob], DatastoreFault>) {
@@ -302,6 +294,7 @@ package final class DatastoreNode {
   private func everySecond() {
     guard !isStopped else { return }
     let now = host.clock()
+    nextSecond = now.nextMultiple(of: 1_000_000_000)
     service?.tick(at: Double(now) / 1e9)
     watchDisk()
     guard !isStopped else { return }
@@ -339,7 +332,6 @@ package final class DatastoreNode {
     closed = promise.futureResult
     isStopped = true
     timer?.cancel()
-    clockTask?.cancel()
     for answer in answers.values { answer(.timedOut) }
     for read in reads.values { read(false) }
     (answers, reads) = ([:], [:])

@@ -24,6 +24,7 @@ struct OutgoingSnapshot {
   /// Nil until the copy is complete, and if it failed.
   var file: SnapshotFile?
   var isReading = false
+  var window = SendWindow()
   var sent = 0
   var received = 0
   /// When the receiver last reported progress.
@@ -42,7 +43,6 @@ struct IncomingSnapshot {
 
 extension DatastoreNode {
   private static let partSize = 256 << 10
-  private static let maxUnacknowledged = 1 << 20
   /// A transfer without progress for so long has failed, in nanoseconds.
   private static let patience: UInt64 = 15_000_000_000
   /// For how long the log waits for a silent member that gets the records. Its size is limited too.
@@ -99,7 +99,7 @@ extension DatastoreNode {
   private func sendParts(to peer: PeerID) {
     guard let state = outgoing[peer], let file = state.file, !state.isReading else { return }
     let released = state.isPreparing ? file.size - 1 : file.size
-    let end = min(released, state.received + Self.maxUnacknowledged)
+    let end = min(released, state.received + state.window.size)
     guard state.sent < end else { return }
     outgoing[peer]?.isReading = true
     outgoing[peer]?.sent = end
@@ -130,7 +130,9 @@ extension DatastoreNode {
       outgoing[peer]?.file = nil
       return
     }
-    outgoing[peer]?.received = min(file.size, Int(clamping: receipt.received))
+    let received = min(file.size, Int(clamping: receipt.received))
+    outgoing[peer]?.received = received
+    outgoing[peer]?.window.note(received: received, at: host.clock())
     outgoing[peer]?.lastProgress = host.clock()
     if receipt.received >= UInt64(file.size) { return endSending(to: peer, failed: false) }
     sendParts(to: peer)

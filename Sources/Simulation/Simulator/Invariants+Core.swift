@@ -10,7 +10,7 @@ extension Invariants {
   func countLeadingTime(_ node: SimulatedNode, at reading: UInt64) {
     let gap = reading - min(reading, node.seen.lastTurn)
     node.seen.lastTurn = reading
-    if node.seen.leads { node.seen.ledFor += min(gap, 100 * millisecond) }
+    if node.seen.leads { node.seen.ledFor += min(gap, 250 * millisecond) }
   }
 
   /// Checks a node that has just started to campaign.
@@ -61,6 +61,7 @@ extension Invariants {
       after.ledFor = 0
       after.suspectedFrom = nil
       after.heard = [:]
+      after.extraTimeout = 0
     }
     if goesOn, after.commit > before.commit, running.raft.term(at: after.commit) != after.term {
       throw Violation(
@@ -71,7 +72,9 @@ extension Invariants {
     try checkProgress(node, running, before: goesOn ? before.matches : [], after: &after)
     try checkTail(node, running, options)
     // A leader checks its quorum every election timeout. A handover delays the check by one more.
-    let limit = 5 * second
+    // Each check waits for a heartbeat, and under overload for longer.
+    after.extraTimeout = max(after.extraTimeout, running.raft.extraTimeout)
+    let limit = 6 * second + 3 * after.extraTimeout
     guard after.ledFor > limit else { return }
     let since = after.ledFor - limit
     let isHeard =

@@ -94,6 +94,8 @@ package final class SimulatedNode {
     var matches: [(id: PeerID, match: Index)] = []
     /// How long it has been running as leader, by its own clock, in nanoseconds.
     var ledFor: UInt64 = 0
+    /// The most that it has added to a timeout meanwhile.
+    var extraTimeout: UInt64 = 0
     var lastTurn: UInt64 = 0
     /// Whether it leads and has applied that it is suspected.
     var isSuspected = false

@@ -23,9 +23,12 @@ struct FitnessTests {
     #expect(leader(bench).map { $0 != 0 } == true)
   }
 
-  @Test("when its disk has not finished a write within an election timeout")
-  func slowDisk() {
+  @Test(
+    "when its disk has not finished a write within an election timeout, unless all nodes are slow",
+    arguments: [false, true])
+  func slowDisk(isOverloaded: Bool) {
     let bench = TestBench(3)
+    for _ in 0..<8 where isOverloaded { bench.advance(900_000_000) }
     for _ in 0..<12 { bench.advance(100_000_000) }
     bench.ask(0, .issueToken(bench.token(9, uses: 1)))
     // The leader's disk stops writing; the others work.
@@ -38,7 +41,7 @@ struct FitnessTests {
         bench.sync(2)
       }
     }
-    #expect(leader(bench).map { $0 != 0 } == true)
+    #expect(leader(bench).map { $0 == 0 } == isOverloaded)
   }
 
   @Test("when its clock is a year ahead, and recorded time follows the other clocks")

@@ -58,7 +58,8 @@ extension DatastoreReplica {
   /// Sends the notes that are due. A follower sends them to its leader alone.
   mutating func sendNotes() {
     if now >= peers.nextNotes {
-      peers.nextNotes = now + (peers.waitEnd == nil ? electionTimeout : electionTimeout / 10)
+      let interval = peers.waitEnd == nil ? electionTimeout : electionTimeout / 10
+      peers.nextNotes = now.nextMultiple(of: interval)
       if let leader = raft.leader, leader != node {
         peers.due.insert(leader)
       } else {

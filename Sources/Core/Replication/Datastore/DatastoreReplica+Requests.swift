@@ -67,7 +67,7 @@ extension DatastoreReplica {
   /// Proposes the end of leases whose time is up, if this node leads.
   mutating func endLeases() {
     guard isLeader, now >= nextLeaseCheck else { return }
-    nextLeaseCheck = now + 500_000_000
+    nextLeaseCheck = now.nextMultiple(of: 500_000_000)
     if store.isLoading { return }
     var ended: [(id: LeaseID, renewals: UInt64)] = []
     for (id, lease) in store.leases where !endingLeases.contains(id) {

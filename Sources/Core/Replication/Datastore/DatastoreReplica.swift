@@ -36,7 +36,8 @@ package enum DatastoreInput: Sendable {
   /// Hand leadership to that voter.
   case transferLeadership(PeerID)
   /// The membership's leader. It should lead the datastore as well, because it has to know which
-  /// nodes are caught up before it changes their roles.
+  /// nodes are caught up before it changes their roles. The membership's heartbeats then show that
+  /// it is alive, also while it applies a large request.
   case preferLeader(PeerID?)
   /// The disk is full, or has space again.
   case disk(full: Bool)
@@ -140,10 +141,7 @@ package struct DatastoreReplica: Sendable {
   ) {
     var options = options
     (options.forwardsProposals, options.savesMessages) = (true, true)
-    // Links are up within about 50 ms, so nodes that start together can elect a leader soon.
-    options.firstElectionDelay = 100_000_000
-    // Heartbeats are most of an idle node's work. etcd allows as few as five in a timeout.
-    options.heartbeatInterval = max(options.heartbeatInterval, options.electionTimeout / 5)
+    options.useReplicaTimers()
     node = options.id
     electionTimeout = options.electionTimeout
     nonce = options.seed
@@ -172,8 +170,10 @@ package struct DatastoreReplica: Sendable {
 
   /// When `tick` is due at the latest, in monotonic nanoseconds.
   package var deadline: UInt64 {
-    var due = min(peers.waitEnd ?? raft.deadline, peers.nextNotes)
-    if !submissions.isEmpty || !reads.isEmpty { due = min(due, now + Self.retryDelay) }
+    // A follower's note usually leaves with its answer to a heartbeat.
+    let notesDue = peers.nextNotes + (raft.leader == nil || isLeader ? 0 : electionTimeout)
+    var due = min(peers.waitEnd ?? raft.deadline, notesDue)
+    if !submissions.isEmpty || !reads.isEmpty { due = min(due, nextRetry) }
     if raft.leader == nil, trust.leaderlessSince != nil { due = min(due, trust.nextElection) }
     if trust.abstainingSince != nil, trust.isTrusted, raft.leader != nil {
       due = min(due, trust.nextCheck)
@@ -183,6 +183,13 @@ package struct DatastoreReplica: Sendable {
       if roles != nil { due = min(due, nextRolesCheck) }
     }
     return due
+  }
+
+  /// When to look whether requests must be sent again or have expired. Most are answered long
+  /// before, so they share the heartbeats' timer.
+  private var nextRetry: UInt64 {
+    let isHeldUp = raft.leader == nil || submissions.retryAt > now || reads.mustAsk
+    return isHeldUp ? now + Self.retryDelay : now.nextMultiple(of: electionTimeout / 2)
   }
 
   /// Handles one input. Inputs before one call of `takeEffects` share one append job.
@@ -223,7 +230,9 @@ package struct DatastoreReplica: Sendable {
     case .campaign: if raft.leader == nil, peers.waitEnd == nil { stepRaft(.campaign) }
     case .handOver: handOver()
     case .transferLeadership(let target): stepRaft(.transferLeader(to: target))
-    case .preferLeader(let leader): preferredLeader = leader
+    case .preferLeader(let leader):
+      preferredLeader = leader
+      raft.rely(onWatchOf: leader, at: Time(monotonic: now, stamp: 0))
     case .disk(let isFull):
       if isFull != isDiskFull { peers.nextNotes = now }
       isDiskFull = isFull
