@@ -74,7 +74,8 @@ package struct ProgramSupply: FeatureOperation {
         { name, offset in
           if mustStop() { throw CancellationError() }
           let request = ProgramRequest(token: token, set: set.name, name: name, offset: offset)
-          return try await agent.call(API.program(request), at: server, timeout: .seconds(60))
+          // Three parts share a link, which may be slow.
+          return try await agent.call(API.program(request), at: server, timeout: .seconds(180))
         }
       }
       try await store.fetch(set, from: readers, progress: progress)

@@ -20,23 +20,29 @@ enum ChunkedFile {
   }
 
   /// Appends to a file what it lacks, until a part is short or the file has reached a limit.
+  /// - Returns: the digest of the whole file.
+  @discardableResult
   static func receive(
     into path: String, limit: Int64, from read: (Int64) async throws -> [UInt8],
     progress: (Int64) -> Void = { _ in }
-  ) async throws {
+  ) async throws -> Membership.Digest? {
     let descriptor = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
     guard descriptor >= 0 else { throw Failure.system("write", path) }
     defer { close(descriptor) }
-    progress(0)
+    let isResumed = FileStatus(descriptor: descriptor)?.size != 0
+    var hash = SHA256()
     while let size = FileStatus(descriptor: descriptor)?.size, size < limit {
       let bytes = try await read(size)
       guard FileSystem.write(bytes, to: descriptor) else {
         defer { unlink(path) }
         throw Failure.system("write", path)
       }
-      if bytes.count < chunkSize { return }
+      if !isResumed { hash.update(data: bytes) }
+      if bytes.count < chunkSize { break }
       progress(size + Int64(bytes.count))
     }
+    if isResumed { return try await digestAside(of: path) }
+    return Membership.Digest(bytes: Array(hash.finalize()))
   }
 
   /// Computes the digest on a thread that may wait for the disk.

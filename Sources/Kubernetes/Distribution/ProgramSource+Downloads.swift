@@ -6,10 +6,6 @@ import NodeFiles
 import Platform
 
 extension ProgramSource {
-  /// One file is verified or unpacked while others arrive. Together they fit into the room that
-  /// `requireRoom` keeps.
-  private static let filesAtOnce = 3
-
   /// Gets one download for each list of candidates, and returns the digests of their programs.
   func get(
     _ files: [[Download]], like original: ProgramSet?, to ready: String,
@@ -19,7 +15,7 @@ extension ProgramSource {
     return try await withThrowingTaskGroup(of: [String: Digest].self) { tasks in
       var digests: [String: Digest] = [:]
       for (place, candidates) in files.enumerated() {
-        if place >= Self.filesAtOnce, let done = try await tasks.next() {
+        if place >= ProgramStore.filesAtOnce, let done = try await tasks.next() {
           digests.merge(done) { $1 }
         }
         running.withLock { _ = $0.insert(place) }

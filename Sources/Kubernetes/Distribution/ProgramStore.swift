@@ -28,6 +28,9 @@ package struct FetchProgress: Sendable {
 package struct ProgramStore: Sendable {
   let directory: DataDirectory
   static let fileLimit: Int64 = 1 << 30
+  /// One file is verified or unpacked while others arrive. Together they fit into the room that
+  /// `requireRoom` keeps.
+  static let filesAtOnce = 3
 
   package init(_ directory: DataDirectory) { self.directory = directory }
 
@@ -79,36 +82,58 @@ package struct ProgramStore: Sendable {
 
   /// Gets what is missing of a set, from the first reader that has it. It continues what an earlier
   /// call has left.
-  package func fetch(_ set: ProgramSet, from readers: [Reader], progress: FetchProgress.Handler)
-    async throws
-  {
+  package func fetch(
+    _ set: ProgramSet, from readers: [Reader], progress: @escaping FetchProgress.Handler
+  ) async throws {
     let lock = try lock()
     defer { close(lock) }
     let (folder, others) = (folder(of: set), all)
     try directory.write(Array(set.description.utf8), to: folder + "/list")
-    var readers = readers[...]
-    for (place, (name, digest)) in set.digests.sorted(by: { $0.key < $1.key }).enumerated() {
-      let path = "\(folder)/\(name)"
-      if let other = others.first(where: { $0.digests[name] == digest }) {
-        link("\(self.folder(of: other))/\(name)", path)
-      }
-      while !directory.exists(path) {
-        try requireRoom()
-        do {
-          guard let read = readers.first else { throw Failure("no node has \(name)") }
-          try await ChunkedFile.receive(into: path + ".part", limit: Self.fileLimit) {
-            try await read(name, $0)
-          } progress: {
+    let failedReaders = Shared(0)
+    try await withThrowingTaskGroup(of: Void.self) { tasks in
+      for (place, (name, digest)) in set.digests.sorted(by: { $0.key < $1.key }).enumerated() {
+        if let other = others.first(where: { $0.digests[name] == digest }) {
+          link("\(self.folder(of: other))/\(name)", "\(folder)/\(name)")
+        }
+        if place >= Self.filesAtOnce { try await tasks.next() }
+        guard !directory.exists("\(folder)/\(name)") else { continue }
+        progress(FetchProgress(name: name, done: place, total: set.digests.count, bytes: 0))
+        // Not on the event loop of a request, which has to decrypt the next parts meanwhile.
+        tasks.addTask(executorPreference: globalConcurrentExecutor) {
+          try await fetch(name, of: set, from: readers, skipping: failedReaders) {
             progress(FetchProgress(name: name, done: place, total: set.digests.count, bytes: $0))
           }
-          guard try await ChunkedFile.digestAside(of: path + ".part") == digest else {
-            unlink(path + ".part")
-            throw Failure("\(name) has another digest than the cluster's log says", .damaged)
-          }
-          try install(path + ".part", as: path)
-        } catch  where readers.count > 1 && !(error is CancellationError) {
-          readers.removeFirst()
         }
+      }
+      for try await _ in tasks {}
+    }
+  }
+
+  /// Gets one program, unless it is here.
+  /// - Parameter failed: how many of the first readers have failed, for any program.
+  private func fetch(
+    _ name: String, of set: ProgramSet, from readers: [Reader], skipping failed: Shared<Int>,
+    progress: (Int64) -> Void
+  ) async throws {
+    let path = "\(folder(of: set))/\(name)"
+    let part = path + ".part"
+    while !directory.exists(path) {
+      try requireRoom()
+      let place = failed.value
+      guard place < readers.count else { throw Failure("no node has \(name)") }
+      do {
+        let digest = try await ChunkedFile.receive(
+          into: part, limit: Self.fileLimit, from: { try await readers[place](name, $0) },
+          progress: progress)
+        guard digest == set.digests[name] else {
+          unlink(part)
+          throw Failure("\(name) has another digest than the cluster's log says", .damaged)
+        }
+        try await LocalMachine.change(part, within: .seconds(3600)) { _ in
+          try install(part, as: path)
+        }
+      } catch  where place + 1 < readers.count && !(error is CancellationError) {
+        failed.withLock { $0 = max($0, place + 1) }
       }
     }
   }

@@ -80,8 +80,8 @@ package struct TarballStore: Sendable {
     for read in readers where !has(tarball) {
       try requireRoom(for: tarball.size - (FileStatus(part)?.size ?? 0))
       do {
-        try await ChunkedFile.receive(into: part, limit: tarball.size, from: read)
-        guard try await ChunkedFile.digestAside(of: part) == tarball.digest else {
+        let digest = try await ChunkedFile.receive(into: part, limit: tarball.size, from: read)
+        guard digest == tarball.digest else {
           unlink(part)
           throw Failure("its copy is damaged")
         }

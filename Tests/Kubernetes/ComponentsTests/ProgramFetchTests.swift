@@ -1,0 +1,41 @@
+import Foundation
+import Membership
+import NodeFiles
+import Testing
+
+@testable import Components
+@testable import Distribution
+@testable import Platform
+
+@Suite("Fetching programs from other nodes")
+struct ProgramFetchTests {
+  @Test("A set is whole only with the right bytes, also after a transfer that broke off")
+  func onlyRightBytes() async throws {
+    let directory = ComponentNode.temporary().directory
+    defer { try? FileManager.default.removeItem(atPath: directory.path) }
+    let source = directory.path + "/source/"
+    var digests: [String: Digest] = [:]
+    for (place, name) in ["containerd", "coredns", "kubectl", "kubelet", "runc"].enumerated() {
+      let bytes = [UInt8](repeating: UInt8(place), count: ChunkedFile.chunkSize + place)
+      try directory.write(bytes, to: source + name)
+      digests[name] = try ChunkedFile.digest(of: source + name)
+    }
+    let release = try #require(KubernetesRelease("1.34.3"))
+    let set = ProgramSet(release, for: "amd64", from: "", digests: digests)
+    let good: ProgramStore.Reader = { try ChunkedFile.chunk(of: source + $0, at: $1) }
+    let damaged: ProgramStore.Reader = { _, _ in [9] }
+    let breaking: ProgramStore.Reader = { name, offset in
+      guard offset == 0 else { throw Failure("the link is down") }
+      return try await good(name, offset)
+    }
+    let store = ProgramStore(directory)
+    for reader in [damaged, breaking] {
+      await #expect(throws: Failure.self) { try await store.fetch(set, from: [reader]) { _ in } }
+      #expect(store.all.isEmpty)
+    }
+    try await store.fetch(set, from: [breaking, good]) { _ in }
+    for (name, digest) in digests {
+      #expect(try ChunkedFile.digest(of: "\(store.folder(of: set))/\(name)") == digest)
+    }
+  }
+}
