@@ -32,6 +32,8 @@ struct ObjectArchiver: Keeper {
   var lasting = Memory()
 
   var signals: [VersionSignal] { [shared.requests] + (lasting.report.isKept ? [] : [log.applied]) }
+  /// Without an archive, each event would otherwise cause a pass.
+  var spacing: Duration { lasting.report.isKept ? .zero : .milliseconds(250) }
   var clock: any ServiceClock { host.agent.clock }
   var logger: Logger { host.logger }
   var name: String { host.settings.name }

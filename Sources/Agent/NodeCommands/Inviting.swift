@@ -20,7 +20,7 @@ package struct Inviting: NodeOperation {
     let node = try agent.controlPlane("invite nodes")
     guard let id = CommandID(request.command) else { throw Failure.missingCommandID }
     try Self.check(request)
-    let now = await node.driver.withReplica(\.time)
+    let now = node.driver.time.value
     let draft = agent.invitations.withLock { $0.draft(id, request) { .init(request, at: now) } }
     let appended: Appended
     do {

@@ -178,7 +178,7 @@ package struct MicroK8sAdmission: NodeOperation {
     if let name = checked.unexpectedName(beside: holder.name) {
       throw failed("the request asks for \(name), which is not \(holder.name)")
     }
-    let now = await node.driver.withReplica(\.time)
+    let now = node.driver.time.value
     let names =
       request.use == .kubelet
       ? [holder.name, source.description]

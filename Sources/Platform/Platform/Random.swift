@@ -12,7 +12,8 @@ package enum Random {
   package static func shuffled<Element>(_ elements: [Element]) -> [Element] { elements.shuffled() }
 
   package static func bytes(_ count: Int) -> [UInt8] {
-    var generator = SystemRandomNumberGenerator()
-    return (0..<count).map { _ in UInt8.random(in: .min ... .max, using: &generator) }
+    // Each number takes a system call, so all of its bytes are used.
+    let numbers = (0..<(count + 7) / 8).map { _ in UInt64.random(in: .min ... .max) }
+    return (0..<count).map { UInt8(truncatingIfNeeded: numbers[$0 / 8] >> ($0 % 8 * 8)) }
   }
 }

@@ -109,6 +109,13 @@ struct Muster: AsyncParsableCommand {
     argument.hasPrefix(" -") ? String(argument.dropFirst()) : argument
   }
 
+  /// Returns the tree of commands that the parser needs. Building all of it, with the help of every
+  /// command, takes a seventh of the time of `status`.
+  private static func root(for name: String?) -> any AsyncParsableCommand.Type {
+    let named = configuration.subcommands.first { $0.configuration.commandName == name }
+    return named?.ownRoot ?? Muster.self
+  }
+
   static func main() async {
     Terminal.prepare()
     if case let words = CommandLine.arguments, words.count == 3, words[1] == PolicyPlugin.argument {
@@ -119,7 +126,8 @@ struct Muster: AsyncParsableCommand {
       var words = try CommandLineArguments.normalized(Array(CommandLine.arguments.dropFirst()))
       if [[], ["--help"], ["-h"], ["help"]].contains(words) { return Terminal.out(overview) }
       if words == ["help", "all"] { words = ["--help"] }
-      var command = try await asyncParseAsRoot(words.map(Self.escapedTime))
+      if words == ["--version"] { return Terminal.out(Version.program + "\n") }
+      var command = try await root(for: words.first).asyncParseAsRoot(words.map(Self.escapedTime))
       warns = !(type(of: command) is any ReportsFaultTolerance.Type)
       if var command = command as? any AsyncParsableCommand {
         try await command.run()
@@ -132,6 +140,18 @@ struct Muster: AsyncParsableCommand {
       Terminal.exit(with: error, warns: warns)
     }
   }
+}
+
+/// `muster` with a single command.
+private struct RootOf<Command: ParsableCommand>: AsyncParsableCommand {
+  static var configuration: CommandConfiguration {
+    CommandConfiguration(
+      commandName: "muster", version: Version.program, subcommands: [Command.self])
+  }
+}
+
+extension ParsableCommand {
+  fileprivate static var ownRoot: any AsyncParsableCommand.Type { RootOf<Self>.self }
 }
 
 /// A command that reports the fault tolerance itself. All others end with a warning while no node

@@ -11,7 +11,7 @@ package import Membership
 import Monitoring
 import NIOCore
 import NodeFiles
-import Platform
+package import Platform
 import Raft
 package import Replication
 package import Schema
@@ -77,6 +77,8 @@ package final class ReplicaDriver: Sendable {
   private let loopState: NIOLoopBound<LoopState>
   private let inbox: ReplicaInbox
   private let callers = Atomic<UInt64>(1)
+  /// `Replica.time` after the last input. Reading it here wakes no other thread.
+  package let time: Shared<Timestamp>
   private let log: EventLog
   private let links: PeerLinks
   private let observer: Observer
@@ -94,6 +96,7 @@ package final class ReplicaDriver: Sendable {
     self.observer = observer
     self.logger = logger
     self.inbox = inbox
+    time = Shared(replica.time)
     let checkpoints = Checkpoints(log: log, loop: loop, restored: checkpoint)
     loopState = NIOLoopBound(LoopState(replica, checkpoints), eventLoop: loop)
     inbox.attach { self.run() }
@@ -226,6 +229,7 @@ package final class ReplicaDriver: Sendable {
     // The replica is a large value: reading a part of it here would copy it.
     state.replica.tickIfDue(at: clock)
     let effects = state.replica.takeEffects()
+    time.replace(by: state.replica.time)
     perform(effects, state)
     // An empty write wakes the log's thread, which then writes what waits there.
     if state.batcher.takeOverdueCommits(at: clock.monotonic) { log.submit(LogWrite()) }
