@@ -85,13 +85,17 @@ import Testing
       invariants: [.leaderCompleteness, .oneHistory, .noHalt]),
     Case(
       testDescription: "late grants of pre-votes count as votes",
-      faultInjection: CoreBugs.countsPreVotes, from: 263, seeds: 400, seconds: 10,
+      faultInjection: CoreBugs.countsPreVotes, from: 50, seeds: 400, seconds: 10,
       invariants: [.electionSafety],
       shape: slow),
     Case(
       testDescription: "a late, shorter append truncates",
       faultInjection: CoreBugs.duplicatesTruncate, seeds: 40, seconds: 10,
-      invariants: [.durableCommit, .leaderCompleteness, .durablePromise, .noHalt, .logMatching]),
+      invariants: [
+        .durableCommit, .leaderCompleteness, .durablePromise, .noHalt, .logMatching,
+        // The leader never sends again what it takes for acknowledged.
+        .liveness,
+      ]),
     Case(
       testDescription: "learners count in the quorum",
       faultInjection: CoreBugs.learnersCommit, seeds: 40, seconds: 10,
