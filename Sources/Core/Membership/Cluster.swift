@@ -13,8 +13,7 @@ package struct Cluster: Equatable, Sendable {
   var tombstones: OrderedMap<DepartedNode>
   var tombstonesByNode: SecondaryIndex<NodeID, Digest>
   var tokensByID: OrderedMap<Token>
-  /// The newest token for the first 64 bits of a secret's digest.
-  var tokenIDsBySecret: SecondaryIndex<UInt64, TokenID>
+  var tokenIDsBySecret: SecretIndex
   /// The node in the newest `leader.elected`.
   package internal(set) var leader: NodeID?
   package internal(set) var term: UInt64
@@ -74,8 +73,7 @@ package struct Cluster: Equatable, Sendable {
     tombstonesByNode = SecondaryIndex(isEnabled: recentCommands.isEnabled)
     for tombstone in departed { tombstonesByNode.set(tombstone.node, to: tombstone.key) }
     tokensByID = unread.map { OrderedMap(unread: $0.tokens) } ?? OrderedMap(tokens)
-    tokenIDsBySecret = SecondaryIndex(isEnabled: recentCommands.isEnabled)
-    for token in tokens { tokenIDsBySecret.add(token.issued) }
+    tokenIDsBySecret = SecretIndex(tokens, isEnabled: recentCommands.isEnabled)
     self.leader = leader
     self.term = term
     self.joint = joint
@@ -92,12 +90,6 @@ package struct Cluster: Equatable, Sendable {
     self.lastTime = lastTime
     self.endpointIndex = endpointIndex
     self.recentCommands = recentCommands
-  }
-}
-
-extension SecondaryIndex<UInt64, TokenID> {
-  mutating func add(_ issued: TokenIssued) {
-    for secret in issued.secrets { set(secret.hash.words[0], to: issued.id) }
   }
 }
 
@@ -160,7 +152,7 @@ extension Cluster {
     func match(_ token: Token) -> (token: Token, roles: [NodeRole])? {
       token.issued.secrets.first { $0.hash == secret }.map { (token, $0.roles) }
     }
-    let newest = tokenIDsBySecret.find(secret.words[0]) {
+    let newest = tokenIDsBySecret.find(secret) {
       tokens.last { match($0) != nil }?.id
     }
     guard let newest = newest.flatMap({ tokensByID[$0] }) else { return nil }
