@@ -86,7 +86,9 @@ package final class RecordStore: DurableRecords, Sendable {
   }
 
   /// Writes a consistent copy without free pages into an empty folder.
-  package func copy(to folder: String) throws { try environment.copy(to: folder) }
+  package func copy(to folder: String, cachingUpTo limit: Int = 256 << 20) throws {
+    try environment.copy(to: folder, cachingUpTo: limit)
+  }
 
   // MARK: DurableRecords
 

@@ -187,12 +187,12 @@ import Testing
     #expect(revisions == [4, 5])
   }
 
-  @Test("A copy has the same records, and the original goes on")
-  mutating func copied() throws {
+  @Test("A copy has the same records, and the original goes on", arguments: [0, Int.max])
+  mutating func copied(cacheLimit: Int) throws {
     for key in Self.longKeys { try put(key, [1]) }
     try flush()
     let other = try TemporaryFolder()
-    try records.copy(to: other.path)
+    try records.copy(to: other.path, cachingUpTo: cacheLimit)
     try put([9])
     try flush()
     let copy = try RecordStore(directory: other.path)
