@@ -77,9 +77,7 @@ struct DatastoreCommand: AsyncParsableCommand {
       for (name, text, mode) in files {
         try folder.write(Array(text.utf8), to: "\(folder.path)/\(name)", mode: UInt32(mode))
       }
-      // The files are written. Without an answer, the flags get a placeholder and a note.
-      let answer = try? await agent.client.call(API.datastore.query("own=1"))
-      let urls = (answer?.urls ?? []).filter { $0.hasPrefix("https://") }
+      let urls = try await servedURLs().filter { $0.hasPrefix("https://") }
       Terminal.out(
         """
         --etcd-servers=\(urls.isEmpty ? "https://ADDRESS:2379" : urls.joined(separator: ","))
@@ -92,6 +90,19 @@ struct DatastoreCommand: AsyncParsableCommand {
         Terminal.note(
           "note: no agent serves the datastore over the network here. On each control-plane node: "
             + "muster agent --datastore-api ADDRESS:2379")
+      }
+    }
+
+    /// Asks the agent, and waits for one that is just starting. Empty if none answers.
+    private func servedURLs() async throws -> [String] {
+      let deadline = Deadline(after: .seconds(10))
+      while true {
+        do { return try await agent.client.call(API.datastore.query("own=1")).urls } catch {
+          let isStarting =
+            error is NotRunning && ProcFiles.process(holding: agent.directory.lock) != nil
+          guard isStarting, !deadline.hasPassed else { return [] }
+        }
+        try await Task.sleep(for: .milliseconds(100))
       }
     }
   }
