@@ -13,6 +13,7 @@ extension Settings {
     options.isForbiddenUnready = kubernetes != nil
     if kubernetes != nil {
       (options.checkInterval, options.keepsCheckConnections) = (.seconds(1), true)
+      options.readinessPage = ProxyOptions.ownReadinessPage
     }
     return options
   }

@@ -7,6 +7,7 @@ import NIOHTTP1
 import NIOSSL
 import NodeRuntime
 import Platform
+import Proxy
 import Schema
 import Transport
 
@@ -36,7 +37,7 @@ struct APIServerWatch: NodeService {
       case nil, .committed: readiness.didReport(at: clock.now)
       default: break
       }
-    } while await clock.sleep(.seconds(2))
+    } while await clock.tick(every: .seconds(2))
   }
 
   func stop() async { await probe.close() }
@@ -56,7 +57,7 @@ protocol ReadinessProbe: Sendable {
 actor APIServerProbe: ReadinessProbe {
   private let http: HTTPClient
   let endpoint: Address
-  let authority: String?
+  private let authority: NIOSSLTrustRoots?
   let credentials: ClientCredentials?
   let logger: Logger
   var isSupervised: Bool { credentials != nil }
@@ -70,7 +71,7 @@ actor APIServerProbe: ReadinessProbe {
     http = HTTPClient(
       eventLoopGroupProvider: .shared(context.group), configuration: ClusterClient.configuration)
     self.endpoint = endpoint
-    self.authority = authority
+    self.authority = Self.roots(authority)
     self.credentials = credentials
     logger = context.logger
   }
@@ -79,7 +80,7 @@ actor APIServerProbe: ReadinessProbe {
   func close() async { try? await http.shutdown() }
 
   func isReady() async -> Bool {
-    if !hasForeignCertificate, let authority = Self.roots(authority) {
+    if !hasForeignCertificate, let authority {
       do {
         return try await ask(roots: authority)
       } catch let error as HTTPClientError where error == .deadlineExceeded {
@@ -111,7 +112,8 @@ actor APIServerProbe: ReadinessProbe {
     configuration.certificateVerification = roots == nil ? .none : .noHostnameVerification
     if let roots { configuration.trustRoots = roots }
     credentials?.apply(to: &configuration)
-    var request = HTTPClientRequest(url: "https://\(endpoint)/readyz")
+    let page = isSupervised ? ProxyOptions.ownReadinessPage : "/readyz"
+    var request = HTTPClientRequest(url: "https://\(endpoint)\(page)")
     request.tlsConfiguration = configuration
     let response = try await http.execute(request, timeout: .seconds(2))
     // Reading the whole body lets the connection be reused.

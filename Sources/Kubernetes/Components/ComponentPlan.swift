@@ -6,6 +6,7 @@ import Membership
 import NodeFiles
 import NodeOptions
 import PodNetwork
+import Proxy
 
 /// How one component is run.
 struct ComponentPlan: Sendable {
@@ -309,7 +310,7 @@ struct ComponentPlan: Sendable {
     guard let first = listeners.first else { return nil }
     let address = first.host.isUnspecified ? "127.0.0.1:\(first.port)" : "\(first)"
     return switch component {
-    case .apiserver: "https://\(address)/readyz"
+    case .apiserver: "https://\(address)\(ProxyOptions.ownReadinessPage)"
     case .controllers, .scheduler: "https://\(address)/healthz"
     case .kubelet: "http://\(address)/healthz"
     case .proxy: "http://\(address)/livez"

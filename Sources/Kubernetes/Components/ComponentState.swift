@@ -22,6 +22,8 @@ final class ComponentState {
   var process: ComponentProcess?
   var policy = RestartPolicy()
   var verdict = RestartPolicy.Verdict.starting
+  /// When a stable process is asked again whether it is ready.
+  var nextQuestion = Duration.zero
   var restarts = 0
   /// Whether an operator or a rule asked for a restart.
   var mustRestart = false

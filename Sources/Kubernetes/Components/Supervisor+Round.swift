@@ -92,6 +92,12 @@ extension Supervisor {
     launcher.rotateLog(state.component)
     // The plan says where it answers.
     guard let plan = state.plan, process.inputs == state.inputs else { return }
+    let isTrusted = state.verdict == .stable && state.failure == nil
+    if isTrusted, !isChanging, now < state.nextQuestion {
+      // Its last answer counts until the next one, so that it gets the whole time to recover.
+      return await judge(.ready, of: state, running: plan)
+    }
+    state.nextQuestion = now + rules[state.component].readinessInterval
     let answer = await readiness(of: plan)
     guard !Task.isCancelled else { return }
     await rules[state.component].didAnswer(answer, state, on: self)

@@ -128,8 +128,7 @@ package actor Supervisor {
       rounds += 1
       let isCalm = !isChanging && !states.values.contains(where: \.isStarting)
       let pause = isCalm ? Self.longPause : Self.shortPause
-      await clock.wait(
-        for: prerequisites.wakeups, above: prerequisites.wakeups.version, atMost: pause)
+      await clock.tick(every: pause, orAt: [(prerequisites.wakeups, prerequisites.wakeups.version)])
     }
   }
 

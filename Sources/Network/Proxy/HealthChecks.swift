@@ -20,6 +20,9 @@ final class HealthChecks: Sendable {
   private let shared: ProxyShared
   private let probe: HealthProbe
   private let state: Mutex<State>
+  private let executor: LoopExecutor
+  /// Shifts this proxy's regular checks against those of others, in nanoseconds.
+  private let phase: UInt64
   /// Closes the connections to a server that have received nothing since the given time.
   let closeConnections = Mutex<(@Sendable (BackendTable.ID, _ heardBefore: UInt64) -> Void)?>(nil)
   let follower = Mutex<AsyncStream<[ProxyOutage]>.Continuation?>(nil)
@@ -27,6 +30,8 @@ final class HealthChecks: Sendable {
   init(_ shared: ProxyShared, probe: HealthProbe, seed: UInt64) {
     (self.shared, self.probe) = (shared, probe)
     state = Mutex(State(jitter: seed))
+    executor = LoopExecutor(shared.clock)
+    phase = seed >> 1
   }
 
   /// Starts checking a server, for the first time at once.
@@ -50,12 +55,20 @@ final class HealthChecks: Sendable {
 
   private func schedule(_ id: BackendTable.ID, in time: TimeAmount) {
     guard shared.options.check != .none else { return }
-    let delay = TimeAmount.nanoseconds(time.nanoseconds * (80 + draw(40)) / 100)
+    let delay = delay(ofAbout: time)
     state.withLock { state in
       guard !state.isStopped else { return }
       state.planned[id]?.cancel()
       state.planned[id] = shared.clock.scheduleTask(in: delay) { [self] in checkIfDue(id) }
     }
+  }
+
+  /// The regular checks of all servers begin together, so that the thread wakes once for them.
+  private func delay(ofAbout time: TimeAmount) -> TimeAmount {
+    guard time == shared.options.checkInterval, time > .zero else {
+      return .nanoseconds(time.nanoseconds * (80 + draw(40)) / 100)
+    }
+    return time - .nanoseconds(Int64((shared.now + phase) % UInt64(time.nanoseconds)))
   }
 
   /// Returns a random number below `bound`.
@@ -82,7 +95,7 @@ final class HealthChecks: Sendable {
     state.withLock { state in
       guard !state.isStopped else { return }
       guard state.running[id] == nil else { return _ = state.urgent.insert(id) }
-      state.running[id] = Task { [self] in
+      state.running[id] = Task(executorPreference: executor) { [self] in
         let pause = await runCheck(at: backend)
         let isUrgent = self.state.withLock { state in
           state.running[id] = nil

@@ -75,7 +75,12 @@ final class HealthProbe: Sendable {
     do {
       answer = try await ask(backend)
       for _ in 0..<2 {
-        guard case .status(401) = answer, changeCredentials(for: backend.id) else { break }
+        guard case .status(401) = answer else { break }
+        // A renewal reads files and signs, which must not hold up the event loop.
+        let hasOthers = await withTaskExecutorPreference(globalConcurrentExecutor) {
+          changeCredentials(for: backend.id)
+        }
+        guard hasOthers else { break }
         answer = try await ask(backend)
       }
     } catch {
@@ -212,7 +217,8 @@ final class HealthProbe: Sendable {
   }
 
   private func request(to host: String, token: String?) -> String {
-    "GET /readyz HTTP/1.1\r\nHost: \(host)\r\nUser-Agent: muster-proxy\r\nAccept: */*\r\n"
+    "GET \(shared.options.readinessPage) HTTP/1.1\r\n"
+      + "Host: \(host)\r\nUser-Agent: muster-proxy\r\nAccept: */*\r\n"
       + (token.map { "Authorization: Bearer \($0)\r\n" } ?? "")
       + (shared.options.keepsCheckConnections ? "\r\n" : "Connection: close\r\n\r\n")
   }

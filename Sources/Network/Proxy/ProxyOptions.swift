@@ -21,6 +21,11 @@ package struct ProxyOptions: Hashable, Sendable {
   /// is left to try.
   package var firstByteTimeout = TimeAmount.seconds(1)
   package var check = Check.readyz
+  /// What that check asks for.
+  package var readinessPage: String = "/readyz"
+  /// The page for an API server that muster runs. Its checks `etcd` and `etcd-readiness` make the
+  /// same read, which a majority has to confirm, so one of them is enough.
+  package static let ownReadinessPage: String = "/readyz?exclude=etcd"
   /// Whether the answer 403 fails a check. An API server that lets everybody read `/readyz` says
   /// it while it starts, and then refuses its clients, too.
   package var isForbiddenUnready: Bool = false

@@ -64,15 +64,24 @@ extension ServiceClock {
   /// Waits until a signal is above `version`, but no longer than `limit`.
   package func wait(for signal: VersionSignal, above version: UInt64, atMost limit: Duration) async
   {
-    await wait(for: [(signal, version)], atMost: limit)
+    await withTaskGroup { race in
+      race.addTask { _ = await signal.wait(above: version) }
+      race.addTask { _ = await sleep(limit) }
+      await race.next()
+      race.cancelAll()
+    }
   }
 
-  /// Waits until one of some signals is above its version.
-  /// - Parameter limit: nil for none.
-  package func wait(for signals: [(VersionSignal, UInt64)], atMost limit: Duration?) async {
+  /// Waits between two rounds, until the next tick or until a signal is above its version.
+  /// - Parameter interval: nil to wait only for the signals.
+  package func tick(every interval: Duration?, orAt signals: [(VersionSignal, UInt64)]) async {
+    if signals.isEmpty, let interval {
+      await tick(every: interval)
+      return
+    }
     await withTaskGroup { race in
       for (signal, version) in signals { race.addTask { _ = await signal.wait(above: version) } }
-      if let limit { race.addTask { _ = await sleep(limit) } }
+      if let interval { race.addTask { _ = await tick(every: interval) } }
       await race.next()
       race.cancelAll()
     }
@@ -88,14 +97,16 @@ package struct SystemClock: ServiceClock {
     (try? await Task.sleep(for: duration)) != nil
   }
 
-  /// Sleeps until the next multiple of the interval. Waking costs more than most rounds do, and so
-  /// the services wake together.
+  /// Sleeps until the last quarter of a second that begins within the interval, or the last whole
+  /// second if the interval is longer than one. Waking costs more than most rounds do, and so the
+  /// services wake together.
   package func tick(every interval: Duration) async -> Bool {
-    await sleep(Self.time(toMultipleOf: interval, after: now))
+    await sleep(Self.time(toTickOf: interval, after: now))
   }
 
-  static func time(toMultipleOf interval: Duration, after now: UInt64) -> Duration {
-    let step = max(1, interval.nanoseconds)
-    return .nanoseconds(step - now % step)
+  static func time(toTickOf interval: Duration, after now: UInt64) -> Duration {
+    guard interval >= .milliseconds(250) else { return interval }
+    let step: UInt64 = interval > .seconds(1) ? 1_000_000_000 : 250_000_000
+    return interval - .nanoseconds((now + interval.nanoseconds) % step)
   }
 }

@@ -20,6 +20,8 @@ final class FakeMachine: ComponentLauncher, ComponentProbe {
 
   /// The components that are not listed are ready.
   let answers = Shared<[Component: RestartPolicy.Answer]>([:])
+  /// How often each was asked.
+  let questions = Shared<[Component: Int]>([:])
   /// Returns whether a process ends right after its start.
   let crashes = Shared<@Sendable (Launch) -> Bool>({ _ in false })
   let sockets = Shared([ComponentPlan.defaultRuntime])
@@ -79,6 +81,7 @@ final class FakeMachine: ComponentLauncher, ComponentProbe {
   func ask(_ url: String, with credentials: ClientCredentials?) -> RestartPolicy.Answer {
     let listener = alive.value.first { $0.value.plan.readinessURL == url }
     guard let component = listener?.key else { return .silence }
+    questions.withLock { $0[component, default: 0] += 1 }
     // A hardened API server refuses anonymous requests.
     if component == .apiserver, credentials == nil { return .unready }
     return answers.value[component] ?? .ready

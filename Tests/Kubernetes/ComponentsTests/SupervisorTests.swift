@@ -50,9 +50,24 @@ struct SupervisorTests {
       bench.machine.answers.replace(by: [.scheduler: .silence, .controllers: .unready])
       try await bench.clock.pass(seconds: 55)
       #expect(bench.machine.takeEvents().isEmpty)
-      try await bench.clock.pass(seconds: 10)
+      try await bench.clock.pass(seconds: 15)
       #expect(bench.machine.takeEvents() == ["stop kube-scheduler", "start kube-scheduler"])
       #expect(await bench.row(.controllers)?.problem == "it says that it is not ready")
+    }
+  }
+
+  @Test("A stable component is asked less often than the API server, and an unready one as often")
+  func questions() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      bench.machine.answers.replace(by: [.controllers: .unready])
+      try await bench.clock.pass(seconds: 20)
+      #expect(await bench.row(.controllers)?.state == .failing)
+      bench.machine.questions.replace(by: [:])
+      try await bench.clock.pass(seconds: 60)
+      let questions = bench.machine.questions.value
+      #expect((9...12).contains(questions[.scheduler] ?? 0))
+      #expect(questions[.apiserver] ?? 0 >= 29 && questions[.controllers] ?? 0 >= 29)
     }
   }
 

@@ -88,16 +88,3 @@ final class HTTPServer: NodeService {
     }
   }
 }
-
-/// Runs tasks on an event loop. Requests are handled where they are read and answered, because for
-/// small requests a thread switch costs more than the work.
-final class LoopExecutor: TaskExecutor {
-  private let loop: any EventLoop
-
-  init(_ loop: any EventLoop) { self.loop = loop }
-
-  func enqueue(_ job: consuming ExecutorJob) {
-    let job = UnownedJob(job)
-    loop.execute { job.runSynchronously(on: self.asUnownedTaskExecutor()) }
-  }
-}

@@ -49,7 +49,7 @@ package struct KeeperLoop: NodeService {
       if wakeup.signals.isEmpty, rest == nil {
         await VersionSignal().wait(above: 0)
       } else if rest != .zero {
-        await clock.wait(for: wakeup.signals, atMost: rest)
+        await clock.tick(every: rest, orAt: wakeup.signals)
       }
     }
     await loop.keeper.stop()

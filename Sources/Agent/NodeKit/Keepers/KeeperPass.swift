@@ -27,6 +27,7 @@ package struct KeeperPass: Sendable {
   /// Says that the condition does not apply to this node now.
   package mutating func skip() { isSkipped = true }
 
-  /// Asks for the next pass, even without a signal. The shortest time counts.
+  /// Asks for the next pass, even without a signal. The shortest time counts. The pass may
+  /// come up to a second sooner, together with other work.
   package mutating func again(after time: Duration) { pause = min(pause ?? time, time) }
 }

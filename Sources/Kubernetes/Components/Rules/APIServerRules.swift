@@ -26,6 +26,8 @@ final class APIServerRules: ComponentRules {
   private var credentials: ClientCredentials?
 
   override var readinessCredentials: ClientCredentials? { credentials }
+  /// The floating address and the other components follow its answers.
+  override var readinessInterval: Duration { .zero }
 
   override func roundsWillBegin(_ state: ComponentState, on supervisor: isolated Supervisor) {
     isOrphan = state.process != nil

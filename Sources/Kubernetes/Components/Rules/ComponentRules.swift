@@ -34,6 +34,10 @@ class ComponentRules {
   /// The credentials with which the component is asked whether it is ready.
   var readinessCredentials: ClientCredentials? { nil }
 
+  /// The least time between two such questions while it is stable and no command runs. Every round
+  /// sees whether its process has ended.
+  var readinessInterval: Duration { .seconds(5) }
+
   /// Returns whether a running process is ready, if it has no page that says so.
   func isReadyWithoutPage(on supervisor: isolated Supervisor) -> Bool { true }
 
