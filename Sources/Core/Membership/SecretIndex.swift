@@ -1,8 +1,7 @@
 /// Finds the newest token for the first 64 bits of a secret's digest. It is derived from the
 /// tokens, so it does not affect whether two states are equal.
 struct SecretIndex: Equatable, Sendable {
-  /// The tokens of a checkpoint. This table never changes, so copies of the state share it, and it
-  /// is built faster than a tree.
+  /// The tokens of a checkpoint. This table never changes, so copies of the state share it.
   private var restored: [UInt64: TokenID] = [:]
   private var later: SecondaryIndex<UInt64, TokenID>
 
