@@ -60,7 +60,7 @@ def recover(cluster: Cluster) -> None:
     )
     for machine in lost:
         machine.boot()
-        expect(f"{machine.name} is turned away", machine, "muster status", "muster rejoin")
+        expect(f"{machine.name} is turned away", machine, "muster status", "muster rejoin", code=1)
         cluster.type(machine, "muster rejoin")
     cluster.wait_until_whole(survivor)
 
