@@ -68,7 +68,7 @@ extension Replica {
     var batch = Batch(next: raft.lastIndex + 1, observation: observation)
     let queue = requests.queue
     requests.queue = []
-    for (position, var queued) in queue.enumerated() {
+    for (position, queued) in queue.enumerated() {
       guard batch.entries.count < options.maxBatchSize,
         raft.uncommittedBytes + batch.bytes < options.raft.maxUncommittedBytes / 2
       else {
@@ -76,7 +76,6 @@ extension Replica {
         break
       }
       if queued.request.command.mayChangeConfiguration, changeInFlight || batch.changes {
-        if queued.heldSince == 0 { queued.heldSince = max(1, now.monotonic) }
         hold(queued)
       } else {
         decide(queued, on: &state, into: &batch)
@@ -128,11 +127,7 @@ extension Replica {
         queued.request, fingerprint: queued.request.command.fingerprint,
         at: max(now.wall, state.lastTime), observation: batch.observation)
     } catch {
-      if error.isTransient {
-        var held = queued
-        if held.heldSince == 0 { held.heldSince = max(1, now.monotonic) }
-        return hold(held)
-      }
+      if error.isTransient { return hold(queued) }
       batch.refusals.append(
         (
           queued.origin,
@@ -148,6 +143,11 @@ extension Replica {
     case .append(_, _) where diskFull:
       batch.refusals.append((queued.origin, fullDisk))
     case .append(let envelope, let finishes):
+      if let refusal = refusalToLoseObjects(by: envelope.event, in: state) {
+        // After a start or an election, the datastore needs a moment.
+        return hasWaitedTooLong(queued)
+          ? batch.refusals.append((queued.origin, refusal)) : hold(queued)
+      }
       let index = batch.next
       append(envelope, to: &batch, &state)
       guard haltReason == nil else { return }
@@ -187,13 +187,19 @@ extension Replica {
     }
   }
 
-  /// Holds a request back until the change in flight is applied, for ten seconds at most.
+  /// Holds a request back until it can be decided, for ten seconds at most.
   private mutating func hold(_ queued: PendingRequests.Queued) {
-    if now.monotonic > queued.heldSince + 10_000_000_000 {
+    if hasWaitedTooLong(queued) {
       answer(queued.origin, .unknown(reason: "another change of the roles is not finished"))
     } else {
-      requests.queue.append(queued)
+      var held = queued
+      if held.heldSince == 0 { held.heldSince = max(1, now.monotonic) }
+      requests.queue.append(held)
     }
+  }
+
+  private func hasWaitedTooLong(_ queued: PendingRequests.Queued) -> Bool {
+    queued.heldSince != 0 && now.monotonic > queued.heldSince + 10_000_000_000
   }
 
   private mutating func propose(_ batch: Batch) {

@@ -66,6 +66,25 @@ extension ProgramInTrouble {
       }
     }
 
+    @Test("A standby leaves only once the voter has the writes again that it forgot")
+    func standbyLeaves() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(2)
+        let (voter, standby) = (nodes[0], nodes[1])
+        try await put("/first", on: standby)
+        try snapshot(voter)
+        try await put("/later", on: standby)
+        try putBack(voter)
+        try await voter.start()
+        try await eventually("the standby has left") {
+          try await standby.run("leave", "--yes", "--force").code == 0
+        }
+        try await eventually("the voter serves all writes") {
+          try await keys(of: voter) == ["/first", "/later"]
+        }
+      }
+    }
+
     @Test("An old copy that is written over open records ends the datastore, and loses nothing")
     func overwritten() async throws {
       try await withSandbox { sandbox in

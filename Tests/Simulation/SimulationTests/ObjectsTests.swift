@@ -35,7 +35,7 @@ import Testing
 
   @Test(
     "The invariants hold for seeds that once broke one",
-    arguments: [200_152, 300_086, 400_634, 400_659, 402_255] as [UInt64])
+    arguments: [200, 200_152, 300_086, 400_634, 400_659, 402_255] as [UInt64])
   func formerFailures(seed: UInt64) {
     #expect(run(seed).violation == nil)
   }

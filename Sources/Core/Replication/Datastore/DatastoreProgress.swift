@@ -4,6 +4,7 @@
 
 import Membership
 package import Raft
+import Schema
 
 /// How far a node's datastore has followed the datastore roles.
 package struct DatastoreProgress: Hashable, Sendable {
@@ -52,7 +53,39 @@ extension Replica {
 
   /// Whether the datastore has the voters of the newest assignment, so that the old ones may go.
   var datastoreHasNewVoters: Bool {
-    cluster.datastore == nil || (datastoreProgress?.rolesIndex ?? 0) >= rolesIndex
+    guard cluster.datastore != nil else { return true }
+    // A datastore that has ended cannot tell. Another new voter must then have the objects.
+    if datastoreProgress?.hasEnded == true, let kind = cluster.departure?.kind, kind != .remove {
+      let reachable = roleReconciler.observation(of: self).reachable
+      return cluster.nodes(.voter).contains {
+        reachable.contains($0.id) && countsInDatastore($0.id)
+      }
+    }
+    return (datastoreProgress?.rolesIndex ?? 0) >= rolesIndex
+  }
+
+  /// Returns the refusal of a leave or a demotion while too few of the old or the new voters count
+  /// in the datastore: the departing node may have writes that they lack. A removal is never
+  /// refused for this, since an election may be waiting for the node that is gone.
+  func refusalToLoseObjects(by event: Event, in state: Cluster) -> RequestOutcome? {
+    guard case .roleAssigned(let assigned) = event, let departing = assigned.departing,
+      departing.kind != .remove
+    else { return nil }
+    let reachable = roleReconciler.observation(of: self).reachable
+    // A departing voter stays until `datastoreHasNewVoters`.
+    let counting = reachable.filter(countsInDatastore).union([departing.node])
+    let old = state.nodes(.voter).map(\.id)
+    let new =
+      old.filter { id in !assigned.assignments.contains { $0.node == id } }
+      + assigned.assignments.filter { $0.role == .voter }.map(\.node)
+    let short = [old, new].first { !FaultTolerance(voters: $0, healthy: counting).hasQuorum }
+    guard let unfit = short?.filter({ !counting.contains($0) }) else { return nil }
+    let names = unfit.map { state.name(of: $0) }.joined(separator: " and ")
+    return .refused(
+      code: "quorum-loss", exitCode: .dangerous,
+      message: "\(state.name(of: departing.node)) may have the only copy of some Kubernetes "
+        + "objects, because the datastore is not ready on \(names). Repair it first; see: "
+        + "muster datastore status")
   }
 
   /// Returns the observation for the choice of new voters, who must be caught up in both groups.

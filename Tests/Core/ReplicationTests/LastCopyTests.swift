@@ -1,0 +1,82 @@
+import Membership
+import Raft
+import Replication
+import Schema
+import Testing
+
+/// No node departs by itself with objects that the others may lack.
+@Suite struct LastCopyTests {
+  private static let fit = DatastoreProgress(rolesIndex: .max, caughtUp: nil)
+  private static let unfit = DatastoreProgress(rolesIndex: 0, caughtUp: nil, condition: .unfit)
+  private static let departuresOfSecond: [Command] = [
+    .leave(NodeID(2)), .changeRole(.init(target: "n2", role: .worker)),
+  ]
+
+  /// Returns a cluster with a node for each report.
+  private func cluster(_ reports: DatastoreProgress...) -> TestBench {
+    let bench = TestBench(reports.count)
+    for (id, var greeting) in zip(bench.ids, bench.greetings).dropFirst() {
+      greeting.format = 2
+      bench.give(0, .greeted(id, greeting))
+    }
+    bench.ask(0, .foundDatastore)
+    run(bench, seconds: 1)
+    #expect(bench.replicas[0].cluster.datastore != nil)
+    for (position, report) in reports.enumerated() { bench.give(position, .datastore(report)) }
+    run(bench, seconds: 1)
+    return bench
+  }
+
+  private func run(_ bench: TestBench, seconds: Int) {
+    for _ in 0..<5 * seconds { bench.advance(200_000_000) }
+  }
+
+  private func ask(_ bench: TestBench, _ command: Command, for seconds: Int = 11) -> Caller {
+    let caller = bench.ask(0, command, wait: 60_000_000_000)
+    run(bench, seconds: seconds)
+    return caller
+  }
+
+  @Test("A node stays while most voters may lack objects", arguments: departuresOfSecond)
+  func refused(command: Command) {
+    for bench in [cluster(Self.unfit, Self.fit), cluster(Self.unfit, Self.fit, Self.unfit)] {
+      #expect(bench.refusalCode(ask(bench, command)) == "quorum-loss")
+      #expect(bench.replicas[0].cluster.node(NodeID(2))?.datastoreRole != nil)
+    }
+  }
+
+  @Test("A departure waits for a voter that catches up", arguments: departuresOfSecond)
+  func waits(command: Command) {
+    let bench = cluster(Self.unfit, Self.fit)
+    let caller = ask(bench, command, for: 5)
+    #expect(bench.answers[caller] == nil)
+    bench.give(0, .datastore(Self.fit))
+    run(bench, seconds: 1)
+    #expect(bench.isCommitted(caller))
+  }
+
+  @Test("A node whose own datastore is unfit can depart", arguments: departuresOfSecond)
+  func unfitNodeDeparts(command: Command) {
+    for bench in [cluster(Self.fit, Self.unfit), cluster(Self.fit, Self.unfit, Self.fit)] {
+      #expect(bench.isCommitted(ask(bench, command)))
+    }
+  }
+
+  @Test("The only voter does not give its vote to a node whose datastore has ended")
+  func unfitSuccessor() {
+    let bench = cluster(Self.fit, .ended)
+    #expect(bench.refusalCode(ask(bench, .leave(NodeID(1)))) == "quorum-loss")
+  }
+
+  @Test("If the successor's datastore ends during a leave, the old voter stays until it runs again")
+  func endedSuccessor() {
+    let bench = cluster(Self.fit, Self.fit)
+    bench.ask(0, .leave(NodeID(1)))
+    bench.give(1, .datastore(.ended))
+    run(bench, seconds: 11)
+    #expect(bench.replicas[1].isLeader && bench.count(.nodeLeft, at: 1) == 0)
+    bench.give(1, .datastore(Self.fit))
+    run(bench, seconds: 1)
+    #expect(bench.count(.nodeLeft, at: 1) == 1)
+  }
+}
