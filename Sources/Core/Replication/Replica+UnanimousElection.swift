@@ -108,7 +108,8 @@ extension Replica {
     guard !raft.hasLeaderContact else {
       unanimousElection.leaderlessSince = nil
       unanimousElection.nextAttempt = .max
-      unanimousElection.lossAccepted = 0..<0
+      // A leader that has committed nothing may yet fall to a rival with an older log.
+      if cluster.term == raft.term { unanimousElection.lossAccepted = 0..<0 }
       return
     }
     if unanimousElection.leaderlessSince == nil {

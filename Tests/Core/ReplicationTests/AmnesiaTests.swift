@@ -34,6 +34,35 @@ struct AmnesiaTests {
     #expect(bench.abstains(2))
   }
 
+  @Test("An accepted loss outlasts a leader that falls before it has committed anything")
+  func shortLivedLeader() {
+    let bench = restoredThirdVoter()
+    bench.link(1, 2)
+    for _ in 0..<200 { bench.advance(100_000_000, among: [1, 2]) }
+    bench.give(2, .acceptLoss)
+    for _ in 0..<400 where !bench.replicas[1].isLeader {
+      bench.now += 50_000_000
+      for position in 1...2 { bench.give(position, .tick) }
+      for position in 1...2 { bench.sync(position) }
+      bench.deliver(among: [1, 2])
+    }
+    #expect(bench.replicas[1].isLeader)
+    for _ in 0..<200 where bench.replicas[1].isLeader { bench.advance(100_000_000, among: [1]) }
+    #expect(!bench.replicas[1].isLeader)
+    bench.frames = []
+    for _ in 0..<300 { bench.advance(100_000_000, among: [1, 2]) }
+    #expect(bench.replicas[1].isLeader && !bench.abstains(2))
+  }
+
+  @Test("A sole voter that only waits for its peers gives its datastore no reason for doubt")
+  func waitIsNoDoubt() {
+    let bench = TestBench(2)
+    bench.restart(0)
+    var wiring = DatastoreWiring()
+    wiring.followLeadership(of: bench.replicas[0])
+    #expect(bench.abstains(0) && !wiring.isDoubtful)
+  }
+
   @Test("A node votes again once it has caught up, and the log records it")
   func refetches() {
     let bench = restoredThirdVoter()

@@ -27,12 +27,6 @@ import Testing
     #expect(run(seed).violation == nil)
   }
 
-  @Test("A sole voter that hears a leader while it waits for its peers counts in the datastore")
-  func waitIsNoDoubt() {
-    let world = run(147)
-    #expect(world.statistics.objects["recoveries"] == 1 && world.violation == nil)
-  }
-
   @Test(
     "The invariants hold for seeds that once broke one",
     arguments: [200, 200_152, 300_086, 400_634, 400_659, 402_255] as [UInt64])
