@@ -59,6 +59,7 @@ struct ProgramAgeTests {
     #expect(try await !store.removeIfUnused(sets[0]))
     kill(user, SIGKILL)
     _ = ChildProcess.wait(for: user)
+    try await store.waitUntilUnlocked()
     #expect(try await store.removeIfUnused(sets[0]))
     #expect(Set(store.all) == Set(sets[1...]))
   }

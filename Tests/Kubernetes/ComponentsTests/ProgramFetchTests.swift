@@ -32,6 +32,7 @@ struct ProgramFetchTests {
     for reader in [damaged, breaking] {
       await #expect(throws: Failure.self) { try await store.fetch(set, from: [reader]) { _ in } }
       #expect(store.all.isEmpty)
+      try await store.waitUntilUnlocked()
     }
     try await store.fetch(set, from: [breaking, good]) { _ in }
     for (name, digest) in digests {

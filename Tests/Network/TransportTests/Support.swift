@@ -213,9 +213,23 @@ func deadAddress() async throws -> HostPort {
   }
   let process = Int(getpid())
   let host = "127.\(200 + process >> 8 & 31).\(process & 255).\(1 + number % 250)"
-  let (channel, address) = try await plainServer(at: HostPort(host, 0)) { _ in }
-  try await channel.close()
-  return address
+  // This socket must never listen: a child that another test starts would keep it open until it
+  // calls `exec`.
+  let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+  defer { close(descriptor) }
+  var isOn: Int32 = 1
+  setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &isOn, socklen_t(MemoryLayout<Int32>.size))
+  var address = sockaddr_in()
+  address.sin_family = sa_family_t(AF_INET)
+  address.sin_addr.s_addr = inet_addr(host)
+  var size = socklen_t(MemoryLayout<sockaddr_in>.size)
+  let isBound = withUnsafeMutablePointer(to: &address) {
+    $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+      bind(descriptor, $0, size) == 0 && getsockname(descriptor, $0, &size) == 0
+    }
+  }
+  try #require(isBound)
+  return HostPort(host, Int(UInt16(bigEndian: address.sin_port)))
 }
 
 /// Runs a program and returns its exit status and everything that it printed.
