@@ -155,7 +155,9 @@ def board_worker(cluster: Cluster) -> None:
         print("holds: pods talk through the tunnel, unless a NetworkPolicy forbids it")
 
         server.attempt(f"{IN_COUNTER} dd if=/dev/zero of=/dev/null bs=64M count=1")
-        expect("the limit of memory holds", server, "muster kubectl describe pod -l app=counter", "OOMKilled")
+        # On a busy machine, containerd can miss the event, and give the reason Error instead of OOMKilled.
+        expect("the limit of memory holds", board, "dmesg", "Memory cgroup out of memory")
+        expect("and ends the container", server, "muster kubectl get pod -l app=counter -o yaml", "exitCode: 137")
         starts = require_counter(server, "that", starts)
         expect("stop ends the pods", board, "muster stop; ! pgrep httpd")
         board.shell("muster start")
