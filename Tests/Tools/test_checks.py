@@ -7,10 +7,11 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "tools/lab"))
+ROOT = Path(__file__).resolve().parents[2]
+sys.path += [str(ROOT / "tools/lab"), str(ROOT / "Tests/EndToEnd")]
 
-import checks  # noqa: E402
 from machines import LabError, Machine  # noqa: E402
+from support import checks  # noqa: E402
 
 # It prints the same at each call, and fails only at the first.
 MUSTER = "muster() { echo done; [ -e tried ] || { touch tried; return 3; }; }; muster"

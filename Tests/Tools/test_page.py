@@ -4,9 +4,9 @@ import sys
 import unittest
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "tools/lab"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "Tests/EndToEnd"))
 
-from page import Command, Copy, File, Power, steps  # noqa: E402
+from support.page import Command, Copy, File, Power, steps  # noqa: E402
 
 
 class PageTests(unittest.TestCase):

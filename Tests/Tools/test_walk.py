@@ -5,12 +5,12 @@ import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path += [str(ROOT / "tools/lab"), str(ROOT / "tools/lab/walk-files")]
+sys.path += [str(ROOT / "tools/lab"), str(ROOT / "Tests/EndToEnd")]
 
-import laws  # noqa: E402
-from advice import GROUPS, READING, Advice, advice_in  # noqa: E402
-from all_steps import STEPS  # noqa: E402
-from laws import Answer, Line, Report  # noqa: E402
+from support.walk import laws  # noqa: E402
+from support.walk.advice import GROUPS, READING, Advice, advice_in  # noqa: E402
+from support.walk.all_steps import STEPS  # noqa: E402
+from support.walk.laws import Answer, Line, Report  # noqa: E402
 
 
 class CommandTests(unittest.TestCase):
@@ -20,7 +20,7 @@ class CommandTests(unittest.TestCase):
         lines = [line for file in files for line in file.read_text().splitlines()]
         commands = {line.removeprefix("command muster ") for line in lines if line.startswith("command muster ")}
         walked = {command for step in STEPS.values() for command in step.commands}
-        advice = "add it to a step in tools/lab/walk-files, or to READING in advice.py there"
+        advice = "add it to a step in Tests/EndToEnd/support/walk, or to READING in advice.py there"
         self.assertEqual(commands - GROUPS - READING - walked, set(), advice)
         self.assertEqual(walked - commands, set())
         self.assertEqual(walked & READING, set())

@@ -31,7 +31,6 @@ ZONE = f"""$TTL 1
 @ NS ns
 ns A {NAME_SERVER}
 bad A {NAME_SERVER}
-* A {ADDRESS}
 """
 KNOT = f"""
 server:
@@ -66,8 +65,11 @@ def on_desk(log: Path, *command: str | Path) -> Iterator[subprocess.Popen[bytes]
 
 
 @contextlib.contextmanager
-def authority(cluster: Cluster, lifetime: int) -> Iterator[subprocess.Popen[bytes]]:
-    """Makes it the cluster's authority, with certificates for so many seconds. Yields its name server."""
+def authority(cluster: Cluster, lifetime: int, address: str = ADDRESS) -> Iterator[subprocess.Popen[bytes]]:
+    """Makes it the cluster's authority, with certificates for so many seconds. Yields its name server.
+
+    The names of the zone lead to `address`, which becomes the cluster's pool.
+    """
     desk, server = Machine("desk"), cluster.machines[0]
     acme, dns = LAB / "newer/acme/usr/bin", LAB / "newer/dns/usr"
     add_traefik()
@@ -81,7 +83,8 @@ def authority(cluster: Cluster, lifetime: int) -> Iterator[subprocess.Popen[byte
         "retryAfter": {"authz": 1, "order": 1},
         "profiles": {"default": {"description": "the lab's", "validityPeriod": lifetime}},
     }
-    for name, text in {"zone": ZONE, "knot.conf": KNOT, "pebble.json": json.dumps({"pebble": pebble})}.items():
+    zone = f"{ZONE}* A {address}\n"
+    for name, text in {"zone": zone, "knot.conf": KNOT, "pebble.json": json.dumps({"pebble": pebble})}.items():
         write(FOLDER / name, text)
     desk.shell(f"ip address replace {NAME_SERVER}/24 dev switch")
     libraries = f"LD_LIBRARY_PATH={next(dns.glob('lib/*-linux-gnu'))}"
@@ -96,12 +99,12 @@ def authority(cluster: Cluster, lifetime: int) -> Iterator[subprocess.Popen[byte
             machine.shell(f"echo {NAME_SERVER} ns.example.org >>/etc/hosts")
         # As an editor of Windows saves it.
         write(server.path("/root/ca.crt"), "\ufeff" + CERTIFICATE.read_text().replace("\n", "\r\n"))
-        settings = f"acme.directory=https://{DESK}:14000/dir acme.ca=/root/ca.crt load-balancer-pool={ADDRESS}"
+        settings = f"acme.directory=https://{DESK}:14000/dir acme.ca=/root/ca.crt load-balancer-pool={address}"
         cluster.type(server, f"muster set {settings}")
         yield name_server
 
 
-def visit(host: str, options: str = "") -> str:
+def visit(host: str, options: str = "", address: str = ADDRESS, port: int = 443) -> str:
     """Returns the command of a client that trusts only the authority's root."""
-    trust = f"--cacert {ROOT_FILE} --capath /nowhere --connect-to ::{ADDRESS}:"
+    trust = f"--cacert {ROOT_FILE} --capath /nowhere --connect-to ::{address}:{port}"
     return f"curl --silent --show-error --fail --max-time 5 {trust} {options} https://{host}"

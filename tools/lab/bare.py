@@ -66,5 +66,6 @@ def add(names: Sequence[str], package: Path) -> None:
         machine.shell(f"dpkg --purge --force-unsafe-io {RUNTIME}")
         machine.shell("cat >>/etc/hosts", stdin=f"{DESK} {' '.join(PUBLIC_HOSTS)}\n")
         machine.shell("cat >>/etc/ssl/certs/ca-certificates.crt", stdin=CERTIFICATE.read_text())
-        shutil.copy(package, machine.path("/root"))
+        # The manual installs muster_*.deb, and the caller's file may have any name.
+        shutil.copy(package, machine.path("/root/muster_lab.deb"))
         shutil.copy(TOOLS / "ubuntu-ip", machine.path("/usr/local/sbin/ip"))

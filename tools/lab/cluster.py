@@ -42,8 +42,6 @@ class Shape:
     workers: tuple[str, ...] = ()
 
 
-# For a scene that makes its own machines.
-NONE = Shape(servers=())
 SINGLE = Shape(servers=("n1",))
 PAIR = Shape(servers=("n1",), workers=("n4",))
 TWO_WORKERS = Shape(servers=("n1",), workers=("n2", "n4"))

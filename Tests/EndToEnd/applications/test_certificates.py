@@ -1,0 +1,133 @@
+"""Certificates for Ingresses, from a real lego and a real authority."""
+
+import json
+import re
+import signal
+import time
+
+import pytest
+from applications import ADDRESS
+from authority import CREDENTIALS, LOG, NAME_SERVER, SECRET, authority, visit
+from cluster import SERVERS, SINGLE, Cluster
+from machines import Machine, wait_until, write
+from support.checks import expect, refused, require, require_in_time
+from support.nodes import METRICS
+from support.reader import follow
+
+desk = Machine("desk")
+SHOP = "shop.example.org"
+
+
+def site(name: str, host: str = "", options: str = "") -> str:
+    rule = f"{host or name + '.example.org'}/*=web:80,tls={name}-tls"
+    return f"muster kubectl create ingress {name} --rule '{rule}' {options}\n"
+
+
+def serial(host: str) -> str:
+    """Visits a site, which has to succeed, and returns the number of its certificate."""
+    return str(re.findall(r"Serial Number:(\S+)", desk.shell(visit(host, "--write-out '%{certs}'")))[0])
+
+
+@pytest.mark.shape(SERVERS)
+def test_certificates(cluster: Cluster) -> None:
+    """A site gets its certificate, loses no request at a renewal, and outlasts the leader in the middle of an order."""
+    server = cluster.machines[0]
+    with authority(cluster, lifetime=100) as name_server:
+        follow("HTTPS", "How do I get a certificate?")
+        began = time.monotonic()
+        expect("a client that trusts only the authority gets the page", desk, visit(SHOP), "web")
+        require_in_time("from the Ingress to that page", time.monotonic() - began, 30)
+        plain = f"curl --silent --head --header 'Host: {SHOP}' {ADDRESS}/cart?a=1"
+        expect("HTTP redirects", desk, plain, f"Location: https://{SHOP}/cart?a=1")
+        serials, end = [serial(SHOP)], time.monotonic() + 180
+        while serials[-10:].count(serials[0]) and time.monotonic() < end:
+            serials.append(serial(SHOP))
+            time.sleep(0.1)
+        require(f"it is renewed, and {len(serials)} of {len(serials)} requests succeed", serials[0] != serials[-1])
+
+        leader = Machine(json.loads(server.shell("muster status -o json"))["leader"])
+        witness = cluster.witness(leader)
+        name_server.send_signal(signal.SIGSTOP)
+        server.shell(site("blog"))
+        wait_until("a validation that waits for DNS", lambda: re.search(r"Pulled a task.*blog\.", LOG.read_text()))
+        leader.shell("pgrep --full '[d]omains=blog'")
+        leader.power_off()
+        name_server.send_signal(signal.SIGCONT)
+        began = time.monotonic()
+        wait_until("the page", lambda: desk.shell(visit("blog.example.org")), pause=1)
+        print(f"holds: the next leader finishes the order, {time.monotonic() - began:.0f} s after the power cut")
+        require("all leaders use one account", re.findall(r"now (\d+) accounts", LOG.read_text()) == ["1"])
+        leader.boot()
+        cluster.type(witness, "muster health --wait --timeout 4m")
+    expect("without the authority, health fails in time", witness, "muster health", "-tls ends at", code=1)
+    expect("so does the metric", witness, METRICS, 'condition="certificate-end"')
+    expect("and status says why", witness, "muster status", "has no new certificate", "connection refused")
+
+
+def check_client_certificates(server: Machine) -> None:
+    server.shell("muster kubectl create secret generic clients --from-file ca.crt=/var/lib/muster/kubernetes/ca.crt")
+    strict = "--class nginx --annotation nginx.ingress.kubernetes.io/auth-tls-secret=default/clients"
+    server.shell(site("vault", options=strict))
+    stranger = visit("vault.example.org", "--insecure")
+    wait_until("the first order", lambda: server.shell("muster kubectl get secret vault-tls"), pause=1)
+    wait_until("the demand for a certificate", lambda: "required" in desk.attempt(stranger)[1], pause=1)
+    server.shell("muster kubectl delete secret vault-tls")
+    codes = []
+
+    def is_issued() -> bool:
+        codes.append(desk.attempt(stranger)[0])
+        return server.attempt("muster kubectl get secret vault-tls")[0] == 0
+
+    wait_until("the second order", is_issued)
+    require(f"a site with client certificates stays closed during an order, {len(codes)} times", 0 not in codes)
+
+
+@pytest.mark.shape(SINGLE)
+def test_certificate_trouble(cluster: Cluster) -> None:
+    """Bad names, others' Secrets and hosts, an undo, a restore, and a wildcard by DNS-01."""
+    server = cluster.machines[0]
+    with authority(cluster, lifetime=90 * 86400):
+        wrong = f"muster set acme.email=me@example.org acme.directory=https://{NAME_SERVER}/dir"
+        refused("a directory that does not answer is refused", server, wrong, "nothing was changed")
+        redirect = "traefik.entrypoints.web.http.redirections.entrypoint.to=websecure"
+        server.shell(f"muster set acme.email=me@example.org {redirect}")
+        refused("so is an unknown provider", server, "muster set acme.dns=cloudflair", "no provider")
+        server.shell(
+            "muster kubectl create secret generic own-tls --from-literal a=b; muster kubectl create namespace thief\n"
+            + site("own")
+            + site("theirs", options="--annotation cert-manager.io/cluster-issuer=public")
+            + site("shop", options="--rule 'bad.example.org/*=web:80,tls=shop-tls'")
+            + site("first", "bad.example.org", "--rule 'second.example.org/*=web:80,tls=second-tls'")
+            + site("wild", "*.home.example.org")
+        )
+        expect("a bad name keeps no other from its certificate", desk, visit(SHOP), "web")
+        expect("nor a later Secret of its Ingress", desk, visit("second.example.org"), "web")
+        expect("Traefik's own redirect leads to port 443", desk, f"curl -sI {ADDRESS}", f"https://{ADDRESS}/")
+        server.shell("muster kubectl delete ingress first")
+        expect("status says why", server, "muster status", "for bad.example.org", "refused", "needs DNS-01")
+        expect("so does an Event", server, "muster kubectl describe ingress shop", "NoCertificate", "bad.example.org")
+        server.shell(site("copy", SHOP, "--namespace thief"))
+        expect("another namespace gets none for that host", server, "muster status", "namespace default serves that")
+        expect("none of this fails health", server, "muster health")
+        secrets = server.shell("muster kubectl get secrets -A; muster kubectl get secret own-tls -o jsonpath={.data}")
+        require("others' Secrets are left alone", '{"a":"Yg=="}' in secrets and not re.search("theirs|copy", secrets))
+
+        server.shell("muster kubectl delete ingress copy --namespace thief")
+        check_client_certificates(server)
+        before = serial(SHOP)
+        server.shell("muster kubectl delete ingress/shop secret/shop-tls")
+        cluster.type(server, "muster undo secret/shop-tls --yes && muster undo ingress/shop --yes")
+        wait_until("the same certificate after an undo", lambda: serial(SHOP) == before, pause=1)
+
+        write(server.path("/root/dns.env"), CREDENTIALS)
+        cluster.type(server, f"muster set acme.dns=rfc2136 acme.credentials=/root/dns.env acme.resolvers={NAME_SERVER}")
+        expect("DNS-01 gives a wildcard", desk, visit("photos.home.example.org"), "web")
+        require("no log has the credentials", SECRET not in server.shell("journalctl; muster events; muster status"))
+
+        server.shell("umask 077; openssl rand -hex 32 >/root/key; muster backup /root/all.backup --key-file /root/key")
+        server.shell("muster stop; systemctl stop muster; mv /var/lib/muster /var/lib/lost")
+        server.shell("muster restore /root/all.backup --key-file /root/key; systemctl start muster")
+        cluster.type(server, "muster health --wait --timeout 4m")
+        server.shell(site("later"))
+        expect("a restored cluster gets certificates", desk, visit("later.example.org"), "web")
+        require("with the same account", "now 2 accounts" not in LOG.read_text())

@@ -1,0 +1,99 @@
+"""Changes that go from node to node, under constant requests."""
+
+import os
+import re
+from collections.abc import Callable
+from pathlib import Path
+
+import mirror
+import pytest
+from cluster import FULL, PAIR, Cluster, objects
+from machines import binaries, wait_until
+from support.checks import expect
+from support.rollouts import kill_leader_at_each_step, requests, state
+
+
+def require_uncordoned(cluster: Cluster) -> None:
+    wait_until(
+        "Nodes that take pods",
+        lambda: not any(node["spec"].get("unschedulable") for node in objects(cluster.machines[0], "nodes")),
+    )
+
+
+@pytest.mark.shape(FULL)
+def test_settings(cluster: Cluster) -> None:
+    """Flags change on all nodes, and one that does not work is taken back. No API call fails."""
+    server = cluster.machines[1]
+    with requests(cluster, may_fail=False):
+        cluster.type(server, "muster set kubelet.max-pods=200 kube-apiserver.event-ttl=2h")
+        said = cluster.type(server, "(muster set kube-apiserver.enable-admission-plugins=Nonsense || true)")
+        assert "taken back" in said and "Nonsense" in said, f"the command does not say why it failed: {said}"
+    pods = "muster kubectl get nodes --output jsonpath='{.items[*].status.capacity.pods}'"
+    expect("every kubelet has the flag", server, pods, "200 200 200 200")
+    expect("the log has it", server, "muster get kubelet.max-pods", "200")
+    cluster.wait_until_whole(server)
+
+
+@pytest.fixture
+def previous_kubernetes(install: Callable[..., str], lab_session: None, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The cluster begins one release before the lab's, unless the caller has named a release to upgrade to."""
+    if "KUBERNETES_UPGRADE" not in os.environ:
+        monkeypatch.setenv("KUBERNETES_UPGRADE", str(binaries()))
+        monkeypatch.setenv("KUBERNETES_BINARIES", install("install", "--previous").splitlines()[-1])
+
+
+@pytest.mark.usefixtures("previous_kubernetes")
+@pytest.mark.shape(FULL)
+def test_kubernetes_upgrade(cluster: Cluster) -> None:
+    """All nodes get the release in $KUBERNETES_UPGRADE, and the leader is killed at each step."""
+    server, release = cluster.machines[0], mirror.add_release(Path(os.environ["KUBERNETES_UPGRADE"]))
+    server.shell("umask 077; head -c 32 /dev/urandom | base64 >/var/lib/muster/backup.key")
+    with requests(cluster, may_fail=True):
+        kill_leader_at_each_step(cluster, f"muster upgrade {release.rpartition('.')[0]}", lambda: True)
+    for machine in cluster.machines:
+        running = machine.shell("systemctl show --property ExecStart --value 'muster-*'")
+        assert set(re.findall(r"/programs/([\d.]+)-", running)) == {release}, (
+            f"{machine.name} runs old programs: {running}"
+        )
+    versions = "muster kubectl get nodes --output jsonpath='{.items[*].status.nodeInfo.kubeletVersion}'"
+    expect("every Node has the release", server, versions, " ".join([f"v{release}"] * 4))
+    expect("a backup was taken", server, "ls /var/lib/muster/archive", ".backup")
+    require_uncordoned(cluster)
+    cluster.wait_until_whole(server)
+
+
+@pytest.mark.shape(PAIR)
+def test_drain(cluster: Cluster) -> None:
+    """A node in maintenance is drained, and takes pods again afterwards."""
+    server, node = cluster.machines[0], "muster kubectl get node n4"
+    cluster.type(server, "muster maintenance enter n4 --drain")
+    expect("it is cordoned", server, node, "SchedulingDisabled")
+    cluster.type(server, "muster maintenance exit n4")
+    require_uncordoned(cluster)
+    cluster.wait_until_whole(server)
+
+
+@pytest.mark.shape(FULL)
+def test_reboot(cluster: Cluster) -> None:
+    """All machines reboot, each once, and never two at a time."""
+    cluster.servers[2].shell("systemd-run --quiet --collect muster reboot --all")
+    rebooted: list[str] = []
+
+    def has_ended() -> bool:
+        off = [machine for machine in cluster.machines if not machine.pid]
+        if len(off) > 1:
+            raise RuntimeError("two machines are off")
+        # A machine of the lab only ends when it reboots.
+        for machine in off:
+            rebooted.append(machine.name)
+            machine.power_off()
+            machine.boot()
+        sentence = state(cluster)[1]
+        if "paused" in sentence:
+            raise RuntimeError(sentence)
+        return bool(rebooted) and not sentence
+
+    wait_until("the end of the reboots", has_ended, seconds=1200, pause=1)
+    assert rebooted == [machine.name for machine in cluster.machines], f"these rebooted: {rebooted}"
+    require_uncordoned(cluster)
+    cluster.wait_until_whole(cluster.machines[0])

@@ -1,0 +1,41 @@
+"""The packages of muster that the tests install."""
+
+import fcntl
+import shutil
+import subprocess
+from pathlib import Path
+
+from machines import ROOT, LabError
+
+DEBUG_PROGRAM = ROOT / ".build/debug/muster"
+SOURCES = ["Sources/Manual", "tools/hooks", "tools/monitoring", "tools/package", "tools/package-files"]
+
+
+def run_in_repository(*command: str | Path) -> str:
+    """Returns the output of a command. Unlike those of the lab, it has the caller's environment and no time limit."""
+    result = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    if result.returncode:
+        raise LabError(f"{command[0]} exited with {result.returncode}:\n{result.stdout}{result.stderr}")
+    return result.stdout
+
+
+def quick_package() -> Path:
+    """Packages the debug build. Later runs reuse the result until one of its sources changes."""
+    folder = ROOT / ".build/test-package"
+    stamp = folder / "sources"
+    with open(folder.with_suffix(".lock"), "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        sources = run_in_repository("find", DEBUG_PROGRAM, *SOURCES, "-printf", r"%p %T@\n")
+        if not stamp.exists() or stamp.read_text() != sources:
+            shutil.rmtree(folder, ignore_errors=True)
+            run_in_repository("tools/package", "--quick", "--program", DEBUG_PROGRAM, "--output", folder)
+            stamp.write_text(sources)
+    (package,) = folder.glob("*.deb")
+    return package
+
+
+def last_release_package() -> Path:
+    """Builds the newest recorded release from git, unless an earlier run has built it."""
+    releases = [folder.name for folder in (ROOT / "Fixtures/releases").iterdir() if folder.is_dir()]
+    last = max(releases, key=lambda version: [int(number) for number in version.split(".")])
+    return ROOT / run_in_repository("tools/build-release", last, "--package").strip()

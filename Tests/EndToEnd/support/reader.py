@@ -1,0 +1,54 @@
+"""Does what a page of the manual says, as its reader would."""
+
+import time
+from collections.abc import Callable
+
+import bare
+from machines import ROOT, LabError, Machine, wait_until
+
+from support.page import INVITATION, Command, Copy, File, Step, steps
+
+Finder = Callable[[str], Machine]
+
+
+def type_command(command: Command, invitation: str = "", find: Finder = Machine) -> str:
+    """Returns the output. `invitation` takes the place of the page's example."""
+    login = bare.DESK_LOGIN if command.machine == "desk" else "cd"
+    script = f"{login}\nexec 2>&1\n" + INVITATION.sub(invitation, command.text)
+
+    def attempt() -> list[str]:
+        output = find(command.machine).shell('eval "$(cat)"', stdin=script)
+        if line := command.missing_line(output):
+            raise LabError(f"{output}This output lacks the page's line: {line}")
+        return [output]
+
+    print(f"{time.strftime('%T')} {command.machine}$ {command.text}", flush=True)
+    (output,) = wait_until("the page's output", attempt, pause=2) if command.may_repeat else attempt()
+    print(INVITATION.sub("...", output), end="", flush=True)
+    return output
+
+
+def section(page: str, heading: str) -> list[Step]:
+    """Returns the steps below the heading that begins so."""
+    text = (ROOT / f"Sources/Manual/{page}.md").read_text().partition(f"\n## {heading}")[2].partition("\n## ")[0]
+    if not (found := steps(text)):
+        raise LabError(f"{page}.md has no steps below: {heading}")
+    return found
+
+
+def follow(page: str, heading: str, find: Finder = Machine) -> None:
+    """Plays a section. Its files are saved on the desk, and copied as text."""
+    bare.DESK_HOME.mkdir(exist_ok=True)
+    for step in section(page, heading):
+        if isinstance(step, File):
+            (bare.DESK_HOME / step.name).write_text(step.text)
+        elif isinstance(step, Copy):
+            find(step.machine).shell(f"cat >/root/{step.name}", stdin=(bare.DESK_HOME / step.name).read_text())
+        elif isinstance(step, Command):
+            type_command(step, find=find)
+        elif step.is_on:
+            find(step.machine).boot()
+        else:
+            find(step.machine).sync()
+            find(step.machine).power_off()
+    print(f"holds: {page}.md: {heading}")

@@ -1,0 +1,1 @@
+"""The steps and the invariants of lifecycle/test_random_walk.py."""
