@@ -1,0 +1,4 @@
+#ifdef __cplusplus
+extern "C"
+#endif
+void call_libraries(const char *text);
