@@ -1,0 +1,50 @@
+"""Runs the release workflow's trial of a package on a bare machine, as an ordinary user with sudo."""
+
+import shutil
+from pathlib import Path
+
+import bare
+import pytest
+from machines import LAB, ROOT, Machine, run
+from support.packages import run_in_repository
+
+HOME = "/home/user"
+
+
+def add_user_with_sudo(machine: Machine, architecture: str) -> None:
+    """The lab's Debian lacks sudo, so this fetches its package once."""
+    folder = LAB / "sudo"
+    if not any(folder.glob("*.deb")):
+        download = 'source tools/common; download_from_suite bookworm "$0" "$1" sudo'
+        run_in_repository("bash", "-c", download, architecture, folder)
+    shutil.copy(next(folder.glob("*.deb")), machine.path("/root/sudo.deb"))
+    machine.shell("dpkg --install --force-unsafe-io /root/sudo.deb; useradd --create-home user")
+    machine.shell("cat >/etc/sudoers.d/user", stdin="user ALL=(ALL) NOPASSWD: ALL\n")
+
+
+def as_user(machine: Machine, script: str) -> str:
+    return run(*machine.enter(), "runuser", "--login", "user", "--command", script, limit=900)
+
+
+@pytest.mark.usefixtures("lab")
+def test_release_trial(package: Path) -> None:
+    """The trial refuses a wrong checksum, serves a page, and then refuses the used machine."""
+    bare.up(["n1"], package)
+    machine = Machine("n1")
+    architecture = machine.shell("dpkg --print-architecture").strip()
+    add_user_with_sudo(machine, architecture)
+    machine.shell(": >/etc/apt/sources.list")  # The lab reaches no archive of Debian.
+    name, sums = f"muster_lab_{architecture}.deb", f"SHA256SUMS-{architecture}"
+    shutil.copy(package, machine.path(f"{HOME}/{name}"))
+    shutil.copy(ROOT / "tools/release-steps/try", machine.path(HOME))
+    machine.shell(f"chown --recursive user: {HOME}")
+    trial = "./try --on-this-machine . 2>&1"
+
+    assert "FAILED" in as_user(machine, f"echo '{'0' * 64}  {name}' >{sums}; ! {trial}")
+    assert not machine.path("/usr/bin/muster").exists()
+
+    output = as_user(machine, f"sha256sum {name} >{sums}; {trial}")
+    print(output)
+    assert output.splitlines()[-1].startswith("Hello from web-")
+
+    assert "on a new machine" in as_user(machine, f"! {trial}")
