@@ -3,13 +3,18 @@
 // only targets that stand before it, and imports only what it lists here: TidyTests check both.
 import PackageDescription
 
-let settings: [SwiftSetting] = [
+// tools/common sets these variables. Without them, the warnings of a newer compiler stop no build,
+// and `swift test` starts no agent.
+let hasWarningsAsErrors = Context.environment["BUILD_WARNINGS_AS_ERRORS"] == "yes"
+let hasIntegrationTests = Context.environment["BUILD_INTEGRATION_TESTS"] == "yes"
+
+let language: [SwiftSetting] = [
   .swiftLanguageMode(.v6),
   .enableUpcomingFeature("ExistentialAny"),
   .enableUpcomingFeature("InternalImportsByDefault"),
   .enableUpcomingFeature("MemberImportVisibility"),
-  .treatAllWarnings(as: .error),
 ]
+let settings = language + (hasWarningsAsErrors ? [.treatAllWarnings(as: .error)] : [])
 
 /// The modules of other packages.
 let modules = [
@@ -55,8 +60,8 @@ func program(_ path: String, _ uses: [String], packageAccess: Bool = true) -> Ta
 
 func tests(_ path: String, _ uses: [String] = [], exclude: [String] = []) -> Target {
   .testTarget(
-    name: name(path), dependencies: dependencies(uses), path: path, exclude: exclude,
-    swiftSettings: settings)
+    name: name(path), dependencies: dependencies(uses + ["TestProcess"]), path: path,
+    exclude: exclude, swiftSettings: settings)
 }
 
 let layers: [Target] = [
@@ -433,7 +438,9 @@ let layers: [Target] = [
   program("Sources/Programs/raft-example", ["Raft"], packageAccess: false),
 ]
 
+/// What `swift test` runs. The tests that search many cases are targets of tools/optimised-tests.
 let laws: [Target] = [
+  .target(name: "TestProcess", path: "Tests/Platform/TestProcess"),
   .target(name: "Allocations", path: "Tests/Core/Allocations"),
   tests(
     "Tests/Core/ControllersTests",
@@ -441,7 +448,8 @@ let laws: [Target] = [
       "ControllerLoop", "Controllers", "FakeKubernetes", "KubernetesClient", "KubernetesObjects",
       "Membership", "NetworkPolicies", "Platform", "Projections", "Raft", "Replication", "Logging",
     ]),
-  tests("Tests/Core/MembershipTests", ["Membership", "Raft"]),
+  tests(
+    "Tests/Core/MembershipTests", ["Membership", "Raft"], exclude: ["RolePolicyOracleTests.swift"]),
   tests("Tests/Core/MonitoringTests", ["Monitoring"]),
   tests(
     "Tests/Core/NetworkPoliciesTests",
@@ -540,15 +548,14 @@ let laws: [Target] = [
       "NodeOptions", "Platform", "PodNetwork", "Projections", "Replication", "Reports",
       "WorkerProxy",
     ]),
-  tests("Tests/Simulation/DatastoreTests", ["Datastore", "Raft", "Replication", "Simulator"]),
-  tests(
-    "Tests/Simulation/SimulationTests",
-    ["Linearizability", "Membership", "Raft", "Replication", "Scenarios", "Schema", "Simulator"]),
-  tests(
-    "Tests/Programs/ProgramTests",
-    ["Datastore", "EtcdAPI", "EtcdTestClient", "Linearizability", "Raft"]),
+  tests("Tests/Simulation/ShortSimulationTests", ["Simulator"]),
   tests("Tests/Programs/TidyTests"),
 ]
+
+/// These run the built program. tools/test gives each suite a process of its own.
+let integrationTests = tests(
+  "Tests/Integration/ProgramTests",
+  ["Datastore", "EtcdAPI", "EtcdTestClient", "Linearizability", "Raft"])
 
 let package = Package(
   name: "muster",
@@ -575,7 +582,7 @@ let package = Package(
     .package(url: "https://github.com/swift-server/swift-service-lifecycle.git", from: "2.13.0"),
     .package(url: "https://github.com/apple/swift-http-types.git", from: "1.8.0", traits: []),
   ],
-  targets: layers + laws
+  targets: layers + laws + (hasIntegrationTests ? [integrationTests] : [])
 )
 
 // SwiftPM compiles a target again only if a direct dependency changes. But the target's code also

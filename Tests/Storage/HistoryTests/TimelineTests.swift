@@ -1,5 +1,5 @@
 // The timeline page as text, without a browser: what it may load, and whether its data is right.
-// Tests/Programs/ProgramTests/BrowserTests opens it in a browser.
+// Tests/Integration/ProgramTests/BrowserTests opens it in a browser.
 
 import Crypto
 import Foundation
