@@ -35,7 +35,7 @@ extension ControllerBench {
     }
   }
 
-  fileprivate var orders: [CertificateOrder] {
+  var orders: [CertificateOrder] {
     host.errands.value.compactMap {
       if case .orderCertificate(let order) = $0 { order } else { nil }
     }

@@ -38,10 +38,26 @@ import Testing
     probes off kubelet
     trash-gives-way off
     """
+  /// The same for release 0.5.0.
+  private static let rowsOfFifthRelease = """
+    acme.ca -
+    acme.credentials -
+    acme.directory -
+    acme.dns -
+    acme.email -
+    acme.resolvers -
+    backup.keep 24,24h,7d,8w
+    dedicated-servers off
+    dns.clients - coredns
+    ingress.guard off
+    ingress.nodes -
+    """
 
   @Test(
     "The rows of a release mean what they mean there, and no other row claims that release",
-    arguments: [("0.3.0", rowsOfThirdRelease), ("0.4.0", rowsOfFourthRelease)])
+    arguments: [
+      ("0.3.0", rowsOfThirdRelease), ("0.4.0", rowsOfFourthRelease), ("0.5.0", rowsOfFifthRelease),
+    ])
   func releasedRows(release: String, rows: String) {
     let lines = SettingTable.recorded.filter { $0.since == release }.map { row in
       ([row.name, row.older ?? "-"] + row.restarts.map(\.rawValue)).joined(separator: " ")

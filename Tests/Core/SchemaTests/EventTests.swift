@@ -24,6 +24,9 @@ import Testing
       EventType.allCases.count { $0.format == 4 } == 7,
       "Membership/Event.swift: release 0.4.0 halts at new types, so they need a later schema")
     #expect(
+      EventType.allCases.count { $0.format == 5 } == 1,
+      "Membership/Event.swift: release 0.5.0 halts at new types, so they need a later schema")
+    #expect(
       Samples.events.map(\.event.format).max() == EventType.newestFormat,
       "Membership/Event.swift: each schema needs the release that brings it")
   }

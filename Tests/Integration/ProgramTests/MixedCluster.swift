@@ -12,10 +12,12 @@ final class MixedCluster {
     case secondRelease = "0.2.0"
     /// The release without an archive or backups of volumes, which reads event schemas up to 3.
     case thirdRelease = "0.3.0"
-    case lastRelease = "0.4.0"
+    /// The release without certificates for sites, which reads event schemas up to 4.
+    case fourthRelease = "0.4.0"
+    case lastRelease = "0.5.0"
     case new
 
-    static let releasesWithSettings: [Self] = [.lastRelease, .thirdRelease]
+    static let releasesWithSettings: [Self] = [.lastRelease, .fourthRelease, .thirdRelease]
     static let releasesWithDatastore = releasesWithSettings + [.secondRelease]
     static let releases = releasesWithDatastore + [.firstRelease]
 

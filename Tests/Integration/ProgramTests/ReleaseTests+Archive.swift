@@ -34,11 +34,13 @@ extension Program.ReleaseTests {
   }
 
   /// Checks that an agent continues the release's archive.
-  func checkArchiveGrows(on node: Node) async throws {
+  func checkArchiveGrows(_ recording: ReleaseRecording, on node: Node) async throws {
     try await node.putConfigMap("upgraded")
     try await node.waitUntil("history", "--namespace", "shop", says: "configmaps/upgraded")
     let text = try await node.succeed("history", "--namespace", "shop", "-o", "json")
-    #expect(try RecordedChanges(text).gaps == [])
+    // A recording has a gap if its compaction came before the archive had read the changes.
+    let known = try RecordedChanges(recording.text("changes.json")).gaps
+    #expect(try RecordedChanges(text).gaps.filter { !known.contains($0) } == [])
     #expect(!node.log.contains("was damaged"))
   }
 }

@@ -28,6 +28,16 @@ extension Program.ReleaseTests {
       let key = Data("/registry/example.com/widgets/shop/undone".utf8)
       let widget = try #require(try await node.objects().objects.first { $0.key == key })
       #expect(String(decoding: widget.value, as: UTF8.self).contains(#""colour":"blue""#))
+      guard release != "0.4.0" else { return }
+      // `ReleasedSiteTests` check what the controller makes of a site's objects.
+      let restored = try await node.objects().objects
+      for name in ["default/site-tls", "kube-system/muster-acme-account"] {
+        let key = Data("/registry/secrets/\(name)".utf8)
+        let secret = try #require(recording.objects.first { $0.key == key })
+        #expect(restored.first { $0.key == key }?.value == secret.value, "\(name)")
+      }
+      let order = "/registry/configmaps/kube-system/muster-acme-"
+      #expect(restored.contains { $0.key.starts(with: order.utf8) })
     }
   }
 

@@ -13,9 +13,7 @@ extension Program {
       .deletingLastPathComponent().deletingLastPathComponent()
     static let fixtures = root.appending(path: "Fixtures/releases")
     /// The releases that `tools/record-release` recorded.
-    static let releases =
-      ((try? FileManager.default.contentsOfDirectory(atPath: fixtures.path)) ?? [])
-      .filter { !$0.hasSuffix(".txt") }.sorted()
+    static let releases = MixedCluster.InstalledVersion.releases.map(\.rawValue).sorted()
     /// The releases that have a datastore, arbiters and backups.
     static let releasesWithDatastore = releases.filter { $0 != "0.1.0" }
 
@@ -24,6 +22,12 @@ extension Program {
       "n1": "127.60.0.1", "n2": "127.60.0.2", "n3": "127.60.0.3", "n4": "127.60.0.4",
       "n5": "127.60.0.5", "w1": "127.60.0.6",
     ]
+
+    @Test("Every recorded release is tested")
+    func recordings() throws {
+      let names = try FileManager.default.contentsOfDirectory(atPath: Self.fixtures.path)
+      #expect(names.filter { !$0.hasSuffix(".txt") }.sorted() == Self.releases)
+    }
 
     @Test(
       "A release's cluster starts whole and highly available, and keeps its interface",
@@ -55,7 +59,9 @@ extension Program {
         for name in ["n1", "n2"] {
           try await checkSettings(recording, on: try #require(nodes[name]), isRestored: false)
         }
-        if Self.releasesWithArchive.contains(release) { try await checkArchiveGrows(on: node) }
+        if Self.releasesWithArchive.contains(release) {
+          try await checkArchiveGrows(recording, on: node)
+        }
         try await checkComponents(recording, on: node, in: sandbox)
       }
     }

@@ -55,10 +55,9 @@ extension ProgramInTrouble.UpgradeTests {
     try await scenario.play(scenario.release)
   }
 
-  @Test("Every recorded release has cases, and UPGRADE_FROM names one of them")
+  @Test("UPGRADE_FROM names a recorded release")
   func choice() {
-    let known = InstalledVersion.releases.map(\.rawValue).sorted()
-    #expect(known == Program.ReleaseTests.releases)
+    let known = Program.ReleaseTests.releases
     #expect(!Self.chosenReleases.isEmpty, "UPGRADE_FROM must be one of \(known)")
   }
 }
