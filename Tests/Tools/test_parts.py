@@ -10,15 +10,16 @@ import unittest
 from pathlib import Path
 
 TOOLS = Path(__file__).resolve().parents[2] / "tools"
-sys.path += [str(TOOLS / "test-files"), str(TOOLS / "lab")]
+sys.path += [str(TOOLS / "test-files")]
 
 import parts  # noqa: E402
-from all_scenes import SCENES  # noqa: E402
 from changes import Passes, changed_files, touches  # noqa: E402
 from lanes import Result, Verdict  # noqa: E402
 from parts import Part  # noqa: E402
 
 TABLE = parts.parse(parts.TABLE.read_text())
+UNDO = "Tests/EndToEnd/data/test_undo.py::test_undo_edits"
+PAST = "Tests/EndToEnd/data/test_object_history.py::test_kubectl_at"
 
 
 def runs(part, table, test):
@@ -29,9 +30,7 @@ def runs(part, table, test):
 class TableTests(unittest.TestCase):
     def test_a_test_runs_in_the_narrowest_part_alone(self):
         homes = {
-            "RaftTests.Votes/once()": "RaftTests",
-            "RaftTests.Search/all(seed:)": "RaftTests.Search",
-            "RaftTests.SearchMore/all()": "RaftTests",
+            "ProgramTests.Program/JoinTestsMore/all(seed:)": "Program/JoinTestsMore",
             "ProgramTests.Program/JoinTests/worker()": "Program/JoinTests/worker",
             "ProgramTests.Program/JoinTests/workers()": "Program/JoinTests",
         }
@@ -41,7 +40,7 @@ class TableTests(unittest.TestCase):
             self.assertEqual(parts.count_tests([test], table), {home: 1})
 
     def test_a_new_suite_and_an_empty_part_are_named(self):
-        table = [Part("GoneTests")]
+        table = [Part("Program/GoneTests")]
         new, gone = parts.complaints(table, parts.count_tests(["ProgramTests.Program/NewTests/a()"], table))
         self.assertIn("--record Program/NewTests", new)
         self.assertIn("GoneTests has no tests", gone)
@@ -51,13 +50,14 @@ class TableTests(unittest.TestCase):
         self.assertEqual(text.split(), ["default", "waiting", "-", "-", "0", "etcd"])
         self.assertEqual(parts.parse(text), [Part("etcd")])
 
-    def test_the_default_tier_judges_no_seconds(self):
-        self.assertNotIn("alone", [part.lane for part in TABLE if part.tier == "default"])
+    def test_the_default_tier_ends_with_the_first_application(self):
+        last = [part.name for part in TABLE if (part.tier, part.lane) == ("default", "alone")]
+        self.assertEqual([name.partition("::")[2] for name in last], ["test_first_application"])
 
     def test_the_guards_of_the_promises_are_in_the_default_tier(self):
         page = (TOOLS.parent / "Sources/Manual/Development.md").read_text()
         rows = page.split("| The README promises |")[1].split("\n\n")[0].splitlines()[2:]
-        default = {part.name for part in TABLE if part.tier == "default"}
+        default = {part.name.rpartition("::")[2] for part in TABLE if part.tier == "default"}
         self.assertTrue(rows)
         for row in rows:
             guards = set(re.findall(r"`(.*?)`", row.split("|")[2]))
@@ -70,16 +70,10 @@ class TableTests(unittest.TestCase):
     def test_a_mistyped_tier_is_refused(self):
         self.assertRaises(ValueError, parts.parse, "slow waiting 1 1 1 RaftTests")
 
-    def test_every_scene_and_kind_of_fault_is_a_part(self):
-        names = {part.name.removeprefix("lab/") for part in TABLE if part.is_scene}
-        programs = {"first-application", "own-kernel", "package-upgrade", "walk/1", "walk/2"}
-        self.assertEqual(names - set(SCENES), programs)
-        played = {name.partition(":")[0] for name in names}
-        self.assertEqual({name.partition(":")[0] for name in SCENES} - played, set())
-
     def test_a_part_that_left_something_out_is_not_complete(self):
         self.assertTrue(Result(Part("etcd"), Verdict.PASSED, "all agree\n").is_complete)
         self.assertFalse(Result(Part("etcd"), Verdict.PASSED, 'start\n➜ Comparison skipped: "no etcd"\n').is_complete)
+        self.assertFalse(Result(Part(UNDO), Verdict.PASSED, "s\nSKIPPED [1] conftest.py:9: needs root\n").is_complete)
 
 
 class ChangeTests(unittest.TestCase):
@@ -102,8 +96,11 @@ class ChangeTests(unittest.TestCase):
             self.assertEqual([part for part in TABLE if not touches(path, part.name)], [])
 
     def test_the_agent_touches_the_lab_but_not_the_simulation(self):
-        self.assertTrue(touches("Sources/Agent/Agent/Daemon.swift", "lab/undo"))
+        self.assertTrue(touches("Sources/Agent/Agent/Daemon.swift", UNDO))
         self.assertFalse(touches("Sources/Agent/Agent/Daemon.swift", "simulation"))
+
+    def test_a_file_of_scenes_touches_only_its_own(self):
+        self.assertEqual([touches(UNDO.partition("::")[0], part) for part in (UNDO, PAST)], [True, False])
 
     def test_new_and_deleted_files_are_changes(self):
         self.assertEqual(changed_files(""), [])
@@ -128,10 +125,10 @@ class ChangeTests(unittest.TestCase):
             return Passes(Path("passed"), build_start=2, package=Path("muster.deb"))
 
         self.save("muster.deb", "frozen")
-        for part in "lab/undo", "simulation":
+        for part in UNDO, "simulation":
             passes().add(part, [])
         self.save("Package.swift", "second")
-        remembered = [part for part in ("lab/undo", "lab/past", "simulation") if passes().has(part, [])]
-        self.assertEqual(remembered, ["lab/undo"])
+        remembered = [part for part in (UNDO, PAST, "simulation") if passes().has(part, [])]
+        self.assertEqual(remembered, [UNDO])
         self.save("muster.deb", "rebuilt")
-        self.assertFalse(passes().has("lab/undo", []))
+        self.assertFalse(passes().has(UNDO, []))

@@ -6,43 +6,36 @@ import re
 import subprocess
 from pathlib import Path
 
-PLAYED_PAGES = r"Program/ManualTests|lab/(board-nfs|certificates|chores|providers|unattended)"
+from parts import SCENES
+
 NO_PART = r"(?!)"
 PROGRAM_SUITES = r"Program\w*/.*|package|upgrades/.*"
-UNIT_TESTS = r"\w+Tests(\..*)?"
-OF_CORE_ALONE = r"simulation|seeds|(Membership|Monitoring|Projections|Raft|Replication|Schema)Tests"
+ALL_SCENES = f"{SCENES}.*"
+NO_SCENE = f"(?!{SCENES}).*"
+PLAYED_PAGES = r".*::test_(first_application|total_loss|board_nfs|certificates|routine_tasks|ingress_providers|unattended)"
 
 # The beginning of a path, and the parts that such a file can touch. The first rule that fits decides.
 # A file that no rule fits touches every part.
 RULES = [
-    (r"Sources/Manual/(HTTPS|Ingress|Migrating|Operating|SharedStorage|Unattended)\.md", PLAYED_PAGES),
-    (r"(?!Fixtures/).*\.md$", r"(Program/Manual|Projections|Schema)Tests.*|package|lab/(first-application|total-loss)"),
-    (r"\.ci/round", r"lab/walk/.*"),
-    (r"\.ci/|Tests/Tools/|Tests/Programs/TidyTests/", NO_PART),
+    (r"(?!Fixtures/).*\.md$", f"Program/ManualTests|unit|package|{PLAYED_PAGES}"),
+    (r"\.ci/|\.github/|Tests/Tools/|Tests/Programs/TidyTests/", NO_PART),
     (r"tools/(bench|endurance|fuzz|lint|check-links|ruff|record-release|test$|test-lanes)", NO_PART),
-    (r"tools/test-files/(times|unlinted|allowed-skips|tidy|\w+\.py)", NO_PART),
-    (r"tools/lab/(first-application|bare\.py|promises\.py|ubuntu-ip)", r"lab/first-application"),
-    (r"tools/lab/(boards\.py|uml)", r"lab/board-.*"),
-    (r"tools/check-pins", r"lab/pins"),
-    (r"tools/lab/(own-kernel|vm)", r"lab/own-kernel"),
-    (r"tools/lab/(bench-\w+|policy_load\.py|stand_ins\.py)", NO_PART),
-    (r"tools/lab/package-upgrade", r"lab/package-upgrade"),
-    (r"tools/lab/walk", r"lab/walk/.*"),
-    (r"tools/lab/faults\.py", r"lab/.*:n\d"),
-    (r"tools/lab/", r"lab/.*"),
-    (r"tools/package", r"lab/.*|package"),
-    (r"tools/build-release", r"lab/package-upgrade|upgrades/.*"),
+    (r"tools/test-files/(times|unlinted|tidy|\w+\.py)", NO_PART),
+    (r"tools/check-pins", r".*::test_pins"),
+    (r"tools/release-steps/", r".*/test_release_trial\.py::.*"),
+    (f"tools/lab/|{SCENES}", ALL_SCENES),
+    (r"tools/package", f"{ALL_SCENES}|package"),
+    (r"tools/build-release", r".*::test_package_upgrade|upgrades/.*"),
     (r"tools/demo", r"demo.*"),
-    (r"tools/optimised-tests/|Tests/Simulation/", r"simulation"),
-    (r"Tests/Programs/", PROGRAM_SUITES),
+    (r"tools/optimised-tests/", r"simulation"),
+    (r"Tests/Integration/", PROGRAM_SUITES),
     (r"Tests/Network/EtcdComparison/", r"etcd"),
-    (r"Tests/Network/EtcdTestClient/|Tests/Storage/CrashTests/Shim/", f"{UNIT_TESTS}|{PROGRAM_SUITES}"),
-    (r"Tests/Core/MembershipTests/", r"MembershipTests.*|simulation"),
-    (r"Tests/", UNIT_TESTS),
-    (r"Fixtures/releases/", f"{PROGRAM_SUITES}|lab/package-upgrade"),
-    (r"Fixtures/", r"(?!lab/).*"),
-    (r"Sources/Simulation/|Sources/Programs/muster-sim/", r"(?!lab/).*"),
-    (r"Sources/(?!Core/)", f"(?!{OF_CORE_ALONE}).*"),
+    (r"Tests/(Network/EtcdTestClient|Platform/TestProcess|Storage/CrashTests/Shim)/", f"unit|{PROGRAM_SUITES}"),
+    (r"Tests/Core/MembershipTests/|Tests/Simulation/", r"unit|simulation"),
+    (r"Tests/", r"unit"),
+    (r"Fixtures/releases/", f"unit|{PROGRAM_SUITES}|.*::test_package_upgrade"),
+    (r"Fixtures/|Sources/Simulation/|Sources/Programs/muster-sim/", NO_SCENE),
+    (r"Sources/(?!Core/)", r"(?!simulation).*"),
 ]
 # These variables choose other programs or more cases, so a pass holds only for their values.
 VARIABLES = re.compile(
@@ -52,6 +45,8 @@ VARIABLES = re.compile(
 
 
 def touches(path: str, part: str) -> bool:
+    if re.fullmatch(rf"{SCENES}\w+/test_\w+\.py", path):
+        return part.startswith(f"{path}::")
     parts = next((parts for beginning, parts in RULES if re.match(beginning, path)), ".*")
     return re.fullmatch(parts, part) is not None
 
@@ -93,7 +88,7 @@ class Passes:
             self._mark(part, command).write_text(part + "\n")
 
     def _package(self, part: str) -> str | None:
-        return self.package if part.startswith("lab/") else None
+        return self.package if part.startswith(SCENES) else None
 
     def _inputs(self, part: str) -> dict[str, str]:
         if self._package(part):

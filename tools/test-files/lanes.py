@@ -1,7 +1,4 @@
-"""Runs parts, each in a process of its own.
-
-In one process, tests that compute occupy the threads of tests that wait, and use up their time limits.
-"""
+"""Runs parts, each in a process of its own."""
 
 import enum
 import math
@@ -18,7 +15,8 @@ from pathlib import Path
 from parts import Part
 
 LOGS = Path(".build/lanes")
-ALLOWED_SKIPS = Path(__file__).with_name("allowed-skips")
+# How Swift Testing and pytest report a test that did not run.
+SKIP = re.compile(r"(?<=^➜ ).* skipped.*|^SKIPPED \[\d+\] .*", re.MULTILINE)
 # The seconds in which a stopped part may clean up.
 GRACE = 60
 
@@ -26,7 +24,7 @@ GRACE = 60
 class Verdict(enum.Enum):
     PASSED = "passed"
     FAILED = "FAILED"
-    # The run has ended before the part.
+    # The run was interrupted.
     STOPPED = "stopped"
 
 
@@ -48,16 +46,11 @@ class Result:
 
     @property
     def skips(self) -> list[str]:
-        return [f"{self.part.name}: {line}" for line in re.findall(r"^➜ (.* skipped.*)", self.output, re.MULTILINE)]
-
-    @property
-    def unexpected_skips(self) -> list[str]:
-        allowed = [line for line in ALLOWED_SKIPS.read_text().splitlines() if line and not line.startswith("#")]
-        return [skip for skip in self.skips if not any(re.search(pattern, skip) for pattern in allowed)]
+        return [f"{self.part.name}: {line}" for line in SKIP.findall(self.output)]
 
     @property
     def is_complete(self) -> bool:
-        return self.verdict is Verdict.PASSED and not self.unexpected_skips
+        return self.verdict is Verdict.PASSED and not self.skips
 
     @property
     def failure(self) -> str:
@@ -90,15 +83,13 @@ def run(part: Part, command: list[str], limit: float, must_stop: Callable[[], bo
     """Runs a part until it ends, has taken `limit` seconds, or must stop."""
     LOGS.mkdir(parents=True, exist_ok=True)
     path = LOGS / f"{part.name.replace('/', '.')}.log"
-    # `nice` would not do: as root, the threads of Dispatch set their priority back to normal.
-    priority = ["chrt", "--idle", "0"] if part.lane == "computing" else []
     # A shell makes background jobs ignore Ctrl-C, and the tests would inherit that.
     signals = ["env", "--default-signal=INT,QUIT"]
     start = time.monotonic()
     with open(path, "wb", buffering=0) as log, tempfile.NamedTemporaryFile("r") as times_of_machines:
         environment = os.environ | {"PROCESSOR_TIMES": times_of_machines.name, "PYTHONUNBUFFERED": "1"}
         process = subprocess.Popen(
-            signals + priority + command,
+            signals + command,
             stdin=subprocess.DEVNULL,
             stdout=log,
             stderr=log,
@@ -131,8 +122,7 @@ def schedule(parts: Sequence[Part], work: Callable[[Part], None]) -> None:
             list(threads.map(work, [part for part in parts if part.lane == lane]))
 
     with ThreadPoolExecutor() as background:
-        computing = background.submit(run_lane, "computing", 2)
-        run_lane("serial", 1)
-        run_lane("waiting", int(os.environ.get("TEST_LANES", 5)))
-        computing.result()
+        beside = background.submit(run_lane, "beside", 1)
+        run_lane("waiting", int(os.environ.get("TEST_LANES", 3)))
+        beside.result()
     run_lane("alone", 1)

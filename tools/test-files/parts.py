@@ -7,24 +7,21 @@ from dataclasses import dataclass
 from pathlib import Path
 
 TABLE = Path(__file__).with_name("times")
-SLICES = [f"slice-{number}" for number in range(1, 11)]
-TIERS = ["default", "long", *SLICES, "named"]
-# The seconds after which a part of each lane has failed. Those that compute get only what the others leave.
-LANES = {"computing": 2400, "waiting": 1200, "serial": 1800, "alone": 1200}
-# These Swift tests have no row: tools/lint or the part that is named runs them.
+TIERS = ["default", "long"]
+# The seconds after which a part of each lane has failed.
+LANES = {"waiting": 1200, "beside": 2700, "alone": 3600}
+SCENES = "Tests/EndToEnd/"
+TARGET = "ProgramTests"
+# These suites have no row, because the part that is named runs them.
 RUN_BY_SCRIPTS = [
-    "TidyTests",
     "Program/PackageTests",  # package
     "ProgramInTrouble/UpgradeTests",  # upgrades/VERSION
-    "DatastoreTests",  # simulation
-    "SimulationTests",  # simulation
-    "MembershipTests.RolePolicyOracleTests",  # simulation
 ]
 
 
 @dataclass(frozen=True)
 class Part:
-    """A script of `run-part`, or a target, suite or single test of Swift, with what was recorded of it."""
+    """A script of `run-part`, a suite or test of ProgramTests, or a scene, with what was recorded of it."""
 
     name: str
     tier: str = "default"
@@ -35,16 +32,16 @@ class Part:
     tests: int = 0
 
     @property
-    def is_script(self) -> bool:
-        return self.name[0].islower()
+    def is_suite(self) -> bool:
+        return self.name.startswith("Program")
 
     @property
     def is_scene(self) -> bool:
-        return self.name.startswith("lab/")
+        return self.name.startswith(SCENES)
 
     @property
     def time_limit(self) -> int:
-        return 3600 if self.tier == "named" else LANES[self.lane]
+        return LANES[self.lane]
 
 
 def parse(table: str) -> list[Part]:
@@ -71,7 +68,7 @@ def updated(table: str, measured: Iterable[Part]) -> str:
 
 def identifier(name: str) -> str:
     """Returns what the identifiers of a part's Swift tests begin with."""
-    return f"ProgramTests.{name}" if re.match(r"Program\w*/", name) else name
+    return f"{TARGET}.{name}"
 
 
 def pattern(name: str) -> str:
@@ -88,13 +85,13 @@ def selection(name: str, parts: Sequence[Part]) -> list[str]:
 
 
 def count_tests(tests: Iterable[str], parts: Sequence[Part]) -> collections.Counter[str]:
-    """Counts each test for the narrowest part that has it, or else for a new part: its suite or target."""
+    """Counts each test for the narrowest part that has it, or else for its suite as a new part."""
     names = sorted([*RUN_BY_SCRIPTS, *(part.name for part in parts)], key=len, reverse=True)
     patterns = {name: re.compile(pattern(name)) for name in names}
     counts: collections.Counter[str] = collections.Counter()
     for test in tests:
-        suite = re.match(r"ProgramTests\.(\w+/\w+)", test)
-        new_part = suite[1] if suite else test.partition(".")[0]
+        target, _, path = test.partition(".")
+        new_part = "/".join(path.split("/")[:2]) if target == TARGET else "unit"
         counts[next((name for name in names if patterns[name].match(test)), new_part)] += 1
     return counts
 
@@ -105,6 +102,6 @@ def complaints(parts: Sequence[Part], counts: collections.Counter[str]) -> list[
     if new := sorted(set(counts) - {part.name for part in parts} - set(RUN_BY_SCRIPTS)):
         found.append(f"these tests have no recorded time. Run: tools/test-lanes --record {' '.join(new)}")
     for part in parts:
-        if not part.is_script and not counts[part.name]:
+        if part.is_suite and not counts[part.name]:
             found.append(f"{part.name} has no tests. Correct or remove its row in {TABLE}")
     return found

@@ -1,10 +1,9 @@
 """One run of many parts: which of them start, which get a second try, and the last lines."""
 
-import math
 import os
+import shlex
 import threading
-import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 import lanes
@@ -17,9 +16,6 @@ from parts import Part
 class Run:
     command: Callable[[Part], list[str]]
     passes: Passes | None = None
-    # Times of the wall clock.
-    last_start: float = math.inf
-    end: float = math.inf
     is_interrupted: bool = False
     results: list[Result] = field(default_factory=list)
     remembered: list[Part] = field(default_factory=list)
@@ -30,7 +26,7 @@ class Run:
         if self.passes and self.passes.has(part.name, command):
             self.remembered.append(part)
             return
-        if self.is_interrupted or time.time() > self.last_start:
+        if self.is_interrupted:
             return
         result = self._attempt(part)
         if result.verdict is Verdict.FAILED and part.is_scene and not self._must_stop():
@@ -42,18 +38,19 @@ class Run:
         if result.verdict is not Verdict.STOPPED:
             self.results.append(result)
 
-    def owed(self, chosen: Sequence[Part]) -> list[str]:
-        """Returns the parts without a verdict."""
-        done = {result.part.name for result in self.results} | {part.name for part in self.remembered}
-        return [part.name for part in chosen if part.name not in done]
+    @property
+    def skips(self) -> list[str]:
+        return [skip for result in self.results for skip in result.skips]
 
     def report(self, seconds: float) -> None:
         print("\n   wall     CPU", *sorted(result.row for result in self.results), sep="\n")
         print(f"{seconds:5.0f} s {sum(result.part.processor for result in self.results):5} s  in all")
         if self.remembered:
             print(f"Parts that had passed on these sources or this package, and did not run: {len(self.remembered)}")
-        if skips := [skip for result in self.results for skip in result.skips]:
-            print("\nLeft out:", *skips, sep="\n")
+        if self.skips:
+            print("\nLeft out:", *self.skips, sep="\n")
+        elif not self.is_interrupted:
+            print("\nNo test of these parts was left out.")
         for result in self.results:
             if result.first_failure is not None:
                 print(f"\n{result.part.name} failed at its first try:\n{result.first_failure}")
@@ -64,14 +61,12 @@ class Run:
         if self.is_interrupted:
             raise ValueError("interrupted")
         if failed := [result.part.name for result in self.results if result.verdict is Verdict.FAILED]:
-            raise ValueError(f"tests failed. To repeat them: tools/test-lanes {' '.join(failed)}")
-        unexpected = [skip for result in self.results for skip in result.unexpected_skips]
-        if unexpected and os.environ.get("CI") == "true":
-            advice = "CI must run these tests. Provide what they need, or list them in tools/test-files/allowed-skips:"
-            raise ValueError("\n".join([advice, *unexpected]))
+            raise ValueError(f"tests failed. To repeat them: tools/test-lanes {shlex.join(failed)}")
+        if self.skips and os.environ.get("CI") == "true":
+            raise ValueError("\n".join(["CI leaves nothing out. Provide what these tests need:", *self.skips]))
 
     def _must_stop(self) -> bool:
-        return self.is_interrupted or time.time() > self.end
+        return self.is_interrupted
 
     def _attempt(self, part: Part) -> Result:
         result = lanes.run(part, self.command(part), part.time_limit, self._must_stop)

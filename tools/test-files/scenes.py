@@ -1,0 +1,17 @@
+"""The end-to-end tests as parts. pytest finds them, so the table needs no row for a new one."""
+
+import shutil
+import subprocess
+
+from parts import SCENES, Part
+
+
+def collect() -> list[Part]:
+    """Returns the scenes of `tools/test --long`."""
+    if not shutil.which("pytest"):
+        raise ValueError("pytest is missing. Run: sudo apt-get install python3-pytest")
+    command = ["pytest", "--collect-only", "--quiet", "--rootdir", SCENES, "-m", "not on_request", SCENES]
+    found = subprocess.run(command, capture_output=True, text=True)
+    if found.returncode:
+        raise ValueError(f"pytest cannot collect the scenes:\n{found.stdout}{found.stderr}")
+    return [Part(SCENES + line, "long", "alone") for line in found.stdout.splitlines() if ".py::" in line]
