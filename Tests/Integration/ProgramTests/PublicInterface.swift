@@ -162,11 +162,20 @@ struct PublicInterface {
     let folder = root.appending(path: "Sources")
     for file in FileManager.default.enumerator(atPath: folder.path) ?? .init() {
       guard let path = file as? String, path.hasSuffix(".swift") else { continue }
-      let text = try String(contentsOf: folder.appending(path: path), encoding: .utf8)
-      for match in text.matches(of: />\(\s*\.(GET|POST), "([^"]+)"/) {
-        lines.insert("route \(match.1) \(match.2)")
+      let data = try Data(contentsOf: folder.appending(path: path))
+      let text = String(decoding: data, as: UTF8.self)
+      // A regular expression is slow, so it gets only a few files.
+      func has(_ word: String) -> Bool { text.withCString { strstr($0, word) != nil } }
+      if has(".GET, \"") || has(".POST, \"") {
+        for match in text.matches(of: />\(\s*\.(GET|POST), "([^"]+)"/) {
+          lines.insert("route \(match.1) \(match.2)")
+        }
       }
-      for match in text.matches(of: /MUSTER_[A-Z0-9_]+/) { lines.insert("environment \(match.0)") }
+      if has("MUSTER_") {
+        for match in text.matches(of: /MUSTER_[A-Z0-9_]+/) {
+          lines.insert("environment \(match.0)")
+        }
+      }
       guard path.hasSuffix("/ExitStatus.swift") else { continue }
       for match in text.matches(of: /case \w+ = ([1-9][0-9]*)/) {
         lines.insert("exit-code \(match.1)")
