@@ -118,9 +118,14 @@ package struct Previewing: NodeOperation {
   /// `leave --local` must work without the control plane, so a worker names its volumes' folders.
   private func localPreview(ofWorker target: String) -> Preview {
     var preview = Preview(text: "\(target) is a worker: it holds no vote\n", subject: target)
-    let volumes = FileSystem.names(in: directory.volumes).filter { $0.hasPrefix("pvc-") }.sorted()
-    guard target == settings.name, !volumes.isEmpty else { return preview }
-    preview.text += "  \(WhatIf.warning(of: shortList(volumes), on: target))\n"
+    guard target == settings.name else { return preview }
+    do {
+      let volumes = try PathReading.names(in: directory.volumes).filter { $0.hasPrefix("pvc-") }
+      if volumes.isEmpty { return preview }
+      preview.text += "  \(WhatIf.warning(of: shortList(volumes), on: target))\n"
+    } catch {
+      preview.text += "  \(target) may have the only copy of some volumes: \(error)\n"
+    }
     preview.text += "  to see the claims, run on a control-plane node: muster volume list\n"
     preview.costsAvailability = true
     return preview

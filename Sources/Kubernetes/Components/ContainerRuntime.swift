@@ -17,20 +17,21 @@ enum OwnRuntime {
   /// Names the data directory whose runtime has that folder.
   static let ownerFile = folder + "/owner"
 
-  static func otherOwner(than directory: DataDirectory) -> String? {
-    let owner = FileSystem.text(of: ownerFile)
+  static func otherOwner(than directory: DataDirectory) throws -> String? {
+    let owner = try PathReading.text(of: ownerFile) ?? ""
     return owner.isEmpty || owner == directory.canonical.path ? nil : owner
   }
 
   /// Throws if containerd must not start.
   static func claim(for directory: DataDirectory) throws {
-    if let owner = otherOwner(than: directory) {
+    if let owner = try otherOwner(than: directory) {
       throw Failure("the node of \(escapedForDisplay(owner)) has this machine's runtime")
     }
     let folder = directory.path + "/args/containerd.d"
     // With a later version in any of them, containerd drops the rest of its configuration.
-    for name in FileSystem.names(in: folder) where name.hasSuffix(".toml") {
-      let lines = FileSystem.text(of: "\(folder)/\(name)").split(whereSeparator: \.isNewline)
+    for name in try PathReading.names(in: folder) where name.hasSuffix(".toml") {
+      let text = try PathReading.text(of: "\(folder)/\(name)") ?? ""
+      let lines = text.split(whereSeparator: \.isNewline)
       let version = lines.map { $0.filter { !$0.isWhitespace } }.first { $0.hasPrefix("version=") }
       guard version?.hasPrefix("version=2") == false else { continue }
       throw Failure("\(folder)/\(escapedForDisplay(name)) must be written in version 2")

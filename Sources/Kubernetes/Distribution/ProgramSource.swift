@@ -68,7 +68,7 @@ package struct ProgramSource: Sendable {
     var digests: [String: Digest] = [:]
     if isUnpacked {
       try await copy(wanted, after: model, to: ready, progress)
-      for name in FileSystem.names(in: ready) {
+      for name in try PathReading.names(in: ready) {
         digests[name] = try await ChunkedFile.digestAside(of: "\(ready)/\(name)")
       }
     } else {

@@ -32,7 +32,7 @@ package struct ArchiveWriter: Sendable {
     try files.makeFolder(folder)
     catalog = try ArchiveReader(folder: folder).catalog
     let names = Set(catalog.segments.map(\.name))
-    for name in FileSystem.names(in: folder) where !names.contains(name) {
+    for name in try PathReading.names(in: folder) where !names.contains(name) {
       try files.removeTree("\(folder)/\(name)")
     }
     // After a power cut, the last block may have its header and lack the rest.

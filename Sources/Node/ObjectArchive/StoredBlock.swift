@@ -17,6 +17,8 @@ final class BlockSource: Sendable {
     case bytes([UInt8])
   }
 
+  private static let readAttempts = 3
+
   private let content: Content
   private let name: String
   let size: Int
@@ -30,9 +32,13 @@ final class BlockSource: Sendable {
       if errno == ENOENT { return nil }
       throw Failure.system("read", path)
     }
+    guard let status = FileStatus(descriptor: descriptor) else {
+      defer { close(descriptor) }
+      throw Failure.system("read", path)
+    }
     content = .file(descriptor)
     name = path
-    size = Int(FileStatus(descriptor: descriptor)?.size ?? 0)
+    size = Int(status.size)
   }
 
   init(received bytes: [UInt8]) {
@@ -43,15 +49,20 @@ final class BlockSource: Sendable {
 
   deinit { if case .file(let descriptor) = content { close(descriptor) } }
 
-  /// Returns fewer bytes at the end, and none where the disk fails.
+  /// Returns fewer bytes at the end, and none where the disk keeps failing. Callers take that for
+  /// damage and drop the block, so one failed call does not count.
   func read(_ count: Int, at offset: Int) -> [UInt8] {
     switch content {
     case .bytes(let bytes): return Array(bytes.dropFirst(offset).prefix(count))
     case .file(let descriptor):
       var bytes = [UInt8](repeating: 0, count: count)
-      let found = pread(descriptor, &bytes, count, off_t(offset))
-      bytes.removeLast(count - max(0, found))
-      return bytes
+      for _ in 0..<Self.readAttempts {
+        let found = pread(descriptor, &bytes, count, off_t(offset))
+        guard found >= 0 else { continue }
+        bytes.removeLast(count - found)
+        return bytes
+      }
+      return []
     }
   }
 

@@ -51,6 +51,15 @@ struct ArchiveTests {
     }
   }
 
+  @Test("A folder that cannot be listed is not an empty archive")
+  func unreadableFolder() throws {
+    let node = try Recorder()
+    let loop = node.folder + "/loop"
+    try FileManager.default.createSymbolicLink(atPath: loop, withDestinationPath: loop)
+    #expect(throws: Failure.self) { try ArchiveReader(folder: loop) }
+    #expect(try ArchiveReader(folder: node.folder + "/missing").catalog.segments.isEmpty)
+  }
+
   private func withGap() throws -> (node: Recorder, peer: Recorder, Store) {
     var store = try Store()
     let (node, peer) = (try Recorder(), try Recorder())

@@ -60,7 +60,8 @@ enum Architecture {
         advice: "the agent runs programs through LocalMachine"),
     ]
     + (features.map { "Sources/Agent/\($0)/" }
-    + ["Volumes", "PodNetwork"].map { "Sources/Kubernetes/\($0)/" }).map {
+    + ["Volumes", "PodNetwork"].map { "Sources/Kubernetes/\($0)/" }
+    + ["Sources/Node/ObjectArchive/"]).map {
       Confinement(
         words: ["FileSystem.names", "FileSystem.text", "ProcFiles.text", "NIOThreadPool"],
         within: $0, except: [],

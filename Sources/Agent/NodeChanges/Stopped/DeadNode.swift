@@ -111,7 +111,7 @@ extension Seeding {
     from folder: String?, needed: Set<Membership.Digest>, _ report: (String) -> Void
   ) throws(Failure) {
     if let folder {
-      let names = FileSystem.names(in: folder).filter { Membership.Digest($0) != nil }
+      let names = try PathReading.names(in: folder).filter { Membership.Digest($0) != nil }
       for name in names where !directory.exists("\(directory.settingFiles)/\(name)") {
         guard let bytes = try directory.read("\(folder)/\(name)") else { continue }
         try directory.write(bytes, to: "\(directory.settingFiles)/\(name)")
