@@ -4,7 +4,7 @@ import Replication
 import Schema
 import Testing
 
-/// No node departs by itself with objects that the others may lack.
+/// No node in contact departs with objects that the others may lack.
 @Suite struct LastCopyTests {
   private static let fit = DatastoreProgress(rolesIndex: .max, caughtUp: nil)
   private static let unfit = DatastoreProgress(rolesIndex: 0, caughtUp: nil, condition: .unfit)
@@ -32,7 +32,7 @@ import Testing
   }
 
   private func ask(_ bench: TestBench, _ command: Command, for seconds: Int = 11) -> Caller {
-    let caller = bench.ask(0, command, wait: 60_000_000_000)
+    let caller = bench.ask(0, command, wait: 60_000_000_000, reason: "a test")
     run(bench, seconds: seconds)
     return caller
   }
@@ -66,6 +66,16 @@ import Testing
   func unfitSuccessor() {
     let bench = cluster(Self.fit, .ended)
     #expect(bench.refusalCode(ask(bench, .leave(NodeID(1)))) == "quorum-loss")
+  }
+
+  @Test("Force does not remove a running node that has the only copy")
+  func forcedRemoval() {
+    let removal = Command.removeNode(.init(target: "n1", force: true))
+    let bench = cluster(Self.fit, .ended)
+    #expect(bench.refusalCode(ask(bench, removal)) == "quorum-loss")
+    bench.give(1, .datastore(Self.fit))
+    _ = ask(bench, removal)
+    #expect(bench.count(.nodeRemoved, at: 1) == 1)
   }
 
   @Test("If the successor's datastore ends during a leave, the old voter stays until it runs again")

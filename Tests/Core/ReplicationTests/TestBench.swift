@@ -204,11 +204,12 @@ final class TestBench {
   /// Sends a request to a node. Returns its caller.
   @discardableResult
   func ask(
-    _ position: Int, _ command: Command, id: CommandID? = nil, wait: UInt64 = 5_000_000_000
+    _ position: Int, _ command: Command, id: CommandID? = nil, wait: UInt64 = 5_000_000_000,
+    reason: String = ""
   ) -> Caller {
     drawn += 1
     let caller = drawn
-    let request = Request(id: id ?? drawID(), command: command, actor: "test")
+    let request = Request(id: id ?? drawID(), command: command, actor: "test", reason: reason)
     give(position, .request(caller, request, deadline: now + wait))
     return caller
   }

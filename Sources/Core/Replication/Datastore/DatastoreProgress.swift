@@ -24,7 +24,7 @@ package struct DatastoreProgress: Hashable, Sendable {
     case fit
     /// It has no leader, abstains, or is far behind.
     case unfit
-    /// It has ended, or its disk is full.
+    /// It has ended, or its disk is full or hangs.
     case broken
   }
 
@@ -55,7 +55,9 @@ extension Replica {
   var datastoreHasNewVoters: Bool {
     guard cluster.datastore != nil else { return true }
     // A datastore that has ended cannot tell. Another new voter must then have the objects.
-    if datastoreProgress?.hasEnded == true, let kind = cluster.departure?.kind, kind != .remove {
+    if datastoreProgress?.hasEnded == true, let departure = cluster.departure,
+      canBeWaitedFor(departure.node, departingBy: departure.kind)
+    {
       let reachable = roleReconciler.observation(of: self).reachable
       return cluster.nodes(.voter).contains {
         reachable.contains($0.id) && countsInDatastore($0.id)
@@ -64,12 +66,18 @@ extension Replica {
     return (datastoreProgress?.rolesIndex ?? 0) >= rolesIndex
   }
 
-  /// Returns the refusal of a leave or a demotion while too few of the old or the new voters count
-  /// in the datastore: the departing node may have writes that they lack. A removal is never
-  /// refused for this, since an election may be waiting for the node that is gone.
+  /// Returns false for the removal of a node that is gone: an election may be waiting for that
+  /// node, and then only its removal makes the others count again.
+  private func canBeWaitedFor(_ node: NodeID, departingBy kind: RoleAssigned.Departing.Kind) -> Bool
+  {
+    kind != .remove || roleReconciler.observation(of: self).reachable.contains(node)
+  }
+
+  /// Returns the refusal of a departure while too few of the old or the new voters count in the
+  /// datastore: the departing node may have writes that they lack.
   func refusalToLoseObjects(by event: Event, in state: Cluster) -> RequestOutcome? {
     guard case .roleAssigned(let assigned) = event, let departing = assigned.departing,
-      departing.kind != .remove
+      canBeWaitedFor(departing.node, departingBy: departing.kind)
     else { return nil }
     let reachable = roleReconciler.observation(of: self).reachable
     // A departing voter stays until `datastoreHasNewVoters`.
