@@ -13,6 +13,11 @@ import Reports
 
 /// What commands ask about the datastore, on this node and on the others.
 package struct DatastoreQueries: NodeOperation {
+  /// How long a survey of all nodes waits for one of them.
+  private static let surveyLimit = Duration.milliseconds(500)
+  /// How long a command waits for what only the leader knows. A busy machine needs seconds.
+  private static let leaderLimit = Duration.seconds(10)
+
   let agent: RunningNode
 
   package init(_ agent: RunningNode) { self.agent = agent }
@@ -51,21 +56,24 @@ package struct DatastoreQueries: NodeOperation {
     }
     // Only the leader knows how far the members lag.
     if report.members == nil, asksLeader, let leader,
-      let members = await datastoreAnswer(of: leader, node)?.members, !members.isEmpty
+      let members = await datastoreAnswer(of: leader, node, within: Self.leaderLimit)?.members,
+      !members.isEmpty
     {
       answer.members = members
     }
     return answer
   }
 
-  /// Asks another control-plane node about its datastore; nil if it does not answer soon.
-  func datastoreAnswer(of id: NodeID, _ node: ControlPlane) async -> DatastoreAnswer? {
+  /// Asks another control-plane node about its datastore; nil if it does not answer in time.
+  func datastoreAnswer(
+    of id: NodeID, _ node: ControlPlane, within limit: Duration = surveyLimit
+  ) async -> DatastoreAnswer? {
     guard let peer = node.appliedState.directory.controlPlane.first(where: { $0.id == id })
     else { return nil }
-    return await TimeLimit.run(.milliseconds(500)) {
+    return await TimeLimit.run(limit) {
       // The caller gets nil for a failure, as for a late answer.
       try? await client.call(
-        API.datastore.query("own=1"), at: NodeAddress(peer), timeout: .seconds(1))
+        API.datastore.query("own=1"), at: NodeAddress(peer), timeout: max(limit, .seconds(1)))
     } ?? nil
   }
 

@@ -29,6 +29,9 @@ extension DatastoreAnswer {
           (member.lag.map(String.init) ?? "-") + (member.inContact == false ? ", no contact" : ""),
         ]
       })
+    if let leader, members.allSatisfy({ $0.lag == nil }) {
+      text += "  the lag is not known, because the leader \(leader) has not reported it\n"
+    }
     return text + "\n" + table.render(indent: 2)
   }
 

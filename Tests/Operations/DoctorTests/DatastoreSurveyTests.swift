@@ -62,6 +62,16 @@ struct DatastoreSurveyTests {
     }
   }
 
+  @Test("`datastore status` says so if the leader has not reported the lag")
+  func unknownLag() {
+    var answer = DatastoreAnswer(state: .running, socket: "/datastore.sock")
+    answer.leader = "n1"
+    for lag: UInt64? in [nil, 0] {
+      answer.members = [.init(name: "n1", role: "voter", lag: lag, inContact: nil)]
+      #expect(answer.text(DatastoreCondition()).contains("the lag is not known") == (lag == nil))
+    }
+  }
+
   private func change(_ survey: inout DatastoreSurvey, to kind: Kind) {
     func all(_ change: (inout DatastoreAnswer) -> Void) {
       survey.answers = survey.answers.mapValues { answer in
