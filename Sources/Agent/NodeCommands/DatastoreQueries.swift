@@ -39,6 +39,7 @@ package struct DatastoreQueries: NodeOperation {
     let cluster = await node.cluster()
     answer.limitBytes = cluster.policy.datastoreLimitBytes
     guard let report = condition.report else { return answer }
+    answer.hangingWriteMilliseconds = report.hangingTime.map { Int64($0 / 1_000_000) }
     answer.leadershipMilliseconds = Int64(report.leadershipAge / 1_000_000)
     (answer.revision, answer.compactedRevision) = (report.revision, report.compacted)
     (answer.keys, answer.usedBytes) = (report.keys, report.size)

@@ -174,6 +174,7 @@ extension EtcdService {
   /// Why this node serves no reads; nil if it does.
   private func unreadiness(needsLeader: Bool) -> String? {
     if needsLeader, backend.status.leader == 0 { return "RAFT NO LEADER" }
+    if needsLeader, backend.isDiskHanging { return "the disk hangs" }
     return (try? backend.withStore { $0.isLoading }) == false ? nil : "clients are refused"
   }
 
@@ -194,6 +195,17 @@ extension EtcdService {
     backend.confirm { answer(page($0 ? nil : "this node is behind")) }
   }
 
+  /// Tells whether this node serves current reads, by making one.
+  private func readiness(_ query: [Substring], _ answer: @escaping (EtcdPage) -> Void) {
+    func page(_ reason: String?) -> EtcdPage {
+      EtcdPage(body: (reason ?? "ok") + "\n", status: reason == nil ? .ok : .serviceUnavailable)
+    }
+    let isLocal = query.contains("exclude=linearizable_read")
+    if let reason = unreadiness(needsLeader: !isLocal) { return answer(page(reason)) }
+    if isLocal { return answer(page(nil)) }
+    backend.confirm { answer(page($0 ? nil : "this node is behind")) }
+  }
+
   /// Answers a request of HTTP.
   func page(_ method: String, _ uri: String, _ answer: @escaping (EtcdPage) -> Void) {
     let help =
@@ -209,11 +221,7 @@ extension EtcdService {
       let body = #"{"etcdserver":"\#(Self.version)","etcdcluster":"3.6.0","storage":"3.6.0"}"#
       answer(EtcdPage(type: "application/json", body: body))
     case "/livez", "/livez/serializable_read": answer(EtcdPage(body: "ok\n"))
-    case "/readyz", "/readyz/linearizable_read":
-      let refusal = unreadiness(needsLeader: !query.contains("exclude=linearizable_read")).map {
-        EtcdPage(body: $0 + "\n", status: .serviceUnavailable)
-      }
-      answer(refusal ?? EtcdPage(body: "ok\n"))
+    case "/readyz", "/readyz/linearizable_read": readiness(query, answer)
     case "/metrics": answer(EtcdPage(type: MetricsPage.contentType, body: metrics))
     default: answer(EtcdPage(body: help, status: .notFound))
     }

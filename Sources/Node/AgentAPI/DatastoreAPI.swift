@@ -61,6 +61,8 @@ package struct DatastoreAnswer: Codable, Sendable {
   package var misplacedFile: String?
   /// How long its syncs take, if the last ones took a second or more.
   package var slowSyncMilliseconds: Int64?
+  /// For how long a write has not returned, if that is ten seconds or more.
+  package var hangingWriteMilliseconds: Int64?
   /// The nodes whose objects differ from this node's, while no majority has decided between them.
   package var differsFrom: [String]?
   /// The folder with objects that this node set aside, because a majority had others.

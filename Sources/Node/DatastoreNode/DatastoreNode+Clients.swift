@@ -31,6 +31,8 @@ extension DatastoreNode: EtcdBackend {
   }
 
   package var isFull: Bool { size.counted > sizeLimit || isDiskFull }
+  /// A write also waits on a full disk, which has its own alarm.
+  package var isDiskHanging: Bool { replica.hangingTime != nil && !isDiskFull }
 
   package func withStore<Result>(_ body: (borrowing Store) throws -> Result) throws -> Result {
     try body(replica.store)

@@ -50,6 +50,8 @@ package struct DatastoreReport: Sendable {
   package var latency: DatastoreLatency
   /// How long the disk took to make entries of the log durable.
   package var syncs: Histogram
+  /// For how many nanoseconds the disk has hung; nil if it does not hang.
+  package var hangingTime: UInt64?
 }
 
 extension DatastoreNode {
@@ -76,7 +78,7 @@ extension DatastoreNode {
       members: replica.isLeader ? Dictionary(uniqueKeysWithValues: members) : nil,
       differing: replica.areObjectsInDoubt ? replica.differingPeers : [],
       connections: service?.connectionCount ?? 0, watches: service?.watchCount ?? 0,
-      latency: latency, syncs: appender?.syncs ?? Histogram())
+      latency: latency, syncs: appender?.syncs ?? Histogram(), hangingTime: replica.hangingTime)
   }
 
   /// Nanoseconds without an answer after which a member counts as out of contact.

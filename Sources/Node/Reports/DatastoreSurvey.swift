@@ -165,7 +165,16 @@ package struct DatastoreSurvey: Sendable {
         fix: "wait: muster datastore status shows how many entries it lacks")
     case (nil, .absent), (nil, .starting):
       return Problem(.pending, on: name, "the datastore starts on \(name)")
-    case (nil, _): return nil
+    case (nil, _): return hangingDisk(of: name, answer)
+    }
+  }
+
+  private func hangingDisk(of name: String, _ answer: DatastoreAnswer) -> Problem? {
+    answer.hangingWriteMilliseconds.map {
+      Problem(
+        .failed, on: name,
+        "the disk of \(name) hangs: a write has not returned for \(Age(milliseconds: $0))",
+        fix: "the datastore goes on once that disk answers. For its errors, run on \(name): dmesg")
     }
   }
 

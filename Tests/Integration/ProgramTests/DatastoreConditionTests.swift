@@ -69,6 +69,46 @@ extension ProgramInTrouble {
       }
     }
 
+    @Test(
+      "A leader whose syncs hang hands over, and is healthy in no report until they return",
+      .enabled(if: Shim.hang != nil, "no C compiler (cc) here"), arguments: [1, 3])
+    func hangingDisk(count: Int) async throws {
+      try await withSandbox { sandbox in
+        for number in 1...count {
+          let node = sandbox.addNode("n\(number)")
+          node.environment = ["LD_PRELOAD": Shim.hang ?? "", "HANG_WHILE": node.data + ".hangs"]
+          try await node.start()
+        }
+        let nodes = sandbox.nodes
+        for node in nodes.dropFirst() { try await nodes[0].admit(node) }
+        try await nodes[0].putObject("/first", "1")
+        try await nodes[0].succeed("status", "--wait-available", "--timeout", "2m")
+        let status = try await nodes[0].status()
+        let names = nodes.map(\.name)
+        let place = try #require(names.firstIndex(of: status.leader ?? ""))
+        try await hangDisk(of: nodes[place], watchedBy: nodes[(place + 1) % count])
+      }
+    }
+
+    private func hangDisk(of leader: Node, watchedBy other: Node) async throws {
+      let name = leader.name
+      try Data().write(to: URL(filePath: leader.data + ".hangs"))
+      // This write times out on a single node. It only has to reach the disk.
+      try? await other.putObject("/second", "2")
+      try await expect("the disk of \(name) hangs", kind: "failed", on: other)
+      let readiness = try await get("/readyz", "datastore.sock", on: leader)
+      #expect(readiness == "the disk hangs\n" || readiness == "RAFT NO LEADER\n")
+      if other.name != name {
+        try await eventually("another node leads, and no further one may be lost") {
+          let status = try await other.status()
+          return status.leader != nil && status.leader != name && status.canLose == 0
+        }
+        try await eventually("a write") { (try? await other.putObject("/third", "3")) != nil }
+      }
+      try FileManager.default.removeItem(atPath: leader.data + ".hangs")
+      try await leader.succeed("status", "--wait-available", "--timeout", "2m")
+    }
+
     @Test("While a voter fetches its lost objects, the cluster is not called highly available")
     func withoutObjects() async throws {
       try await withSandbox { sandbox in

@@ -8,6 +8,7 @@ enum Shim {
   static let disk = build("disk")
   static let clock = build("clock")
   static let pages = build("pages")
+  static let hang = build("hang")
 
   private static func build(_ name: String) -> String? {
     let source = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
@@ -20,7 +21,7 @@ enum Shim {
     guard (try? compiler.run()) != nil else { return nil }
     compiler.waitUntilExit()
     atexit {
-      for name in ["disk", "clock", "pages"] {
+      for name in ["disk", "clock", "pages", "hang"] {
         unlink(NSTemporaryDirectory() + "/muster-\(name)-shim-program-\(getpid()).so")
       }
     }

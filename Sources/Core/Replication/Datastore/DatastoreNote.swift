@@ -40,7 +40,8 @@ package struct DatastoreNote: Equatable, Sendable {
   package var start: UInt64 = 0
   /// Whether the sender has just started, and waits for the receiver's note.
   package var wantsAnswer = false
-  package var isDiskFull = false
+  /// Whether the sender's disk is full or hangs, so that it must not lead.
+  package var isDiskUnfit = false
   /// For each member, the newest term that it entered and the last entry that it acknowledged in
   /// that term, as far as the sender knows.
   package var promises: [PeerID: LogPlace] = [:]
@@ -55,7 +56,7 @@ package struct DatastoreNote: Equatable, Sendable {
   func write(to writer: inout ProtobufWriter) {
     writer.add(1, start)
     writer.add(2, wantsAnswer)
-    writer.add(3, isDiskFull)
+    writer.add(3, isDiskUnfit)
     writer.add(4, promises: promises)
     writer.add(5, applied.place.index)
     writer.add(6, applied.place.term)
@@ -75,7 +76,7 @@ extension DatastoreNote {
       switch field.number {
       case 1: start = try field.value.number
       case 2: wantsAnswer = try field.value.bool
-      case 3: isDiskFull = try field.value.bool
+      case 3: isDiskUnfit = try field.value.bool
       case 4: try promises.add(message: try field.value.bytes)
       case 5: applied.place.index = try field.value.number
       case 6: applied.place.term = try field.value.number

@@ -26,7 +26,7 @@ extension DatastoreReplica {
     guard isLeader else { return nil }
     return raft.progress.filter {
       $0.id != node && candidates?.contains($0.id) ?? true && raft.configuration.isVoter($0.id)
-        && !$0.abstains && !peers.fullDisks.contains($0.id)
+        && !$0.abstains && !peers.unfitDisks.contains($0.id)
         && $0.state == .replicate && now < ($0.lastContact ?? 0) + electionTimeout
     }.max { $0.match < $1.match }?.id
   }
@@ -35,13 +35,13 @@ extension DatastoreReplica {
     if let target = successor() { stepRaft(.transferLeader(to: target)) }
   }
 
-  /// Hands over to the preferred leader, or to any voter if the disk here is full. Attempts are
+  /// Hands over to the preferred leader, or to any voter if the disk here is unfit. Attempts are
   /// spaced out, since a failed one blocks writes for an election timeout.
   mutating func handOverIfDue() {
     guard isLeader, now >= nextHandOver else { return }
     nextHandOver = now + electionTimeout
     let preferred = preferredLeader.flatMap { $0 == node ? nil : successor(among: [$0]) }
-    guard let target = preferred ?? (isDiskFull ? successor() : nil) else { return }
+    guard let target = preferred ?? (isDiskUnfit ? successor() : nil) else { return }
     nextHandOver = now + 10 * electionTimeout
     stepRaft(.transferLeader(to: target))
   }

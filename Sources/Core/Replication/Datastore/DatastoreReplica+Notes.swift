@@ -29,7 +29,7 @@ struct DatastorePeers: Sendable {
   var heard: Set<PeerID> = []
   /// Peers that have sent something since their link last closed.
   var connected: Set<PeerID> = []
-  var fullDisks: Set<PeerID> = []
+  var unfitDisks: Set<PeerID> = []
   /// Peers that get a note at once.
   var due: Set<PeerID> = []
   var nextNotes: UInt64 = 0
@@ -70,7 +70,7 @@ extension DatastoreReplica {
     if let own = raft.progress(of: node) { promise(LogPlace(term: raft.term, index: own.match)) }
     for peer in peers.due.sorted() {
       var note = DatastoreNote(
-        start: start, wantsAnswer: !peers.heard.contains(peer), isDiskFull: isDiskFull,
+        start: start, wantsAnswer: !peers.heard.contains(peer), isDiskUnfit: isDiskUnfit,
         promises: peers.promises, applied: appliedObjects)
       addVerdict(on: peer, to: &note)
       effects.notes.append((peer, note))
@@ -122,7 +122,7 @@ extension DatastoreReplica {
     noteContact(peer)
     peers.heard.insert(peer)
     if note.wantsAnswer { peers.due.insert(peer) }
-    if note.isDiskFull { peers.fullDisks.insert(peer) } else { peers.fullDisks.remove(peer) }
+    if note.isDiskUnfit { peers.unfitDisks.insert(peer) } else { peers.unfitDisks.remove(peer) }
     compare(note, of: peer)
     // What it knows belongs to another history.
     guard comparison.differing[peer] == nil else { return }

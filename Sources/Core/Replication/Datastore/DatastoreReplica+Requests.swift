@@ -127,7 +127,7 @@ extension DatastoreReplica {
     let caughtUp = raft.progress.filter { $0.id == node || isCaughtUp($0) }
     var progress = DatastoreProgress(
       rolesIndex: current ? roles?.index ?? 0 : 0, caughtUp: isLeader ? caughtUp.map(\.id) : nil,
-      condition: isDiskFull ? .broken : canAcknowledge ? .fit : .unfit)
+      condition: isDiskUnfit ? .broken : canAcknowledge ? .fit : .unfit)
     progress.begunIndex = position.rolesIndex
     return progress
   }

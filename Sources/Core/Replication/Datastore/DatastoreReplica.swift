@@ -117,6 +117,7 @@ package struct DatastoreReplica: Sendable {
   var preferredLeader: PeerID?
   var nextHandOver: UInt64 = 0
   var isDiskFull = false
+  var appendWatch = AppendWatch()
   var trust = DatastoreTrust()
   var peers: DatastorePeers
   var comparison = ObjectComparison()
@@ -215,6 +216,7 @@ package struct DatastoreReplica: Sendable {
     case .read(let caller): reads.add(.init(caller: caller, deadline: now + Self.timeLimit))
     case .appended(let ack):
       confirmPromise()
+      appendWatch.finishedOldest(at: now)
       stepRaft(.appended(ack))
     case .linkClosed(let peer):
       peers.connected.remove(peer)
@@ -312,6 +314,7 @@ package struct DatastoreReplica: Sendable {
         hardState = job.hardState ?? hardState
         if job.mustSync { job.hardState = hardState }
         notePromises(in: job)
+        appendWatch.handedOut(job, at: now)
         effects.appends.append(job)
       }
       apply(out.committed)
