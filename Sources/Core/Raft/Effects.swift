@@ -68,21 +68,29 @@ public struct ReadState: Sendable, Equatable {
 /// Everything the core wants done since the last call of `takeEffects`.
 public struct Effects: Sendable {
   /// Messages that may leave now.
-  public var messages: [Message] = []
+  public var messages: [Message]
   /// The changes of all inputs since then, merged into one job.
   public var append: AppendJob?
   /// Committed entries, durable here. Apply them in order, then report `Input.applied`.
-  public var committed: [Entry] = []
+  public var committed: [Entry]
   /// The reads that were confirmed.
-  public var reads: [ReadState] = []
+  public var reads: [ReadState]
   /// The reason why the node must stop, after an impossible state.
   public var halt: String?
 
-  package init() {}
-
   /// Whether there is nothing to do.
   public var isEmpty: Bool {
-    messages.isEmpty && append == nil && committed.isEmpty && reads.isEmpty && halt == nil
+    // `append == nil` would copy the job.
+    guard case .none = append else { return false }
+    return messages.isEmpty && committed.isEmpty && reads.isEmpty && halt == nil
+  }
+}
+
+// In an extension, to keep the memberwise initializer: it builds the value without a copy.
+extension Effects {
+  /// Creates effects that ask for nothing, except perhaps to stop.
+  package init(halt: String? = nil) {
+    self.init(messages: [], committed: [], reads: [], halt: halt)
   }
 }
 

@@ -9,13 +9,11 @@
 /// that appending, sending and applying do not read the disk. Older ones are read through
 /// `StableLog`.
 ///
-/// Invariants: applied ≤ applying ≤ committed ≤ last, and committed never falls.
+/// Invariants: applied ≤ committed ≤ last, and committed never falls.
 struct LogView: Sendable {
   private let stable: any StableLog
   private(set) var committed: Index
-  private(set) var applied: Index
-  /// The last index handed out to be applied.
-  private(set) var applying: Index
+  var applied: Index
 
   private var window: [Entry] = []
   private var windowStart: Index
@@ -26,21 +24,10 @@ struct LogView: Sendable {
   private(set) var pendingSnapshot: Snapshot?
   private var snapshotHandedOut = false
 
-  /// Entries that were handed out together and are not all applied.
-  private struct ApplyBatch: Sendable {
-    var last: Index
-    var size: Int
-    var payload: Int
-  }
-  private var batches: [ApplyBatch] = []
-  private let maxApplyingSize: Int
-  private var applyingSize = 0
-  private var applyingPaused = false
-
   private static let windowMaxBytes = 1 << 20
   private static let windowMaxEntries = 4096
 
-  init(stable: any StableLog, commit: Index, applied: Index, maxApplyingSize: Int) {
+  init(stable: any StableLog, commit: Index, applied: Index) {
     self.stable = stable
     let start = stable.lastIndex + 1
     windowStart = start
@@ -48,9 +35,7 @@ struct LogView: Sendable {
     nextToWrite = start
     let before = max(stable.firstIndex, 1) - 1
     self.applied = max(before, applied)
-    applying = self.applied
     committed = max(commit, self.applied)
-    self.maxApplyingSize = max(1, maxApplyingSize)
   }
 
   /// The number of entries in memory, and the size of their payload.
@@ -81,43 +66,30 @@ struct LogView: Sendable {
     return term > own || (term == own && index >= lastIndex)
   }
 
-  /// Returns the last entry up to `index` whose term is not above `term`. If that needs a term that
-  /// is unknown here, the entry may match, and its term is given as 0.
-  func lastMatch(notAfter index: Index, term: Term) -> (index: Index, term: Term) {
-    var index = index
-    while index > 0 {
-      guard let own = self.term(at: index) else { return (index, 0) }
-      if own <= term { return (index, own) }
-      index -= 1
-    }
-    return (0, 0)
+  /// Returns the highest position at which this log can agree with one that has `term` at `index`.
+  /// Terms never fall within a log, so the other one has no higher term before that index.
+  func lastPossibleMatch(index: Index, term: Term) -> Index {
+    (0...index).last { self.term(at: $0) ?? 0 <= term } ?? 0
   }
 
-  /// Returns the entries from `start` up to, but not including, `end`. If there are any, returns at
-  /// least one, then as many as fit into `maxSize`. Returns nil if the first was compacted.
+  /// Returns the entries from `start` up to, but not including, `end`: the first, then as many as
+  /// fit into `maxSize`. Returns nil if the first is compacted or cannot be read.
   func entries(from start: Index, to end: Index = .max, maxSize: Int) -> [Entry]? {
     let end = min(end, lastIndex + 1)
     guard start < end else { return [] }
     guard start >= firstIndex else { return nil }
-    if start >= windowStart { return windowEntries(from: start, to: end, maxSize: maxSize) }
-    let middle = min(end, windowStart)
-    guard var result = stable.entries(from: start, to: middle, maxBytes: maxSize),
-      !result.isEmpty
+    let recent = window[offset(of: start)..<offset(of: end)].prefix(fitting: maxSize)
+    if start >= windowStart { return Array(recent) }
+    // From the window's start on, the disk may hold entries that were replaced.
+    guard var run = stable.entries(from: start, to: min(end, windowStart), maxBytes: maxSize),
+      let last = run.last?.index
     else { return nil }
-    let kept = result.prefixThatFits(maxSize)
-    result.removeLast(result.count - kept.count)
-    if Index(result.count) == middle - start, end > middle, kept.size < maxSize {
-      let rest = windowEntries(from: middle, to: end, maxSize: maxSize - kept.size)
-      let more = rest.prefixThatFits(maxSize - kept.size, atLeastOne: false).count
-      result.append(contentsOf: rest[..<more])
-    }
-    return result
+    if last + 1 == windowStart { run += recent }
+    return Array(run[...].prefix(fitting: maxSize))
   }
 
-  private func windowEntries(from start: Index, to end: Index, maxSize: Int) -> [Entry] {
-    let slice = window[Int(start - windowStart)..<Int(end - windowStart)]
-    return Array(slice.prefix(slice.prefixThatFits(maxSize).count))
-  }
+  /// Returns the number of entries in the window that precede `index`.
+  private func offset(of index: Index) -> Int { Int(max(index, windowStart) - windowStart) }
 
   func snapshot() -> Snapshot? { pendingSnapshot ?? stable.snapshot() }
 
@@ -132,6 +104,14 @@ struct LogView: Sendable {
       entry.term = term
       windowBytes += entry.payload.count
       window.append(entry)
+    }
+  }
+
+  /// Adopts a leader's entries from the first one that this log lacks. The others stay, so that a
+  /// late, shorter append does not truncate the log.
+  mutating func merge(_ entries: [Entry]) {
+    for offset in entries.indices where !matches(entries[offset].index, entries[offset].term) {
+      return replace(from: entries[offset...])
     }
   }
 
@@ -153,18 +133,18 @@ struct LogView: Sendable {
     window.append(contentsOf: entries)
   }
 
-  /// Returns the index of the first of `entries` that this log lacks; nil if it has all.
-  func firstNew(in entries: [Entry]) -> Index? {
-    for entry in entries where !matches(entry.index, entry.term) { return entry.index }
-    return nil
-  }
-
-  /// Raises the commit index. Returns false if it lies beyond the log.
+  /// Commits up to `index`, unless it lies beyond the log. Returns whether the commit index rose.
+  @discardableResult
   mutating func commit(to index: Index) -> Bool {
-    guard index > committed else { return true }
-    guard index <= lastIndex else { return false }
+    guard index > committed, index <= lastIndex else { return false }
     committed = index
     return true
+  }
+
+  /// Commits up to an entry if this log has it. Returns whether the commit index rose.
+  @discardableResult
+  mutating func commit(_ index: Index, ifOfTerm term: Term) -> Bool {
+    index > committed && matches(index, term) && commit(to: index)
   }
 
   /// Replaces the whole log with a snapshot.
@@ -184,33 +164,33 @@ struct LogView: Sendable {
   /// Whether an entry is not known to be durable.
   var hasUnstable: Bool { firstUnstableIndex <= lastIndex }
   var hasUnstableToHandOut: Bool { nextToWrite <= lastIndex }
-  var snapshotToHandOut: Snapshot? { snapshotHandedOut ? nil : pendingSnapshot }
+  var hasSnapshotToHandOut: Bool { awaitsSnapshot && !snapshotHandedOut }
+
+  /// Whether a snapshot waits to be stored. A comparison with nil would copy it.
+  var awaitsSnapshot: Bool {
+    if case .some = pendingSnapshot { true } else { false }
+  }
 
   /// Returns the entries to write now, and marks them as handed out.
   mutating func handOutUnstable() -> [Entry] {
-    snapshotHandedOut = pendingSnapshot != nil
+    snapshotHandedOut = awaitsSnapshot
     guard hasUnstableToHandOut else { return [] }
     let entries = Array(window[Int(nextToWrite - windowStart)...])
     nextToWrite = lastIndex + 1
     return entries
   }
 
-  /// Records that everything up to (`index`, `term`) is durable. Has no effect if that entry was
-  /// replaced.
-  mutating func becameStable(index: Index, term: Term) {
-    guard index >= firstUnstableIndex, index <= lastIndex,
-      window[Int(index - windowStart)].term == term
-    else { return }
+  /// Records that the log is durable up to an entry, unless that entry was replaced meanwhile.
+  mutating func markDurable(through index: Index, term: Term) {
+    guard index >= firstUnstableIndex, matches(index, term) else { return }
     firstUnstableIndex = index + 1
     nextToWrite = max(nextToWrite, firstUnstableIndex)
     trim()
   }
 
-  mutating func becameStable(snapshot index: Index) {
-    if pendingSnapshot?.index == index {
-      pendingSnapshot = nil
-      snapshotHandedOut = false
-    }
+  /// Records that a snapshot is durable. A newer one keeps waiting.
+  mutating func markDurable(snapshot index: Index) {
+    if pendingSnapshot?.index == index { pendingSnapshot = nil }
   }
 
   /// Removes the oldest durable entries when the window is too large. It shrinks to half, so that
@@ -229,76 +209,25 @@ struct LogView: Sendable {
     window.removeFirst(dropped)
     windowStart += Index(dropped)
   }
-
-  // MARK: Applying
-
-  private func lastAppliable(onlyStable: Bool) -> Index {
-    onlyStable ? min(committed, firstUnstableIndex - 1) : committed
-  }
-
-  func hasCommittedToHandOut(onlyStable: Bool) -> Bool {
-    !applyingPaused && pendingSnapshot == nil && applying < lastAppliable(onlyStable: onlyStable)
-  }
-
-  /// Returns the committed entries to apply now; nil if the log cannot read one that it must have.
-  mutating func handOutCommitted(onlyStable: Bool) -> [Entry]? {
-    guard hasCommittedToHandOut(onlyStable: onlyStable) else { return [] }
-    let end = lastAppliable(onlyStable: onlyStable)
-    guard
-      let entries = entries(
-        from: applying + 1, to: end + 1, maxSize: maxApplyingSize - applyingSize),
-      let last = entries.last?.index
-    else { return nil }
-    var batch = ApplyBatch(last: last, size: 0, payload: 0)
-    for entry in entries {
-      batch.size = batch.size.addingSaturated(entry.size)
-      batch.payload = batch.payload.addingSaturated(entry.payload.count)
-    }
-    batches.append(batch)
-    applying = last
-    applyingSize = applyingSize.addingSaturated(batch.size)
-    applyingPaused = applyingSize >= maxApplyingSize || last < end
-    return entries
-  }
-
-  /// Records that the host applied everything up to `index`. Returns the payload size of all
-  /// completed batches; nil if that index was never committed.
-  mutating func applied(to index: Index) -> Int? {
-    guard index <= committed else { return nil }
-    guard index > applied else { return 0 }
-    applied = index
-    applying = max(applying, index)
-    var done = 0
-    var payload = 0
-    while done < batches.count, batches[done].last <= index {
-      applyingSize -= batches[done].size
-      payload += batches[done].payload
-      done += 1
-    }
-    batches.removeFirst(done)
-    applyingPaused = applyingSize >= maxApplyingSize
-    return payload
-  }
 }
 
 extension Entry {
-  /// The size that counts against limits. An empty entry counts, too.
-  var size: Int { payload.count + 16 }
+  /// What an entry adds to its payload in size limits, so that empty entries count, too.
+  static var overhead: Int { 16 }
+}
+
+extension ArraySlice<Entry> {
+  /// Returns the longest run within a size limit. The first entry always fits, or it would block.
+  fileprivate func prefix(fitting limit: Int) -> Self {
+    var size = 0
+    let excess = indices.first {
+      size = size.addingSaturated(self[$0].payload.count + Entry.overhead)
+      return size > limit && $0 > startIndex
+    }
+    return self[..<(excess ?? endIndex)]
+  }
 }
 
 extension Collection<Entry> {
   var payloadBytes: Int { reduce(0) { $0.addingSaturated($1.payload.count) } }
-
-  /// Returns how many of the first entries fit into `maxSize`, and their size.
-  func prefixThatFits(_ maxSize: Int, atLeastOne: Bool = true) -> (count: Int, size: Int) {
-    var count = 0
-    var size = 0
-    for entry in self {
-      let sum = size.addingSaturated(entry.size)
-      if sum > maxSize, count > 0 || !atLeastOne { break }
-      size = sum
-      count += 1
-    }
-    return (count, size)
-  }
 }

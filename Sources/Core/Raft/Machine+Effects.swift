@@ -5,97 +5,109 @@ extension Machine {
 
   /// Whether `takeEffects` would return anything.
   public var hasEffects: Bool {
-    if haltReason != nil { return true }
-    if !outbox.isEmpty || !afterAppend.isEmpty || !confirmedReads.isEmpty { return true }
-    if hardState != handedOutState || log.hasUnstableToHandOut { return true }
-    if log.snapshotToHandOut != nil { return true }
-    if log.hasCommittedToHandOut(onlyStable: options.asyncStorageWrites) { return true }
-    if case .leader(let state) = roleState { return state.reads.isUnannounced }
-    return false
+    haltReason != nil || !outbox.isEmpty || hasAppendJob || dueToApply != nil || readsNeedHeartbeats
+  }
+
+  private var hasAppendJob: Bool {
+    hardState != handedOutState || log.hasUnstableToHandOut || log.hasSnapshotToHandOut
+      || outbox.needsAppendJob
+  }
+
+  private var readsNeedHeartbeats: Bool {
+    if case .leader(let box) = roleState { box.state.reads.needsRound } else { false }
+  }
+
+  /// The indexes that the host may apply next; nil if it has to wait.
+  private var dueToApply: Range<Index>? {
+    guard !log.awaitsSnapshot else { return nil }
+    let stored = options.asyncStorageWrites ? log.firstUnstableIndex - 1 : .max
+    return backlog.due(applied: log.applied, available: min(log.committed, stored))
   }
 
   /// Returns everything to be done since the last call. All appended entries are in one job.
   public mutating func takeEffects() -> Effects {
-    var effects = Effects()
-    guard haltReason == nil else {
-      effects.halt = haltReason
-      return effects
+    guard haltReason == nil else { return Effects(halt: haltReason) }
+    if readsNeedHeartbeats {
+      roleState.withLeader { $0.sendHeartbeats(commit: log.committed, outbox: &outbox) }
     }
-    announceReads()
-    guard let committed = log.handOutCommitted(onlyStable: options.asyncStorageWrites) else {
-      halt("committed entry \(log.applying + 1) can not be read")
-      effects.halt = haltReason
-      return effects
-    }
-    effects.committed = committed
-    effects.append = takeAppendJob()
-    swap(&effects.messages, &outbox)
-    swap(&effects.reads, &confirmedReads)
-    return effects
+    guard let committed = takeCommitted() else { return Effects(halt: haltReason) }
+    return Effects(
+      messages: outbox.immediate.drain(), append: hasAppendJob ? takeAppendJob() : nil,
+      committed: committed, reads: outbox.reads.drain())
   }
 
-  private mutating func takeAppendJob() -> AppendJob? {
+  /// Returns the next batch to apply, which may be empty; nil if the node halts.
+  private mutating func takeCommitted() -> [Entry]? {
+    guard let due = dueToApply else { return [] }
+    guard let batch = readCommitted(due, maxSize: backlog.room) else { return nil }
+    backlog.record(batch, of: due)
+    return batch
+  }
+
+  /// Returns the first entries of a committed range. Halts and returns nil if they are lost.
+  mutating func readCommitted(_ range: Range<Index>, maxSize: Int) -> [Entry]? {
+    let entries = log.entries(from: range.lowerBound, to: range.upperBound, maxSize: maxSize)
+    if let entries, !entries.isEmpty { return entries }
+    halt("committed entry \(range.lowerBound) can not be read")
+    return nil
+  }
+
+  private mutating func takeAppendJob() -> AppendJob {
     let state = hardState
     let changed = state != handedOutState
-    let snapshot = log.snapshotToHandOut
-    guard changed || snapshot != nil || log.hasUnstableToHandOut || !afterAppend.isEmpty else {
-      return nil
-    }
+    let hasSnapshot = log.hasSnapshotToHandOut
+    let snapshot = hasSnapshot ? log.pendingSnapshot : nil
     // Set even without entries in this job: if the term changed, the ack of an earlier job was
     // dropped, and this one proves its entries durable.
     let durableIndex = log.hasUnstable ? log.lastIndex : 0
     let durableTerm = log.hasUnstable ? log.lastTerm : 0
     let entries = log.handOutUnstable()
-    var released: [Message] = []
-    var toSelf: [Message] = []
-    var positions: [Int] = []
-    for (position, message) in afterAppend.enumerated() {
-      if message.to == id {
-        toSelf.append(message)
-        positions.append(position)
-      } else {
-        released.append(message)
-      }
-    }
     let job = AppendJob(
       entries: entries, hardState: changed ? state : nil, snapshot: snapshot,
-      mustSync: !entries.isEmpty || snapshot != nil || state.term != handedOutState.term
+      mustSync: !entries.isEmpty || hasSnapshot || state.term != handedOutState.term
         || state.vote != handedOutState.vote,
-      released: released,
+      released: outbox.held.drain(),
       ack: AppendAck(
         term: term, lastIndex: durableIndex, lastTerm: durableTerm,
-        snapshotIndex: snapshot?.index ?? 0, commit: state.commit, toSelf: toSelf,
-        positions: positions))
-    afterAppend.removeAll(keepingCapacity: true)
+        snapshotIndex: snapshot?.index ?? 0, commit: state.commit, toSelf: outbox.toSelf.drain(),
+        positions: outbox.positions.drain()))
     handedOutState = state
     return job
   }
 
   /// Records that an append job is durable.
-  mutating func appended(_ ack: AppendAck) {
+  mutating func appended(_ ack: AppendAck) throws(Rejection) {
     durableCommit = max(durableCommit, ack.commit)
-    for message in ack.toSelf { process(message) }
+    for message in ack.toSelf { try deliver(message) }
     // After a change of term, those entries may have been replaced twice, in the end by equal ones
     // that are not yet durable. The ack of a later job covers them.
     if ack.term == term, ack.lastIndex > 0 {
-      log.becameStable(index: ack.lastIndex, term: ack.lastTerm)
+      log.markDurable(through: ack.lastIndex, term: ack.lastTerm)
     }
     // A snapshot holds committed state, so its term does not matter.
     if ack.snapshotIndex > 0 {
-      log.becameStable(snapshot: ack.snapshotIndex)
+      log.markDurable(snapshot: ack.snapshotIndex)
       applied(max(ack.snapshotIndex, log.applied))
     }
   }
 
   /// Records that the host applied everything up to `index`.
   mutating func applied(_ index: Index) {
-    guard let bytes = log.applied(to: index) else {
+    guard index <= log.committed else {
       return halt("the host applied \(index), but only \(log.committed) is committed")
     }
-    leaveJointIfDue()
-    if roleState.isLeader {
-      leaderState.uncommittedBytes = max(0, leaderState.uncommittedBytes - bytes)
-    }
+    let bytes = index > log.applied ? backlog.complete(through: index) : 0
+    log.applied = max(log.applied, index)
+    leaveJointAutomatically()
+    roleState.withLeader { $0.uncommittedBytes = max(0, $0.uncommittedBytes - bytes) }
+  }
+
+  private mutating func leaveJointAutomatically() {
+    guard configuration.autoLeave, case .leader(let box) = roleState,
+      box.state.mayCreateChange(applied: log.applied)
+    else { return }
+    let entry = makeEntry(.change)
+    roleState.withLeader { $0.publish([entry], log: &log, outbox: &outbox) }
   }
 
   // MARK: What a leader knows
@@ -103,12 +115,13 @@ extension Machine {
   /// What this leader knows about all members, including itself, sorted by id; empty if it does not
   /// lead.
   public var progress: [Progress] {
-    if case .leader(let state) = roleState { state.members } else { [] }
+    if case .leader(let box) = roleState { box.state.group.progress(under: options) } else { [] }
   }
 
   /// Returns what this leader knows about a member; nil without a leader's role or for other nodes.
   public func progress(of peer: PeerID) -> Progress? {
-    if case .leader(let state) = roleState { state.members.member(peer) } else { nil }
+    guard case .leader(let box) = roleState, let member = box.state.group[peer] else { return nil }
+    return Progress(member, in: configuration, options: options)
   }
 
   /// Returns when the member's last message arrived, in nanoseconds of `Time.monotonic`; nil if
@@ -117,17 +130,17 @@ extension Machine {
 
   /// The target of a leadership transfer.
   public var transferTarget: PeerID? {
-    if case .leader(let state) = roleState { state.transferee } else { nil }
+    if case .leader(let box) = roleState { box.state.transferTarget } else { nil }
   }
 
   /// The index that must be applied before the next configuration change; 0 if this node does not
   /// lead.
   package var pendingChangeIndex: Index {
-    if case .leader(let state) = roleState { state.pendingChange } else { 0 }
+    if case .leader(let box) = roleState { box.state.changeBarrier } else { 0 }
   }
 
   /// The payload proposed in this term and not yet applied, in bytes.
   public var uncommittedBytes: Int {
-    if case .leader(let state) = roleState { state.uncommittedBytes } else { 0 }
+    if case .leader(let box) = roleState { box.state.uncommittedBytes } else { 0 }
   }
 }

@@ -1,202 +1,104 @@
-// How messages are sent and received. The term is checked first, then the role decides.
+// How messages are sent and received.
 
 extension Machine {
-  // MARK: Sending
-
-  /// Queues a message. If it promises durability, it waits for the next append job.
-  mutating func send(_ body: Message.Body, to peer: PeerID, term messageTerm: Term? = nil) {
-    let message = ownMessage(body, to: peer, term: messageTerm ?? term)
-    switch body {
-    case .appendResponse, .voteResponse: afterAppend.append(message)
-    case .vote(let vote) where !vote.isPreVote && options.persistsVoteBeforeCampaign:
-      afterAppend.append(message)
-    default: outbox.append(message)
-    }
-  }
-
-  /// Forwards a request to the leader, with its original sender.
-  mutating func forward(_ body: Message.Body, from origin: PeerID, to leader: PeerID) {
-    var message = ownMessage(body, to: leader, term: 0)
-    message.from = origin
-    outbox.append(message)
-  }
-
   /// Returns a message from this node, which says whether the node abstains.
   package func ownMessage(_ body: Message.Body, to peer: PeerID, term: Term) -> Message {
-    var message = Message(from: id, to: peer, term: term, body)
-    message.abstains = abstains
-    message.standing = abstentionEpoch
-    return message
+    outbox.message(body, to: peer, term: term)
   }
-
-  // MARK: Receiving
 
   /// Handles a message from another node.
   mutating func receive(_ message: Message) throws(Rejection) {
-    guard message.from != 0, message.from != id else { throw .unknownPeer(message.from) }
-    // Only members may respond. Another node's response could carry a higher term and depose a
-    // leader.
-    if message.body.isResponse, !configuration.contains(message.from), !isParticipant(message.from)
-    {
-      throw .unknownPeer(message.from)
+    let peer = message.from
+    // The term of an outsider's response could depose a leader. Requests are welcome, because this
+    // node's configuration may be out of date.
+    guard peer != 0, peer != id,
+      !message.body.isResponse || configuration.contains(peer) || isParticipant(peer)
+    else { throw .unknownPeer(peer) }
+    if let inconsistency = message.inconsistency { throw .impossible(inconsistency) }
+    if message.term > 0 {
+      let silence = roleState.withLeader {
+        $0.noteContact(message, at: now.monotonic, log: &log, outbox: &outbox)
+      }
+      if case let start?? = silence { noteSilence(since: start) }
     }
-    if let problem = message.inconsistency { throw .impossible(problem) }
-    // A forwarded request has no term, and tells nothing about its first sender.
-    if message.term > 0, let position = position(of: message.from) {
-      let member = leaderState.members[position]
-      if !member.isLearner, let last = member.lastContact { noteSilence(since: last) }
-      let endsAbstention = member.abstains && !message.abstains
-      leaderState.members[position].recordMessage(abstaining: message.abstains, at: now.monotonic)
-      // What the member stored while it abstained counts from now on.
-      if endsAbstention, advanceCommit() { broadcastAppend() }
-    }
+    try deliver(message)
+  }
+
+  /// Handles a valid message, which may be this node's own. Each kind has its rule for terms; see
+  /// "Terms and senders" in Rules.md.
+  mutating func deliver(_ message: Message) throws(Rejection) {
+    let peer = message.from
     switch message.body {
     case .propose(let entries):
-      _ = try handleProposals(entries, from: message.from)
+      _ = try submit(entries, from: peer)
     case .readIndex(let context):
-      let request = PendingReads.ReadRequest(from: message.from, context: context)
-      if message.term == term, !message.abstains, answerIfMajority(request) { return }
-      try read(request)
+      let confirmsTerm = message.term == term && !message.abstains
+      try submit(QueuedRead(origin: peer, context: context), confirmsTerm: confirmsTerm)
     case .transferLeader(let target):
-      guard message.term >= term else { return }
-      if message.term > term { becomeFollower(term: message.term, leader: nil) }
-      try transferLeadership(to: target)
-    default:
-      process(message)
-    }
-  }
+      if join(message.term) { try submit(transferTo: target) }
 
-  /// Processes a message that carries a term, from another node or from this one.
-  mutating func process(_ message: Message) {
-    if case .voteResponse(let response) = message.body { learnCommit(from: response) }
-    if message.term < term { return answerStale(message) }
-    if message.term > term {
-      switch message.body {
-      case .vote(let vote) where !vote.isTransfer && isInLease:
-        // This node is in contact with a leader. The candidate lost contact, or was removed.
-        return
-      case .vote(let vote) where vote.isPreVote:
-        // A pre-vote asks about a future term without entering it.
-        break
-      case .voteResponse(let response) where response.isPreVote && !response.rejected:
-        // A granted pre-vote carries that future term, a rejection the sender's own.
-        break
-      case .append, .heartbeat, .snapshot:
-        becomeFollower(term: message.term, leader: message.from)
-      default:
-        becomeFollower(term: message.term, leader: nil)
-      }
-    }
-    if case .vote(let vote) = message.body { return answer(vote, message) }
-    switch roleState {
-    case .leader: stepLeader(message)
-    case .candidate(let tally): stepCandidate(message, tally)
-    case .follower: stepFollower(message)
-    }
-  }
-
-  /// Responds to a message from an earlier term if its sender could otherwise be stuck in that
-  /// term. Other messages are just late.
-  private mutating func answerStale(_ message: Message) {
-    switch message.body {
     case .append, .heartbeat:
-      // With pre-vote or stickiness, that leader would never learn the new term from a vote
-      // request.
-      guard options.checkQuorum || options.preVote else { return }
-      send(.appendResponse(Message.AppendResponse(index: 0)), to: message.from)
-    case .vote(let vote) where vote.isPreVote:
-      let response = Message.VoteResponse(isPreVote: true, rejected: true)
-      send(.voteResponse(response), to: message.from)
-    default:
-      break
+      if join(message.term) {
+        follow(message)
+      } else if options.checkQuorum || options.preVote {
+        // With these options, this node's campaigns would not tell the old leader of the new term.
+        outbox.post(.appendResponse(.init(index: 0)), to: peer, term: term)
+      }
+    case .snapshot:
+      if join(message.term) { follow(message) }
+    case .timeoutNow:
+      if join(message.term), role == .follower { seekLeadership(isTransfer: true) }
+    case .readIndexResponse(let index, let context):
+      guard join(message.term), role == .follower else { return }
+      outbox.reads.append(ReadState(index: index, context: context))
+
+    case .appendResponse, .heartbeatResponse:
+      guard join(message.term) else { return }
+      roleState.withLeader { $0.receive(response: message, log: &log, outbox: &outbox) }
+
+    case .vote(let request) where message.term > term && !request.isTransfer && isInLease:
+      break  // A removed or isolated node must not depose a working leader (dissertation §4.2.3).
+    case .vote(let request) where request.isPreVote && message.term < term:
+      outbox.post(.voteResponse(.init(isPreVote: true, rejected: true)), to: peer, term: term)
+    case .vote(let request):
+      if request.isPreVote || join(message.term) { answer(request, from: peer, for: message.term) }
+    case .voteResponse(let response):
+      if options.sendsCommitToCandidates, !roleState.isLeader {
+        log.commit(response.commit, ifOfTerm: response.commitTerm)
+      }
+      // A granted pre-vote names a term that nobody needs to have entered.
+      let isTentative = response.isPreVote && !response.rejected
+      guard isTentative ? message.term >= term : join(message.term) else { return }
+      count(response, from: peer, abstains: message.abstains)
     }
   }
 
-  private mutating func answer(_ request: Message.Vote, _ message: Message) {
-    let isUnanimous = request.isPreVote && request.isTransfer
-    let canVote =
-      isUnanimous
-      ? !hasLeaderContact && message.term > term
-      : vote == message.from
-        || (vote == 0 && leader == nil)
-        || (request.isPreVote && message.term > term)
-    // A learner votes, too: it may have been promoted without knowing yet.
-    let isUpToDate = log.isUpToDate(index: request.lastIndex, term: request.lastTerm)
-    let promise = UnanimousVote(candidate: message.from, term: message.term)
-    let isReliable = !abstains || isUnanimous || self.unanimousVote == promise
-    let grants = canVote && isUpToDate && isReliable
-    if isUnanimous && grants { self.unanimousVote = promise }
-    var response = Message.VoteResponse(isPreVote: request.isPreVote, rejected: !grants)
-    if options.sendsCommitToCandidates, !isUpToDate || isUnanimous,
-      let term = log.term(at: log.committed)
-    {
-      response.commit = log.committed
-      response.commitTerm = term
-    }
-    // A granted vote carries the requested term, a rejection this node's own.
-    send(.voteResponse(response), to: message.from, term: grants ? message.term : term)
-    if grants && !request.isPreVote {
-      restartElectionTimer()
-      vote = message.from
-    }
+  /// Catches up with a sender's term. Returns false if the sender is behind (dissertation §3.3).
+  private mutating func join(_ senderTerm: Term) -> Bool {
+    if senderTerm > term { stepDown(into: senderTerm) }
+    return senderTerm == term
   }
 
-  /// Commits up to the entry that another node reported as committed, if this log has it.
-  private mutating func learnCommit(from response: Message.VoteResponse) {
-    guard options.sendsCommitToCandidates, !roleState.isLeader, response.commit > log.committed,
-      log.matches(response.commit, response.commitTerm)
-    else { return }
-    _ = log.commit(to: response.commit)
+  /// Handles the host's report of what became of a message.
+  mutating func report(_ feedback: TrackedMember.Feedback, about peer: PeerID) throws(Rejection) {
+    guard configuration.contains(peer) else { throw .unknownPeer(peer) }
+    roleState.withLeader { state in
+      guard let slot = state.group.slot(of: peer) else { return }
+      state.react(to: feedback, about: slot, log: &log, outbox: &outbox)
+    }
   }
 
   /// Starts or ends abstaining.
   mutating func abstain(_ abstains: Bool) {
-    if abstains != self.abstains { abstentionEpoch += 1 }
-    self.abstains = abstains
-    if abstains, roleState.role != .follower { becomeFollower(term: term, leader: nil) }
+    outbox.abstains = abstains
+    if abstains, roleState.role != .follower { stepDown() }
   }
 
-  // MARK: Roles
-
-  mutating func becomeFollower(term newTerm: Term, leader newLeader: PeerID?) {
-    reset(to: newTerm)
-    leader = newLeader
-    roleState = .follower
-  }
-
-  /// Resets what every change of role resets, except that to pre-candidate.
-  mutating func reset(to newTerm: Term) {
-    if term != newTerm {
-      term = newTerm
-      vote = 0
-    }
-    leader = nil
-    restartElectionTimer()
-    resetRandomizedElectionTimeout()
-  }
-
-  /// Returns the position of a member in the leader's state; nil if this node does not lead.
-  func position(of peer: PeerID) -> Int? {
-    if case .leader(let state) = roleState { state.members.position(of: peer) } else { nil }
-  }
-
-  /// The leader's state, changed in place. Traps if this node does not lead.
-  var leaderState: LeaderState {
-    get {
-      guard case .leader(let leaderState) = roleState else {
-        preconditionFailure("\(id) is \(role), not leader, in term \(term)")
-      }
-      return leaderState
-    }
-    _modify {
-      guard case .leader(var leaderState) = roleState else {
-        preconditionFailure("\(id) is \(role), not leader, in term \(term)")
-      }
-      // Releases the other reference, so that a change copies nothing.
-      roleState = .follower
-      defer { roleState = .leader(leaderState) }
-      yield &leaderState
-    }
+  /// Returns an entry that the core itself appends to the log.
+  func makeEntry(_ kind: Entry.Kind) -> Entry {
+    Entry(
+      kind: kind, change: kind == .change ? ConfigurationChange() : nil,
+      payload: payload(kind, term, log.lastIndex + 1, now))
   }
 }
 

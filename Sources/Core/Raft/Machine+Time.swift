@@ -15,14 +15,31 @@ extension Machine {
   /// Whether this node may lead: a voter that neither abstains nor waits for a snapshot to be
   /// stored.
   var mayCampaign: Bool {
-    configuration.isVoter(id) && log.pendingSnapshot == nil && !abstains
+    configuration.isVoter(id) && !log.awaitsSnapshot && !abstains
+  }
+
+  /// Enters a role with a fresh timer.
+  mutating func assume(_ role: RoleState) {
+    roleState = role
+    leader = role.isLeader ? id : nil
+    restartElectionTimer()
+    resetRandomizedElectionTimeout()
   }
 
   mutating func tick() {
-    if roleState.isLeader { tickLeader() } else { tickFollower() }
+    guard roleState.isLeader else { return campaignIfDue() }
+    if now.monotonic >= timeoutEnd {
+      restartElectionTimer()
+      if roleState.withLeader({ $0.renew() }) == false { return stepDown() }
+    }
+    guard now.monotonic >= nextHeartbeat else { return }
+    roleState.withLeader {
+      $0.lastHeartbeat = now.monotonic
+      $0.sendHeartbeats(commit: log.committed, outbox: &outbox)
+    }
   }
 
-  private mutating func tickFollower() {
+  private mutating func campaignIfDue() {
     guard mayCampaign else {
       // This node does not campaign, so nothing else makes it forget a leader that stepped down.
       if options.checkQuorum, now.monotonic >= timeoutEnd { leader = nil }
@@ -38,29 +55,18 @@ extension Machine {
     } else {
       return
     }
-    startElection(options.preVote ? .preVote : .real)
-  }
-
-  private mutating func tickLeader() {
-    if now.monotonic >= timeoutEnd {
-      restartElectionTimer()
-      if options.checkQuorum { checkQuorum() }
-      // A transfer that takes longer than an election timeout has failed.
-      abortTransfer()
-    }
-    guard roleState.isLeader, now.monotonic >= nextHeartbeat else { return }
-    leaderState.lastHeartbeat = now.monotonic
-    broadcastHeartbeat()
+    seekLeadership()
   }
 
   /// When this leader's next heartbeat is due.
   var nextHeartbeat: UInt64 {
-    let state = leaderState
+    guard case .leader(let box) = roleState else { return .max }
     // Heartbeats also repeat the probes of members that are not up to date.
-    let mayRest = isLeaderWatched && state.members.allSatisfy { $0.state == .replicate }
+    let mayRest =
+      isLeaderWatched && box.state.group.members.allSatisfy { $0.flow.state == .replicate }
     let interval = mayRest ? options.electionTimeout / 2 : options.heartbeatInterval
-    guard options.alignsHeartbeats else { return state.lastHeartbeat.addingSaturated(interval) }
-    return state.lastHeartbeat.nextMultiple(of: interval)
+    guard options.alignsHeartbeats else { return box.state.lastHeartbeat.addingSaturated(interval) }
+    return box.state.lastHeartbeat.nextMultiple(of: interval)
   }
 
   mutating func restartElectionTimer() {

@@ -24,15 +24,15 @@ extension Machine {
   ///     still be a majority.
   ///   - others: Members that this log may not know yet. They must agree as well.
   mutating func campaignUnanimously(missing: [PeerID], others: [PeerID]) {
-    guard !hasLeaderContact, log.pendingSnapshot == nil, configuration.contains(id),
-      term < Message.limit / 2, !hasUnappliedChange()
+    guard !hasLeaderContact, !log.awaitsSnapshot, configuration.contains(id),
+      term < Message.limit / 2, verifyConfigurationIsCurrent()
     else { return }
     restartElectionTimer()
     unanimousVote = UnanimousVote(candidate: id, term: term + Self.unanimousTermIncrement)
     contradictedBy = nil
     var participants = possibleMembers.filter { $0 == id || !missing.contains($0) }
     for other in others { participants.insertSorted(other) }
-    campaign(.preVote, among: participants)
+    open(VoteTally(isPreVote: true, among: participants), isTransfer: true)
   }
 
   /// The members, and all nodes that an unapplied change in the log adds. Such a change may already

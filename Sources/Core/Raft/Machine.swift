@@ -64,19 +64,14 @@ public struct Machine: Sendable {
   var random: SplitMix64
   /// Whether this node may have forgotten votes or acknowledgements. It then neither votes nor
   /// campaigns, and its messages say so.
-  public internal(set) var abstains = false
-  /// The number of changes of `abstains`.
-  var abstentionEpoch: UInt32 = 0
+  public var abstains: Bool { outbox.abstains }
   /// The last vote that this node granted in a unanimous election.
   var unanimousVote: UnanimousVote?
   /// The peer whose committed entries contradict this log, found by the last unanimous election.
   public internal(set) var contradictedBy: PeerID?
 
-  /// Messages that may leave now.
-  var outbox: [Message] = []
-  /// Messages that wait until everything so far is durable, including those to this node itself.
-  var afterAppend: [Message] = []
-  var confirmedReads: [ReadState] = []
+  var outbox: Outbox
+  var backlog: ApplyBacklog
   /// The hard state that was last handed out.
   var handedOutState: HardState
   /// The commit index that survives a crash of this node.
@@ -107,9 +102,9 @@ public struct Machine: Sendable {
     self.configuration = configuration
     term = hardState.term
     vote = hardState.vote
-    log = LogView(
-      stable: stable, commit: hardState.commit, applied: applied,
-      maxApplyingSize: options.maxCommittedBytes)
+    log = LogView(stable: stable, commit: hardState.commit, applied: applied)
+    outbox = Outbox(options: options)
+    backlog = ApplyBacklog(limit: options.maxCommittedBytes)
     now = time
     electionTimerStart = time.monotonic
     randomizedElectionTimeout = options.electionTimeout
@@ -138,20 +133,21 @@ public struct Machine: Sendable {
     switch input {
     case .tick: tick()
     case .receive(let message): try receive(message)
-    case .propose(let entries): _ = try handleProposals(entries)
-    case .appended(let ack): appended(ack)
+    case .propose(let entries): _ = try submit(entries, from: id)
+    case .appended(let ack): try appended(ack)
     case .applied(let index): applied(index)
-    case .campaign: startElection(options.preVote ? .preVote : .real)
-    case .transferLeader(let target): try transferLeadership(to: target)
+    case .campaign: seekLeadership()
+    case .transferLeader(let target): try submit(transferTo: target)
     case .forgetLeader: forgetLeader()
-    case .unreachable(let peer): try unreachable(peer)
-    case .snapshotReported(let peer, let failed): try snapshotReported(peer, failed: failed)
+    case .unreachable(let peer): try report(.unreachable, about: peer)
+    case .snapshotReported(let peer, let failed):
+      try report(.snapshotEnded(arrived: !failed), about: peer)
     case .abstain(let abstains): abstain(abstains)
     case .campaignUnanimously(let missing, let others):
       campaignUnanimously(missing: missing, others: others)
-    case .adoptTerm(let seen): if seen > term { becomeFollower(term: seen, leader: nil) }
+    case .adoptTerm(let seen): if seen > term { stepDown(into: seen) }
     case .readIndex(let context):
-      try read(PendingReads.ReadRequest(from: id, context: context))
+      try submit(QueuedRead(origin: id, context: context), confirmsTerm: false)
     }
   }
 
@@ -167,7 +163,7 @@ public struct Machine: Sendable {
   {
     guard haltReason == nil else { throw .notLeader(leader: nil) }
     advanceClock(to: time)
-    return try handleProposals(entries)
+    return try submit(entries, from: id)
   }
 
   /// Applies a committed configuration change. The host calls this while it applies the entry,
@@ -178,9 +174,10 @@ public struct Machine: Sendable {
   /// - Throws: `Rejection.invalidChange` if the result would be illegal. The configuration then
   ///   stays. No correct leader proposes such a change.
   public mutating func apply(_ change: ConfigurationChange) throws(Rejection) -> Configuration {
-    guard log.pendingSnapshot == nil else { return configuration }
-    let next = try configurationChanger.applying(change)
-    switchConfiguration(to: next)
+    guard !log.awaitsSnapshot else { return configuration }
+    configuration = try configuration.applying(change)
+    if roleState.isLeader, options.stepDownOnRemoval, !configuration.isVoter(id) { stepDown() }
+    roleState.withLeader { $0.adopt(configuration, of: change, log: &log, outbox: &outbox) }
     return configuration
   }
 
@@ -248,6 +245,14 @@ extension UInt64 {
 
   /// Returns the sum, or `UInt64.max` on overflow.
   func addingSaturated(_ other: UInt64) -> UInt64 {
+    let (sum, overflow) = addingReportingOverflow(other)
+    return overflow ? .max : sum
+  }
+}
+
+extension Int {
+  /// Returns the sum, or `Int.max` on overflow.
+  func addingSaturated(_ other: Int) -> Int {
     let (sum, overflow) = addingReportingOverflow(other)
     return overflow ? .max : sum
   }

@@ -40,30 +40,21 @@ package enum Quorum {
       committed(configuration.outgoing, acked: acked))
   }
 
+  /// Returns whether the nodes that meet the condition include a majority of each half.
+  static func exists(in configuration: Configuration, where condition: (PeerID) -> Bool) -> Bool {
+    committed(configuration) { condition($0) ? 1 : 0 } > 0
+  }
+
   /// Returns the result of a vote among `voters`. Without voters it is won.
   ///
   /// - Parameter votes: Returns the vote of a voter; nil if it has not responded.
   package static func vote(_ voters: [PeerID], votes: (PeerID) -> Bool?) -> VoteResult {
-    if voters.isEmpty { return .won }
-    let majority = voters.count / 2 + 1
-    var yes = 0
-    var unanswered = 0
-    for voter in voters {
-      switch votes(voter) {
-      case true?: yes += 1
-      case false?: break
-      case nil: unanswered += 1
-      }
-    }
-    if yes >= majority { return .won }
-    return yes + unanswered >= majority ? .pending : .lost
+    vote(Configuration(voters: voters), votes: votes)
   }
 
-  /// Returns the result of a vote in both halves: won if both are won, lost if one is lost.
+  /// Returns the result of a vote in both halves. It is pending while the missing votes matter.
   package static func vote(_ configuration: Configuration, votes: (PeerID) -> Bool?) -> VoteResult {
-    let incoming = vote(configuration.voters, votes: votes)
-    let outgoing = vote(configuration.outgoing, votes: votes)
-    if incoming == outgoing { return incoming }
-    return incoming == .lost || outgoing == .lost ? .lost : .pending
+    guard exists(in: configuration, where: { votes($0) ?? true }) else { return .lost }
+    return exists(in: configuration, where: { votes($0) ?? false }) ? .won : .pending
   }
 }

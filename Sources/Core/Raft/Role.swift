@@ -14,7 +14,7 @@ public enum Role: Sendable, Equatable {
 enum RoleState: Sendable {
   case follower
   case candidate(VoteTally)
-  case leader(LeaderState)
+  case leader(LeaderBox)
 
   var role: Role {
     switch self {
@@ -27,6 +27,30 @@ enum RoleState: Sendable {
   var isLeader: Bool {
     if case .leader = self { true } else { false }
   }
+
+  /// Changes a leader's state in place. In other roles, does nothing and returns nil.
+  @discardableResult
+  @inline(__always)
+  mutating func withLeader<Value, Failure>(
+    _ body: (inout LeaderState) throws(Failure) -> Value
+  ) throws(Failure) -> Value? {
+    guard case .leader(var box) = self else { return nil }
+    self = .follower  // A second reference would make `body` copy the state.
+    defer { self = .leader(box) }
+    return try body(&box.storage[0])
+  }
+}
+
+/// A leader's state behind one reference.
+///
+/// Swift changes the payload of a case only by taking it out and putting it back, which copies all
+/// its fields. An array of one element moves as a pointer, and is still a `Sendable` value.
+struct LeaderBox: Sendable {
+  fileprivate var storage: [LeaderState]
+
+  init(_ state: LeaderState) { storage = [state] }
+
+  var state: LeaderState { storage[0] }
 }
 
 /// The votes in an election or pre-vote. The first response of each voter counts.
@@ -40,6 +64,8 @@ struct VoteTally: Sendable {
     self.isPreVote = isPreVote
     self.participants = participants
   }
+
+  var isUnanimous: Bool { participants != nil }
 
   mutating func record(_ id: PeerID, _ vote: Bool) {
     if votes[id] == nil { votes[id] = vote }
@@ -57,23 +83,6 @@ struct VoteTally: Sendable {
 struct UnanimousVote: Equatable, Sendable {
   var candidate: PeerID
   var term: Term
-}
-
-/// The state of a leader.
-struct LeaderState: Sendable {
-  /// One per member, sorted by id.
-  var members: [Progress]
-  /// The target of a leadership transfer.
-  var transferee: PeerID?
-  /// The index that must be applied before the next configuration change is proposed.
-  var pendingChange: Index
-  /// The payload proposed in this term and not yet applied, in bytes.
-  var uncommittedBytes = 0
-  /// The index of the first entry of this term.
-  var termStartIndex: Index
-  /// When the last heartbeat was sent, in nanoseconds of `Time.monotonic`.
-  var lastHeartbeat: UInt64
-  var reads = PendingReads()
 }
 
 /// The time of the next campaign before the election timeout, and the delay for the one after it.

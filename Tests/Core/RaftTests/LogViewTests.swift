@@ -5,22 +5,26 @@ import Testing
 /// Compares the log view with a plain array.
 @Suite struct LogViewTests {
   private func view(_ store: Store, commit: Index = 0, applied: Index = 0) -> LogView {
-    LogView(stable: store, commit: commit, applied: applied, maxApplyingSize: 1 << 20)
+    LogView(stable: store, commit: commit, applied: applied)
   }
 
   @Test("only the end of a long log is in memory, and reading it does not read the disk")
-  func bounded() {
+  func bounded() throws {
     let store = Store(Configuration(voters: [1]))
     var log = view(store)
+    var backlog = ApplyBacklog(limit: 1 << 20)
     let payload = [UInt8](repeating: 7, count: 300)
     for round in 0..<1_000 {
       log.append(Array(repeating: Entry(payload: payload), count: 100), term: 1)
       let entries = log.handOutUnstable()
       store.update { $0.entries += entries }
-      log.becameStable(index: log.lastIndex, term: 1)
+      log.markDurable(through: log.lastIndex, term: 1)
       let isCommitted = log.commit(to: log.lastIndex)
-      let committed = log.handOutCommitted(onlyStable: true)
-      let released = log.applied(to: log.lastIndex)
+      let due = try #require(backlog.due(applied: log.applied, available: log.committed))
+      let committed = log.entries(from: due.lowerBound, to: due.upperBound, maxSize: backlog.room)
+      backlog.record(committed ?? [], of: due)
+      log.applied = log.lastIndex
+      let released = backlog.complete(through: log.applied)
       #expect(isCommitted)
       #expect(committed?.count == 100, "round \(round)")
       #expect(released == 30_000)
@@ -43,7 +47,7 @@ import Testing
       log.append(Array(repeating: Entry(payload: [1]), count: 100), term: 1)
       _ = log.handOutUnstable()
     }
-    log.becameStable(index: 10, term: 1)
+    log.markDurable(through: 10, term: 1)
     #expect(log.firstUnstableIndex == 11)
     #expect(log.entries(from: 11, maxSize: .max)?.count == 9_990)
   }
@@ -89,7 +93,7 @@ import Testing
             content.entries += job
           }
           let last = job[job.count - 1]
-          if jobs.isEmpty { log.becameStable(index: last.index, term: last.term) }
+          if jobs.isEmpty { log.markDurable(through: last.index, term: last.term) }
         }
       }
       #expect(log.lastIndex == Index(list.count))
@@ -99,7 +103,7 @@ import Testing
       var expected: [Entry] = []
       var sum = 0
       for entry in list[Int(from - 1)...] {
-        sum += entry.size
+        sum += entry.payload.count + Entry.overhead
         if sum > size, !expected.isEmpty { break }
         expected.append(entry)
       }
@@ -109,24 +113,28 @@ import Testing
   }
 
   @Test("the window of messages in flight counts like an array", arguments: 0..<10 as Range<UInt64>)
-  func inflights(seed: UInt64) {
+  func appendWindow(seed: UInt64) {
     var random = SplitMix64(seed: seed)
-    var window = Inflights(maxMessages: 5, maxBytes: 100)
+    var options = Machine.Options(id: 1, seed: seed)
+    (options.maxInflightMessages, options.maxInflightBytes) = (5, 100)
+    var window = AppendWindow()
     var list: [(Index, Int)] = []
     var next: Index = 1
     for _ in 0..<500 {
-      if !window.isFull, Bool.random(using: &random) {
+      if !window.isFull(under: options), Bool.random(using: &random) {
         let bytes = Int.random(in: 0...40, using: &random)
-        window.add(last: next, bytes: bytes)
+        let entry = Entry(index: next, payload: Array(repeating: 1, count: bytes))
+        window.record([entry], under: options)
         list.append((next, bytes))
         next += Index.random(in: 1...3, using: &random)
       } else {
         let index = Index.random(in: 0...next, using: &random)
-        window.free(upTo: index)
+        window.acknowledge(through: index)
         list.removeAll { $0.0 <= index }
       }
       #expect(window.count == list.count)
-      #expect(window.isFull == (list.count >= 5 || list.reduce(0) { $0 + $1.1 } >= 100))
+      #expect(
+        window.isFull(under: options) == (list.count >= 5 || list.reduce(0) { $0 + $1.1 } >= 100))
     }
   }
 }

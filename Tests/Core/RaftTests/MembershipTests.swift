@@ -11,7 +11,8 @@ import Testing
     #expect(throws: Rejection.notJoint) { try group.propose(1, ConfigurationChange()) }
     let all = ConfigurationChange(
       transition: .jointImplicit, steps: [.remove(1), .remove(2), .remove(3)])
-    #expect(throws: Rejection.invalidChange("removed all voters")) { try group.propose(1, all) }
+    let noVoter = Rejection.invalidChange(ChangeDefect.noVoterRemains.rawValue)
+    #expect(throws: noVoter) { try group.propose(1, all) }
     #expect(group[1].machine.lastIndex == last)
     group.partitioned = [2, 3]
     try group.propose(1, ConfigurationChange(steps: [.addLearner(4)]))

@@ -22,8 +22,8 @@ enum CoreBugs {
     _ change: @escaping @Sendable (inout Machine, Raft.LeaderState) -> Void
   ) -> FaultInjection {
     after { _, replica in
-      guard case .leader(let leadership) = replica.raft.roleState else { return }
-      change(&replica.raft, leadership)
+      guard case .leader(let box) = replica.raft.roleState else { return }
+      change(&replica.raft, box.state)
     }
   }
 
@@ -54,22 +54,24 @@ enum CoreBugs {
 
   /// Changes a leader's progress after an append response.
   static func answered(
-    _ change: @escaping @Sendable (Message.AppendResponse, inout Progress) -> Void
+    _ change: @escaping @Sendable (Message.AppendResponse, inout TrackedMember) -> Void
   ) -> FaultInjection {
     after { input, replica in
       guard case .frame(_, .raft(let message)) = input, message.term == replica.raft.term,
-        case .appendResponse(let response) = message.body,
-        let position = replica.raft.position(of: message.from)
+        case .appendResponse(let response) = message.body
       else { return }
-      change(response, &replica.raft.leaderState.members[position])
+      replica.raft.roleState.withLeader { state in
+        guard let slot = state.group.slot(of: message.from) else { return }
+        change(response, &state.group.members[slot])
+      }
     }
   }
 
   // MARK: Replication
 
   static let countsOlderTerms = leading { raft, leadership in
-    let index = Quorum.committed(raft.configuration) { leadership.members.member($0)?.match }
-    _ = raft.log.commit(to: index)
+    let index = Quorum.committed(raft.configuration) { leadership.group[$0]?.match }
+    raft.log.commit(to: index)
   }
 
   static let beatsCommitUnverified: FaultInjection = {
@@ -115,36 +117,38 @@ enum CoreBugs {
   }
 
   static let learnersCommit = leading { raft, leadership in
-    let matches = leadership.members.map(\.match).sorted()
+    let matches = leadership.group.members.map(\.match).sorted()
     let index = matches[(matches.count - 1) / 2]
     if index > raft.log.committed, raft.log.matches(index, raft.term) {
-      _ = raft.log.commit(to: index)
+      raft.log.commit(to: index)
     }
   }
 
   static let halfOfJointCommits = leading { raft, leadership in
     let half = Configuration(voters: raft.configuration.voters)
-    let index = Quorum.committed(half) { leadership.members.member($0)?.match }
+    let index = Quorum.committed(half) { leadership.group[$0]?.match }
     if index > raft.log.committed, raft.log.matches(index, raft.term) {
-      _ = raft.log.commit(to: index)
+      raft.log.commit(to: index)
     }
   }
 
-  static let tailHasNoEnd = leading { raft, _ in raft.leaderState.uncommittedBytes = 0 }
+  static let tailHasNoEnd = leading { raft, _ in
+    raft.roleState.withLeader { $0.uncommittedBytes = 0 }
+  }
 
   /// Takes the acknowledgement of a replaced entry for that of its replacement.
   static let confusesAcks = after { input, replica in
     guard case .appended(let ack) = input, ack.term == replica.raft.term, ack.lastIndex > 0,
       let term = replica.raft.log.term(at: ack.lastIndex)
     else { return }
-    replica.raft.log.becameStable(index: ack.lastIndex, term: term)
+    replica.raft.log.markDurable(through: ack.lastIndex, term: term)
   }
 
   /// Counts nodes that abstain.
   static let countsAbstainers = leading { raft, leadership in
-    let index = Quorum.committed(raft.configuration) { leadership.members.member($0)?.match }
+    let index = Quorum.committed(raft.configuration) { leadership.group[$0]?.match }
     guard index > raft.log.committed, raft.log.matches(index, raft.term) else { return }
-    _ = raft.log.commit(to: index)
+    raft.log.commit(to: index)
   }
 
   static let appliesEarly: FaultInjection = {
@@ -186,13 +190,14 @@ enum CoreBugs {
   static let learnersKeepLeader: FaultInjection = {
     var tamper = FaultInjection()
     tamper.before = { input, replica in
-      guard case .tick = input, case .leader(let leadership) = replica.raft.roleState else {
+      guard case .tick = input, case .leader(let box) = replica.raft.roleState else {
         return input
       }
-      let active = leadership.members.count(where: \.isActive)
-      if active * 2 > leadership.members.count {
-        for place in leadership.members.indices {
-          replica.raft.leaderState.members[place].isActive = true
+      let leadership = box.state
+      let active = leadership.group.members.count(where: \.isActive)
+      if active * 2 > leadership.group.members.count {
+        for place in leadership.group.members.indices {
+          replica.raft.roleState.withLeader { $0.group.members[place].isActive = true }
         }
       }
       return input
@@ -205,30 +210,25 @@ enum CoreBugs {
     guard case .tick = input, raft.role == .follower, raft.mayCampaign,
       raft.electionTimerStart == raft.now.monotonic, raft.commitIndex > raft.appliedIndex
     else { return }
-    replica.raft.leader = nil
-    replica.raft.roleState = .candidate(VoteTally(isPreVote: true))
-    for voter in raft.configuration.allVoters {
-      let body =
-        voter == raft.id
-        ? Message.Body.voteResponse(.init(isPreVote: true))
-        : .vote(.init(isPreVote: true, lastIndex: raft.lastIndex, lastTerm: raft.log.lastTerm))
-      replica.raft.send(body, to: voter, term: raft.term + 1)
-    }
+    replica.raft.open(VoteTally(isPreVote: true))
   }
 
-  static let twoChanges = leading { raft, _ in raft.leaderState.pendingChange = 0 }
+  static let twoChanges = leading { raft, _ in raft.roleState.withLeader { $0.changeBarrier = 0 } }
 
   // MARK: Reads and answers
 
-  static let readsBeforeFirstCommit = leading { raft, leadership in
-    raft.leaderState.reads.postponed = []
-    for request in leadership.reads.postponed { raft.startRead(request) }
+  static let readsBeforeFirstCommit = leading { raft, _ in
+    raft.roleState.withLeader { $0.admitWaitingReads(at: raft.log.committed, outbox: &raft.outbox) }
   }
 
   static let readsUnconfirmed = leading { raft, leadership in
-    let context = leadership.reads.context
+    let context = leadership.reads.heartbeatContext
     guard context > 0 else { return }
-    for voter in raft.configuration.allVoters { raft.handleReadAck(context, from: voter) }
+    for voter in raft.configuration.allVoters {
+      raft.roleState.withLeader {
+        $0.confirmReads(through: context, by: voter, outbox: &raft.outbox)
+      }
+    }
   }
 
   static let refusesAtOnce = after { _, replica in

@@ -1,8 +1,9 @@
-import Raft
 import Testing
 
+@testable import Raft
+
 /// Random sequences of configuration changes.
-@Suite struct ConfigurationChangerTests {
+@Suite struct ConfigurationChangeTests {
   private func steps(_ random: inout SplitMix64) -> [ConfigurationChange.Step] {
     (0..<Int.random(in: 0...3, using: &random)).map { _ in
       let id = PeerID.random(in: 1...5, using: &random)
@@ -39,7 +40,7 @@ import Testing
     arguments: 0..<40 as Range<UInt64>)
   func walk(seed: UInt64) {
     var random = SplitMix64(seed: seed)
-    var changer = ConfigurationChanger(Configuration(voters: [1]), lastIndex: 5)
+    var group = TrackedGroup(Configuration(voters: [1]), leader: 1, lastIndex: 5)
     var taken = 0
     for _ in 0..<150 {
       let transitions: [ConfigurationChange.Transition] = [
@@ -48,40 +49,38 @@ import Testing
       let change = ConfigurationChange(
         transition: transitions.randomElement(using: &random) ?? .automatic,
         steps: steps(&random))
-      guard let next = try? changer.applying(change) else { continue }
+      let old = group.configuration
+      guard let new = try? old.applying(change) else { continue }
+      group.adopt(new, of: change.steps, lastIndex: 5)
+      let members = group.progress(under: Machine.Options(id: 1, seed: seed))
       taken += 1
-      #expect(next.configuration.inconsistency == nil, "\(change) of \(changer.configuration)")
-      #expect(next.members.map(\.id) == next.configuration.members)
-      for member in next.members {
-        #expect(member.isLearner == next.configuration.learners.contains(member.id))
+      #expect(new.inconsistency == nil, "\(change) of \(old)")
+      #expect(members.map(\.id) == new.members)
+      for member in members {
+        #expect(member.isLearner == new.learners.contains(member.id))
       }
-      #expect(
-        overlap(changer.configuration, next.configuration),
-        "\(changer.configuration) to \(next.configuration)")
-      if changer.configuration.isJoint {
-        #expect(!next.configuration.isJoint && change.leavesJoint)
+      #expect(overlap(old, new), "\(old) to \(new)")
+      if old.isJoint {
+        #expect(!new.isJoint && change.leavesJoint)
       }
-      changer = next
     }
     #expect(taken > 10)
   }
 
   @Test("a voter that becomes a learner votes until the joint configuration is left")
   func demotion() throws {
-    let changer = ConfigurationChanger(Configuration(voters: [1, 2, 3]), lastIndex: 1)
-    let joint = try changer.applying(
+    let start = Configuration(voters: [1, 2, 3])
+    let joint = try start.applying(
       ConfigurationChange(transition: .jointExplicit, steps: [.addLearner(3)]))
-    #expect(
-      joint.configuration
-        == Configuration(voters: [1, 2], outgoing: [1, 2, 3], learnersNext: [3]))
+    #expect(joint == Configuration(voters: [1, 2], outgoing: [1, 2, 3], learnersNext: [3]))
     let left = try joint.applying(ConfigurationChange())
-    #expect(left.configuration == Configuration(voters: [1, 2], learners: [3]))
+    #expect(left == Configuration(voters: [1, 2], learners: [3]))
   }
 
   @Test("the first voter may be added to an empty configuration")
   func genesis() throws {
-    let changer = ConfigurationChanger(Configuration(), lastIndex: 0)
-    let first = try changer.applying(ConfigurationChange(steps: [.addVoter(1)]))
-    #expect(first.configuration == Configuration(voters: [1]))
+    let start = Configuration()
+    let first = try start.applying(ConfigurationChange(steps: [.addVoter(1)]))
+    #expect(first == Configuration(voters: [1]))
   }
 }

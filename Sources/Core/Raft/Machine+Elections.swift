@@ -1,0 +1,108 @@
+// Campaigning and voting. See "Elections" in Rules.md.
+
+extension Machine {
+  // MARK: Campaigning
+
+  /// Starts an ordinary election if this node may. A transfer needs no pre-vote, because the leader
+  /// has agreed to be replaced.
+  mutating func seekLeadership(isTransfer: Bool = false) {
+    guard !roleState.isLeader, mayCampaign, verifyConfigurationIsCurrent(), term < Message.limit - 1
+    else { return }
+    open(VoteTally(isPreVote: options.preVote && !isTransfer), isTransfer: isTransfer)
+  }
+
+  /// Returns whether every committed change is applied. A quorum of an older configuration might
+  /// not overlap with the cluster's. Halts if the log cannot tell.
+  mutating func verifyConfigurationIsCurrent() -> Bool {
+    var unchecked = log.applied + 1..<log.committed + 1
+    while !unchecked.isEmpty {
+      guard let page = readCommitted(unchecked, maxSize: 1 << 20),
+        page.allSatisfy({ $0.kind != .change })
+      else { return false }
+      unchecked = unchecked.dropFirst(page.count)
+    }
+    return true
+  }
+
+  /// Begins a round of voting, without any conditions.
+  mutating func open(_ tally: VoteTally, isTransfer: Bool = false) {
+    let soughtTerm = term + (tally.isUnanimous ? Self.unanimousTermIncrement : 1)
+    if tally.isPreVote {
+      (roleState, leader) = (.candidate(tally), nil)
+    } else {
+      (term, vote) = (soughtTerm, id)
+      assume(.candidate(tally))
+    }
+    let request = Message.Vote(
+      isPreVote: tally.isPreVote, lastIndex: log.lastIndex, lastTerm: log.lastTerm,
+      isTransfer: isTransfer)
+    // The own vote is a message, too, because it counts only once it is durable.
+    let ownVote = Message.VoteResponse(isPreVote: tally.isPreVote)
+    for peer in tally.participants ?? configuration.allVoters {
+      outbox.post(peer == id ? .voteResponse(ownVote) : .vote(request), to: peer, term: soughtTerm)
+    }
+  }
+
+  /// Counts a response that belongs to the open round, and acts on the count.
+  mutating func count(_ response: Message.VoteResponse, from peer: PeerID, abstains: Bool) {
+    guard case .candidate(var tally) = roleState, tally.isPreVote == response.isPreVote,
+      response.rejected || !abstains || tally.isUnanimous
+    else { return }
+    tally.record(peer, !response.rejected && !contradicts(response, of: peer))
+    switch tally.result(in: configuration) {
+    case .pending: roleState = .candidate(tally)
+    case .won where tally.isPreVote: open(VoteTally(isPreVote: false, among: tally.participants))
+    case .won where configuration.contains(id): return lead()
+    case .won, .lost: stepDown()
+    }
+    if response.rejected, !tally.isPreVote, !tally.isUnanimous { retryElectionSoon() }
+  }
+
+  private mutating func lead() {
+    var state = LeaderState(
+      options: options, term: term, configuration: configuration, lastIndex: log.lastIndex,
+      now: now.monotonic)
+    state.publish([makeEntry(.newTerm)], log: &log, outbox: &outbox)
+    assume(.leader(LeaderBox(state)))
+  }
+
+  // MARK: Voting
+
+  /// Answers a request for a term that is not below this node's.
+  mutating func answer(_ request: Message.Vote, from candidate: PeerID, for soughtTerm: Term) {
+    let isUpToDate = log.isUpToDate(index: request.lastIndex, term: request.lastTerm)
+    let grants = isUpToDate && isFree(toGrant: request, from: candidate, for: soughtTerm)
+    var response = Message.VoteResponse(isPreVote: request.isPreVote, rejected: !grants)
+    if options.sendsCommitToCandidates, !isUpToDate || request.isUnanimous,
+      let commitTerm = log.term(at: log.committed)
+    {
+      (response.commit, response.commitTerm) = (log.committed, commitTerm)
+    }
+    outbox.post(.voteResponse(response), to: candidate, term: grants ? soughtTerm : term)
+    guard grants else { return }
+    if request.isUnanimous {
+      unanimousVote = UnanimousVote(candidate: candidate, term: soughtTerm)
+    } else if !request.isPreVote {
+      vote = candidate
+      restartElectionTimer()
+    }
+  }
+
+  /// Returns whether a grant breaks no promise, including those that this node may have forgotten.
+  private func isFree(
+    toGrant request: Message.Vote, from candidate: PeerID, for soughtTerm: Term
+  ) -> Bool {
+    if request.isUnanimous { return soughtTerm > term && !hasLeaderContact }
+    guard !abstains || unanimousVote == UnanimousVote(candidate: candidate, term: soughtTerm) else {
+      return false
+    }
+    // Only a pre-vote can be ahead of this node, which has promised nothing for that term.
+    if soughtTerm > term { return true }
+    return vote == 0 ? leader == nil : vote == candidate
+  }
+}
+
+extension Message.Vote {
+  /// Whether this opens a unanimous election. Transfers have no pre-vote, so the pair is unused.
+  fileprivate var isUnanimous: Bool { isPreVote && isTransfer }
+}
