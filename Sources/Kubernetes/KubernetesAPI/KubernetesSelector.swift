@@ -65,69 +65,27 @@ package struct FieldRequirement: Equatable, Sendable {
 
   func matches(_ value: String) -> Bool { (value == self.value) == isEqual }
 
-  /// Parses a selector. `\,`, `\=` and `\\` stand for the characters `,`, `=` and `\`.
-  /// - Throws: `KubernetesError` 400 if there is no operator, or if the kind does not have the
-  ///   field.
+  /// Parses terms like `spec.nodeName!=n1`, with commas between them. In a value, a backslash
+  /// precedes each backslash, comma and equals sign. Clients know the errors' texts.
   static func parse(
     _ text: String, for kind: KubernetesKind
   ) throws(KubernetesError) -> [FieldRequirement] {
-    var requirements: [FieldRequirement] = []
-    for term in split(text) where !term.isEmpty {
-      guard let requirement = requirement(term) else {
-        throw .badRequest("invalid selector: '\(text)'; can't understand '\(term)'")
-      }
-      guard KubernetesObject.hasField(requirement.field, kind) else {
-        throw .badRequest("field label not supported: \(requirement.field)")
-      }
-      requirements.append(requirement)
-    }
-    return requirements
-  }
+    let term = /(?s)(?:\\.?|[^\\,])++/.matchingSemantics(.unicodeScalar)
+    let grammar = /(?>(?<field>[^=]*?)(?<relation>[!=]?=))(?<value>(?:\\[\\,=]|[^\\,=])*+)/
+      .matchingSemantics(.unicodeScalar)
+    let escape = /\\(.)/.matchingSemantics(.unicodeScalar)
 
-  private static func split(_ text: String) -> [String] {
-    var terms = [""]
-    var isEscaped = false
-    for scalar in text.unicodeScalars {
-      if !isEscaped, scalar == "," {
-        terms.append("")
-      } else {
-        terms[terms.count - 1].unicodeScalars.append(scalar)
+    return try text.matches(of: term).map { found throws(KubernetesError) in
+      guard let parts = String(found.output).wholeMatch(of: grammar) else {
+        throw .badRequest("invalid selector: '\(text)'; can't understand '\(found.output)'")
       }
-      isEscaped = !isEscaped && scalar == "\\"
-    }
-    return terms
-  }
-
-  private static func requirement(_ term: String) -> FieldRequirement? {
-    let scalars = Array(term.unicodeScalars)
-    for (i, scalar) in scalars.enumerated() {
-      let next = i + 1 < scalars.count ? scalars[i + 1] : nil
-      let length: Int
-      switch scalar {
-      case "!" where next == "=": length = 2
-      case "=": length = next == "=" ? 2 : 1
-      default: continue
+      guard KubernetesObject.hasField(String(parts.field), kind) else {
+        throw .badRequest("field label not supported: \(parts.field)")
       }
-      guard let value = unescaped(scalars[(i + length)...]) else { return nil }
-      let field = String(String.UnicodeScalarView(scalars[..<i]))
-      return FieldRequirement(field: field, value: value, isEqual: scalar == "=")
+      return FieldRequirement(
+        field: String(parts.field), value: String(parts.value).replacing(escape) { $0.1 },
+        isEqual: parts.relation != "!=")
     }
-    return nil
-  }
-
-  private static func unescaped(_ scalars: ArraySlice<Unicode.Scalar>) -> String? {
-    var unescaped = String.UnicodeScalarView()
-    var rest = scalars
-    while let scalar = rest.popFirst() {
-      switch scalar {
-      case "\\":
-        guard let next = rest.popFirst(), ["\\", ",", "="].contains(next) else { return nil }
-        unescaped.append(next)
-      case ",", "=": return nil
-      default: unescaped.append(scalar)
-      }
-    }
-    return String(unescaped)
   }
 }
 
