@@ -47,9 +47,6 @@ struct Directive: Sendable {
       key: key, values: inner.isEmpty ? [] : inner.split(separator: ",").map(String.init))
   }
 
-  /// The arguments that are plain numbers.
-  var numbers: [UInt64] { arguments.filter { $0.values.isEmpty }.compactMap { UInt64($0.key) } }
-
   func values(_ key: String) -> [String] { arguments.first { $0.key == key }?.values ?? [] }
 }
 

@@ -5,8 +5,8 @@ import Synchronization
 
 /// The log of production, in a temporary directory. Every job goes through the writer's queue and
 /// is synced; its entries and hard state are one write.
-final class DiskLog: ReplayLog {
-  let states: StateHistory
+final class DiskLog: TraceLog {
+  let applied: AppliedSnapshot
   private let folder: String
   private let log: EventLog
   private let identity: LogIdentity
@@ -14,7 +14,7 @@ final class DiskLog: ReplayLog {
   private let writeError = Mutex<LogError?>(nil)
 
   init(_ start: Snapshot?, node: PeerID) throws(LogError) {
-    states = StateHistory(start)
+    applied = AppliedSnapshot(start)
     folder = NSTemporaryDirectory() + "/peer-data-" + UUID().uuidString
     let base = LogBase(index: start?.index ?? 0, term: start?.term ?? 0, chainHash: .genesis)
     identity = LogIdentity(cluster: 1, node: node, firstIndex: base.index + 1)

@@ -2,7 +2,7 @@ import Raft
 import Synchronization
 
 /// A log in memory. Everything stored counts as durable.
-final class MemoryLog: ReplayLog {
+final class MemoryLog: TraceLog {
   private struct State {
     /// The index before the first entry.
     var baseIndex: Index = 0
@@ -11,10 +11,10 @@ final class MemoryLog: ReplayLog {
   }
 
   private let state: Mutex<State>
-  let states: StateHistory
+  let applied: AppliedSnapshot
 
   init(_ start: Snapshot?) {
-    states = StateHistory(start)
+    applied = AppliedSnapshot(start)
     state = Mutex(State(baseIndex: start?.index ?? 0, baseTerm: start?.term ?? 0))
   }
 

@@ -38,8 +38,8 @@ import Testing
     .enabled(if: !files.isEmpty, "no recorded data in \(directory.path)"),
     arguments: files)
   func agreesOnDisk(file: String) throws {
-    let environment = try play(file) { start, node in try DiskLog(start, node: node) }
-    for node in environment.nodes {
+    let player = try play(file) { start, node in try DiskLog(start, node: node) }
+    for node in player.cluster.nodes {
       let problem = try (node.log as? DiskLog)?.problem()
       #expect(problem == nil, "\(file): the log of node \(node.machine.id)")
     }
@@ -47,14 +47,19 @@ import Testing
 
   /// Runs one file, up to the first output that differs.
   private func play(
-    _ file: String, makeLog: @escaping InteractionEnvironment.MakeLog
-  ) throws -> InteractionEnvironment {
+    _ file: String, makeLog: @escaping TracePlayer.MakeLog
+  ) throws -> TracePlayer {
     let url = Self.directory.appendingPathComponent(file)
     let recorded = DataDrivenFile(try String(contentsOf: url, encoding: .utf8))
     #expect(!recorded.cases.isEmpty, "\(file) has no directives")
-    var environment = InteractionEnvironment(makeLog: makeLog)
+    var player = TracePlayer(makeLog: makeLog)
     for item in recorded.cases {
-      let output = environment.run(item.directive, input: item.input)
+      let output: String
+      do {
+        output = try player.play(item.directive, input: item.input)
+      } catch {
+        throw TraceError("\(url.path):\(item.line): \(item.directive.command): \(error)")
+      }
       let actual = Self.withoutLog(Self.lines(output))
       let expected = Self.withoutLog(item.expected)
       guard actual == expected else {
@@ -67,7 +72,7 @@ import Testing
         break
       }
     }
-    return environment
+    return player
   }
 
   private static func lines(_ text: String) -> [String] {

@@ -21,6 +21,12 @@ enum Renderer {
     }
   }
 
+  static func summary(_ machine: Machine) -> String {
+    let membership = machine.configuration.isVoter(machine.id) ? "Voter" : "Non-Voter"
+    return "\(machine.id): \(state(machine.role)) (\(membership))"
+      + " Term:\(machine.term) Lead:\(machine.leader ?? 0)"
+  }
+
   static func hardState(_ state: HardState) -> String {
     "Term:\(state.term)" + (state.vote == 0 ? "" : " Vote:\(state.vote)")
       + " Commit:\(state.commit)"
@@ -96,7 +102,10 @@ enum Renderer {
     return text + "\""
   }
 
-  static func entries(_ entries: [Entry]) -> String { entries.map { entry($0) + "\n" }.joined() }
+  static func log(_ log: any TraceLog) -> [String] {
+    guard log.lastIndex < log.firstIndex else { return log.allEntries.map(entry) }
+    return ["log is empty: first index=\(log.firstIndex), last index=\(log.lastIndex)"]
+  }
 
   private static func inline(_ entries: [Entry], _ indent: String) -> String {
     switch entries.count {
