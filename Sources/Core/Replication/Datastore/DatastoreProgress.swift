@@ -42,6 +42,15 @@ package struct DatastoreProgress: Hashable, Sendable {
   }()
 }
 
+extension Observation {
+  /// Returns false for the removal of a node that is gone: an election may be waiting for that
+  /// node, and then only its removal makes the others count again.
+  fileprivate func canWait(for node: NodeID, departingBy kind: RoleAssigned.Departing.Kind) -> Bool
+  {
+    kind != .remove || reachable.contains(node)
+  }
+}
+
 extension Replica {
   /// Returns whether a node counts in the datastore: this one, or a peer of this leader. Without a
   /// datastore, all do.
@@ -56,7 +65,7 @@ extension Replica {
     guard cluster.datastore != nil else { return true }
     // A datastore that has ended cannot tell. Another new voter must then have the objects.
     if datastoreProgress?.hasEnded == true, let departure = cluster.departure,
-      canBeWaitedFor(departure.node, departingBy: departure.kind)
+      roleReconciler.observation(of: self).canWait(for: departure.node, departingBy: departure.kind)
     {
       let reachable = roleReconciler.observation(of: self).reachable
       return cluster.nodes(.voter).contains {
@@ -66,18 +75,11 @@ extension Replica {
     return (datastoreProgress?.rolesIndex ?? 0) >= rolesIndex
   }
 
-  /// Returns false for the removal of a node that is gone: an election may be waiting for that
-  /// node, and then only its removal makes the others count again.
-  private func canBeWaitedFor(_ node: NodeID, departingBy kind: RoleAssigned.Departing.Kind) -> Bool
-  {
-    kind != .remove || roleReconciler.observation(of: self).reachable.contains(node)
-  }
-
   /// Returns the refusal of a departure while too few of the old or the new voters count in the
   /// datastore: the departing node may have writes that they lack.
   func refusalToLoseObjects(by event: Event, in state: Cluster) -> RequestOutcome? {
     guard case .roleAssigned(let assigned) = event, let departing = assigned.departing,
-      canBeWaitedFor(departing.node, departingBy: departing.kind)
+      roleReconciler.observation(of: self).canWait(for: departing.node, departingBy: departing.kind)
     else { return nil }
     let reachable = roleReconciler.observation(of: self).reachable
     // A departing voter stays until `datastoreHasNewVoters`.
