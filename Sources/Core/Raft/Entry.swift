@@ -56,7 +56,8 @@ public struct Entry: Codable, Equatable, Sendable {
 public struct ConfigurationChange: Codable, Equatable, Sendable {
   /// Whether the change passes through a joint configuration.
   public enum Transition: UInt8, Codable, Sendable {
-    /// One step if at most one voter changes, otherwise as `jointImplicit`.
+    /// Directly if the change has exactly one step, and as `jointImplicit` if it has several.
+    /// Without steps, the change leaves the joint configuration.
     case automatic = 0
     /// Through a joint configuration, which the leader leaves once it is applied.
     case jointImplicit = 1

@@ -20,7 +20,7 @@ struct ReadLedger: Sendable {
 
   /// Whether a read is newer than all heartbeats.
   var needsRound: Bool { announced < newest && !admitted.isEmpty }
-  var heartbeatContext: UInt64 { admitted.isEmpty ? 0 : newest }
+  var numberToConfirm: UInt64 { admitted.isEmpty ? 0 : newest }
 
   mutating func admit(_ read: QueuedRead, at index: Index) {
     newest += 1
@@ -30,7 +30,7 @@ struct ReadLedger: Sendable {
   /// Returns the context for a round of heartbeats.
   mutating func startRound() -> UInt64 {
     announced = newest
-    return heartbeatContext
+    return numberToConfirm
   }
 
   /// Ignores a number that was never issued, because it would confirm future reads.

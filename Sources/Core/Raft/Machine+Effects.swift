@@ -9,8 +9,7 @@ extension Machine {
   }
 
   private var hasAppendJob: Bool {
-    hardState != handedOutState || log.hasUnstableToHandOut || log.hasSnapshotToHandOut
-      || outbox.needsAppendJob
+    hardState != handedOutState || log.writes.owesHost || outbox.needsAppendJob
   }
 
   private var readsNeedHeartbeats: Bool {
@@ -20,7 +19,7 @@ extension Machine {
   /// The indexes that the host may apply next; nil if it has to wait.
   private var dueToApply: Range<Index>? {
     guard !log.awaitsSnapshot else { return nil }
-    let stored = options.asyncStorageWrites ? log.firstUnstableIndex - 1 : .max
+    let stored = options.asyncStorageWrites ? log.durableIndex : .max
     return backlog.due(applied: log.applied, available: min(log.committed, stored))
   }
 
@@ -55,16 +54,14 @@ extension Machine {
   private mutating func takeAppendJob() -> AppendJob {
     let state = hardState
     let changed = state != handedOutState
-    let hasSnapshot = log.hasSnapshotToHandOut
-    let snapshot = hasSnapshot ? log.pendingSnapshot : nil
+    let (snapshot, entries) = log.takeWrites()
     // Set even without entries in this job: if the term changed, the ack of an earlier job was
     // dropped, and this one proves its entries durable.
-    let durableIndex = log.hasUnstable ? log.lastIndex : 0
-    let durableTerm = log.hasUnstable ? log.lastTerm : 0
-    let entries = log.handOutUnstable()
+    let (durableIndex, durableTerm) =
+      log.durableIndex < log.lastIndex ? (log.lastIndex, log.lastTerm) : (0, 0)
     let job = AppendJob(
       entries: entries, hardState: changed ? state : nil, snapshot: snapshot,
-      mustSync: !entries.isEmpty || hasSnapshot || state.term != handedOutState.term
+      mustSync: !entries.isEmpty || snapshot != nil || state.term != handedOutState.term
         || state.vote != handedOutState.vote,
       released: outbox.held.drain(),
       ack: AppendAck(

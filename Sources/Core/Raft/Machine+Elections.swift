@@ -70,10 +70,10 @@ extension Machine {
 
   /// Answers a request for a term that is not below this node's.
   mutating func answer(_ request: Message.Vote, from candidate: PeerID, for soughtTerm: Term) {
-    let isUpToDate = log.isUpToDate(index: request.lastIndex, term: request.lastTerm)
-    let grants = isUpToDate && isFree(toGrant: request, from: candidate, for: soughtTerm)
+    let candidateLags = log.isAhead(ofIndex: request.lastIndex, term: request.lastTerm)
+    let grants = !candidateLags && isFree(toGrant: request, from: candidate, for: soughtTerm)
     var response = Message.VoteResponse(isPreVote: request.isPreVote, rejected: !grants)
-    if options.sendsCommitToCandidates, !isUpToDate || request.isUnanimous,
+    if options.sendsCommitToCandidates, candidateLags || request.isUnanimous,
       let commitTerm = log.term(at: log.committed)
     {
       (response.commit, response.commitTerm) = (log.committed, commitTerm)

@@ -39,7 +39,7 @@ extension Machine {
     where snapshot.index > log.committed && snapshot.configuration.contains(id):
       // A log that has the snapshot's last entry stays, because later ones may be acknowledged.
       if !log.commit(snapshot.index, ifOfTerm: snapshot.term) {
-        log.restore(snapshot)
+        log.reset(to: snapshot)
         configuration = snapshot.configuration
       }
       return .appendResponse(.init(index: snapshot.index))

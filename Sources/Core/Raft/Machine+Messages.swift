@@ -56,7 +56,7 @@ extension Machine {
       guard join(message.term) else { return }
       roleState.withLeader { $0.receive(response: message, log: &log, outbox: &outbox) }
 
-    case .vote(let request) where message.term > term && !request.isTransfer && isInLease:
+    case .vote(let request) where message.term > term && !request.isTransfer && trustsLeader:
       break  // A removed or isolated node must not depose a working leader (dissertation §4.2.3).
     case .vote(let request) where request.isPreVote && message.term < term:
       outbox.post(.voteResponse(.init(isPreVote: true, rejected: true)), to: peer, term: term)

@@ -2,15 +2,15 @@
 
 extension Machine {
   /// The time since this node last heard from the leader or started an election.
-  var electionElapsed: UInt64 { now.monotonic - electionTimerStart }
+  var timerAge: UInt64 { now.monotonic - electionTimerStart }
 
   /// Whether this node heard from the leader so recently that it rejects other candidates.
-  var isInLease: Bool {
-    options.checkQuorum && leader != nil && electionElapsed < options.electionTimeout
+  var trustsLeader: Bool {
+    options.checkQuorum && leader != nil && timerAge < options.electionTimeout
   }
 
   /// Whether this node leads, or has heard from a leader within an election timeout.
-  public var hasLeaderContact: Bool { roleState.isLeader || isInLease }
+  public var hasLeaderContact: Bool { roleState.isLeader || trustsLeader }
 
   /// Whether this node may lead: a voter that neither abstains nor waits for a snapshot to be
   /// stored.
@@ -23,7 +23,7 @@ extension Machine {
     roleState = role
     leader = role.isLeader ? id : nil
     restartElectionTimer()
-    resetRandomizedElectionTimeout()
+    drawCampaignWait()
   }
 
   mutating func tick() {
@@ -76,18 +76,18 @@ extension Machine {
     campaignSchedule = nil
   }
 
-  mutating func resetRandomizedElectionTimeout() {
+  mutating func drawCampaignWait() {
     let timeout = max(1, options.electionTimeout)
     // Under overload, a candidate needs most of the time that it may take.
     let least = extraTimeout > 0 ? timeout / 2 : 0
-    randomizedElectionTimeout = timeout.addingSaturated(
+    campaignWait = timeout.addingSaturated(
       UInt64.random(in: least..<timeout, using: &random))
   }
 
   /// Sets the randomized election timeout until the next change of role. For tests and recorded
   /// scenarios.
   package mutating func setRandomizedElectionTimeout(_ wait: UInt64) {
-    randomizedElectionTimeout = wait
+    campaignWait = wait
   }
 
   /// Forgets the leader after its link closed, so that another one is elected soon.

@@ -75,6 +75,6 @@ extension Machine {
     guard let vote = unanimousVote, vote.term == term, leader == vote.candidate else {
       return false
     }
-    return log.term(at: log.firstUnstableIndex - 1) == term
+    return log.term(at: log.durableIndex) == term
   }
 }

@@ -49,7 +49,7 @@ public struct Machine: Sendable {
   var electionTimerStart: UInt64
   /// The time from `electionTimerStart` to the next election: random, between one and two
   /// `options.electionTimeout`.
-  var randomizedElectionTimeout: UInt64
+  var campaignWait: UInt64
   /// The next campaign that does not wait for the election timeout, after a start or the loss of
   /// the leader.
   var campaignSchedule: CampaignSchedule?
@@ -107,12 +107,12 @@ public struct Machine: Sendable {
     backlog = ApplyBacklog(limit: options.maxCommittedBytes)
     now = time
     electionTimerStart = time.monotonic
-    randomizedElectionTimeout = options.electionTimeout
+    campaignWait = options.electionTimeout
     patience = Patience(timeout: options.electionTimeout)
     random = SplitMix64(seed: options.seed)
     handedOutState = HardState(term: term, vote: vote, commit: log.committed)
     durableCommit = hardState.commit
-    resetRandomizedElectionTimeout()
+    drawCampaignWait()
     if let span = options.firstElectionDelay { scheduleCampaign(without: nil, span: span) }
     if log.committed > log.lastIndex {
       halt("the log ends at \(log.lastIndex), but \(log.committed) is committed")
@@ -207,7 +207,7 @@ public struct Machine: Sendable {
   /// The term of the last entry; 0 for an empty log.
   public var lastTerm: Term { log.lastTerm }
   /// The first index that is not known to be durable here; `lastIndex + 1` if all are.
-  package var firstUnstableIndex: Index { log.firstUnstableIndex }
+  package var firstUnstableIndex: Index { log.durableIndex + 1 }
 
   /// Returns the term of the entry at `index`, or nil if it is not in the log.
   public func term(at index: Index) -> Term? { log.term(at: index) }

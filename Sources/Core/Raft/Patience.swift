@@ -42,7 +42,7 @@ extension Machine {
   /// A candidate never waits longer than two election timeouts. A node that may have forgotten its
   /// vote relies on that when it votes again.
   var timeoutEnd: UInt64 {
-    let usual = roleState.isLeader ? options.electionTimeout : randomizedElectionTimeout
+    let usual = roleState.isLeader ? options.electionTimeout : campaignWait
     let end = electionTimerStart.addingSaturated(usual)
     guard role == .follower || role == .leader, transferTarget == nil else { return end }
     let watched = isLeaderWatched ? 3 * options.electionTimeout : 0
@@ -51,7 +51,7 @@ extension Machine {
 
   /// Whether this follower has kept its silent leader only out of patience.
   package var isLeaderOverdue: Bool {
-    role == .follower && leader != nil && electionElapsed > 2 * options.electionTimeout
+    role == .follower && leader != nil && timerAge > 2 * options.electionTimeout
   }
 
   var isLeaderWatched: Bool { leader != nil && leader == watchedNode }
@@ -65,7 +65,7 @@ extension Machine {
     advanceClock(to: time)
     let wasWatched = isLeaderWatched
     watchedNode = node
-    guard wasWatched, !isLeaderWatched, role == .follower, electionElapsed >= longSilence else {
+    guard wasWatched, !isLeaderWatched, role == .follower, timerAge >= longSilence else {
       return
     }
     // All followers notice this at once. They campaign in turn, not by their overdue timers.

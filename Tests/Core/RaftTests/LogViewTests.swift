@@ -16,7 +16,7 @@ import Testing
     let payload = [UInt8](repeating: 7, count: 300)
     for round in 0..<1_000 {
       log.append(Array(repeating: Entry(payload: payload), count: 100), term: 1)
-      let entries = log.handOutUnstable()
+      let entries = log.takeWrites().entries
       store.update { $0.entries += entries }
       log.markDurable(through: log.lastIndex, term: 1)
       let isCommitted = log.commit(to: log.lastIndex)
@@ -31,8 +31,8 @@ import Testing
       #expect(log.entries(from: log.lastIndex - 99, maxSize: .max)?.count == 100)
     }
     #expect(log.lastIndex == 100_000)
-    #expect(log.memoryUsage.entries <= 4_096 + 100)
-    #expect(log.memoryUsage.bytes <= 1 << 20 + 30_000)
+    #expect(log.tail.count <= 4_096 + 100)
+    #expect(log.tail.payloadBytes <= 1 << 20 + 30_000)
     #expect(store.current.reads == 0)
     // Entries outside memory are still in the log.
     #expect(log.term(at: 1) == 1)
@@ -40,16 +40,45 @@ import Testing
   }
 
   @Test("entries that are not durable stay in memory")
-  func unstableStays() {
+  func unconfirmedStays() {
     let store = Store(Configuration(voters: [1]))
     var log = view(store)
     for _ in 0..<100 {
       log.append(Array(repeating: Entry(payload: [1]), count: 100), term: 1)
-      _ = log.handOutUnstable()
+      _ = log.takeWrites().entries
     }
     log.markDurable(through: 10, term: 1)
-    #expect(log.firstUnstableIndex == 11)
+    #expect(log.durableIndex == 10)
     #expect(log.entries(from: 11, maxSize: .max)?.count == 9_990)
+  }
+
+  @Test("the host gets each entry once, unless it was replaced or confirmed before")
+  func owedEntries() {
+    var log = view(Store(Configuration(voters: [1])))
+    log.append([Entry(), Entry(), Entry()], term: 1)
+    #expect(log.takeWrites().entries.map(\.index) == [1, 2, 3])
+    log.merge((2...4).map { Entry(index: $0, term: 2) })
+    log.markDurable(through: 3, term: 1)
+    #expect(log.durableIndex == 0)
+    log.markDurable(through: 2, term: 2)
+    #expect(log.takeWrites().entries.map(\.index) == [3, 4])
+    #expect(!log.writes.owesHost)
+  }
+
+  @Test("a newer snapshot waits for its own confirmation")
+  func supersededSnapshot() {
+    let configuration = Configuration(voters: [1])
+    var log = view(Store(configuration))
+    for index: Index in [5, 9] {
+      log.reset(to: Snapshot(index: index, term: 2, configuration: configuration))
+      #expect(log.takeWrites().snapshot?.index == index)
+      #expect(log.takeWrites().snapshot == nil)
+    }
+    log.markDurable(snapshot: 5)
+    #expect(log.awaitsSnapshot)
+    #expect((log.firstIndex, log.lastIndex, log.lastTerm) == (10, 9, 2))
+    log.markDurable(snapshot: 9)
+    #expect(!log.awaitsSnapshot)
   }
 
   @Test(
@@ -83,7 +112,7 @@ import Testing
         list.append(entry)
         log.replace(from: [entry])
       case 3:
-        let entries = log.handOutUnstable()
+        let entries = log.takeWrites().entries
         if !entries.isEmpty { jobs.append(entries) }
       default:
         while let job = jobs.first, let first = job.first {

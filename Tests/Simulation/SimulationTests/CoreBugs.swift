@@ -222,7 +222,7 @@ enum CoreBugs {
   }
 
   static let readsUnconfirmed = leading { raft, leadership in
-    let context = leadership.reads.heartbeatContext
+    let context = leadership.reads.numberToConfirm
     guard context > 0 else { return }
     for voter in raft.configuration.allVoters {
       raft.roleState.withLeader {

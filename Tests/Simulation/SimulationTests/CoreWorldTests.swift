@@ -37,9 +37,9 @@ import Testing
       faultInjection: .init(
         after: { message, machine in
           guard case .snapshot(let snapshot) = message.body, message.term == machine.term,
-            snapshot.index == machine.commitIndex, machine.log.pendingSnapshot == nil
+            snapshot.index == machine.commitIndex, !machine.log.awaitsSnapshot
           else { return }
-          machine.log.restore(snapshot)
+          machine.log.reset(to: snapshot)
         })),
     Case(
       testDescription: "a follower commits beyond what the append verified", seeds: 2_000,
