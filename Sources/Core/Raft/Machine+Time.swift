@@ -86,7 +86,7 @@ extension Machine {
 
   /// Sets the randomized election timeout until the next change of role. For tests and recorded
   /// scenarios.
-  package mutating func setRandomizedElectionTimeout(_ wait: UInt64) {
+  package mutating func setCampaignWait(_ wait: UInt64) {
     campaignWait = wait
   }
 

@@ -207,7 +207,7 @@ public struct Machine: Sendable {
   /// The term of the last entry; 0 for an empty log.
   public var lastTerm: Term { log.lastTerm }
   /// The first index that is not known to be durable here; `lastIndex + 1` if all are.
-  package var firstUnstableIndex: Index { log.durableIndex + 1 }
+  package var firstUnsyncedIndex: Index { log.durableIndex + 1 }
 
   /// Returns the term of the entry at `index`, or nil if it is not in the log.
   public func term(at index: Index) -> Term? { log.term(at: index) }

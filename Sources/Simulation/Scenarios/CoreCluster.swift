@@ -225,7 +225,7 @@ final class CoreCluster {
 
   /// Sets the time from the last contact with a leader to the core's next election.
   func setElectionWait(_ ticks: UInt64, of id: PeerID) {
-    host(id).machine.setRandomizedElectionTimeout(ticks)
+    host(id).machine.setCampaignWait(ticks)
   }
 
   // MARK: Work

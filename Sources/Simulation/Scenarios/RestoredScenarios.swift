@@ -44,10 +44,10 @@ enum RestoredScenarios {
       try hear(3, 2, append(2, commit: 1))
       for _ in 0..<2 {
         try cores.write(1)
-        try cores.expect(cores[1].firstUnstableIndex == 1, "entry 1 of term 2 is not durable")
+        try cores.expect(cores[1].firstUnsyncedIndex == 1, "entry 1 of term 2 is not durable")
       }
       try cores.write(1)
-      try cores.expect(cores[1].firstUnstableIndex == 2, "entry 1 is durable with the third write")
+      try cores.expect(cores[1].firstUnsyncedIndex == 2, "entry 1 is durable with the third write")
     },
     .withReplicas(
       "53-two-of-three-put-back",

@@ -265,10 +265,10 @@ enum StorageScenarios {
       for _ in 0..<2 {
         try cores.write(1)
         try cores.expect(
-          cores[1].firstUnstableIndex == 1, "the last write of entry 1 is not durable")
+          cores[1].firstUnsyncedIndex == 1, "the last write of entry 1 is not durable")
       }
       try cores.write(1)
-      try cores.expect(cores[1].firstUnstableIndex == 2, "entry 1 is durable with the third write")
+      try cores.expect(cores[1].firstUnsyncedIndex == 2, "entry 1 is durable with the third write")
     },
     .withCores(
       "58-completions-out-of-order",
@@ -285,7 +285,7 @@ enum StorageScenarios {
       for _ in 0..<2 { try cores.write(1, acking: false) }
       for ack in acks.reversed() {
         try cores.step(1, .appended(ack))
-        try cores.expect(cores[1].firstUnstableIndex == 4, "all entries are durable")
+        try cores.expect(cores[1].firstUnsyncedIndex == 4, "all entries are durable")
         try cores.expect(cores[1].progress(of: 1)?.match == 3, "all entries count")
       }
     },

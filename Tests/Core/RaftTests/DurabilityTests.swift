@@ -30,11 +30,11 @@ import Testing
     #expect(jobs.map { $0.entries.map(\.term) } == [[1], [2], [1]])
     for job in jobs.prefix(2) {
       try machine.step(.appended(job.ack), at: Time(monotonic: 0, stamp: 0))
-      #expect(machine.firstUnstableIndex == 1)
+      #expect(machine.firstUnsyncedIndex == 1)
     }
     group[1].store.write(jobs[2])
     try machine.step(.appended(jobs[2].ack), at: Time(monotonic: 0, stamp: 0))
-    #expect(machine.firstUnstableIndex == 2)
+    #expect(machine.firstUnsyncedIndex == 2)
   }
 
   @Test("entries whose ack was dropped for a new term become durable with the next job's")
@@ -51,9 +51,9 @@ import Testing
     #expect(second.entries.isEmpty)
     group[1].store.write(first)
     try machine.step(.appended(first.ack), at: Time(monotonic: 0, stamp: 0))
-    #expect(machine.firstUnstableIndex == 1)
+    #expect(machine.firstUnsyncedIndex == 1)
     try machine.step(.appended(second.ack), at: Time(monotonic: 0, stamp: 0))
-    #expect(machine.firstUnstableIndex == 2)
+    #expect(machine.firstUnsyncedIndex == 2)
   }
 
   @Test("a commit index alone needs no sync")

@@ -106,7 +106,7 @@ struct TracePlayer {
       try cluster.node(arguments.number()).tick(times: NodeTemplate.heartbeatTicks)
     case "set-randomized-election-timeout":
       let node = try cluster.node(arguments.number())
-      node.machine.setRandomizedElectionTimeout(try arguments.number("timeout"))
+      node.machine.setCampaignWait(try arguments.number("timeout"))
     case "log-level": isMuted = try arguments.next { Self.hidesOutput[$0] }
     default: throw TraceError("the player does not know \(command)")
     }
