@@ -12,7 +12,9 @@ NO_PART = r"(?!)"
 PROGRAM_SUITES = r"Program\w*/.*|package|upgrades/.*"
 ALL_SCENES = f"{SCENES}.*"
 NO_SCENE = f"(?!{SCENES}).*"
-PLAYED_PAGES = r".*::test_(first_application|total_loss|board_nfs|certificates|routine_tasks|ingress_providers|unattended)"
+PLAYED_PAGES = (
+    r".*::test_(first_application|total_loss|board_nfs|certificates|routine_tasks|ingress_providers|unattended)"
+)
 
 # The beginning of a path, and the parts that such a file can touch. The first rule that fits decides.
 # A file that no rule fits touches every part.
