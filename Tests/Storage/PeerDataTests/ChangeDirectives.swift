@@ -42,20 +42,14 @@ struct ChangeDirectives {
 
   /// Parses the steps of a change, such as `v1 l2 r3 u4`.
   static func steps(_ lines: [String]) throws -> [ConfigurationChange.Step] {
-    try lines.joined(separator: " ").split(separator: " ").map { word in
-      guard let id = PeerID(word.dropFirst()) else { throw UnknownInput(text: String(word)) }
-      switch word.first {
-      case "v": return .addVoter(id)
-      case "l": return .addLearner(id)
-      case "r": return .remove(id)
-      case "u": return .update(id)
-      default: throw UnknownInput(text: String(word))
+    let letters: [Substring: (PeerID) -> ConfigurationChange.Step] = [
+      "v": { .addVoter($0) }, "l": { .addLearner($0) }, "r": { .remove($0) }, "u": { .update($0) },
+    ]
+    return try lines.joined(separator: " ").split(separator: " ").map { word in
+      guard let step = letters[word.prefix(1)], let node = PeerID(word.dropFirst()) else {
+        throw TraceError("\(word) is no step of a change")
       }
+      return step(node)
     }
-  }
-
-  struct UnknownInput: Error, CustomStringConvertible {
-    var text: String
-    var description: String { "unknown input: \(text)" }
   }
 }

@@ -32,7 +32,7 @@ final class AppliedSnapshot: Sendable {
       $0 = Snapshot(
         index: entry.index, term: entry.term,
         configuration: configuration ?? $0?.configuration ?? Configuration(),
-        data: ($0?.data ?? []) + (entry.kind == .normal ? entry.payload : []))
+        data: [])
     }
   }
 }
