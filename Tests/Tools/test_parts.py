@@ -74,6 +74,7 @@ class TableTests(unittest.TestCase):
         self.assertTrue(Result(Part("etcd"), Verdict.PASSED, "all agree\n").is_complete)
         self.assertFalse(Result(Part("etcd"), Verdict.PASSED, 'start\n➜ Comparison skipped: "no etcd"\n').is_complete)
         self.assertFalse(Result(Part(UNDO), Verdict.PASSED, "s\nSKIPPED [1] conftest.py:9: needs root\n").is_complete)
+        self.assertFalse(Result(Part("unit"), Verdict.PASSED, '➜ Test "x" was cancelled after 1 s\n').is_complete)
 
 
 class ChangeTests(unittest.TestCase):
@@ -101,6 +102,7 @@ class ChangeTests(unittest.TestCase):
 
     def test_a_file_of_scenes_touches_only_its_own(self):
         self.assertEqual([touches(UNDO.partition("::")[0], part) for part in (UNDO, PAST)], [True, False])
+        self.assertTrue(touches(UNDO.partition("::")[0], "Tests/EndToEnd/data"))
 
     def test_new_and_deleted_files_are_changes(self):
         self.assertEqual(changed_files(""), [])

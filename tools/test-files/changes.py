@@ -48,7 +48,7 @@ VARIABLES = re.compile(
 
 def touches(path: str, part: str) -> bool:
     if re.fullmatch(rf"{SCENES}\w+/test_\w+\.py", path):
-        return part.startswith(f"{path}::")
+        return part.startswith(f"{path}::") or path.startswith(part)
     parts = next((parts for beginning, parts in RULES if re.match(beginning, path)), ".*")
     return re.fullmatch(parts, part) is not None
 

@@ -16,7 +16,7 @@ from parts import Part
 
 LOGS = Path(".build/lanes")
 # How Swift Testing and pytest report a test that did not run.
-SKIP = re.compile(r"(?<=^➜ ).* skipped.*|^SKIPPED \[\d+\] .*", re.MULTILINE)
+SKIP = re.compile(r"(?<=^➜ ).* (?:skipped|was cancell?ed).*|^SKIPPED \[\d+\] .*", re.MULTILINE)
 # The seconds in which a stopped part may clean up.
 GRACE = 60
 

@@ -1,5 +1,6 @@
 """The end-to-end tests as parts. pytest finds them, so the table needs no row for a new one."""
 
+import os
 import shutil
 import subprocess
 
@@ -11,7 +12,9 @@ def collect() -> list[Part]:
     if not shutil.which("pytest"):
         raise ValueError("pytest is missing. Run: sudo apt-get install python3-pytest")
     command = ["pytest", "--collect-only", "--quiet", "--rootdir", SCENES, "-m", "not on_request", SCENES]
-    found = subprocess.run(command, capture_output=True, text=True)
-    if found.returncode:
+    # A user's options could change the form of the list.
+    found = subprocess.run(command, capture_output=True, text=True, env=os.environ | {"PYTEST_ADDOPTS": ""})
+    names = [SCENES + line for line in found.stdout.splitlines() if ".py::" in line]
+    if found.returncode or not names:
         raise ValueError(f"pytest cannot collect the scenes:\n{found.stdout}{found.stderr}")
-    return [Part(SCENES + line, "long", "alone") for line in found.stdout.splitlines() if ".py::" in line]
+    return [Part(name, "long", "alone") for name in names]
