@@ -184,7 +184,8 @@ final class DatastoreWorld {
 
   func writeFixedKey(_ place: Int) {
     var request = ProtobufWriter()
-    request.add(1, Self.fixedKey.span)
+    let key = Self.fixedKey
+    request.add(1, key.span)
     submit(.put, request, to: place) { _ in }
   }
 
