@@ -29,8 +29,6 @@ public struct AppendAck: Sendable, Equatable {
   package let lastTerm: Term
   /// The index of the job's snapshot; 0 if there is none.
   package let snapshotIndex: Index
-  /// The commit index that is durable with this job.
-  package let commit: Index
   /// The core's messages to itself: its own votes and acknowledgements.
   package let toSelf: [Message]
   /// The positions of `toSelf` among all messages of the job, including `released`.
@@ -41,14 +39,14 @@ public struct AppendAck: Sendable, Equatable {
   package var pieces: [AppendAck] {
     var pieces = zip(toSelf, positions).map { message, position in
       AppendAck(
-        term: term, lastIndex: 0, lastTerm: 0, snapshotIndex: 0, commit: commit,
-        toSelf: [message], positions: [position])
+        term: term, lastIndex: 0, lastTerm: 0, snapshotIndex: 0, toSelf: [message],
+        positions: [position])
     }
     if lastIndex > 0 || snapshotIndex > 0 {
       pieces.append(
         AppendAck(
           term: term, lastIndex: lastIndex, lastTerm: lastTerm, snapshotIndex: snapshotIndex,
-          commit: commit, toSelf: [], positions: []))
+          toSelf: [], positions: []))
     }
     return pieces
   }

@@ -6,46 +6,55 @@ struct QueuedRead: Sendable {
   let context: UInt64
 }
 
-/// The reads that a leader has not answered.
+/// The admitted reads that wait for a quorum, oldest first.
 ///
-/// Reads get rising numbers, and heartbeats carry the newest. So one response confirms many reads,
-/// and a quorum confirms a number in the way that it commits an index.
-struct ReadLedger: Sendable {
-  /// Reads that arrived before the leader knew the cluster's commit index.
-  var waiting: [QueuedRead] = []
-  private var admitted: [(number: UInt64, read: QueuedRead, index: Index)] = []
-  private var confirmed: [PeerID: UInt64] = [:]
-  private var newest: UInt64 = 0
-  private var announced: UInt64 = 0
+/// Their numbers are consecutive, so one range holds them all. The range slides: a new read raises
+/// its upper bound, and an answer raises its lower bound.
+struct ReadWindow: Sendable {
+  typealias Answer = (read: QueuedRead, index: Index)
+  /// A member's word that it still followed this leader after the read with that number arrived.
+  typealias Confirmation = (peer: PeerID, number: UInt64)
 
-  /// Whether a read is newer than all heartbeats.
-  var needsRound: Bool { announced < newest && !admitted.isEmpty }
-  var numberToConfirm: UInt64 { admitted.isEmpty ? 0 : newest }
+  private(set) var numbers: Range<UInt64> = 1..<1
+  /// Whether no heartbeat has carried the number of the newest read in the window.
+  var needsRound = false
+  /// One for each of `numbers`.
+  private var answers: [Answer] = []
+  /// Those that name a read in the window. No other can matter again.
+  private var confirmations: [Confirmation] = []
 
-  mutating func admit(_ read: QueuedRead, at index: Index) {
-    newest += 1
-    admitted.append((newest, read, index))
+  mutating func append(_ answer: Answer) {
+    answers.append(answer)
+    numbers = numbers.lowerBound..<numbers.upperBound + 1
+    needsRound = true
   }
 
-  /// Returns the context for a round of heartbeats.
-  mutating func startRound() -> UInt64 {
-    announced = newest
-    return numberToConfirm
-  }
-
-  /// Ignores a number that was never issued, because it would confirm future reads.
-  mutating func confirm(through number: UInt64, by peer: PeerID) {
-    if number <= newest { confirmed[peer] = max(confirmed[peer] ?? 0, number) }
-  }
-
-  /// Removes the reads that a quorum has confirmed, and passes them to `answer` in order.
-  mutating func settle(
-    in configuration: Configuration, leader: PeerID, answer: (QueuedRead, Index) -> Void
+  /// Slides past the reads that a quorum has confirmed, now that another confirmation has arrived.
+  /// Passes their answers to `send`.
+  mutating func slide(
+    after new: Confirmation, in configuration: Configuration, leader: PeerID, send: (Answer) -> Void
   ) {
-    let number = Quorum.committed(configuration) { $0 == leader ? newest : confirmed[$0] }
-    let count = admitted.firstIndex { $0.number > number } ?? admitted.count
-    for (_, read, index) in admitted[..<count] { answer(read, index) }
-    admitted.removeFirst(count)
+    if numbers.contains(new.number), !hasConfirmed(new.peer, new.number) {
+      confirmations.removeAll { $0.peer == new.peer }
+      confirmations.append(new)
+    }
+    // Reads between two confirmations have the same supporters, so they leave together.
+    while !numbers.isEmpty {
+      let oldest = numbers.lowerBound
+      guard Quorum.exists(in: configuration, where: { $0 == leader || hasConfirmed($0, oldest) })
+      else { return }
+      let last = confirmations.reduce(numbers.upperBound - 1) { min($0, $1.number) }
+      let count = Int(last - oldest) + 1
+      for answer in answers[..<count] { send(answer) }
+      answers.removeFirst(count)
+      confirmations.removeAll { $0.number == last }
+      numbers = last + 1..<numbers.upperBound
+    }
+    needsRound = false
+  }
+
+  private func hasConfirmed(_ peer: PeerID, _ number: UInt64) -> Bool {
+    confirmations.contains { $0.peer == peer && $0.number >= number }
   }
 }
 
@@ -61,7 +70,7 @@ extension LeaderState {
   mutating func serve(
     _ read: QueuedRead, confirmsTerm: Bool, log: borrowing LogView, outbox: inout Outbox
   ) {
-    guard log.matches(log.committed, term) else { return reads.waiting.append(read) }
+    guard log.matches(log.committed, term) else { return earlyReads.append(read) }
     if confirmsTerm, Quorum.exists(in: group.configuration, where: [id, read.origin].contains) {
       outbox.answer(read, with: log.committed, term: term)
     } else {
@@ -70,18 +79,17 @@ extension LeaderState {
   }
 
   mutating func admitWaitingReads(at commit: Index, outbox: inout Outbox) {
-    for read in reads.waiting.drain() { admit(read, at: commit, outbox: &outbox) }
+    for read in earlyReads.drain() { admit(read, at: commit, outbox: &outbox) }
   }
 
   private mutating func admit(_ read: QueuedRead, at commit: Index, outbox: inout Outbox) {
-    guard isUnrivalled else { return reads.admit(read, at: commit) }
+    guard isUnrivalled else { return reads.append((read, commit)) }
     outbox.answer(read, with: commit, term: term)
   }
 
   mutating func confirmReads(through number: UInt64, by peer: PeerID, outbox: inout Outbox) {
-    reads.confirm(through: number, by: peer)
-    reads.settle(in: group.configuration, leader: id) { [term] read, index in
-      outbox.answer(read, with: index, term: term)
+    reads.slide(after: (peer, number), in: group.configuration, leader: id) { [term] answer in
+      outbox.answer(answer.read, with: answer.index, term: term)
     }
   }
 }

@@ -27,7 +27,8 @@ extension LeaderState {
   }
 
   mutating func sendHeartbeats(commit: Index, outbox: inout Outbox) {
-    let context = reads.startRound()
+    let context = reads.numbers.last ?? 0
+    reads.needsRound = false
     for slot in group.members.indices where group.members[slot].id != id {
       // Beyond `match`, the member may hold another leader's entries.
       let safe = min(commit, group.members[slot].match)

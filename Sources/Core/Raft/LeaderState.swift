@@ -10,7 +10,9 @@ struct LeaderState: Sendable {
   /// The index of the first entry of this term.
   let termStart: Index
   var group: TrackedGroup
-  var reads = ReadLedger()
+  /// The reads that wait for the first commit of this term.
+  var earlyReads: [QueuedRead] = []
+  var reads = ReadWindow()
   var transferTarget: PeerID?
   /// The index that must be applied before the next change of configuration is accepted.
   var changeBarrier: Index

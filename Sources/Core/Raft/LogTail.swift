@@ -16,6 +16,7 @@ struct LogTail: Sendable {
   var count: Int { entries.count }
   /// The first index in memory; `lastIndex + 1` if there is none.
   var firstIndex: Index { lastIndex + 1 - Index(count) }
+  var indices: Range<Index> { firstIndex..<lastIndex + 1 }
 
   func term(at index: Index) -> Term { entries[Int(index - firstIndex)].term }
 

@@ -49,23 +49,24 @@ struct LogView: Sendable {
   }
 
   /// Returns the entries from `start` up to, but not including, `end`: the first, then as many as
-  /// fit into `maxSize`. Returns nil if the first is compacted or unreadable.
+  /// fit into `maxSize`. Returns nil if the first is compacted or unreadable, and an empty list if
+  /// the range is empty or beyond the log.
   func entries(from start: Index, to end: Index = .max, maxSize: Int) -> [Entry]? {
-    let end = min(end, lastIndex + 1)
-    guard start < end else { return [] }
-    guard start >= firstIndex else { return nil }
-    if start >= tail.firstIndex { return Array(tail[start..<end].prefix(fitting: maxSize)) }
-
-    let diskEnd = min(end, tail.firstIndex)
-    guard var result = disk.entries(from: start, to: diskEnd, maxBytes: maxSize), !result.isEmpty
-    else { return nil }
-    // If the disk stopped early, entries from memory would leave a gap.
-    if diskEnd < end, start + Index(result.count) == diskEnd {
-      result += tail[diskEnd..<end].prefix(fitting: maxSize)
+    let wanted = start..<max(start, min(end, lastIndex + 1))
+    if wanted.isEmpty { return [] }
+    var run = EntryRun(from: start, maxSize: maxSize)
+    if start >= firstIndex {
+      run.extend(with: evictedEntries(in: wanted, maxBytes: maxSize)[...])
+      run.extend(with: tail[wanted.clamped(to: tail.indices)])
     }
-    // Each part may have used up the limit, and the disk counts only payload.
-    result.removeLast(result.count - result.prefix(fitting: maxSize).count)
-    return result
+    return run.entries.isEmpty ? nil : run.entries
+  }
+
+  /// Reads the part of a range that is not in memory. The disk may return less, or nothing.
+  private func evictedEntries(in range: Range<Index>, maxBytes: Int) -> [Entry] {
+    let part = range.clamped(to: 0..<tail.firstIndex)
+    if part.isEmpty { return [] }
+    return disk.entries(from: part.lowerBound, to: part.upperBound, maxBytes: maxBytes) ?? []
   }
 
   // MARK: Writing
@@ -127,6 +128,15 @@ struct LogView: Sendable {
   mutating func takeWrites() -> (snapshot: Snapshot?, entries: [Entry]) {
     let (snapshot, count) = writes.take()
     return (snapshot, Array(tail[lastIndex + 1 - count..<lastIndex + 1]))
+  }
+
+  /// Records what an ack proves to a node that is now in `term`.
+  ///
+  /// Within one term, an entry that was replaced never returns. Across terms it can, while the disk
+  /// still has to write its replacement. A snapshot is committed, so its term does not matter.
+  mutating func markDurable(by ack: AppendAck, in term: Term) {
+    markDurable(snapshot: ack.snapshotIndex)
+    markDurable(through: ack.term == term ? ack.lastIndex : 0, term: ack.lastTerm)
   }
 
   /// Records that the log is durable through an entry, unless that entry was replaced meanwhile.

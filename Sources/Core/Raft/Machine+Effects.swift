@@ -52,40 +52,23 @@ extension Machine {
   }
 
   private mutating func takeAppendJob() -> AppendJob {
-    let state = hardState
-    let changed = state != handedOutState
+    let (old, new) = (handedOutState, hardState)
+    handedOutState = new
     let (snapshot, entries) = log.takeWrites()
-    // Set even without entries in this job: if the term changed, the ack of an earlier job was
-    // dropped, and this one proves its entries durable.
-    let (durableIndex, durableTerm) =
-      log.durableIndex < log.lastIndex ? (log.lastIndex, log.lastTerm) : (0, 0)
-    let job = AppendJob(
-      entries: entries, hardState: changed ? state : nil, snapshot: snapshot,
-      mustSync: !entries.isEmpty || snapshot != nil || state.term != handedOutState.term
-        || state.vote != handedOutState.vote,
+    // A node can learn the commit index again after a crash. It must not lose anything else.
+    let mustSync = (old.term, old.vote) != (term, vote) || !entries.isEmpty || snapshot != nil
+    return AppendJob(
+      entries: entries, hardState: new == old ? nil : new, snapshot: snapshot, mustSync: mustSync,
       released: outbox.held.drain(),
-      ack: AppendAck(
-        term: term, lastIndex: durableIndex, lastTerm: durableTerm,
-        snapshotIndex: snapshot?.index ?? 0, commit: state.commit, toSelf: outbox.toSelf.drain(),
-        positions: outbox.positions.drain()))
-    handedOutState = state
-    return job
+      ack: AppendAck(term: term, log: log, snapshotIndex: snapshot?.index ?? 0, outbox: &outbox))
   }
 
   /// Records that an append job is durable.
   mutating func appended(_ ack: AppendAck) throws(Rejection) {
-    durableCommit = max(durableCommit, ack.commit)
+    // The node's own pre-vote can begin a new term, which voids the ack's entry.
     for message in ack.toSelf { try deliver(message) }
-    // After a change of term, those entries may have been replaced twice, in the end by equal ones
-    // that are not yet durable. The ack of a later job covers them.
-    if ack.term == term, ack.lastIndex > 0 {
-      log.markDurable(through: ack.lastIndex, term: ack.lastTerm)
-    }
-    // A snapshot holds committed state, so its term does not matter.
-    if ack.snapshotIndex > 0 {
-      log.markDurable(snapshot: ack.snapshotIndex)
-      applied(max(ack.snapshotIndex, log.applied))
-    }
+    log.markDurable(by: ack, in: term)
+    if ack.snapshotIndex > 0 { applied(ack.snapshotIndex) }
   }
 
   /// Records that the host applied everything up to `index`.
@@ -139,5 +122,19 @@ extension Machine {
   /// The payload proposed in this term and not yet applied, in bytes.
   public var uncommittedBytes: Int {
     if case .leader(let box) = roleState { box.state.uncommittedBytes } else { 0 }
+  }
+}
+
+extension AppendAck {
+  /// Creates the ack of the newest job, and moves the node's messages to itself into it.
+  ///
+  /// The host stores jobs in order, so this ack vouches for the entries of earlier jobs, too. Their
+  /// own acks may be void by the time they return.
+  fileprivate init(term: Term, log: borrowing LogView, snapshotIndex: Index, outbox: inout Outbox) {
+    let isDurable = log.durableIndex == log.lastIndex
+    self.init(
+      term: term, lastIndex: isDurable ? 0 : log.lastIndex, lastTerm: isDurable ? 0 : log.lastTerm,
+      snapshotIndex: snapshotIndex, toSelf: outbox.toSelf.drain(),
+      positions: outbox.positions.drain())
   }
 }

@@ -74,8 +74,6 @@ public struct Machine: Sendable {
   var backlog: ApplyBacklog
   /// The hard state that was last handed out.
   var handedOutState: HardState
-  /// The commit index that survives a crash of this node.
-  var durableCommit: Index
   var haltReason: String?
 
   /// Creates a node from its durable state.
@@ -111,7 +109,6 @@ public struct Machine: Sendable {
     patience = Patience(timeout: options.electionTimeout)
     random = SplitMix64(seed: options.seed)
     handedOutState = HardState(term: term, vote: vote, commit: log.committed)
-    durableCommit = hardState.commit
     drawCampaignWait()
     if let span = options.firstElectionDelay { scheduleCampaign(without: nil, span: span) }
     if log.committed > log.lastIndex {

@@ -14,7 +14,7 @@ struct InputBatcherTests {
       entries: isNew ? [Entry(index: index, term: 1, payload: [])] : [], mustSync: isNew,
       released: [Message(from: 2, to: 1, term: 1, .appendResponse(response))],
       ack: AppendAck(
-        term: 1, lastIndex: 0, lastTerm: 0, snapshotIndex: 0, commit: 0, toSelf: [], positions: []))
+        term: 1, lastIndex: 0, lastTerm: 0, snapshotIndex: 0, toSelf: [], positions: []))
   }
 
   @Test("Only a repeated acknowledgement waits for the next write, and 5 ms at most")

@@ -52,6 +52,24 @@ import Testing
     #expect(log.entries(from: 11, maxSize: .max)?.count == 9_990)
   }
 
+  @Test("a read continues from the disk into memory, which hides outdated entries")
+  func acrossDiskAndMemory() {
+    let stored = (1...4).map { Entry(index: $0, term: 1) }
+    let store = Store(Configuration(voters: [1]), entries: stored)
+    var log = view(store)
+    log.merge([Entry(index: 4, term: 2), Entry(index: 5, term: 2)])
+    #expect(log.entries(from: 2, maxSize: .max)?.map(\.term) == [1, 1, 2, 2])
+    #expect(log.entries(from: 2, maxSize: 3 * Entry.overhead)?.map(\.index) == [2, 3, 4])
+    #expect(log.entries(from: 2, maxSize: 0)?.map(\.index) == [2])
+    #expect(log.entries(from: 7, maxSize: .max) == [])
+    // A disk that returns too little must not cause a gap.
+    store.update { $0.entries.removeLast(2) }
+    #expect(log.entries(from: 2, maxSize: .max)?.map(\.index) == [2])
+    #expect(log.entries(from: 3, maxSize: .max) == nil)
+    store.update { ($0.baseIndex, $0.entries) = (4, []) }
+    #expect(log.entries(from: 4, maxSize: .max) == nil)
+  }
+
   @Test("the host gets each entry once, unless it was replaced or confirmed before")
   func owedEntries() {
     var log = view(Store(Configuration(voters: [1])))

@@ -222,8 +222,7 @@ enum CoreBugs {
   }
 
   static let readsUnconfirmed = leading { raft, leadership in
-    let context = leadership.reads.numberToConfirm
-    guard context > 0 else { return }
+    guard let context = leadership.reads.numbers.last else { return }
     for voter in raft.configuration.allVoters {
       raft.roleState.withLeader {
         $0.confirmReads(through: context, by: voter, outbox: &raft.outbox)
