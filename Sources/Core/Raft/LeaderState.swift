@@ -86,11 +86,12 @@ struct LeaderState: Sendable {
   ) {
     group.adopt(result, of: change.steps, lastIndex: log.lastIndex)
     guard result.isVoter(id) else { return }
-    transferTarget = transferTarget.flatMap { result.isVoter($0) ? $0 : nil }
     // The new quorum may already have more entries, and new members wait for their first probe.
     if !commitReplicated(log: &log, outbox: &outbox) {
       offerToOthers(.entries, log: log, outbox: &outbox)
     }
+    // Only now, so that the reads which that commit admits do not rely on the lease.
+    transferTarget = transferTarget.flatMap { result.isVoter($0) ? $0 : nil }
   }
 
   // MARK: Keeping and giving up leadership

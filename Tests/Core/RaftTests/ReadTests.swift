@@ -130,6 +130,26 @@ import Testing
     #expect(group[3].reads == [ReadState(index: 1, context: 9)])
   }
 
+  @Test("a change that ends a transfer admits the waiting reads without the lease")
+  func changeEndsTransfer() throws {
+    var group = Group(voters: [1, 2, 3, 4]) { $0.readOnly = .leaseBased }
+    // Only 1 and 2 store the first entry. They become a quorum when 4 is removed.
+    group.drops = { if case .append = $0.body { $0.to > 2 } else { false } }
+    try group.elect(1)
+    try group.step(1, .transferLeader(to: 4))
+    try group.step(1, .readIndex(context: 7))
+    #expect(group[1].machine.commitIndex == 0)
+    _ = try group[1].machine.apply(ConfigurationChange(steps: [.remove(4)]))
+    #expect(group[1].machine.commitIndex == 1)
+    #expect(group[1].machine.transferTarget == nil)
+    let messages = group[1].collectEffects()
+    #expect(group[1].reads == [])
+    group.enqueue(messages)
+    try group.deliver()
+    try group.runUntilIdle()
+    #expect(group[1].reads == [ReadState(index: 1, context: 7)])
+  }
+
   @Test("without a leader a read is refused")
   func noLeader() {
     var group = Group(voters: [1, 2, 3])
