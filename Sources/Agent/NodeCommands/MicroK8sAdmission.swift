@@ -135,7 +135,7 @@ package struct MicroK8sAdmission: NodeOperation {
     }
     guard source != own, source != host(channel.localAddress) else {
       throw MicroK8sRefusal(
-        503, "the joining node has the same IP (\(source)) as the node we contact")
+        503, "a node cannot join itself: this request comes from its own address \(source)")
     }
     return source
   }

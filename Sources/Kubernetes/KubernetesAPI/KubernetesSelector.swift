@@ -66,7 +66,7 @@ package struct FieldRequirement: Equatable, Sendable {
   func matches(_ value: String) -> Bool { (value == self.value) == isEqual }
 
   /// Parses terms like `spec.nodeName!=n1`, with commas between them. In a value, a backslash
-  /// precedes each backslash, comma and equals sign. Clients know the errors' texts.
+  /// precedes each backslash, comma and equals sign. Clients know the error for an unknown field.
   static func parse(
     _ text: String, for kind: KubernetesKind
   ) throws(KubernetesError) -> [FieldRequirement] {
@@ -77,7 +77,9 @@ package struct FieldRequirement: Equatable, Sendable {
 
     return try text.matches(of: term).map { found throws(KubernetesError) in
       guard let parts = String(found.output).wholeMatch(of: grammar) else {
-        throw .badRequest("invalid selector: '\(text)'; can't understand '\(found.output)'")
+        throw .badRequest(
+          "the field selector \"\(text)\" is not valid: \"\(found.output)\" must have the form "
+            + "field=value or field!=value")
       }
       guard KubernetesObject.hasField(String(parts.field), kind) else {
         throw .badRequest("field label not supported: \(parts.field)")
@@ -118,8 +120,8 @@ private struct SelectorReader {
 
   func parseError(_ reason: String) -> KubernetesError {
     .badRequest(
-      "unable to parse requirement: \(reason), in \"\(text)\" at "
-        + (isAtEnd ? "its end" : "character \(position + 1)"))
+      "the label selector \"\(text)\" is not valid at "
+        + (isAtEnd ? "its end" : "character \(position + 1)") + ": \(reason)")
   }
 
   mutating func requirement() throws(KubernetesError) -> LabelRequirement {

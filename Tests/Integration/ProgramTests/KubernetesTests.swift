@@ -76,7 +76,7 @@ extension Program {
         (["get", "node", "n9"], "(NotFound): nodes \"n9\" not found"),
         (["get", "pods"], "the server doesn't have a resource type \"pods\""),
         (["get", "nodes", "--field-selector", "spec.x=1"], "field label not supported: spec.x"),
-        (["get", "nodes", "-l", "a in (b"], "unable to parse requirement"),
+        (["get", "nodes", "-l", "a in (b"], "is not valid at its end"),
         (["delete", "node", "n1"], "muster remove-node"),
         (["label", "node", "n1", "a=b"], "muster remove-node"),
         (["taint", "node", "n1", "a=b:NoSchedule"], "muster remove-node"),

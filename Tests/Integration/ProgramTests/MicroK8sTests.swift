@@ -296,7 +296,7 @@ extension Program {
         let health = try await worker.post("/health", to: n1, "", method: "GET")
         #expect(health == (200, #"{"status":"OK"}"#))
         let own = try await worker.post(join, to: n1, body(), from: n1.address)
-        #expect(own.code == 503 && own.body.contains("the same IP (\(n1.address))"), "\(own)")
+        #expect(own.code == 503 && own.body.contains("its own address \(n1.address)"), "\(own)")
         // To join as a control-plane node, the client is told to use `muster join`.
         let master = try await worker.join(string, worker: "null")
         #expect(master.code == 6 && master.out.contains("muster join"), "\(master)")
