@@ -1,35 +1,58 @@
 import Membership
+import NodeKit
 import NodeOptions
 import Platform
+import Projections
 
-/// Notices that the machine has another address, as with a new DHCP lease. All sockets listen on
-/// the old one, so the agent then starts again.
-struct AddressWatch: NodeService {
+/// Notices that another address has replaced the node's, as with a new DHCP lease. All sockets
+/// listen on the old one, so the agent then starts again. `AddressHistory` has the rule.
+struct AddressWatch: Keeper {
+  let condition: ConditionID = "own-address"
+  let duty = "follow the address of its machine"
   let settings: Settings
   let addresses: @Sendable () -> [MachineAddress]
-  /// Called once the machine has had another address for a few seconds.
+  /// Returns whether the nodes of the pods' network use IPv6; nil without that network.
+  let isClusterIPv6: @Sendable () async -> Bool?
+  /// Called once two passes in a row have chosen the same other address.
   let moved: @Sendable (Host) -> Void
-  let clock: any ServiceClock
+  var history: AddressHistory?
+  var lastChoice: Host?
 
-  func run() async {
-    var candidate: Host?
-    while await clock.sleep(.seconds(4)) {
-      let new = settings.replacementAddress(among: addresses())
-      if let new, new == candidate { return moved(new) }
-      candidate = new
+  private static let interval = Duration.seconds(4)
+
+  mutating func pass(_ pass: inout KeeperPass) async throws {
+    guard settings.followsMachine else { return pass.skip() }
+    pass.again(after: Self.interval)
+    let (current, directory) = (settings.address, settings.dataDirectory)
+    let own = addresses()
+    var history = try self.history ?? AddressHistory.load(at: current, in: directory)
+    history.observe(own)
+    if settings.isAddressChosen == false, let isIPv6 = await isClusterIPv6() {
+      history.returnToFamily(isIPv6: isIPv6, among: own)
     }
+    self.history = history
+
+    let choice = history.choice(among: own)
+    let isSteady = exchange(&lastChoice, with: choice) == choice
+    let isLost = !own.contains { $0.host == current }
+    if isSteady, isLost { follow(choice, &pass) }
+    try history.save(in: directory)
+    // The next start leaves an address that is still there only if the file says so.
+    if isSteady, !isLost, choice != current { follow(choice, &pass) }
+  }
+
+  private func follow(_ choice: Host?, _ pass: inout KeeperPass) {
+    if let choice { return moved(choice) }
+    let text = "\(pass.node) waits for its address \(settings.address), which its machine has lost"
+    let fix = "on \(pass.node), bring that address back, or \(settings.options.adviceToMove)"
+    pass.report(Alert(condition, of: pass.node, text: text, fix: fix))
   }
 }
 
 extension Settings {
-  /// Returns the address that a restart would use; nil if the current one is still there or an
-  /// operator chose it.
-  func replacementAddress(among machineAddresses: [MachineAddress]) -> Host? {
-    if case .name = address { return nil }
-    guard isAddressChosen != true, !address.isLoopback,
-      !machineAddresses.contains(where: { $0.host == address }),
-      let best = MachineAddress.best(of: machineAddresses), !best.isVirtual
-    else { return nil }
-    return best.host
+  /// Whether the node's address is one that muster has taken from the machine.
+  fileprivate var followsMachine: Bool {
+    if case .name = address { return false }
+    return isAddressChosen != true && !address.isLoopback
   }
 }

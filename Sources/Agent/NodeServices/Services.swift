@@ -55,9 +55,11 @@ package struct Services: Sendable {
     [
       IntentSettler(
         intents: PendingIntents(agent), changed: agent.changed, clock: clock, logger: logger),
-      AddressWatch(
-        settings: agent.settings, addresses: { ThisMachine.addresses() }, moved: moved, clock: clock
-      ),
+      loop(
+        AddressWatch(
+          settings: agent.settings, addresses: { ThisMachine.addresses() },
+          isClusterIPv6: { await agent.supervisor.value?.networkDemand.ranges?.whole[0].isIPv6 },
+          moved: moved)),
       agent.settings.backup.map { schedule in
         loop(
           BackupScheduler(

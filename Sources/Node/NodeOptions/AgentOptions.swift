@@ -108,7 +108,12 @@ package struct AgentOptions: Equatable, Sendable {
     let (settings, hasAddress) = try self.settings(
       recorded: recorded, among: machineAddresses, takesVirtual: takesVirtual)
     // Checked last: while a node waits for an address, all other options are valid.
-    guard hasAddress else { throw MissingAddress.any(machineAddresses) }
+    guard hasAddress else {
+      guard let old = recorded.flatMap({ try? Host(parsing: $0.address) }), !old.isLoopback else {
+        throw MissingAddress.any(machineAddresses)
+      }
+      throw MissingAddress.lost(old, machineAddresses, advice: adviceToMove)
+    }
     try MissingAddress.require(settings.listen, among: machineAddresses)
     return settings
   }

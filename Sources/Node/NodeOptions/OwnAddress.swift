@@ -20,6 +20,13 @@ package struct MissingAddress: Error, CustomStringConvertible {
         + "to start on one of these, name it with --address")
   }
 
+  /// The error if the node's address is gone, and no other has come in its place.
+  static func lost(_ host: Host, _ own: [MachineAddress], advice: String) -> MissingAddress {
+    MissingAddress(
+      description: "this machine has lost the node's address \(host), and no other has come in its "
+        + "place (it has \(list(own))). Bring it back, or \(advice)")
+  }
+
   /// - Throws: `MissingAddress` if this machine does not have the address `host`.
   static func require(_ host: Host, among own: [MachineAddress]) throws {
     var listenHost = host
@@ -36,9 +43,13 @@ package struct MissingAddress: Error, CustomStringConvertible {
     guard !listenHost.isUnspecified, !listenHost.isLoopback,
       !own.contains(where: { $0.host == listenHost })
     else { return }
+    let inner = MachineAddress.best(of: own.filter { $0.host.isIPv6 == listenHost.isIPv6 })
+    let behindNAT = inner.map {
+      ". Behind NAT, give the public address with --address, and add --listen \($0.host)"
+    }
     throw MissingAddress(
       description: "cannot listen on \(host): this machine does not have that address; it has "
-        + "\(list(own)). Another is given with --address")
+        + "\(list(own)). Give one of these with --address\(behindNAT ?? "")")
   }
 
   private static func list(_ own: [MachineAddress]) -> String {
@@ -47,9 +58,15 @@ package struct MissingAddress: Error, CustomStringConvertible {
 }
 
 extension AgentOptions {
+  /// Says how an operator gives the node another address, as the end of a sentence.
+  package var adviceToMove: String {
+    let isUsual = DataDirectory(dataDirectory).option.isEmpty
+    return "set `address: ADDRESS` in \(file), and "
+      + (isUsual ? "run `systemctl restart muster`" : "restart the agent")
+  }
+
   /// Returns the node's address and whether an operator chose it; nil if this machine has none to
-  /// use. An address that nobody chose is kept while the machine has it, and is then replaced by
-  /// the best one.
+  /// use. An address that nobody chose follows the rule of `AddressHistory`.
   func ownAddress(
     _ recorded: NodeFile?, among own: [MachineAddress], takesVirtual: Bool
   ) throws -> (host: Host, isChosen: Bool?)? {
@@ -67,13 +84,17 @@ extension AgentOptions {
         return (recordedHost, nil)
       }
       return (best.host, false)
-    case nil where own.contains { $0.host == recordedHost }: return (recordedHost, nil)
+    case false? where recordedHost.isLoopback: return best.map { ($0.host, false) }
     case nil, false?:
-      let current = own.first { $0.host == recordedHost && !recordedHost.isLoopback }
-      if let current, !current.isVirtual || best?.isVirtual != false {
-        return (recordedHost, false)
+      // A bridge or a VPN was only the best that the machine had then.
+      let isMakeshift = own.contains { $0.host == recordedHost && $0.isVirtual }
+      if isMakeshift, recorded.isAddressChosen == false, let best, !best.isVirtual {
+        return (best.host, false)
       }
-      return best.map { ($0.host, false) }
+      let history = try AddressHistory.load(at: recordedHost, in: DataDirectory(dataDirectory))
+      return history.choice(among: own).map {
+        ($0, $0 == recordedHost ? recorded.isAddressChosen : false)
+      }
     }
   }
 

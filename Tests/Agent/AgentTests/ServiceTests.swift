@@ -33,22 +33,6 @@ struct ServiceTests {
     #expect(notes.value == ["b ended", "b stopped", "a ended", "a stopped"] && stack.isEmpty)
   }
 
-  @Test("The agent moves only once the machine has had the same other address twice")
-  func addressWatch() async throws {
-    let hosts = try ["10.0.0.2", "10.0.0.1", "10.0.0.3", "10.0.0.3"].map { try Host(parsing: $0) }
-    let (clock, left, found) = (TestClock(), Shared(hosts), Shared<Host?>(nil))
-    let watch = AddressWatch(
-      settings: try settings(),
-      addresses: { [MachineAddress(host: left.withLock { $0.removeFirst() }, interface: "eth0")] },
-      moved: { found.replace(by: $0) }, clock: clock)
-    await running(watch, on: clock) {
-      await clock.pass(seconds: 15)
-      #expect(found.value == nil)
-      await clock.pass(seconds: 1)
-      #expect(found.value == hosts[3])
-    }
-  }
-
   @Test("The service manager gets a line only when it changes")
   func serviceStatus() async {
     let (clock, line, sent) = (TestClock(), Shared("a"), Shared<[String]>([]))

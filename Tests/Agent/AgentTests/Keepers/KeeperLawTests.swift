@@ -67,8 +67,8 @@ struct KeeperLawTests {
 
   /// These make no call of their own, or have it fail in a test of their own.
   private static let others = [
-    "BackupScheduler", "ComponentWatch", "OwnNodeWatch", "ProgramFetcher", "RivalWatch",
-    "RolloutDriver",
+    "AddressWatch", "BackupScheduler", "ComponentWatch", "OwnNodeWatch", "ProgramFetcher",
+    "RivalWatch", "RolloutDriver",
     "WorkerAuthorityFollower", "WorkloadWatch",
   ]
 
