@@ -137,10 +137,15 @@ package struct Floating: NodeOperation {
     return .otherLink
   }
 
-  /// Returns the ports that this machine's programs use.
+  /// Returns the ports that this machine's programs use, and the marks for load balancers.
   package func ownPorts() async -> [String] {
     let hasNoRules = await agent.supervisor.value?.hasNoPods == true
-    return ProcFiles.openPorts().sorted() + (hasNoRules ? [LoadBalancerController.stoppedMark] : [])
+    let arrival = settings.arrivalAddress(among: ThisMachine.addresses())
+    let marks = [
+      hasNoRules ? LoadBalancerController.stoppedMark : nil,
+      arrival.map { LoadBalancerController.arrivalMark + $0.description },
+    ]
+    return ProcFiles.openPorts().sorted() + marks.compactMap(\.self)
   }
 
   /// Returns the ports that a node's programs use.

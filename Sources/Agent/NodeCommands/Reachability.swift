@@ -90,8 +90,9 @@ package struct Reachability: NodeOperation {
     guard let problem = problems.first else { return nil }
     guard isControlPlane else {
       logger.warning("a joining node is unreachable: \(problem)")
-      return "\(problem). It works as a worker, but kubectl logs, its volumes, rollouts and a "
-        + "promotion need that way in. Open its firewall, or give it another --address"
+      return "\(problem). Its pods, kubectl logs, volumes and rollouts need that way in. Open its "
+        + "firewall. If it is behind NAT, connect the machines by a VPN such as WireGuard, and "
+        + "give each its address in the VPN with --address"
     }
     throw Self.unreachable(problems, isWorker: false)
   }

@@ -32,7 +32,7 @@ package struct FirstOptions {
 
   /// The options of the agent that `muster init` takes.
   package static let definitions = OptionDefinition.all.filter {
-    (["name", "address", "label", "taint"] + networkKeys).contains($0.name)
+    (["name", "address", "listen", "label", "taint"] + networkKeys).contains($0.name)
   }
 
   private var given: AgentOptions
@@ -100,11 +100,14 @@ package struct FirstOptions {
     try given.marks.validate()
     if given.name != nil { _ = try given.nodeName(nil) }
     if let address = given.address { _ = try AgentOptions.host(address, "--address") }
+    if let listen = given.listen { _ = try AgentOptions.host(listen, "--listen") }
     return try Self.definitions.filter { option in
       guard let value = given.firstSettings[option.name] ?? option.text(in: given) else {
         return false
       }
       if case .list = option.property { return try option.text(in: stored) != value }
+      // No other node knows where this one binds, so that may change.
+      if option.name == "listen" { return try stored.listen != value }
       guard let present = try presentValue(of: option, network) else { return true }
       guard Self.normalized(value) == Self.normalized(present) else {
         throw refusal(option.name, value, present: present)
@@ -132,7 +135,8 @@ package struct FirstOptions {
   }
 
   private func refusal(_ key: String, _ value: String, present: String) -> Failure {
-    let edit = "set `\(key): \(value)` in \(given.file)"
+    let listen = key == "address" ? given.listen.map { " and `listen: \($0)`" } : nil
+    let edit = "set `\(key): \(value)`\(listen ?? "") in \(given.file)"
     let option = DataDirectory(given.dataDirectory).option
     let restart = option.isEmpty ? "run `systemctl restart muster`" : "restart the agent"
     let advice =

@@ -65,7 +65,9 @@ package struct OptionDefinition: Sendable {
     Self(
       "address", .text(\.address, "addr"), "The address that others use; the node remembers it",
       default: "the default route's", recorded: { $0.address }),
-    Self("listen", .text(\.listen, "addr"), "Where to bind", default: "as --address"),
+    Self(
+      "listen", .text(\.listen, "addr"), "Where to bind; behind NAT, the machine's own address",
+      default: "as --address"),
     Self(
       "extra-address", .list(\.extraAddresses, "addr"),
       "A further address of this node, repeatable", default: "all; with --address none"),

@@ -67,6 +67,14 @@ package struct Settings: Sendable {
     extraAddresses.filter { $0 != address }.map { Self.at($0, clusterPort) }
   }
 
+  /// Returns the machine's own address to which a NAT translates the node's; nil without a NAT.
+  package func arrivalAddress(among own: [MachineAddress]) -> Host? {
+    if case .name = address { return nil }
+    guard isAddressChosen == true, !own.contains(where: { $0.host == address }) else { return nil }
+    let bound = own.filter { listen.isUnspecified ? $0.isDefault : $0.host == listen }
+    return bound.map(\.host).first { $0.isIPv6 == address.isIPv6 && !$0.isLoopback }
+  }
+
   /// Whether muster may fetch the programs: no option names other ones.
   package var takesPrograms: Bool {
     hasManagedPrograms || kubernetes == nil && givenEndpoint == nil

@@ -27,6 +27,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
 
         muster init
         muster init --name n1 --address 10.0.0.1 --pod-range 172.20.0.0/16
+        muster init --address 203.0.113.1 --listen 10.0.0.1
         muster init --version 1.35 --from https://mirror.example/public
       """)
 

@@ -24,7 +24,9 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
         muster join 10.0.0.1 --token-file /root/token --wait 15m --label disk=ssd
       """)
 
-  static let definitions = OptionDefinition.all.filter { ["label", "taint"].contains($0.name) }
+  static let definitions = OptionDefinition.all.filter {
+    ["listen", "label", "taint"].contains($0.name)
+  }
 
   @OptionGroup var agent: LocalAgent
   @Argument(

@@ -166,6 +166,18 @@ extension ControllerCase {
     #expect(bench.alerts.count == 2)
   }
 
+  @Test("Behind NAT, a Service also gets the inner address, unless a machine there needs the port")
+  func behindNAT() async throws {
+    let mark = LoadBalancerController.arrivalMark
+    let replies = [[mark + "10.0.0.51"], [mark + "10.0.0.52"], [mark + "10.0.0.52", "TCP/81"]]
+    for (id, ports) in zip(1...3 as ClosedRange<UInt64>, replies) {
+      bench.host.state.results[.listPorts(of: NodeID(id))] = .success(.ports(ports))
+    }
+    bench.start()
+    try await bench.settle()
+    #expect(["a", "b"].map(bench.addresses) == [[1, 2, 3, 51, 52], [1, 2, 51]])
+  }
+
   @Test("The nodes are asked anew for a new Service, and one whose agent is away keeps its address")
   func newService() async throws {
     bench.start()

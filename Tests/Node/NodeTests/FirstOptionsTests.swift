@@ -42,6 +42,15 @@ import Testing
     #expect(failure.exitCode == .refused && failure.message.contains(advice))
   }
 
+  @Test("Where a node binds may change, and a new address behind NAT is advised with it")
+  func listen() throws {
+    let given = try options("listen: 10.0.0.1", on: node)
+    #expect(try given.changes(network: network).map(\.name) == ["listen"])
+    let both = try options("address: 203.0.113.1\nlisten: 10.0.0.1", on: node)
+    let failure = try #require(throws: Failure.self) { try both.changes(network: network) }
+    #expect(failure.message.contains("`address: 203.0.113.1` and `listen: 10.0.0.1`"))
+  }
+
   @Test("A new cluster gets typed ranges in the log's spelling")
   func typedRanges() throws {
     let given = try flags("pod-range: 10.42.0.0/16, fd00:1::/56")

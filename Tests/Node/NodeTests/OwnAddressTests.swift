@@ -75,9 +75,9 @@ struct OwnAddressTests {
     #expect(try resolvedAddress("10.9.9.9", isChosen: false, [lan, other]) == "10.0.0.1 false")
     #expect(try resolvedAddress("172.17.0.1", isChosen: false, [lan, docker]) == "10.0.0.1 false")
     #expect(try resolvedAddress("10.9.9.9", isChosen: false, [docker]) == nil)
-    #expect(
-      try resolvedAddress("10.9.9.9", isChosen: false, [docker], takesVirtual: true)
-        == "172.17.0.1 false")
+    #expect(try resolvedAddress(nil, [docker], takesVirtual: true) == "172.17.0.1 false")
+    let others = [docker, try address("fd00::1", "eth0", isDefault: true)]
+    #expect(try resolvedAddress("10.9.9.9", isChosen: false, others, takesVirtual: true) == nil)
     #expect(try resolvedAddress(nil, []) == nil)
   }
 
@@ -94,6 +94,25 @@ struct OwnAddressTests {
     for host in ["10.0.0.1", "127.9.9.9", "0.0.0.0", "localhost"] {
       try MissingAddress.require(try Host(parsing: host), among: [lan])
     }
+  }
+
+  @Test("has another at which packets arrive only if the machine lacks it")
+  func behindNAT() throws {
+    let own = [try address("127.0.0.1", "lo"), try address("10.0.0.1", "eth0", isDefault: true)]
+    func arrival(_ address: String, listen: String?) throws -> String? {
+      var options = AgentOptions()
+      options.dataDirectory = "/nowhere"
+      options.name = "n1"
+      options.address = address
+      options.listen = listen
+      let settings = try options.settings(recorded: nil, among: own, takesVirtual: false).settings
+      return settings.arrivalAddress(among: own)?.description
+    }
+    #expect(try arrival("203.0.113.1", listen: "10.0.0.1") == "10.0.0.1")
+    #expect(try arrival("203.0.113.1", listen: "0.0.0.0") == "10.0.0.1")
+    #expect(try arrival("203.0.113.1", listen: "127.0.0.1") == nil)
+    #expect(try arrival("203.0.113.1", listen: nil) == nil)
+    #expect(try arrival("10.0.0.1", listen: "0.0.0.0") == nil)
   }
 
   @Test("is kept if an earlier version recorded it and the machine has it")

@@ -17,6 +17,8 @@ package struct LoadBalancerController: Controller {
   private static let portMemory = Duration.seconds(600)
   /// Stands among the ports of a machine after `muster stop`, which forwards nothing.
   package static let stoppedMark: String = "stopped"
+  /// Stands there before the address at which packets arrive on a machine behind NAT.
+  package static let arrivalMark: String = "arrival/"
 
   package let name: String = "load-balancers"
   /// The nodes that could hold each address of the pool that is in use; nil while that is not

@@ -14,6 +14,8 @@ struct ServiceAddresses: Sendable {
 
     var name: String
     var host: Host
+    /// Behind NAT, the address that packets for `host` have when they arrive.
+    var arrival: Host?
     var ports: Set<String>
     /// The host ports of its pods.
     var podPorts: Set<String> = []
@@ -27,6 +29,10 @@ struct ServiceAddresses: Sendable {
       let udp = [Self.tunnelPort, Int(endpoints.cluster.port)]
       name = member.name
       host = endpoints.cluster.host
+      let mark = LoadBalancerController.arrivalMark
+      let inner = ports.first { $0.hasPrefix(mark) }.map { String($0.dropFirst(mark.count)) }
+      arrival = inner.flatMap { AddressPool.host($0) }
+      if arrival?.isIPv6 != host.isIPv6 { arrival = nil }
       self.ports = Set(ports).union(tcp.map { "TCP/\($0)" }).union(udp.map { "UDP/\($0)" })
     }
   }
@@ -125,7 +131,7 @@ struct ServiceAddresses: Sendable {
           && (held.contains(machine.host) || machine.podPorts.isDisjoint(with: ports))
       }
       for place in free { machines[place].ports.formUnion(ports) }
-      addresses[service.fullName] = free.map { machines[$0].host }
+      addresses[service.fullName] = Self.hosts(of: free, among: machines)
       if free.isEmpty, let first = fitting.first {
         let taken = machines[first].ports.union(machines[first].podPorts).intersection(ports)
           .sorted()
@@ -134,6 +140,19 @@ struct ServiceAddresses: Sendable {
       }
       noteMissingFamily(of: service)
     }
+  }
+
+  /// Returns the addresses of some machines: first those that others use, then those behind NAT.
+  private static func hosts(of chosen: [Int], among machines: [Machine]) -> [Host] {
+    // Private addresses repeat between sites, and kube-proxy takes the port on every machine.
+    let others = machines.indices.filter { !chosen.contains($0) }.map { machines[$0] }
+    let taken = others.map(\.host) + others.compactMap(\.arrival)
+    var hosts = chosen.map { machines[$0].host }
+    for arrival in chosen.compactMap({ machines[$0].arrival })
+    where !hosts.contains(arrival) && !taken.contains(arrival) {
+      hosts.append(arrival)
+    }
+    return hosts
   }
 }
 
