@@ -42,10 +42,9 @@ struct NetworkCalls: FeatureOperation {
     guard let id = file.nodeID else { return }
     let node = components.node
     let tunnel = TunnelChoice(directory)
-    let hasProbes = await components.networkDemand.hasProbes
-    if hasProbes { try await tunnel.followFirewall() }
+    try await tunnel.followFirewall()
     let alone = "\(node.address)/\(node.address.isIPv6 ? 128 : 32)"
-    let address = hasProbes && tunnel.isTaken ? alone : ThisMachine.withPrefix(node.address)
+    let address = tunnel.isTaken ? alone : ThisMachine.withPrefix(node.address)
     var wish = NodeRange(node: id, number: nil, address: address)
     guard wish.address != known?.address else { return }
     // A Node from before the network keeps its range.

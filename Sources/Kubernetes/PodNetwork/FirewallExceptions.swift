@@ -1,5 +1,6 @@
 /// Places muster's rules in iptables' filter table. They come behind the operator's rules, but
-/// before one that refuses all that is left, which many cloud images have.
+/// before one that refuses all that is left, as many cloud images have, or that leads to such a
+/// rule, as with `ufw default reject`.
 enum FirewallExceptions {
   /// Returns the lines for `iptables-restore` that make `wanted` muster's only rules.
   /// - Parameters:
@@ -11,11 +12,13 @@ enum FirewallExceptions {
     // For each chain, the rules that packets can reach, and whether a refusal follows them.
     var reachable: [Substring: Int] = [:]
     var closed: Set<Substring> = []
-    for line in listing.split(separator: "\n") where line.hasPrefix("-A ") {
+    let lines = listing.split(separator: "\n").filter { $0.hasPrefix("-A ") }
+    let chains = Dictionary(grouping: lines) { $0.dropFirst(3).prefix { $0 != " " } }
+    for line in lines {
       let words = line.split { $0 == " " || $0 == "\"" }.dropFirst()
       guard let chain = words.first else { continue }
       let comment = words.drop { $0 != "--comment" }.dropFirst().first
-      if refusesAll(line.dropFirst(chain.count + 4)) { closed.insert(chain) }
+      if isBuiltIn(chain), refusesAll(line, in: chains) { closed.insert(chain) }
       let isReachable = !closed.contains(chain)
       if let comment, NetworkLayout.isOwn(comment: comment),
         !isReachable || missing.removeValue(forKey: String(comment)) == nil
@@ -33,14 +36,31 @@ enum FirewallExceptions {
       }
   }
 
-  /// Returns whether a rule drops or rejects without any condition.
-  private static func refusesAll(_ rule: Substring) -> Bool {
-    var rest = rule
+  private static func isBuiltIn(_ chain: Substring) -> Bool {
+    ["INPUT", "FORWARD", "OUTPUT"].contains(chain)
+  }
+
+  /// Returns whether a rule refuses all that is left, itself or in a chain from which no packet
+  /// returns. The kernel allows no loop of chains.
+  private static func refusesAll(_ line: Substring, in chains: [Substring: [Substring]]) -> Bool {
+    guard let target = unconditionalTarget(of: line) else { return false }
+    if target == "DROP" || target == "REJECT" { return true }
+    for rule in chains[target] ?? [] {
+      if refusesAll(rule, in: chains) { return true }
+      if rule.hasSuffix(" -j RETURN") || rule.firstRange(of: " -g ") != nil { return false }
+    }
+    return false
+  }
+
+  /// Returns where a rule sends every packet; nil if it has a condition.
+  private static func unconditionalTarget(of line: Substring) -> Substring? {
+    var rest = line.dropFirst(3).drop { $0 != " " }.dropFirst()
     if rest.hasPrefix("-m comment --comment ") {
       rest = rest.trimmingPrefix("-m comment --comment ")
       let end: Character = rest.hasPrefix("\"") ? "\"" : " "
       rest = rest.dropFirst().drop { $0 != end }.dropFirst().trimmingPrefix(" ")
     }
-    return rest == "-j DROP" || rest.hasPrefix("-j REJECT")
+    guard rest.hasPrefix("-j ") || rest.hasPrefix("-g ") else { return nil }
+    return rest.dropFirst(3).prefix { $0 != " " }
   }
 }

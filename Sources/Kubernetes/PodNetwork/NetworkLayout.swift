@@ -186,12 +186,16 @@ package struct NetworkLayout: Equatable, Sendable {
   /// Returns the rules for iptables' own chains, by their comments. Docker and ufw drop there what
   /// no rule accepts, whatever another table has accepted.
   func exceptions(for pods: AddressRange) -> [String: String] {
-    let rules =
-      [
-        "FORWARD -s \(pods)", "FORWARD -d \(pods)",
-        "INPUT -s \(pods) -p udp --dport \(Self.dnsPort)",
-      ] + [Self.dnsPort, 6443, 10250].map { "INPUT -s \(pods) -p tcp --dport \($0)" }
-      + (pods.isIPv6 == host.isIPv6 ? ["INPUT -p udp --dport \(Self.port)"] : [])
+    // A rule's comment has its place, so new ones go to the end.
+    var rules = [
+      "FORWARD -s \(pods)", "FORWARD -d \(pods)",
+      "INPUT -s \(pods) -p udp --dport \(Self.dnsPort)",
+    ]
+    rules += [Self.dnsPort, 6443, 10250].map { "INPUT -s \(pods) -p tcp --dport \($0)" }
+    if pods.isIPv6 == host.isIPv6 {
+      rules += ["INPUT", "OUTPUT"].map { "\($0) -p udp --dport \(Self.port)" }
+    }
+    rules.append("OUTPUT -d \(pods)")
     return Dictionary(
       uniqueKeysWithValues: rules.enumerated().map { place, rule in
         let comment = "muster-pods-\(place)-\(pods)"

@@ -152,16 +152,23 @@ package struct NodeNetwork: Sendable {
         adding: missing, removing: Set(found).subtracting(wanted), mtu: newSizes.routes))
     for range in wish.services { try await KernelNetwork.routeServices(range) }
     let range = wish.ranges[new.number][0]
-    if wish.hasProbes, !range.isIPv6 {
-      try await ProbePlaces.repair(
-        in: range, mtu: newSizes.pods, isNew: isNew || isResized, directory)
-    } else {
-      try await ProbePlaces.remove()
+    // The other repairs do not wait for the probes.
+    var probeFailure: (any Error)?
+    do {
+      try await repairProbePlaces(in: range, mtu: newSizes.pods, isNew: isNew || isResized)
+      sizes = newSizes
+    } catch {
+      probeFailure = error
     }
-    sizes = newSizes
-    if wish.hasProbes { try await openFirewalld(link: link?.ifname) }
+    try await openFirewalld(link: link?.ifname)
     if !range.isIPv6 { try await checkRoutes(as: new.number) }
     try await HostPorts.restore(with: wish.plugins)
+    if let probeFailure { throw probeFailure }
+  }
+
+  private func repairProbePlaces(in range: AddressRange, mtu: Int, isNew: Bool) async throws {
+    guard wish.hasProbes, !range.isIPv6 else { return try await ProbePlaces.remove() }
+    try await ProbePlaces.repair(in: range, mtu: mtu, isNew: isNew, directory)
   }
 
   private mutating func checkRoutes(as number: Int) async throws {

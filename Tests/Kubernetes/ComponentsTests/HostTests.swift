@@ -106,4 +106,25 @@ struct HostTests {
     #expect(changes(operators, rule, refusal).isEmpty)
     #expect(changes(rule, rule) == ["-D INPUT \(rule)"])
   }
+
+  @Test("They also stand before a jump from which no packet returns, and behind any other jump")
+  func refusalInAnotherChain() {
+    let comment = "muster-pods-0-10.244.0.0/16"
+    let rule = "-s 10.244.0.0/16 -m comment --comment \(comment) -j ACCEPT"
+    let listing = """
+      -A INPUT -j before
+      -A INPUT -p tcp -j last
+      -A INPUT -j after
+      -A INPUT -j track
+      -A INPUT \(rule)
+      -A after -j last
+      -A before -j not-local
+      -A last -p icmp -j ACCEPT
+      -A last -j REJECT --reject-with icmp-port-unreachable
+      -A not-local -m addrtype --dst-type LOCAL -j RETURN
+      -A not-local -j DROP
+      """
+    let changes = FirewallExceptions.changes(toHave: [comment: "INPUT \(rule)"], in: listing)
+    #expect(changes == ["-D INPUT \(rule)", "-I INPUT 3 \(rule)"])
+  }
 }
