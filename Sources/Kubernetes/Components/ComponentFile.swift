@@ -15,12 +15,14 @@ enum ComponentFile: Hashable, Sendable {
   case runtimeConfiguration, dnsConfiguration
   /// The resolv.conf for pods that use the machine's DNS.
   case resolver
+  /// The machine's resolv.conf without the search domains that have a wildcard.
+  case filteredResolver
 
   /// Those that a worker has, too.
   static let ofEveryRole: [ComponentFile] = [
     .authority(.kubernetes), .certificate(.node), .certificate(.kubelet), .kubeconfig(.kubelet),
     .kubeconfig(.proxy), .kubeconfig(.dns), .kubeletConfiguration, .runtimeConfiguration,
-    .dnsConfiguration, .resolver,
+    .dnsConfiguration, .resolver, .filteredResolver,
   ]
 
   func path(in directory: DataDirectory) -> String {
@@ -39,6 +41,7 @@ enum ComponentFile: Hashable, Sendable {
       case .runtimeConfiguration: "containerd.toml"
       case .dnsConfiguration: "Corefile"
       case .resolver: "resolv.conf"
+      case .filteredResolver: "filtered-resolv.conf"
       }
     return "\(Self.folder(in: directory))/\(name)"
   }

@@ -30,6 +30,8 @@ struct ComponentFiles: Sendable {
       let old = try directory.read(path).map { String(decoding: $0, as: UTF8.self) } ?? ""
       let new = try await content(of: file, old: old)
       if new != old { try directory.write(Array(new.utf8), to: path) }
+      // The kubelet reads it anew for each pod.
+      if file == .filteredResolver { continue }
       let decisive =
         file == .runtimeConfiguration ? new.replacing(OwnRuntime.hookAnnotations, with: "") : new
       digest.update(data: Array(decisive.utf8))
@@ -68,6 +70,7 @@ struct ComponentFiles: Sendable {
     case .authentication: return Hardening.authentication
     case .auditPolicy: return Hardening.auditPolicy
     case .resolver: return plan.ranges.dnsAddress.map { "nameserver \($0)\n" } ?? ""
+    case .filteredResolver: return plan.machine.resolverFile.text(without: plan.machine.wildcards)
     case .runtimeConfiguration:
       let registries = RegistryFiles(
         settings: plan.settings, files: SettingFiles(directory, as: node.role))
@@ -152,8 +155,8 @@ struct ComponentFiles: Sendable {
   }
 
   private var kubeletConfiguration: String {
-    // Pods cannot reach a resolver on the node's loopback address.
-    let resolver = plan.files.contains(.resolver) ? path(.resolver) : plan.machine.upstreamFile
+    let own = plan.files.first { $0 == .resolver || $0 == .filteredResolver }
+    let resolver = own.map(path) ?? plan.machine.upstreamFile
     return """
       apiVersion: kubelet.config.k8s.io/v1beta1
       kind: KubeletConfiguration

@@ -196,7 +196,12 @@ struct ComponentPlan: Sendable {
 
   private mutating func kubelet(_ minor: Int) -> ComponentFlags {
     defer { _ = use(.certificate(.kubelet)) }
-    if machine.resolvesOnLoopback, AddOn.dns.isOn(in: settings) { _ = use(.resolver) }
+    if machine.resolvesOnLoopback, AddOn.dns.isOn(in: settings) {
+      // Pods cannot reach a resolver on the node's loopback address.
+      _ = use(.resolver)
+    } else if !machine.wildcards.isEmpty, settings[SettingTable.rows.skipsWildcards.name] == "on" {
+      _ = use(.filteredResolver)
+    }
     // Another configuration lacks the certificates for calls from API servers.
     let certificate = chosen.has("config") ? use(.certificate(.kubelet)) : nil
     return [

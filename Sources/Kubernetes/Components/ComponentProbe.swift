@@ -6,6 +6,7 @@ import NIOHTTP1
 import NIOSSL
 import NodeFiles
 import Platform
+import Probes
 import Proxy
 import Transport
 
@@ -19,6 +20,8 @@ protocol ComponentProbe: Sendable {
   func hasRuntime(at socket: String) -> Bool
   /// Asks the machine's containerd for its configuration and version.
   func askRuntime() async -> RuntimeFacts
+  /// Returns whether a DNS server has an address for a name that nobody has entered in a domain.
+  func hasWildcard(_ domain: String, at server: Host) async throws -> Bool
   /// Why the kernel can run no container; nil if nothing is known to be missing.
   var kernelObstacle: String? { get }
   /// Closes the probe's connections.
@@ -64,6 +67,12 @@ struct SystemProbe: ComponentProbe {
   func hasRuntime(at socket: String) -> Bool { directory.exists(socket) }
 
   func askRuntime() async -> RuntimeFacts { await RuntimeFacts.ofMachine() }
+
+  func hasWildcard(_ domain: String, at server: Host) async throws -> Bool {
+    // An outside name has at least two labels before the search domain.
+    let name = "muster.\(hex(Random.bytes(8))).\(domain)"
+    return try await SystemProbeSender(in: nil, clock: SystemClock()).hasAddress(name, at: server)
+  }
 
   var kernelObstacle: String? { MemoryCgroup.obstacle }
 

@@ -35,6 +35,9 @@ struct ComponentRecords: Codable, Equatable, Sendable {
   /// After an orderly end of the agent: when the components last reached an API server through it,
   /// in nanoseconds of the monotonic clock.
   var endedAt: UInt64?
+  /// The machine's search domains in which every name resolves. After a power cut, pods may start
+  /// before the name server does.
+  var wildcards: [String]?
   /// The last flags of the operator with which each component came up.
   var provenFlags: [Component: ComponentFlags] = [:]
   var rejections: [Component: Rejection] = [:]

@@ -12,6 +12,10 @@ struct MachineFacts: Equatable, Sendable {
   var resolvers: [Host] = []
   /// The file with the servers behind systemd's resolver, if the machine has one.
   var upstreamFile: String?
+  /// That file, or else /etc/resolv.conf. The kubelet gives its search domains to the pods.
+  var resolverFile = ResolverFile("")
+  /// The search domains in which every name resolves.
+  var wildcards: [String] = []
 
   /// The names that systemd's resolver answers with a loopback address from /etc/hosts, at which a
   /// pod would reach itself. CoreDNS asks the servers behind that resolver for them.
@@ -31,6 +35,7 @@ struct MachineFacts: Equatable, Sendable {
     let file = "/run/systemd/resolve/resolv.conf"
     resolvers = NodeDNS.servers(in: text("/etc/resolv.conf"))
     upstreamFile = text(file).isEmpty ? nil : file
+    resolverFile = ResolverFile(text(upstreamFile ?? "/etc/resolv.conf"))
     let kernel = text("/proc/sys/kernel/osrelease").split { !$0.isNumber }.compactMap { Int($0) }
     stacksAppArmor =
       text("/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined") == "1\n"

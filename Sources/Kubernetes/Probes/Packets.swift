@@ -1,13 +1,18 @@
 import Platform
 
-/// A question for the address of the Service `kubernetes`.
+/// A question for the address of a name.
 package struct DNSQuestion: Sendable {
   private let id = Random.bytes(2)
   package let bytes: [UInt8]
 
+  /// Asks for the Service `kubernetes`.
   /// - Parameter domain: the cluster's domain.
   package init(domain: String, isIPv6: Bool) {
-    let labels = "kubernetes.default.svc.\(domain)".utf8.split(separator: UInt8(ascii: "."))
+    self.init(name: "kubernetes.default.svc.\(domain)", isIPv6: isIPv6)
+  }
+
+  init(name: String, isIPv6: Bool) {
+    let labels = name.utf8.split(separator: UInt8(ascii: "."))
     let name = labels.flatMap { [UInt8(truncatingIfNeeded: $0.count)] + $0 }
     // One question, for a record of the type AAAA or A.
     let header: [UInt8] = id + [1, 0, 0, 1, 0, 0, 0, 0, 0, 0]
@@ -18,6 +23,13 @@ package struct DNSQuestion: Sendable {
   package func isAnswered(by answer: [UInt8]) -> Bool {
     answer.count >= 12 && answer.starts(with: id) && answer[3] & 0x0f == 0
       && answer[6] | answer[7] != 0
+  }
+
+  /// Returns whether a datagram says that the name does not exist, or has no such record.
+  func isDenied(by answer: [UInt8]) -> Bool {
+    guard answer.count >= 12, answer.starts(with: id) else { return false }
+    let (code, noSuchName) = (answer[3] & 0x0f, UInt8(3))
+    return code == noSuchName || code == 0 && !isAnswered(by: answer)
   }
 }
 

@@ -45,6 +45,24 @@ package struct SystemProbeSender: ProbeSender {
     }
   }
 
+  /// Returns whether a DNS server has an address of either family for a name.
+  package func hasAddress(_ name: String, at server: Host) async throws(Failure) -> Bool {
+    for isIPv6 in [false, true] {
+      let socket = try ProbeSocket(.udp, isIPv6: server.isIPv6, in: namespace)
+      try socket.connect(to: server, port: 53)
+      let question = DNSQuestion(name: name, isIPv6: isIPv6)
+      var isFound = false
+      try await exchange(question.bytes, over: socket, limit: .seconds(1)) {
+        answer throws(Failure) in
+        isFound = question.isAnswered(by: answer)
+        guard isFound || question.isDenied(by: answer) else { throw Failure("it reports an error") }
+        return true
+      }
+      if isFound { return true }
+    }
+    return false
+  }
+
   package func ping(_ host: Host, size: Int, limit: Duration) async throws(Failure) {
     let socket = try ProbeSocket(.icmp, in: namespace)
     try socket.connect(to: host, port: 0)
@@ -52,7 +70,8 @@ package struct SystemProbeSender: ProbeSender {
     try await exchange(request.bytes, over: socket, limit: limit) { request.isAnswered(by: $0) }
   }
 
-  private static let silence = Failure("no answer")
+  /// The error if nothing comes back, not even a refusal.
+  package static let silence: Failure = Failure("no answer")
 
   /// Sends a datagram, and once more after half of the time.
   private func exchange(

@@ -26,6 +26,8 @@ final class FakeMachine: ComponentLauncher, ComponentProbe {
   let crashes = Shared<@Sendable (Launch) -> Bool>({ _ in false })
   let sockets = Shared([ComponentPlan.defaultRuntime])
   let takenPorts = Shared<[UInt16]>([])
+  /// Whether each domain has a wildcard. The name server is silent about the others.
+  let wildcards = Shared<[String: Bool]>([:])
   private let clock: SteppedClock
 
   init(clock: SteppedClock) { self.clock = clock }
@@ -92,6 +94,10 @@ final class FakeMachine: ComponentLauncher, ComponentProbe {
   }
   func hasRuntime(at socket: String) -> Bool { sockets.value.contains(socket) }
   func askRuntime() -> RuntimeFacts { RuntimeFacts() }
+  func hasWildcard(_ domain: String, at server: Host) throws -> Bool {
+    guard let answer = wildcards.value[domain] else { throw Failure("no answer") }
+    return answer
+  }
   var kernelObstacle: String? { nil }
 
   func close() {}

@@ -28,6 +28,10 @@ package struct SettingTable: Sendable {
   package let dnsClients = SettingRow(
     "dns.clients", .ranges, restarts: [.dns], since: "0.5.0",
     help: "the addresses that another network plugin gives to pods", page: "AddOns.md")
+  package let skipsWildcards = SettingRow(
+    "dns.skip-wildcards", .onOff, new: "on", older: "off", needsPrograms: true,
+    restarts: [.kubelet], since: "0.6.0",
+    help: "whether pods go without a search domain in which every name resolves", page: "AddOns.md")
   package let storage = SettingRow(
     "hostpath-storage", .onOff, new: "on", older: "off", needsPrograms: true, since: "0.3.0",
     help: "whether claims get folders on the nodes as volumes", page: "AddOns.md")

@@ -22,6 +22,7 @@ final class KubeletRules: ComponentRules {
   private var unregisteredSince: Duration?
   /// What the machine's containerd said when the kubelet last started.
   private var runtime: RuntimeFacts?
+  private var survey = WildcardSurvey()
 
   // MARK: Its Node and its pods
 
@@ -104,6 +105,7 @@ final class KubeletRules: ComponentRules {
     supervisor.machine.kubeletRole = supervisor.records.hasKubeletOfWorker.map {
       $0 ? .worker : .controlPlane
     }
+    await surveySearchDomains(on: supervisor)
     guard supervisor.machine.ownRuntime == nil else { return }
     guard state.process == nil || runtime == nil else { return }
     if supervisor.probe.hasRuntime(at: ComponentPlan.defaultRuntime) {
@@ -134,6 +136,35 @@ final class KubeletRules: ComponentRules {
     do { try supervisor.launcher.linkRuntime() } catch {
       supervisor.logger.warning("the metrics of containers will lack their names: \(error)")
     }
+  }
+
+  // MARK: Its search domains
+
+  private func surveySearchDomains(on supervisor: isolated Supervisor) async {
+    // A node on loopback shares its machine, and sends nothing to the machine's network.
+    guard !supervisor.node.address.isLoopback, !supervisor.node.listen.isLoopback else { return }
+    let known = supervisor.records.wildcards ?? []
+    survey = await survey.renewed(for: supervisor.machine, by: supervisor.probe, at: supervisor.now)
+    let found = survey.wildcards(after: known)
+    for domain in found where !known.contains(domain) {
+      supervisor.logger.notice("every name in the search domain \(domain) resolves")
+    }
+    supervisor.records.wildcards = found.isEmpty ? nil : found
+    supervisor.machine.wildcards = found
+  }
+
+  /// Says why pods may get wrong addresses for outside names; nil if they do not.
+  func searchNote(on supervisor: isolated Supervisor) -> String? {
+    guard let plan = supervisor.states[.kubelet]?.plan, plan.flags["resolv-conf"] == nil,
+      !plan.files.contains(.resolver)
+    else { return nil }
+    let wildcards = plan.machine.wildcards
+    guard let domain = wildcards.first, !plan.files.contains(.filteredResolver) else {
+      return survey.doubt(beside: wildcards)
+    }
+    return "every name in the search domain \(domain) resolves, so pods get its address for "
+      + "outside names. To leave it out of new pods: "
+      + "muster set \(SettingTable.rows.skipsWildcards.name)=on"
   }
 
   // MARK: Rollouts
