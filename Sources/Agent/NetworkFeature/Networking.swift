@@ -50,7 +50,11 @@ package struct Networking: AgentFeature {
       PodNetworkProbe(
         components: components, calls: calls,
         pod: SystemProbeSender(in: ProbePlaces.pod, clock: agent.clock), machine: machine,
-        ownPods: OwnPodsProbe(name: components.node.name, pods: LeasedPods(), machine: machine)),
+        ownPods: OwnPodsProbe(name: components.node.name, pods: LeasedPods(), machine: machine),
+        balancers: OwnBalancers(agent),
+        visitor: VisitorProbe(
+          name: components.node.name,
+          outside: SystemProbeSender(in: ProbePlaces.outside, clock: agent.clock))),
     ]
     // A worker calls no kubelets.
     guard let node = try? agent.controlPlane("try members") else { return own }

@@ -18,6 +18,8 @@ package enum ProbeStep: String, Sendable, CaseIterable {
   case machineToPods = "machine-to-pods"
   /// The real pods of a node answer their machine.
   case ownPods = "own-pods"
+  /// A packet from outside the cluster gets from a LoadBalancer's address to its Service.
+  case visitor
   /// A control-plane node connects to the kubelet or the agent of another node.
   case kubelet, agent
 }
@@ -60,6 +62,7 @@ package struct FailedProbe: Codable, Hashable, Sendable {
     case .fullSize: "large packets are lost between pods on \(from) and pods on \(to)"
     case .machineToPods: "the machine \(from) does not reach pods on \(to)"
     case .ownPods: "a pod on \(from) is cut off from its machine"
+    case .visitor: "\(from) does not pass visitors on to a LoadBalancer"
     case .kubelet: "\(from) does not reach the kubelet of \(to), so kubectl logs and exec fail"
     case .agent: "\(from) does not reach the agent of \(to), so volumes and rollouts fail"
     case nil: "the probe \(step) fails from \(from) to \(to)"

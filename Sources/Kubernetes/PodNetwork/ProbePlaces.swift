@@ -46,11 +46,12 @@ package enum ProbePlaces {
           "address add \(gateway)/32 dev \(device)", "link set \(device) up",
           "route replace \(address)/32 dev \(device) proto static",
         ])
-      let inside =
-        [
-          "link set lo up", "address add \(address)/32 dev eth0", "link set eth0 up",
-          "route add \(gateway)/32 dev eth0",
-        ] + (place == pod ? ["route add default via \(gateway)"] : [])
+      var inside = [
+        "link set lo up", "address add \(address)/32 dev eth0", "link set eth0 up",
+        "route add \(gateway)/32 dev eth0", "route add default via \(gateway)",
+      ]
+      // So a pod's packet gets an answer from there only if the node has masqueraded it.
+      if place == outside { inside.append("route replace unreachable \(range)") }
       try await LocalMachine.run(
         ["nsenter", "--net=\(place)", "ip", "-batch", "-"],
         .init(input: inside.joined(separator: "\n") + "\n"))

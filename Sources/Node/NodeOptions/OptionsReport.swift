@@ -36,6 +36,9 @@ package struct OptionsReport: Codable, Sendable {
   /// What an operator wrote in vain.
   package var warnings: [String] { unknownKeys + [ignoredFile].compactMap { $0 } }
 
+  /// The option `listen`; nil if it was not given.
+  package var listen: String? { options.first { $0.name == "listen" }?.value }
+
   /// Describes options that were merged with their file.
   package init(_ merged: AgentOptions, recorded: NodeFile?) {
     file = merged.file

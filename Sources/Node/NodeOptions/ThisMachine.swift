@@ -109,6 +109,12 @@ package enum ThisMachine {
     return out
   }
 
+  /// Returns every address at which this machine takes packets, also the floating ones.
+  package static func allHosts() throws -> [Host] {
+    try System.enumerateDevices().compactMap { $0.address?.ipAddress }
+      .compactMap { try? Host(parsing: $0) }
+  }
+
   /// Returns the networks of a node's addresses and of the machine's default routes. Other links
   /// may be what a network plugin has left behind.
   package static func networks(of hosts: [Host]) -> [AddressRange] {

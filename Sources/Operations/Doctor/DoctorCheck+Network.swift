@@ -13,10 +13,17 @@ extension DoctorCheck {
       guard !host.isLoopback, !facts.addresses.contains(host) else {
         return .pass("\(node.address) is on this machine")
       }
+      if node.isAddressChosen != false, let bound = facts.boundHost, bound != host,
+        bound.isUnspecified || facts.addresses.contains(bound)
+      {
+        return .pass("\(node.address) is not on this machine, and the agent listens on \(bound)")
+      }
       return .warn(
-        "no interface of this machine has \(node.address) (they have: "
+        "no interface of this machine has \(facts.listen ?? node.address) (they have: "
           + facts.addresses.map(\.description).joined(separator: " ")
-          + "); the agent needs --listen to start", next: "ip -brief address")
+          + "), so the node waits for it. To move the node, set `address:` in "
+          + "\(facts.optionsFile ?? facts.path("agent.yaml")), behind NAT also `listen:`, and "
+          + "restart the agent", next: "ip -brief address")
     },
     onState("NET-02", "address in the log") { facts, _ in
       guard let node = facts.node.value, let member = facts.member else {
@@ -186,8 +193,17 @@ extension DoctorFacts {
 
   /// Returns the process that listens on the port, at an address that this node uses.
   func listener(on port: Int) -> ListeningPort? {
-    let own = node.value?.address ?? ""
-    let hosts = [own, "0.0.0.0", "::"] + (isWorker ? ["127.0.0.1", "::1"] : [])
-    return listeners.first { $0.port == port && hosts.contains($0.host) }
+    let atPort = listeners.filter { $0.port == port }
+    guard let bound = boundHost, !bound.isUnspecified else { return atPort.first }
+    var hosts = ["\(bound)", "0.0.0.0", "::"] + (isWorker ? ["127.0.0.1", "::1"] : [])
+    // A name stands for one of the machine's addresses.
+    if case .name = bound { hosts += addresses.map(\.description) }
+    return atPort.first { hosts.contains($0.host) }
   }
+
+  /// The address by which others know this node.
+  var ownHost: Host? { node.value.flatMap { try? Host(parsing: $0.address) } }
+
+  /// The address to which its agent binds.
+  var boundHost: Host? { listen.flatMap { try? Host(parsing: $0) } ?? ownHost }
 }

@@ -32,7 +32,8 @@ extension DoctorFacts {
   }
 
   fileprivate func verdict(on failures: [Alert]) -> DoctorCheck.Verdict {
-    let finding = failures.map(\.text).joined(separator: "\n  ")
+    var finding = failures.map(\.text).joined(separator: "\n  ")
+    if let problem = firewall?.problem { finding += "\n  The firewall cannot be read: \(problem)" }
     let cures = failures.compactMap(\.probe).flatMap(cures)
     guard !cures.isEmpty else {
       let (hint, next) = failures[0].probe.map(nextStep) ?? ("", muster("status"))
@@ -42,40 +43,59 @@ extension DoctorFacts {
     var seen: Set<String> = []
     let commands = cures.flatMap(\.commands).filter { seen.insert($0).inserted }
     let isLasting = commands.allSatisfy { $0.hasPrefix("ufw") || $0.hasPrefix("firewall-cmd") }
-    return .fail(
-      "\(finding)\n  A firewall of this machine drops packets: \(joinedList(names, "and"))"
-        + (isLasting ? "" : ". Add the rules below to its own files too, or they end at a reboot"),
-      fix: commands.joined(separator: " && "))
+    finding += "\n  A firewall of this machine drops packets: \(joinedList(names, "and"))"
+    if !isLasting {
+      finding += ". Add the rules below to its own files too, or they end at a reboot"
+    }
+    if let rule = cures.flatMap(\.rules).max(by: { $0.packets < $1.packets }), rule.packets > 0 {
+      finding += "\n  This rule has refused \(counted(rule.packets, "packet")): \(rule.text)"
+    }
+    return .fail(finding, fix: commands.joined(separator: " && "))
   }
 
-  private typealias Cure = (firewall: Firewall, commands: [String])
+  private struct Cure {
+    let firewall: Firewall
+    let commands: [String]
+    /// The rules of iptables that may be in the way.
+    let rules: [IptablesListing.Rule]
+  }
 
   private func cures(of probe: FailedProbe) -> [Cure] {
-    guard let source = probe.source else { return [] }
-    func cures(at hook: Firewall.Hook, isOfPods: Bool = true, _ commands: (Firewall) -> [String])
-      -> [Cure]
-    {
-      firewall.firewalls(at: hook, isOfPods: isOfPods).map { ($0, commands($0)) }
-        .filter { (cure: Cure) in !cure.commands.isEmpty }
+    guard let source = probe.source, let firewall else { return [] }
+    func cures(
+      at hook: Firewall.Hook, isOfPods: Bool = true, port: Int? = nil,
+      _ commands: (Firewall) -> [String]
+    ) -> [Cure] {
+      let rules = firewall.refusals(at: hook, isOfPods: isOfPods, port: port)
+      return firewall.firewalls(at: hook, isOfPods: isOfPods, port: port)
+        .map { Cure(firewall: $0, commands: commands($0), rules: rules) }
+        .filter { !$0.commands.isEmpty }
     }
     let forwarding = cures(at: .forward) { $0.commands(forwarding: source) }
     switch ProbeStep(rawValue: probe.step) {
     case .kubelet, .agent:
       guard probe.to == node.value?.name, let port = probe.port else { return [] }
-      return cures(at: .input, isOfPods: false) { $0.commands(admitting: source, to: port) }
+      return cures(at: .input, isOfPods: false, port: Int(port)) {
+        $0.commands(admitting: source, to: port)
+      }
     case .dns:
-      return cures(at: .input) { firewall in
+      return cures(at: .input, port: KubernetesNames.dnsPort) { firewall in
         ["udp", "tcp"].flatMap {
           firewall.commands(admittingPods: source, to: KubernetesNames.dnsPort, $0)
         }
       }
     case .service:
       guard !isWorker else { return forwarding }
-      return forwarding + cures(at: .input) { $0.commands(admittingPods: source, to: 6443, "tcp") }
+      return forwarding
+        + cures(at: .input, port: 6443) { $0.commands(admittingPods: source, to: 6443, "tcp") }
     case .outside, .pods, .machineToPods: return forwarding
-    case .start, .fullSize, .ownPods, nil: return []
+    case .start, .fullSize, .ownPods, .visitor, nil: return []
     }
   }
+
+  private static let behindNAT =
+    "A machine behind a NAT that passes nothing in needs a VPN, such as WireGuard, and its address "
+    + "in the VPN as `address:` in agent.yaml"
 
   /// Returns what to do if no firewall of this machine is the cause.
   private func nextStep(after probe: FailedProbe) -> (hint: String, command: String) {
@@ -89,14 +109,17 @@ extension DoctorFacts {
     case .ownPods:
       let hint = "Look at that pod's device, or delete the pod: its successor gets a new one"
       return (hint, "ip route; tc qdisc")
+    case .visitor:
+      let hint = "The Service answers inside the cluster. Look for a rule that takes or drops this"
+      return (hint + " address, or for one that is missing", "iptables-save -c; nft list ruleset")
     case .fullSize: return ("The path takes only smaller ones", muster("set pod-mtu=1200"))
     case .machineToPods: return (elsewhere, muster("set network=tunnel"))
     case .pods:
       let hint = "\(elsewhere). The network between the two has to pass UDP port 8473"
-      return (hint, "ip route show proto 77")
+      return ("\(hint). \(Self.behindNAT)", "ip route show proto 77")
     case .kubelet, .agent:
       let hint = "No firewall of this machine drops that. The network has to pass it, too"
-      return (isOtherEnd ? elsewhere : hint, "ss -ltn")
+      return ("\(isOtherEnd ? elsewhere : hint). \(Self.behindNAT)", "ss -ltn")
     case nil: return ("", muster("status"))
     }
   }

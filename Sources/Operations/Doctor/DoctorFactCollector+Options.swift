@@ -14,6 +14,7 @@ extension DoctorFactCollector {
     do {
       try given.fill(environment: { environment[$0] })
       let options = try given.merged()
+      facts.listen = options.listen
       facts.hasProxy = !(options.hasNoProxy ?? false)
       (facts.options, facts.unknownOptions) = (options, options.warnings)
     } catch {
@@ -25,6 +26,7 @@ extension DoctorFactCollector {
   func checkOptions(_ facts: inout DoctorFacts, running: OptionsReport?) {
     if let running {
       (facts.optionsProblem, facts.unknownOptions) = (running.refusal, running.warnings)
+      facts.listen = running.listen
       facts.optionsFile = running.file == directory.configFile ? nil : running.file
       return
     }

@@ -50,6 +50,8 @@ struct DoctorFactCollector: Sendable {
     async let version = hasSocket ? askAgent(API.version) : nil
     async let options = hasSocket ? askAgent(API.options) : nil
     async let backup = askAgent(API.backup)
+    let hasPods = hasSocket && facts.ownHost?.isLoopback == false
+    async let firewall = hasPods ? FirewallFacts.ofMachine() : nil
     if facts.isControlPlane {
       (facts.log, facts.state) =
         await TimeLimit.runBlocking(.milliseconds(1500), for: "the log") { readLog() }
@@ -73,7 +75,7 @@ struct DoctorFactCollector: Sendable {
     if let proxy = await version?["proxy"] { facts.hasProxy = proxy == "on" }
     checkOptions(&facts, running: await options)
     facts.backup = await backup
-    if !facts.failedProbes.isEmpty { facts.firewall = await FirewallFacts.ofMachine() }
+    facts.firewall = await firewall
     return facts
   }
 

@@ -91,6 +91,7 @@ struct DoctorFacts: Sendable {
   }
   /// A TCP port that a process listens on.
   struct ListeningPort: Sendable, Hashable {
+    /// In the spelling of `Host`.
     var host: String
     var port: Int
     var pid: Int32?
@@ -180,6 +181,8 @@ struct DoctorFacts: Sendable {
   var socketAnswers: Bool?
   /// The options of agent.yaml and the environment; nil if they cannot be read.
   var options: AgentOptions?
+  /// The option `listen` of the running agent, or else of `options`.
+  var listen: String?
   /// The file that is read in place of agent.yaml.
   var optionsFile: String?
   /// Why agent.yaml cannot be used; nil if it can.
@@ -227,8 +230,8 @@ struct DoctorFacts: Sendable {
   /// Whether no node was ever started in the data dir.
   var isFresh = false
 
-  /// Read only if a probe fails.
-  var firewall = FirewallFacts()
+  /// Nil without an agent, and for a node on loopback, which has no network for pods.
+  var firewall: FirewallFacts?
 
   /// The alerts of all running nodes. They are not in the log.
   var alerts: [Alert] { ((agentStatus?.alerts ?? []) + peers.flatMap(\.alerts)).distinct }

@@ -3,6 +3,7 @@
 
 import FoundationEssentials
 import Glibc
+import Membership
 import Platform
 
 enum DoctorProcesses {
@@ -93,14 +94,13 @@ enum DoctorProcesses {
     }
     if bytes.count == 4 { return bytes.map(String.init).joined(separator: ".") }
     guard bytes.count == 16 else { return nil }
-    if bytes.allSatisfy({ $0 == 0 }) { return "::" }
-    if bytes.dropLast().allSatisfy({ $0 == 0 }), bytes[15] == 1 { return "::1" }
     if bytes.prefix(10).allSatisfy({ $0 == 0 }), bytes[10] == 255, bytes[11] == 255 {
       return bytes.suffix(4).map(String.init).joined(separator: ".")
     }
-    return stride(from: 0, to: 16, by: 2).map {
-      String(UInt16(bytes[$0]) << 8 | UInt16(bytes[$0 + 1]), radix: 16)
-    }.joined(separator: ":")
+    let halves = [bytes.prefix(8), bytes.suffix(8)].map { half in
+      half.reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
+    }
+    return Host.ipv6(high: halves[0], low: halves[1]).description
   }
 
   /// Returns the process that has each socket open, by inode. Processes that this user may not

@@ -66,11 +66,15 @@ enum Firewall: Equatable, Sendable {
 
 /// The rules of this machine's firewalls, as their programs print them.
 struct FirewallFacts: Sendable {
-  /// What `iptables -S` and `nft list ruleset` print.
+  /// What `iptables -S -v` and `nft list ruleset` print.
   var iptables = ""
   var nftables = ""
+  /// The table `nat` of iptables.
+  var translations = ""
   var hasUFW = false
   var hasFirewalld = false
+  /// Why one of these could not be read; nil if all could.
+  var problem: String?
 
   /// The tables of muster, kube-proxy and iptables.
   private static let knownTables: Set<Substring> = [
@@ -78,15 +82,35 @@ struct FirewallFacts: Sendable {
   ]
 
   /// Returns those that can stop packets at a hook.
-  /// - Parameter isOfPods: whether muster's rules in iptables accept them before its policy counts.
-  func firewalls(at hook: Firewall.Hook, isOfPods: Bool) -> [Firewall] {
-    let chain = hook.rawValue.uppercased()
-    let stops = iptables.split(separator: "\n").contains { line in
-      let words = line.split(separator: " ")
-      guard words.count > 2, words[1] == chain else { return false }
-      return (words[0] == "-A" || !isOfPods) && words.contains { $0 == "DROP" || $0 == "REJECT" }
-    }
+  /// - Parameters:
+  ///   - isOfPods: whether muster's rules in iptables accept them before its policy counts.
+  ///   - port: the one to which they go; nil for any.
+  func firewalls(at hook: Firewall.Hook, isOfPods: Bool, port: Int? = nil) -> [Firewall] {
+    let stops =
+      !isOfPods && IptablesListing(iptables).dropsByDefault(in: hook.rawValue.uppercased()[...])
+      || !refusals(at: hook, isOfPods: isOfPods, port: port).isEmpty
     return (stops ? [hasUFW ? .ufw : .iptables] : []) + chains(at: hook)
+  }
+
+  /// Returns the rules of iptables that may have refused such packets. Firewalls fill their own
+  /// chains with rules for rare cases, so a rule there counts only once it has matched a packet.
+  func refusals(at hook: Firewall.Hook, isOfPods: Bool, port: Int?) -> [IptablesListing.Rule] {
+    let (table, chain) = (IptablesListing(iptables), hook.rawValue.uppercased()[...])
+    let first = table[chain].prefix { !isOfPods || !$0.isOfMuster }
+    return table.following(Array(first)).filter { rule in
+      // A late packet of a connection that has ended is INVALID, on any machine.
+      rule.refuses && (rule.chain == chain || rule.packets > 0) && !rule.words.contains("INVALID")
+        && port.map(rule.mayMatch) != false
+    }
+  }
+
+  /// Those that an operator would expect to guard the machine's ports.
+  var guardsOfInput: [Firewall] {
+    let table = IptablesListing(iptables)
+    let filters =
+      table.dropsByDefault(in: "INPUT")
+      || table.following(table["INPUT"]).contains(where: \.refuses)
+    return (filters ? [hasUFW ? .ufw : .iptables] : []) + chains(at: .input)
   }
 
   private func chains(at hook: Firewall.Hook) -> [Firewall] {
@@ -113,15 +137,27 @@ struct FirewallFacts: Sendable {
     return found
   }
 
-  /// Reads them. What cannot be read stays empty, and the doctor then names no firewall.
+  /// Reads them. What cannot be read stays empty, and `problem` says why.
   static func ofMachine() async -> FirewallFacts {
-    let quick = ProgramOptions(limit: .seconds(1))
-    // Without a listing, the doctor still reports the failed probe, but names no firewall.
-    async let iptables = try? LocalMachine.run(["iptables", "--wait", "-S"], quick)
-    async let nftables = try? LocalMachine.run(["nft", "--terse", "list", "ruleset"], quick)
-    var facts = FirewallFacts(iptables: await iptables ?? "", nftables: await nftables ?? "")
-    facts.hasUFW = facts.iptables.firstRange(of: "-A INPUT -j ufw-before-input") != nil
+    async let filter = listing(["iptables", "--wait", "-S", "-v"])
+    async let nat = listing(["iptables", "--wait", "-t", "nat", "-S"])
+    async let ruleset = listing(["nft", "--terse", "list", "ruleset"])
+    let all = await [filter, ruleset, nat]
+    var facts = FirewallFacts(
+      iptables: all[0].text, nftables: all[1].text, translations: all[2].text)
+    facts.problem = all.compactMap(\.problem).first
+    // `ufw disable` leaves its chains behind, empty.
+    facts.hasUFW = facts.iptables.firstRange(of: "-A ufw-before-input ") != nil
     facts.hasFirewalld = LocalMachine.find("firewall-cmd") != nil
     return facts
+  }
+
+  private static func listing(_ words: [String]) async -> (text: String, problem: String?) {
+    guard LocalMachine.find(words[0]) != nil else { return ("", nil) }
+    do {
+      return (try await LocalMachine.run(words, ProgramOptions(limit: .milliseconds(2500))), nil)
+    } catch {
+      return ("", "\(error)")
+    }
   }
 }

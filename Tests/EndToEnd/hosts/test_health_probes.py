@@ -71,6 +71,21 @@ def test_firewalls(cluster: Cluster) -> None:
         worker.shell(undo)
 
 
+@pytest.mark.shape(PAIR)
+def test_visitor(cluster: Cluster) -> None:
+    """Health notices a LoadBalancer that answers inside the cluster, and not at its address."""
+    server, worker = cluster.machines[0], cluster.worker
+    server.shell("muster kubectl expose deployment web --name front --type LoadBalancer --port 8090 --target-port 80")
+    fetch = f"curl --silent --max-time 2 {worker.address}:8090"
+    expect("a visitor gets an answer", Machine("desk"), fetch, "web")
+    rule = f"PREROUTING --destination {worker.address} -p tcp --dport 8090 -j DROP"
+    worker.shell(f"iptables -t raw -I {rule}")
+    require_notice("a rule drops the visitors", server, "n4 does not pass visitors on to a LoadBalancer")
+    worker.shell(f"iptables -t raw -D {rule}")
+    require_health(server)
+    server.shell("muster kubectl delete service front")
+
+
 @pytest.mark.shape(TWO_WORKERS)
 def test_broken_node(cluster: Cluster) -> None:
     """A node's pods break in ways that only a trial shows, and health names the step."""

@@ -151,6 +151,18 @@ struct DoctorAdviceTests {
     }
   }
 
+  @Test("An agent behind NAT is looked for where it binds")
+  func behindNAT() throws {
+    var facts = DoctorTests.healthyFacts()
+    var node = try #require(facts.node.value)
+    node.address = "203.0.113.1"
+    facts.node = .value(node)
+    facts.listeners = [25000, 19001, 16443].map { .init(host: "10.0.0.1", port: $0, pid: 4711) }
+    #expect(["NET-01", "NET-03"].map { finding($0, facts)?.level } == [.warn, .fail])
+    facts.listen = "10.0.0.1"
+    #expect(["NET-01", "NET-03"].map { finding($0, facts)?.level } == [.pass, .pass])
+  }
+
   @Test("A worker without a proxy does not need to listen on the API server port")
   func withoutProxy() {
     var worker = DoctorTests.healthyFacts(.worker)

@@ -20,10 +20,14 @@ struct PodNetworkProbe: Keeper {
   let pod: any ProbeSender
   let machine: any ProbeSender
   var ownPods: OwnPodsProbe
+  let balancers: OwnBalancers
+  var visitor: VisitorProbe
   var state = State()
 
   /// A search for the size takes some seconds, and a path does not change often.
   private static let searchInterval = Duration.seconds(30)
+  /// A watch that has failed takes some time to come back.
+  private static let listPatience = Duration.seconds(60)
 
   /// What lasts from one pass to the next.
   struct State {
@@ -38,7 +42,10 @@ struct PodNetworkProbe: Keeper {
   private var clock: any ServiceClock { calls.agent.clock }
   private var logger: Logger { calls.logger }
 
-  func stop() async { shared.answering.replace(by: nil) }
+  func stop() async {
+    shared.answering.replace(by: nil)
+    balancers.stop()
+  }
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
     let demand = await components.probeDemand
@@ -61,10 +68,25 @@ struct PodNetworkProbe: Keeper {
         nameIfExpected: calls.nameIfExpected))
     note(try await ownPods.attempt(), of: .init(.ownPods))
     isWaiting = demand.isNetworkStarting || state.tunnel.isOpen
+    note(await visit(demand, &pass), of: .init(.visitor))
+  }
+
+  private mutating func visit(_ demand: ProbeDemand, _ pass: inout KeeperPass) async -> ProbeOutcome
+  {
+    // Without an API server or kube-proxy, their own reports say why no Service answers.
+    guard case .ready = demand.service else { return .skipped }
+    do {
+      return await visitor.attempt(try balancers.entrances())
+    } catch {
+      let reason = "the LoadBalancers are not known: \(error)"
+      pass.suspect(alert(about: reason, on: pass.node), patience: Self.listPatience)
+      return .skipped
+    }
   }
 
   private mutating func closePorts() {
     shared.answering.replace(by: nil)
+    balancers.stop()
     state.ledger = ProbeLedger()
     state.ports = ProbePorts()
   }

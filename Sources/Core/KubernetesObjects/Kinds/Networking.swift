@@ -10,6 +10,7 @@ package struct Service: APIObject {
     package var externalTrafficPolicy: String?
     package var loadBalancerClass: String?
     package var loadBalancerIP: String?
+    package var loadBalancerSourceRanges: [String]?
 
     package init() {}
   }
