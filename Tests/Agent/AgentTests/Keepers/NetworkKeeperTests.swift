@@ -1,6 +1,8 @@
 import AgentAPI
 import NodeKit
+import NodeOptions
 import Platform
+import PodNetwork
 import Projections
 import Testing
 
@@ -42,6 +44,27 @@ struct NetworkKeeperTests {
       node.components.set(nil)
       await bench.pass(seconds: 5)
       #expect(before["route 10.244.1.0/24"] != nil && node.machine.differences(to: before) == [])
+    }
+  }
+
+  @Test("A pod gets its route back although the probes get no places")
+  func repairWithoutProbes() async throws {
+    try await withNetwork { node, bench in
+      node.machine.facts.withLock { $0["nsenter says"] = "no namespaces" }
+      await bench.pass(seconds: 40)
+      #expect(node.machine.facts.value.keys.contains { $0.hasPrefix("route 10.244.0.5") })
+      #expect(bench.alerts.contains { $0.contains("no namespaces") })
+    }
+  }
+
+  @Test("firewalld lets the pods through, with or without probes", arguments: ["on", "off"])
+  func firewalld(probes: String) async throws {
+    try await withNetwork { node, bench in
+      node.components.set(FakeComponents.network.merging(["probes": probes]) { $1 })
+      node.machine.facts.withLock { $0["firewalld"] = "table inet firewalld {}" }
+      await bench.pass(seconds: 1)
+      #expect(node.machine.facts.value["firewall-cmd --add-source=10.244.0.0/16"] != nil)
+      #expect(TunnelChoice(node.settings.dataDirectory).isTaken)
     }
   }
 

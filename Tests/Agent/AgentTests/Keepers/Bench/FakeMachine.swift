@@ -99,7 +99,9 @@ final class FakeMachine: MachineAccess {
     }
   }
 
-  func find(_ program: String) -> String? { program == "firewall-cmd" ? nil : program }
+  func find(_ program: String) -> String? {
+    program == "firewall-cmd" && facts.value["firewalld"] == nil ? nil : program
+  }
   func device(_ name: String) -> UInt32? { facts.value["device \(name)"].map { _ in 1 } }
 
   func space(at path: String) throws -> DiskSpace {

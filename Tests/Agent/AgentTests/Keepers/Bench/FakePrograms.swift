@@ -49,7 +49,9 @@ struct FakePrograms {
     if options.variables["RESTIC_REPOSITORY"] != nil { return try restic() }
     switch name {
     case "ip", "bridge": return try ip()
+    case "nft" where words.last == "firewalld": return self["firewalld"] ?? ""
     case "nft": return try nft()
+    case "firewall-cmd": self["firewall-cmd \(words.last ?? "")"] = ""
     case "iptables", "iptables-restore": return iptables()
     case "ctr": return ctr()
     case "tar": return try tar()
