@@ -6,7 +6,7 @@ import AgentAPI
 import Certificates
 import DatastoreCopy
 import FoundationEssentials
-import Membership
+package import Membership
 import NodeChanges
 package import NodeFiles
 package import NodeOptions
@@ -18,10 +18,13 @@ extension CheckedBackup {
   ///   - given: the options of the command line.
   ///   - force: whether nodes of the old control plane may still run.
   ///   - isRehearsal: whether the old cluster goes on, and must not notice this one.
+  ///   - changes: settings that replace those in the backup.
+  ///   - newFiles: the files that those settings name.
   /// - Returns: the new node.
   /// - Throws: `Failure` with exit code 3 if something that exists would be lost.
   package func restore(
-    _ given: AgentOptions, force: Bool, isRehearsal: Bool = false, report: (String) -> Void
+    _ given: AgentOptions, force: Bool, isRehearsal: Bool = false,
+    changing changes: [Setting] = [], newFiles: [Digest: [UInt8]] = [:], report: (String) -> Void
   ) async throws -> NodeFile {
     let directory = DataDirectory(given.dataDirectory)
     try directory.requireReadable()
@@ -50,6 +53,11 @@ extension CheckedBackup {
       let programs = ["hooks.d/", "fence"].map { "\(unpacked.path)/\($0)" }
       moves.removeAll { programs.contains(where: $0.from.hasPrefix) }
     }
+    for (digest, bytes) in newFiles {
+      let file = "\(unpacked.settingFiles)/\(digest)"
+      try unpacked.write(bytes, to: file)
+      moves.append((file, "\(directory.settingFiles)/\(digest)"))
+    }
     reportSize(report)
     // Nothing refuses the restore from here on. If it fails, the operator has to repeat it.
     isUnfinished = true
@@ -61,6 +69,7 @@ extension CheckedBackup {
       objects: try unpackObjects(into: unpacked).map { file in { try file.load($0) } },
       moves: moves)
     restored.isRehearsal = isRehearsal
+    restored.settings = changes
     let node = try await Seeding.restore(
       restored, settings, holding: lock,
       reason: "\(isRehearsal ? "a rehearsal with" : "restored from") the backup of \(manifest.time)"

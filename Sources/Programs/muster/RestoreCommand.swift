@@ -1,5 +1,6 @@
 import ArgumentParser
 import Backup
+import Components
 import Membership
 import NodeFiles
 import NodeOptions
@@ -15,8 +16,9 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
       address if the machine has it. Old kubeconfigs stay valid. Workers come back by themselves, \
       so add --rehearsal to try a backup while the cluster lives.
 
-      From the target of the setting backup.to, it also brings back the programs and the images. \
-      Each volume follows once a machine with the name of its node has joined.
+      From the target of the setting backup.to, or a copy of it, it also brings back the programs \
+      and the images. Each volume follows from there once a machine with the name of its node has \
+      joined. That target and its credentials become the settings of the restored cluster.
 
       Examples:
 
@@ -51,19 +53,21 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
     }
     let key = try secret.read(agent.directory, isNew: false)
     try await remote.fetch(from: target, with: key, into: agent.directory, isDryRun: dryRun) {
-      path in
-      try await restore(path, options, shownAs: target.description) { key }
+      path, credentials in
+      try await restore(path, options, from: target, credentials: credentials) { key }
     }
   }
 
+  /// - Parameter credentials: the file for the setting `backup.credentials`.
   private func restore(
-    _ path: String, _ options: AgentOptions, shownAs name: String? = nil,
+    _ path: String, _ options: AgentOptions, from target: BackupTarget? = nil,
+    credentials: [UInt8]? = nil,
     secret: () throws -> BackupSecret
   ) async throws {
     func report(_ line: String) { Terminal.note(escapedForDisplay(line)) }
     let backup = try CheckedBackup(path, report: report, secret: secret)
     let summary =
-      name.map { backup.summary.replacing("\(path) is", with: "\($0) has") } ?? backup.summary
+      target.map { backup.summary.replacing("\(path) is", with: "\($0) has") } ?? backup.summary
     let losses = backup.losses
     Terminal.out(summary + "\n" + losses.map { "Lost: \($0)\n" }.joined())
     guard losses.isEmpty || acceptLoss else {
@@ -72,8 +76,20 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
           + "restore the rest", .damaged)
     }
     if dryRun { return }
+    var changes = target.map { [Setting(SettingKey.backupTarget, $0.description)] } ?? []
+    var files: [Digest: [UInt8]] = [:]
+    if let credentials {
+      let digest = SettingFiles.digest(of: credentials)
+      files[digest] = credentials
+      changes.append(Setting(SettingKey.backupCredentials, SettingKey.value(ofFile: digest)))
+    }
     let first = try await backup.restore(
-      options, force: force, isRehearsal: rehearsal, report: report)
+      options, force: force, isRehearsal: rehearsal, changing: changes, newFiles: files,
+      report: report)
+    if let target {
+      let use = rehearsal ? "" : ", and new backups go there"
+      report("note: backup.to is \(target). The volumes come from there\(use)")
+    }
     if rehearsal {
       report(
         "warning: the applications run here, too, and reach what they always do: mail servers, "

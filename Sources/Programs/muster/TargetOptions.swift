@@ -45,9 +45,10 @@ struct TargetOptions: ParsableArguments {
   }
 
   /// Gets a backup with its programs and images, and has `restore` restore its file.
+  /// - Parameter restore: also gets the credentials, as the file for their setting.
   func fetch(
     from target: BackupTarget, with secret: BackupSecret, into directory: DataDirectory,
-    isDryRun: Bool, restore: (String) async throws -> Void
+    isDryRun: Bool, restore: (String, [UInt8]?) async throws -> Void
   ) async throws {
     guard let key = BackupKey(secret.text) else {
       throw Failure("the key of backups at a target has 64 hex digits, and this is none", .identity)
@@ -81,7 +82,7 @@ struct TargetOptions: ParsableArguments {
       }
       FetchDisplay.restoreSignals()
       if isWhole { try content.install(from: folder) }
-      try await restore(file)
+      try await restore(file, credentials?.file(salt: Random.bytes(16)))
     } catch {
       try directory.removeTree(folder)
       throw error

@@ -13,6 +13,7 @@ extension History {
   ///   - directory: a directory that does not exist yet.
   ///   - owner: the new owner of the log; nil keeps the original one.
   ///   - end: returns one more entry, given the state and the term after the last event.
+  ///   - sequel: returns the entries after that one, given the state with it.
   ///   - progress: is called now and then with the last index read.
   /// - Throws: `LogError`, also `.inUse` if the directory exists; `HistoryError` if an event cannot
   ///   be understood or contradicts earlier ones; `HistoryQueryError` if the new log ends with
@@ -20,6 +21,7 @@ extension History {
   package func restore(
     to directory: String, as owner: LogIdentity? = nil,
     adding end: ((_ state: Cluster, _ term: UInt64) throws -> Entry)? = nil,
+    followedBy sequel: (_ state: Cluster, _ term: UInt64) -> [Entry] = { _, _ in [] },
     progress: (UInt64) -> Void = { _ in }
   ) throws {
     guard let hash = try source.chainHash(at: first - 1) else {
@@ -49,6 +51,7 @@ extension History {
         throw HistoryQueryError("no term can follow \(copy.term), at index \(head)", .damaged)
       }
       _ = try copy.append(end(state, copy.term))
+      for entry in copy.state.map({ sequel($0, copy.term) }) ?? [] { _ = try copy.append(entry) }
     }
     try copy.finish()
     let newLog = try EventLog.open(directory: directory, mode: .readOnly)

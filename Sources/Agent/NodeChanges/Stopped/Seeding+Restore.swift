@@ -1,12 +1,16 @@
 // Begins a cluster with what was unpacked from a backup.
 
+import AgentAPI
 package import Certificates
 package import Datastore
 package import Membership
 package import NodeFiles
 package import NodeOptions
 import Platform
+import Raft
+import Replication
 import Reports
+import Schema
 
 /// What a new cluster takes from a backup.
 package struct RestoredContent {
@@ -19,6 +23,8 @@ package struct RestoredContent {
   private let whole: Formation.FirstDatastore
   /// Whether the old cluster goes on, and must not hear of this one.
   package var isRehearsal: Bool = false
+  /// Values that replace those of the old cluster. They must restart no component.
+  package var settings: [Setting] = []
   private let moves: [(from: String, to: String)]
 
   /// Describes an unpacked backup.
@@ -57,6 +63,25 @@ package struct RestoredContent {
         }
         try load(part)
       }
+    }
+  }
+
+  /// Returns a finished rollout of the `settings` that differ. It is in the log before the agent
+  /// starts, so nothing ever runs with the old values.
+  func entries(after state: Cluster, term: UInt64, on node: String) -> [Entry] {
+    let changes = settings.filter { state.setup[$0.key] != $0.value }
+    guard !changes.isEmpty, state.setup.since != nil else { return [] }
+    let first = state.lastIndex + 1
+    let events: [SetupEvent] = [
+      .rolloutBegun(RolloutPlan(changing: changes)),
+      .rolloutAdvanced(RolloutPosition(after: first, stage: .finished)),
+    ]
+    return zip(first..., events).map { index, event in
+      let envelope = Envelope(
+        time: state.lastTime, command: .generate(), fingerprint: 0,
+        actor: "\(LocalClient.user)@\(node)", reason: "given to muster restore",
+        event: .setup(event))
+      return Entry(index: index, term: term, kind: .normal, payload: envelope.encoded())
     }
   }
 

@@ -221,6 +221,7 @@ package struct Seeding {
           index: history.head + 1, term: term + 1, kind: .change,
           change: ConfigurationChange(of: event, in: state), payload: envelope.encoded())
       },
+      followedBy: { restored?.entries(after: $0, term: $1, on: settings.name) ?? [] },
       progress: { index in
         if index.isMultiple(of: 100_000) { report("written: \(index) of \(history.head) events") }
       })

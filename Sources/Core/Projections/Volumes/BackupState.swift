@@ -12,9 +12,15 @@ extension KubernetesSetup {
   /// Whether this cluster only tries the backup of another one, which goes on.
   package var isRehearsal: Bool { ancestors.last?.goesOn == true }
 
+  /// Whether this cluster was restored, and no operator has named a target since. `muster restore`
+  /// itself names one in the event after `cluster.imported`.
+  package var hasInheritedTarget: Bool {
+    ancestors.last.map { backupTargetIndex <= $0.lastIndex + 2 } ?? false
+  }
+
   /// Whether rounds are taken. A rehearsal only reads the target that it has inherited.
   package var takesBackups: Bool {
-    self[\.backupTarget] != nil && !(isRehearsal && backupTargetIndex < lastForeignRound)
+    self[\.backupTarget] != nil && !(isRehearsal && hasInheritedTarget)
   }
 
   /// The outcome of this cluster's last round to the present target.
@@ -24,7 +30,8 @@ extension KubernetesSetup {
 
   /// Returns the newest backup that the target has of a volume, or of the cluster.
   package func newestBackup(of name: String) -> SavedData? {
-    volumes.saved[name].flatMap { $0.index > backupTargetIndex ? $0.value : nil }
+    // A round to the earlier target may have ended after the change began.
+    savedRound(of: name) > backupTargetIndex ? volumes.saved[name]?.value : nil
   }
 
   /// Returns the index of the round in which the newest backup began; 0 if there is none.
