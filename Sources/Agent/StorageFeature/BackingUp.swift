@@ -23,8 +23,28 @@ struct BackingUp: FeatureOperation {
         "this cluster is a rehearsal, and only reads \(target). For backups of its own, name "
           + "another target: muster set backup.to=TARGET", .refused)
     }
+    guard request.checksAll == true else {
+      let earliest = request.isFresh ? first.lastIndex : first.setup.lastForeignRound
+      return try await save(to: target, after: earliest, first, on: node, actor: actor, report)
+    }
+    let problems = try await FullCheck(agent: agent, cluster: first).run(report)
+    for line in problems { report(ProgressLine(progress: "warning: \(line)")) }
+    let checked = await node.cluster().lastIndex
+    try await save(to: target, after: checked, first, on: node, actor: actor, report)
+    guard problems.isEmpty else {
+      throw Failure(
+        "not all earlier backups were found whole. Check the target's disk. To see which ones "
+          + "are still damaged: muster volume list CLAIM", .damaged)
+    }
+    report(ProgressLine(output: "All backups at the target are whole."))
+  }
+
+  /// Has everything saved in rounds that begin after an index.
+  private func save(
+    to target: BackupTarget, after earliest: UInt64, _ first: Cluster,
+    on node: any ControlPlaneAccess, actor: String, _ report: ProgressHandler
+  ) async throws {
     report(ProgressLine(progress: "save the volumes and the cluster to \(target)"))
-    let earliest = request.isFresh ? first.lastIndex : first.setup.lastForeignRound
     var cluster = try await round(after: earliest, on: node, actor: actor, report)
     cluster = try await awaitSlow(in: cluster, since: earliest, on: node, report)
     // A backup that began before this command lacks the latest writes.

@@ -1,4 +1,6 @@
 import AgentAPI
+import Logging
+import Membership
 import NodeKit
 import Platform
 import Projections
@@ -10,14 +12,28 @@ struct CopyKeeper: Keeper, FeatureOperation {
   let duty = "delete unused copies of volumes"
   let longestPass = Duration.seconds(3600)
   let agent: any NodeAccess
+  /// When it next asks the cluster which claims have turned their backups off.
+  var nextQuestion = Duration.zero
 
-  func pass(_ pass: inout KeeperPass) async throws {
+  mutating func pass(_ pass: inout KeeperPass) async throws {
     let folders = VolumeFolders(directory)
     pass.again(after: .seconds(5))
     try await StandingCopies(folders).tidy(at: pass.clock.wall)
     for folder in try await TransferFolder.all(in: folders)
     where try await agent.place(of: folder.volume).way?.group != folder.group {
       try await folder.remove()
+    }
+    guard pass.clock.time >= nextQuestion else { return }
+    try await StandingCopies(folders).remove(where: isOptedOut)
+    nextQuestion = pass.clock.time + .seconds(300)
+  }
+
+  private func isOptedOut(_ volume: String) async throws -> Bool {
+    do { return try await agent.place(of: volume).isOptedOut == true } catch
+      where error.exitStatus.mayPass
+    {
+      logger.debug("the copy of \(volume) stays until the cluster answers: \(error)")
+      return false
     }
   }
 }

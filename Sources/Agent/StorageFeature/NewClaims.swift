@@ -6,6 +6,7 @@ import KubernetesObjects
 import Membership
 import NodeKit
 import Platform
+import Projections
 
 /// The claims that get their first volume from a restore. Each names that volume from the start, so
 /// no pod ever gets an empty one in its place.
@@ -16,6 +17,7 @@ struct NewClaims: FeatureOperation {
   let agent: any NodeAccess
   /// With the claim as it exists, if it does.
   private var claims: [(wanted: PersistentVolumeClaim, present: PersistentVolumeClaim?)] = []
+  private var classes = ObjectList<StorageClass>()
 
   init(for change: VolumeChange, _ agent: any NodeAccess) async throws {
     self.agent = agent
@@ -42,6 +44,8 @@ struct NewClaims: FeatureOperation {
       claim.spec.volumeName = claim.spec.volumeName ?? "pvc-\(id)"
       claims.append((claim, all[name]))
     }
+    guard claims.contains(where: { $0.present != nil }) else { return }
+    classes = ObjectList(try await agent.kubernetes.list(StorageClass.all))
   }
 
   /// What stands for their volumes in a plan.
@@ -55,6 +59,31 @@ struct NewClaims: FeatureOperation {
     }
   }
 
+  /// Adds what becomes of these claims to their plans. A trial's volume is never retained.
+  func completing(_ plans: [TransferPlanning.Planned]) -> [TransferPlanning.Planned] {
+    var plans = plans
+    for (place, plan) in plans.enumerated() {
+      guard let (claim, present) = claims.first(where: { $0.0.fullName == plan.transfer.claim })
+      else { continue }
+      let saved = plan.isOriginal ? plan.shape?.reclaimPolicy : nil
+      let policy = present.flatMap { classes[$0.spec.storageClassName]?.reclaimPolicy }
+      let wishes = [saved, policy]
+      if wishes.contains("Retain") { plans[place].transfer.reclaimPolicy = "Retain" }
+      guard present == nil else { continue }
+      if !plan.isOriginal {
+        plans[place].sentence +=
+          "\nnote: the new claim gets backups of its own, which outlast it. For a mere trial: "
+          + "muster kubectl annotate -n \(claim.metadata.namespace) pvc/\(claim.metadata.name) "
+          + "muster/backup=off"
+      } else if plan.shape == nil {
+        plans[place].sentence +=
+          "\nwarning: that backup does not describe its claim, so the claim gets the class "
+          + "hostpath, and no labels. To avoid that, first create the claim without its pods"
+      }
+    }
+    return plans
+  }
+
   func create(for plans: [TransferPlanning.Planned]) async throws {
     for (var claim, present) in claims {
       let plan = plans.first { $0.transfer.claim == claim.fullName }
@@ -62,6 +91,7 @@ struct NewClaims: FeatureOperation {
       if present == nil {
         let size = plan?.size ?? 0
         claim.spec.resources.requests["storage"] = "\(size >> 30 + 1)Gi"
+        if let plan { plan.shape?.apply(to: &claim, isOriginal: plan.isOriginal) }
       }
       do {
         let outcome = try await agent.kubernetes.perform(

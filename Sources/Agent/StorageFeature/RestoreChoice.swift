@@ -10,13 +10,18 @@ struct RestoreChoice {
   private let change: VolumeChange
   /// By claims, the newest first.
   private var candidates: [String: [StoredBackup]] = [:]
+  /// The cluster's own backups, also those that `--snapshot` rules out.
+  private var history: [String: [StoredBackup]] = [:]
   private var foreign: [String: [StoredBackup]] = [:]
   private var chosen: [String: StoredBackup] = [:]
 
-  /// - Parameter volumes: all volumes that Kubernetes has.
-  init(for change: VolumeChange, among volumes: [PersistentVolume], _ search: BackupSearch)
-    async throws
-  {
+  /// - Parameters:
+  ///   - volumes: all volumes that Kubernetes has.
+  ///   - optedOut: those of them that get no backups.
+  init(
+    for change: VolumeChange, among volumes: [PersistentVolume], optedOut: Set<String>,
+    _ search: BackupSearch
+  ) async throws {
     self.change = change
     for (claim, original) in zip(change.claims, change.originals ?? change.claims) {
       guard original.contains("/") else {
@@ -35,6 +40,7 @@ struct RestoreChoice {
       }
       candidates[claim] = all
     }
+    history = candidates.mapValues { $0.filter { $0.belongs(to: search.cluster) } }
     if let id = change.snapshot {
       let named = Set(candidates.values.joined().filter { $0.id.hasPrefix(id) }.map(\.moment))
       guard named.count == 1 else {
@@ -45,9 +51,9 @@ struct RestoreChoice {
       candidates = candidates.mapValues { $0.filter { named.contains($0.moment) } }
     } else {
       foreign = candidates.mapValues { $0.filter { !$0.belongs(to: search.cluster) } }
-      candidates = candidates.mapValues { $0.filter { $0.belongs(to: search.cluster) } }
+      candidates = history
     }
-    chosen = BackupChoice.together(among: candidates, upTo: latest)
+    chosen = BackupChoice.together(among: candidates, upTo: latest, optedOut: optedOut)
   }
 
   private var latest: Timestamp? { change.latest.map { Timestamp(milliseconds: $0) } }
@@ -69,13 +75,43 @@ struct RestoreChoice {
         + ". See: muster volume list" + (original.contains("/") ? " \(original)" : ""), .refused)
   }
 
+  /// Returns the newest shape that the backups of a claim have, up to the chosen one.
+  func shape(for claim: String) -> ClaimShape? {
+    let older = candidates[claim]?.drop { $0 != chosen[claim] }
+    return older?.lazy.compactMap(\.shape).first
+  }
+
+  /// Names the whole backups that are newer than the chosen one.
+  private func passedOver(by backup: StoredBackup, of claim: String) -> [String] {
+    let all = history[claim] ?? []
+    let newer = all[..<(all.firstIndex(of: backup) ?? 0)].filter { $0.damaged == nil }
+    guard let newest = newer.first else { return [] }
+    let count = counted(newer.count, "newer backup")
+    guard change.snapshot == nil,
+      let allowed = newer.first(where: { $0.latestTime <= latest ?? $0.latestTime })
+    else { return ["note: it passes over \(count), up to \(newest.time.rfc3339)"] }
+    let from = allowed.claim == claim ? "" : " --from \(allowed.volume)"
+    return [
+      "warning: it passes over \(count), since the other claims lack those moments. For that of "
+        + "\(allowed.time.rfc3339) alone: muster volume restore \(claim)\(from) --snapshot "
+        + allowed.shortID
+    ]
+  }
+
   /// Returns what the operator should know about the backup for a claim.
   func remarks(for claim: String) -> [String] {
     guard let backup = chosen[claim], let all = candidates[claim] else { return [] }
     var lines: [String] = []
-    if !Set(backup.companions).isSubset(of: chosen.values.map(\.volume)) {
+    let others = Set(backup.companions + backup.bystanders)
+    if !others.isSubset(of: chosen.values.map(\.volume)) {
       lines.append("warning: its pod has other volumes, which do not go back with it")
     }
+    let apart = chosen.filter { others.contains($1.volume) && $1.moment != backup.moment }
+    if !apart.isEmpty {
+      lines.append(
+        "warning: its pod also has \(shortList(apart.keys.sorted())), from another moment")
+    }
+    lines += passedOver(by: backup, of: claim)
     if let wrong = all.first(where: { $0.correctedTime != nil }) {
       lines.append(
         "warning: a wrong clock has dated a backup \(wrong.time.rfc3339); the log's order counts")

@@ -17,6 +17,9 @@ struct TransferPlanning: FeatureOperation {
     var size: Int64?
     /// What it does, for the operator.
     var sentence: String
+    /// For a new claim: what it was like, and whether it has the name of the saved one.
+    var shape: ClaimShape?
+    var isOriginal = false
   }
 
   let agent: any NodeAccess
@@ -38,10 +41,15 @@ struct TransferPlanning: FeatureOperation {
       ? try await planMove(change, check) : try await planRestore(change, check)
     for (id, own) in Dictionary(grouping: plans, by: \.transfer.to) {
       guard let target = check.cluster.node(id) else { continue }
-      let folder = try await requireRoom(for: own, on: target, isForced: change.isForced)
-      for (place, plan) in plans.enumerated()
-      where plan.transfer.to == id && plan.transfer.path.isEmpty {
-        plans[place].transfer.path = "\(folder)/\(plan.transfer.volume)"
+      let inventory = try await requireRoom(for: own, on: target, isForced: change.isForced)
+      for (place, plan) in plans.enumerated() where plan.transfer.to == id {
+        if plan.transfer.isRestore, inventory.links?.contains(plan.transfer.volume) == true {
+          plans[place].sentence +=
+            "\nwarning: its folder is a link, and only that link goes to the trash. The restored "
+            + "data will be on the disk of \(inventory.folder)"
+        }
+        guard plan.transfer.path.isEmpty else { continue }
+        plans[place].transfer.path = "\(inventory.folder)/\(plan.transfer.volume)"
         plans[place].transfer.from = target.name
       }
     }
@@ -118,9 +126,9 @@ struct TransferPlanning: FeatureOperation {
     return transfer
   }
 
-  /// - Returns: the folder of that node's volumes.
+  /// - Returns: what that node has.
   private func requireRoom(for plans: [Planned], on target: Member, isForced: Bool) async throws
-    -> String
+    -> VolumeInventory
   {
     let inventory = try await calls.inventory(of: VolumeInventory.onlyRoom, on: target)
     if let odd = plans.first(where: {
@@ -131,7 +139,7 @@ struct TransferPlanning: FeatureOperation {
           + "cannot change. Choose a node with the same data directory", .refused)
     }
     let size = plans.compactMap(\.size).reduce(0, &+)
-    guard let room = inventory.room, room < size, !isForced else { return inventory.folder }
+    guard let room = inventory.room, room < size, !isForced else { return inventory }
     throw Failure(
       "the data takes \(VolumeList.text(ofSize: size)), and \(target.name) has room for "
         + "\(VolumeList.text(ofSize: room)) in \(inventory.folder), beyond the reserve that "
@@ -196,34 +204,65 @@ struct TransferPlanning: FeatureOperation {
   {
     let cluster = check.cluster
     let existing = try await agent.kubernetes.list(PersistentVolume.allManaged)
+    let claims = try await agent.kubernetes.list(PersistentVolumeClaim.all)
     let choice = try await RestoreChoice(
       for: change, among: existing,
+      optedOut: Set(claims.filter(\.isOptedOut).compactMap(\.spec.volumeName)),
       BackupSearch(agent: agent, cluster: cluster))
     let targets = try await targets(for: change, check) { volume in
       guard newVolumes.contains(volume) else { return volume.node(in: cluster) }
       // Its pod may not exist now, but will need these volumes too.
-      let companions = try choice.backup(for: volume.claim).companions
-      return existing.first { companions.contains($0.fullName) }?.node(in: cluster)
-    }
-    return try targets.map { volume, target in
       let backup = try choice.backup(for: volume.claim)
-      var transfer = transfer(of: volume, to: target, .backup(snapshot: backup.id), in: cluster)
-      let moment = "\(backup.time.rfc3339)\(backup.kind.mark) on \(target.name)"
-      var sentence = "\(volume.claim) goes back to \(moment)"
-      if backup.volume != volume.fullName {
-        transfer.original = backup.volume
-        sentence =
-          "\(volume.claim) gets the data that \(backup.claim) (\(backup.volume)) had at \(moment)"
-      } else if backup.correctedTime == nil {
-        sentence +=
-          ", without the writes of the last "
-          + "\(VolumeList.Backup(backup, for: cluster, now: .now).span)"
-      }
-      if let size = backup.size { sentence += "; that backup has \(VolumeList.text(ofSize: size))" }
-      if check.isInReach(volume) { sentence += "; the present folder goes to the trash" }
-      let lines = [escapedForDisplay(sentence)] + choice.remarks(for: volume.claim)
-      return Planned(transfer: transfer, size: backup.size, sentence: lines.joined(separator: "\n"))
+      let others = backup.companions + backup.bystanders
+      return existing.first { others.contains($0.fullName) }?.node(in: cluster)
     }
+    let backups = try targets.map { try choice.backup(for: $0.0.claim) }
+    // A claim that has its folder needs no other one, and neither does a trial.
+    let needy = zip(targets.map(\.0), backups).filter {
+      !check.isInReach($0) && $0.claim == $1.claim
+    }
+    let survivors =
+      needy.isEmpty ? nil : await SurvivingFolders(among: existing, in: cluster, agent)
+    return zip(targets, backups).map { way, backup in
+      let (volume, target) = way
+      var plan = plan(for: volume, on: target, from: backup, check)
+      var lines = choice.remarks(for: volume.claim)
+      if let survivors, needy.contains(where: { $0.0 == volume }) {
+        lines += survivors.remarks(beside: backup)
+      }
+      if newVolumes.contains(volume) {
+        let earlier = existing.first { $0.fullName == backup.volume }
+        plan.shape = choice.shape(for: volume.claim) ?? earlier.map { ClaimShape(of: nil, $0) }
+        plan.isOriginal = backup.claim == volume.claim
+      }
+      plan.sentence = ([plan.sentence] + lines).map { escapedForDisplay($0) }.joined(
+        separator: "\n")
+      return plan
+    }
+  }
+
+  private func plan(
+    for volume: PersistentVolume, on target: Member, from backup: StoredBackup,
+    _ check: TransferCheck
+  ) -> Planned {
+    let cluster = check.cluster
+    var transfer = transfer(of: volume, to: target, .backup(snapshot: backup.id), in: cluster)
+    let moment = "\(backup.time.rfc3339)\(backup.kind.mark) on \(target.name)"
+    var sentence = "\(volume.claim) goes back to \(moment)"
+    var age = ", without the writes of the last "
+    let span = VolumeList.Backup(backup, for: cluster, now: .now).span
+    if backup.volume == volume.fullName {
+      age += span
+    } else {
+      transfer.original = backup.volume
+      sentence =
+        "\(volume.claim) gets the data that \(backup.claim) (\(backup.volume)) had at \(moment)"
+      age = ", which is \(span) old"
+    }
+    if backup.correctedTime == nil { sentence += age }
+    if let size = backup.size { sentence += "; that backup has \(VolumeList.text(ofSize: size))" }
+    if check.isInReach(volume) { sentence += "; the present folder goes to the trash" }
+    return Planned(transfer: transfer, size: backup.size, sentence: sentence)
   }
 
   /// Without `--node`, a volume stays on its node if that is up. The others go to one node.

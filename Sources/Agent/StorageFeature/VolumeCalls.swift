@@ -1,5 +1,9 @@
 package import AgentAPI
 import Components
+import Controllers
+import KubernetesClient
+import KubernetesObjects
+import Logging
 package import Membership
 import NodeFiles
 package import NodeKit
@@ -60,11 +64,13 @@ package struct VolumeCalls: FeatureOperation {
     } catch {
       return VolumeJobResult(problem: "\(error)")
     }
+    let shapes = await shapes(for: job)
     var silence = Deadline(after: Self.silenceLimit)
     while true {
       switch job {
       case .saveVolumes(let round, _), .saveCluster(let round):
         request.terms = BackupTerms(for: names, round: round, in: cluster, at: .now)
+        request.terms?.shapes = shapes
       case .transfer, .receive, .retire: break
       }
       do {
@@ -78,6 +84,33 @@ package struct VolumeCalls: FeatureOperation {
       }
       try Task.checkCancellation()
     }
+  }
+
+  /// Returns the shapes of the claims that a job saves. The data is worth saving without them.
+  private func shapes(for job: VolumeJob) async -> [String: ClaimShape] {
+    guard case .saveVolumes(_, let volumes) = job else { return [:] }
+    var shapes: [String: ClaimShape] = [:]
+    for volume in volumes {
+      do {
+        shapes[volume.name] = try await TimeLimit.require(.seconds(10), of: "the API server") {
+          try await shape(of: volume.name)
+        }
+      } catch {
+        logger.notice("the backup of \(volume.claim) does not describe its claim: \(error)")
+      }
+    }
+    return shapes
+  }
+
+  private func shape(of name: String) async throws -> ClaimShape {
+    let client = agent.kubernetes
+    guard let volume = try await client.get(PersistentVolume.self, named: name) else {
+      throw Failure("its volume is deleted")
+    }
+    let owner = volume.spec.claimRef
+    return ClaimShape(
+      of: try await client.get(PersistentVolumeClaim.self, named: owner.name, in: owner.namespace),
+      volume)
   }
 
   private static func repositories(for job: VolumeJob, in cluster: Cluster) -> [String] {

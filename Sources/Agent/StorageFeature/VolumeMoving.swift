@@ -27,7 +27,7 @@ struct VolumeMoving: FeatureOperation {
       new = try await NewClaims(for: change, agent)
       let planning = TransferPlanning(agent, adding: new.volumes)
       check = try await planning.check(change.claims, in: cluster)
-      plans = try await planning.plans(for: change, check)
+      plans = new.completing(try await planning.plans(for: change, check))
     } catch {
       let isRefusal = error is TransferCheck.Obstacle
       throw Failure("nothing was changed: \(error)", isRefusal ? .refused : error.exitStatus)
@@ -58,7 +58,14 @@ struct VolumeMoving: FeatureOperation {
       try await agent.append(
         .volume(.moving(plan.transfer)), actor: actor, reason: change.reason)
     }
-    var failures = try await follow(plans.map(\.transfer), on: node, report)
+    let transfers = plans.map(\.transfer)
+    let outcome = try await follow(transfers, on: node, report)
+    var failures = outcome.failures
+    if failures.isEmpty, !change.isForced {
+      try await MoveProof(agent: agent, transfers: transfers, actor: actor)
+        .requirePods(check.endingPods.count, report)
+    }
+    for line in outcome.arrivals { report(ProgressLine(output: line)) }
     guard !failures.isEmpty else { return }
     do { try await new.withdraw() } catch {
       failures.append("The new claims are not deleted: \(error)")
@@ -68,16 +75,17 @@ struct VolumeMoving: FeatureOperation {
 
   // MARK: Transfers that are under way
 
-  /// - Returns: a line for each that has failed.
+  /// - Returns: a line for each.
   private func follow(
     _ transfers: [VolumeTransfer], on node: any ControlPlaneAccess, _ report: ProgressHandler
-  ) async throws -> [String] {
+  ) async throws -> (arrivals: [String], failures: [String]) {
     _ = try await agent.confirmed(to: "follow the volumes, which go on")
     let activity = "the data is on its way, or the pods are ending"
     let cluster = try await agent.follow(node, while: activity, report) { cluster in
       let isMoving = transfers.contains { cluster.setup.volumes.transfers[$0.volume]?.value == $0 }
       return isMoving ? nil : cluster
     }
+    var arrivals: [String] = []
     var failures: [String] = []
     for transfer in transfers {
       guard let placement = cluster.setup.volumes.placements[transfer.volume]?.value else {
@@ -90,10 +98,9 @@ struct VolumeMoving: FeatureOperation {
       }
       try await awaitObject(of: placement)
       let state = transfer.isRestore ? "is restored on" : "is on"
-      report(
-        ProgressLine(output: "\(transfer.claim) \(state) \(placement.node), where its pods start."))
+      arrivals.append("\(transfer.claim) \(state) \(placement.node), where its pods start.")
     }
-    return failures
+    return (arrivals, failures)
   }
 
   /// Waits some seconds until Kubernetes shows the volume on its node, for the next command.

@@ -40,18 +40,35 @@ package struct VolumeQueries: FeatureOperation {
       row.backup = .init(at: data.time, data.kind, now: .now)
       list.deleted.append(row)
     }
+    list.copies = []
     for (node, inventory) in inventories.sorted(by: { $0.key < $1.key }) {
-      list.strays += list.strays(in: inventory, on: node, cluster)
-      for var entry in inventory.trash {
-        let name = String(entry.path.split(separator: "/").last?.prefix { $0 != "." } ?? "")
-        entry.node = node
-        entry.claim =
-          list.volumes.first { $0.volume == name }?.claim
-          ?? (state.deleted[name] ?? state.saved[name])?.value.claim
-        list.trash.append(entry)
-      }
+      add(inventory, of: node, to: &list, cluster)
     }
     return list
+  }
+
+  /// Adds the folders that a node has beside its volumes.
+  private func add(
+    _ inventory: VolumeInventory, of node: String, to list: inout VolumeList, _ cluster: Cluster
+  ) {
+    let state = cluster.setup.volumes
+    let rows = list.volumes
+    func claim(at path: String) -> String? {
+      let name = VolumeInventory.volume(at: path)
+      return rows.first { $0.volume == name }?.claim
+        ?? (state.deleted[name] ?? state.saved[name])?.value.claim
+    }
+    list.strays += list.strays(in: inventory, on: node, cluster)
+    for var entry in inventory.trash {
+      entry.node = node
+      entry.claim = claim(at: entry.path)
+      list.trash.append(entry)
+    }
+    for var copy in inventory.copies ?? [] {
+      copy.node = node
+      copy.claim = claim(at: copy.path)
+      list.copies?.append(copy)
+    }
   }
 
   private func narrow(_ list: inout VolumeList, to claim: String, in cluster: Cluster) async throws
@@ -72,24 +89,29 @@ package struct VolumeQueries: FeatureOperation {
       "no claim \(quoted(claim)) has a volume of muster's. See: muster volume list", .usage)
   }
 
-  /// The log of a restored cluster lacks the end of the round from which it comes. So the target
-  /// has newer backups than it knows.
+  /// The log of a restored cluster lacks the end of the round from which it comes, and knows
+  /// nothing about a copy of the target. So the list has what a restore would choose there.
   private func correctInheritedAges(in list: inout VolumeList, _ cluster: Cluster) async {
-    guard let ancestor = cluster.setup.ancestors.last,
-      cluster.setup.backupTargetIndex < ancestor.lastIndex
-    else { return }
+    guard let ancestor = cluster.setup.ancestors.last, cluster.setup.hasInheritedTarget else {
+      return
+    }
     let deadline = Deadline(after: .seconds(20))
-    for (place, row) in list.volumes.enumerated()
-    where !row.isOptedOut && cluster.setup.savedRound(of: row.volume) <= ancestor.lastIndex {
+    var all: [String: [StoredBackup]] = [:]
+    for row in list.volumes where cluster.setup.savedRound(of: row.volume) <= ancestor.lastIndex {
       do {
         let backups = try await TimeLimit.require(deadline.remaining, of: "the target") {
           try await BackupSearch(agent: agent, cluster: cluster).backups(of: row.volume)
         }
-        list.volumes[place].show(backups, in: cluster)
-        list.volumes[place].backups = nil
+        all[row.volume] = backups.filter { $0.belongs(to: cluster) }
       } catch {
-        return logger.notice("some backups may be newer than the list says: \(error)")
+        logger.notice("some backups may be newer than the list says: \(error)")
+        break
       }
+    }
+    let optedOut = Set(list.volumes.filter(\.isOptedOut).map(\.volume))
+    let chosen = BackupChoice.together(among: all, upTo: nil, optedOut: optedOut)
+    for (place, row) in list.volumes.enumerated() where all[row.volume] != nil {
+      list.volumes[place].backup = chosen[row.volume].map { .init($0, for: cluster, now: .now) }
     }
   }
 
@@ -150,9 +172,17 @@ package struct VolumeQueries: FeatureOperation {
   }
 }
 
+extension VolumeInventory {
+  /// Returns the volume that a copy or a folder in the trash is of.
+  static func volume(at path: String) -> String {
+    String(path.split(separator: "/").last?.prefix { $0 != "." } ?? "")
+  }
+}
+
 extension VolumeList.Row {
   fileprivate mutating func show(_ stored: [StoredBackup], in cluster: Cluster) {
-    let newest = stored.first { $0.damaged == nil && $0.belongs(to: cluster) }
+    let own = stored.filter { $0.belongs(to: cluster) }
+    let newest = BackupChoice.together(among: [claim: own], upTo: nil)[claim]
     backups = stored.map { .init($0, for: cluster, now: .now) }
     backup = newest.map { .init($0, for: cluster, now: .now) }
   }

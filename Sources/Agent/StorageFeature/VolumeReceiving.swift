@@ -55,10 +55,14 @@ struct VolumeReceiving: FeatureOperation {
       }
       let query = "volume=\(percentEncoded(folder.volume))"
       try await folder.receive { since, pass, pipe in
-        try await pull(
-          API.volumeChanges.query("\(query)&since=\(since)&pass=\(pass)"), from: source, into: pipe)
+        let route = API.volumeChanges.query("\(query)&since=\(since)&pass=\(pass)")
+        do { try await pull(route, from: source, into: pipe) } catch
+          where error.exitStatus == .unreachable
+        {
+          throw await senderError(of: route, at: source) ?? error
+        }
       }
-      if isLast { try await folder.verify { try await digest(query, at: source) } }
+      if isLast { try await folder.verify { try await digest(query + "&aliases=no", at: source) } }
     }
   }
 
@@ -144,6 +148,20 @@ struct VolumeReceiving: FeatureOperation {
       }
     }
     try await pipe.write(part)
+  }
+
+  /// Returns why the sender has broken a pass off; nil if it does not say that.
+  private func senderError(of route: API.Get<[UInt8]>, at source: NodeAddress) async -> (any Error)?
+  {
+    do {
+      // A sender that has met no error begins the pass again.
+      try await agent.caller.stream(route, from: source, silence: .seconds(5)) { _ in
+        throw CancellationError()
+      }
+      return nil
+    } catch {
+      return (error as? APIError)?.code == VolumeSending.unsent ? error : nil
+    }
   }
 
   private func digest(_ query: String, at source: NodeAddress) async throws -> String {

@@ -11,6 +11,12 @@ struct VolumeSending: FeatureOperation {
   /// The code of the answer that pods still have the volume mounted.
   static let busy = "volume-busy"
 
+  /// The code of the answer that says why a pass has broken off.
+  static let unsent = "volume-unsent"
+  /// The last pass of each volume that has failed. A stream has no place for its error, so the
+  /// receiver asks for the same pass again, and gets this.
+  private static let failures = Shared<[String: (pass: UInt64, reason: String)]>([:])
+
   let agent: any NodeAccess
 
   init(_ agent: any NodeAccess) { self.agent = agent }
@@ -22,8 +28,17 @@ struct VolumeSending: FeatureOperation {
     let folder = try TransferFolder(of: volume, in: way.group ?? 0, folders)
     let since = try call.number("since")
     let pass = try call.number("pass")
-    return answer(about: volume) {
-      try await folder.send(since: since, as: pass, isLast: way.stage != .copying, $0)
+    if let failure = Self.failures.value[volume], failure.pass == pass {
+      throw APIError(
+        "\(settings.name) cannot send it: \(failure.reason)", code: Self.unsent, .failed)
+    }
+    return answer(about: volume) { body in
+      do {
+        try await folder.send(since: since, as: pass, isLast: way.stage != .copying, body)
+      } catch let error as Failure {
+        Self.failures.withLock { $0[volume] = (pass, "\(error)") }
+        throw error
+      }
     }
   }
 
@@ -34,7 +49,8 @@ struct VolumeSending: FeatureOperation {
 
   func digest(_ call: any RouteCall<Nothing>) async throws -> String {
     let (volume, way) = try await sendable(call)
-    let digest = try await folders.digest(of: volume, readsContent: way.group == nil)
+    let digest = try await folders.digest(
+      of: volume, readsContent: way.group == nil, countsAliases: call.text("aliases") != "no")
     // No pod may have mounted it meanwhile.
     _ = try await sendable(call)
     return digest

@@ -111,7 +111,10 @@ extension NodeAccess {
   /// Returns what a confirmed log says about a volume.
   func place(of volume: String) async throws -> VolumePlace {
     try await askControlPlane(API.volumePlace.query("volume=\(percentEncoded(volume))")) {
-      VolumePlace(of: volume, in: try await confirmed(to: "look a volume up").cluster)
+      var place = VolumePlace(of: volume, in: try await confirmed(to: "look a volume up").cluster)
+      let rows = await VolumeQueries(self).known?.volumes
+      place.isOptedOut = rows?.first { $0.volume == volume }?.isOptedOut
+      return place
     }
   }
 }

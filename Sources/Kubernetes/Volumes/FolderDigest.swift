@@ -16,17 +16,20 @@ package struct FolderDigest {
   private static let attributeLimit = 1 << 16
 
   private var readsContent = true
+  private var countsAliases = true
   private var sum = [UInt8](repeating: 0, count: SHA256.byteCount)
   private var block = [UInt8](repeating: 0, count: blockSize)
   private let zeros = [UInt8](repeating: 0, count: blockSize)
   private var names = [CChar](repeating: 0, count: attributeLimit)
 
   /// Has `muster digest-folder` compute it, so that the agent's threads and memory stay free.
-  static func inChild(of folder: String, readsContent: Bool = true) async throws -> String {
-    let output = try await LocalMachine.attempt(
-      [ChildProcess.muster, "digest-folder"] + (readsContent ? [] : ["--without-content"]) + [
-        folder
-      ], .bulk())
+  static func inChild(of folder: String, readsContent: Bool = true, countsAliases: Bool = true)
+    async throws -> String
+  {
+    var words = [ChildProcess.muster, "digest-folder"]
+    if !readsContent { words.append("--without-content") }
+    if !countsAliases { words.append("--without-aliases") }
+    let output = try await LocalMachine.attempt(words + [folder], .bulk())
     guard output.code == 0, let digest = output.lines.last(where: { $0.allSatisfy(\.isHexDigit) })
     else {
       throw Failure("\(folder) cannot be verified: \(output.summary)")
@@ -35,7 +38,11 @@ package struct FolderDigest {
   }
 
   /// Reads the whole folder, and follows no link in it. Sockets are left out, as tar does.
-  package static func of(_ folder: String, readsContent: Bool = true) throws -> String {
+  /// - Parameter countsAliases: whether XFS's second names for ACLs count, as they do for nodes
+  ///   before release 0.6.0. With them, the digest depends on the file system.
+  package static func of(_ folder: String, readsContent: Bool = true, countsAliases: Bool = true)
+    throws -> String
+  {
     var ends: [Int32] = [0, 0]
     guard pipe(&ends) == 0 else { throw Failure.system("run", "find") }
     for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
@@ -48,6 +55,7 @@ package struct FolderDigest {
     close(ends[1])
     var digest = FolderDigest()
     digest.readsContent = readsContent
+    digest.countsAliases = countsAliases
     let reading = Result { try digest.add(entriesFrom: ends[0], in: Array((folder + "/").utf8)) }
     close(ends[0])
     let status = child.map(ChildProcess.wait)
@@ -83,6 +91,7 @@ package struct FolderDigest {
     for name in listed.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
       let text = name.map { UInt8(truncatingIfNeeded: $0) }
       guard !text.elementsEqual("security.selinux".utf8) else { continue }
+      guard countsAliases || !OpenFolder.isAlias(Array(name)) else { continue }
       let size = lgetxattr(path, Array(name) + [0], &block, Self.attributeLimit)
       guard size >= 0 else { throw Self.failure(of: path) }
       hash.update(data: text)

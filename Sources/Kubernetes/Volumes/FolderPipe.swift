@@ -43,7 +43,7 @@ package struct FolderPipe: Sendable {
   static func copying(_ copy: FolderCopy, _ body: (FolderPipe) async throws -> Void) async throws {
     let isSource = copy.to == FolderCopy.pipe
     try await run(
-      copy.command, in: FileSystem.parent(of: isSource ? copy.memory : copy.to), isSource: isSource,
+      copy.command, in: FileSystem.parent(of: isSource ? copy.from : copy.to), isSource: isSource,
       body)
   }
 
@@ -82,7 +82,7 @@ package struct FolderPipe: Sendable {
       let isFull = ["Wrote only", "No space left", FolderCopy.noRoom].contains {
         line.firstRange(of: $0) != nil
       }
-      throw Failure(isFull ? "the disk of its volumes is full" : line)
+      throw Failure(isFull && !isSource ? "the disk of its volumes is full" : line)
     }
     if let failure, output.code == 0 || output.ending == .stopped { throw failure }
     guard output.code == 0 else { throw output.failure(of: words[0]) }

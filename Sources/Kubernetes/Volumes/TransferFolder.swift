@@ -2,10 +2,11 @@ import Glibc
 import Membership
 import NodeFiles
 import Platform
+import Projections
 
 /// What a node keeps of one volume during its transfer: the data that arrives, or the memory of
-/// what it has sent. It outlasts the agent and a power cut, since a group has to be put in place
-/// whole.
+/// what it has sent. The data outlasts the agent and a power cut, since a group has to be put in
+/// place whole.
 package struct TransferFolder: Sendable {
   package let volume: String
   package let group: UInt64
@@ -21,14 +22,23 @@ package struct TransferFolder: Sendable {
 
   /// Returns those that a node has.
   package static func all(in folders: VolumeFolders) async throws -> [Self] {
-    try await LocalMachine.names(in: folders.directory.volumes + "/transfers").compactMap { name in
+    var names = Set(try await LocalMachine.names(in: folders.directory.volumes + "/transfers"))
+    names.formUnion(try await LocalMachine.names(in: memories(of: folders.directory)))
+    return try names.sorted().compactMap { name in
       let parts = name.split(separator: ".")
       guard parts.count == 2, let group = UInt64(parts[1]) else { return nil }
       return try Self(of: String(parts[0]), in: group, folders)
     }
   }
 
+  /// Returns the folder for what a node has sent. It is in /run, since a move may leave a disk that
+  /// is full or read-only, and since no memory counts after a boot. Only root can write there.
+  private static func memories(of directory: DataDirectory) -> String {
+    geteuid() == 0 ? "/run/muster/sent" + directory.volumes : directory.volumes + "/transfers"
+  }
+
   private var directory: DataDirectory { folders.directory }
+  private var memories: String { "\(Self.memories(of: directory))/\(volume).\(group)" }
   private var path: String { "\(directory.volumes)/transfers/\(volume).\(group)" }
   private var data: String { path + "/data" }
   /// Has the number of the last pass, unless a later one has begun.
@@ -40,7 +50,10 @@ package struct TransferFolder: Sendable {
     get async throws { try await LocalMachine.status(of: wholeMark) != nil }
   }
 
-  package func remove() async throws { try await folders.remove(path) }
+  package func remove() async throws {
+    try await folders.remove(path)
+    try await LocalMachine.change(memories) { try directory.removeTree($0) }
+  }
 
   private func make() async throws {
     try await LocalMachine.change(path) {
@@ -56,10 +69,10 @@ package struct TransferFolder: Sendable {
     since: UInt64, as pass: UInt64, isLast: Bool, _ body: (FolderPipe) async throws -> Void
   ) async throws {
     let copy = FolderCopy(
-      from: home, to: FolderCopy.pipe, memory: "\(path)/sent-\(pass)", isLast: isLast)
-    try await make()
-    try await LocalMachine.change("\(path)/sent-\(since)") {
-      guard rename($0, copy.memory) == 0 || errno == ENOENT else {
+      from: home, to: FolderCopy.pipe, memory: "\(memories)/sent-\(pass)", isLast: isLast)
+    try await LocalMachine.change(memories) {
+      try directory.makeFolder($0)
+      guard rename("\($0)/sent-\(since)", "\($0)/sent-\(pass)") == 0 || errno == ENOENT else {
         throw Failure.system("rename", $0)
       }
     }
@@ -86,17 +99,22 @@ package struct TransferFolder: Sendable {
   /// Notes that it is whole, if it has the digest of the original, without contents.
   package func verify(against digest: @escaping @Sendable () async throws -> String) async throws {
     async let expected = digest()
-    guard try await FolderDigest.inChild(of: data, readsContent: false) == expected else {
-      throw Failure("the copy differs from the original", .damaged)
+    // A sender before release 0.6.0 counts the aliases.
+    for countsAliases in [false, true] {
+      let own = try await FolderDigest.inChild(
+        of: data, readsContent: false, countsAliases: countsAliases)
+      if try await own == expected { return try await markWhole() }
     }
-    try await markWhole()
+    throw Failure("the copy differs from the original", .damaged)
   }
 
   /// Gets the data from a backup. restic verifies all that it reads.
   package func restore(_ snapshot: String, from repository: ResticRepository) async throws {
     try await remove()
     try await make()
-    try await repository.restore(snapshot, to: path)
+    do { try await repository.restore(snapshot, to: path) } catch let error as Failure {
+      throw Failure(VolumeTransfer.naming(repository.name, in: error.message), error.exitCode)
+    }
     try await VolumeFolders.sync(path)
     try await LocalMachine.change("\(path)/\(repository.name)") { try directory.move($0, to: data) }
     try await markWhole()

@@ -15,32 +15,29 @@ extension VolumeFolders {
   private var workFolders: String { directory.volumes + "/work" }
   private static let usedWork = Shared<Set<String>>([])
 
-  /// Returns the bytes that have to stay free so that no pod is evicted, and those beyond them.
-  func space() async throws -> (reserve: Int, room: Int64) {
+  func space() async throws -> DiskRoom {
     try await LocalMachine.read(directory.volumes) { _ in try readSpace() }
   }
 
-  private func readSpace() throws -> (reserve: Int, room: Int64) {
+  private func readSpace() throws -> DiskRoom {
     let folder =
       try PathReading.exists(directory.volumes) ? directory.volumes + "/" : directory.path
-    let space = try LocalMachine.space(at: folder)
     let disks = ["/var/lib/kubelet", directory.containers, directory.path].map {
       FileStatus($0, followingLinks: true)?.device
     }
-    let isShared = disks.contains(FileStatus(folder, followingLinks: true)?.device)
-    let reserve = space.size / 100 * (isShared ? Self.evictionPercent + 1 : 2)
-    return (reserve, Int64(max(0, space.free - reserve)))
+    return DiskRoom(
+      disk: try LocalMachine.space(at: folder),
+      isShared: disks.contains(FileStatus(folder, followingLinks: true)?.device))
   }
 
-  /// Returns the bytes that folders take on the disk.
+  /// Returns the bytes or the inodes that folders take on the disk.
   /// - Parameter needsAll: false to leave out those that are not measured in time.
-  func sizes(of paths: [String], within limit: Duration, needsAll: Bool = true) async throws
-    -> [String: Int64]
-  {
+  func sizes(
+    of paths: [String], inInodes: Bool = false, within limit: Duration, needsAll: Bool = true
+  ) async throws -> [String: Int64] {
     guard !paths.isEmpty else { return [:] }
-    let du = [
-      "du", "--summarize", "--one-file-system", "--dereference-args", "--block-size=1", "--",
-    ]
+    let unit = inInodes ? "--inodes" : "--block-size=1"
+    let du = ["du", "--summarize", "--one-file-system", "--dereference-args", unit, "--"]
     let output = await LocalMachine.outcome(of: du + paths, .bulk(limit: limit))
     // A file that vanishes meanwhile makes du fail, but it still gives the sum.
     let sizes: [String: Int64] = output.lines.reduce(into: [:]) { sizes, line in
@@ -53,7 +50,8 @@ extension VolumeFolders {
 
   /// - Parameter volume: the only one to measure; nil for all, and the trash.
   package func inventory(of volume: String?, at now: Timestamp) async throws -> VolumeInventory {
-    var inventory = VolumeInventory(folder: directory.volumes, room: try await space().room)
+    let room = try await space().room(for: .volume).bytes
+    var inventory = VolumeInventory(folder: directory.volumes, room: room)
     if volume == VolumeInventory.onlyRoom {
       inventory.room? += try await StandingCopies(self).spareSize()
     }
@@ -61,12 +59,17 @@ extension VolumeFolders {
       $0.hasPrefix("pvc-")
     }
     inventory.names = present
+    inventory.links = try await LocalMachine.read(directory.volumes) { folder in
+      try present.filter { try PathReading.status(of: "\(folder)/\($0)")?.kind == .link }
+    }
     let names = present.filter { volume == nil || $0 == volume }
     let trashed = volume == nil ? try await trashEntries() : []
+    let copies = volume == nil ? try await StandingCopies(self).holders() : []
     let sizes = try await sizes(
-      of: names.map { "\(directory.volumes)/\($0)" } + trashed.map(\.path),
+      of: names.map { "\(directory.volumes)/\($0)" } + trashed.map(\.path) + copies,
       within: .seconds(volume == nil ? 5 : 600), needsAll: volume != nil)
     for name in names { inventory.sizes[name] = sizes["\(directory.volumes)/\(name)"] }
+    inventory.copies = copies.map { VolumeList.Copy(path: $0, sizeBytes: sizes[$0]) }
     inventory.trash = trashed.map { entry in
       var row = VolumeList.Trashed(
         path: entry.path, reason: entry.reason.rawValue,

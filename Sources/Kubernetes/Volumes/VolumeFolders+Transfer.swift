@@ -11,8 +11,11 @@ extension VolumeFolders {
     try await FolderPipe.packing(try path(of: volume), body)
   }
 
-  package func digest(of volume: String, readsContent: Bool) async throws -> String {
-    try await FolderDigest.inChild(of: try path(of: volume), readsContent: readsContent)
+  package func digest(of volume: String, readsContent: Bool, countsAliases: Bool) async throws
+    -> String
+  {
+    try await FolderDigest.inChild(
+      of: try path(of: volume), readsContent: readsContent, countsAliases: countsAliases)
   }
 
   /// Unpacks a volume from another node, and verifies it.

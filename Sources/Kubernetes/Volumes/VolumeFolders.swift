@@ -43,6 +43,8 @@ package struct VolumeFolders: Sendable {
     switch request.action {
     case .make:
       try directory.makeFolder(path)
+      // Later, the disk may be too full for that.
+      try directory.makeFolder(trash)
       try closeToUsers()
       // Any user of the pod may write. Only root passes the folder above.
       guard chmod(path, 0o777) == 0 else { throw Failure.system("open up", path) }

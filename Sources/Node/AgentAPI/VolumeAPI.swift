@@ -45,6 +45,8 @@ package struct VolumeChange: Codable, Sendable {
 package struct RoundRequest: Codable, Sendable {
   /// Whether it has to begin after this request. Otherwise the first one to the target will do.
   package var isFresh: Bool
+  /// Whether all data at the target is read first.
+  package var checksAll: Bool?
 
   package init(isFresh: Bool) { self.isFresh = isFresh }
 }
@@ -95,6 +97,9 @@ package struct VolumeInventory: Codable, Sendable {
   package var sizes: [String: Int64] = [:]
   /// The names of all its volumes; nil from release 0.4.0.
   package var names: [String]?
+  /// Those of them whose folder is a symbolic link. This and the next are nil before 0.6.0.
+  package var links: [String]?
+  package var copies: [VolumeList.Copy]?
   package var trash: [VolumeList.Trashed] = []
 
   package init(folder: String, room: Int64?) {
@@ -135,6 +140,8 @@ package struct VolumePlace: Codable, Sendable {
   /// Nil if it has never moved.
   package var node: String?
   package var way: Way?
+  /// Whether its claim turns its backups off; nil if that is not known.
+  package var isOptedOut: Bool?
 
   package init(of volume: String, in cluster: Cluster) {
     let state = cluster.setup.volumes

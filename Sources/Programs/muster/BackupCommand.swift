@@ -15,7 +15,7 @@ struct BackupCommand: AsyncParsableCommand {
     abstract: "Save the cluster with its volumes, or write it into one encrypted file.",
     discussion: """
       Without a file, the cluster and its volumes are saved now to where the setting backup.to \
-      says.
+      says. With --check, all data there is read first, and damage is repaired.
 
       A file has no volumes. It has the members and their history, the objects of Kubernetes, its \
       CA and keys, and this node's configuration. muster restore brings the cluster back from it. \
@@ -30,6 +30,7 @@ struct BackupCommand: AsyncParsableCommand {
       Examples:
 
         muster backup
+        muster backup --check
         muster backup cluster.backup
         muster backup /mnt/backups --keep 12 --key-file backup.key
       """)
@@ -44,12 +45,17 @@ struct BackupCommand: AsyncParsableCommand {
       "Then delete this node's older backups in the folder, so that this many stay.",
       valueName: "count"))
   var keep: Int?
+  @Flag(help: "First read all backups at the target, and repair what is damaged.")
+  var check = false
   @OptionGroup var secret: BackupSecretOptions
   /// The agent gives this for a file that counts only once it has reached the target.
   @Flag(help: .private) var unrecorded = false
 
   func validate() throws {
     if let keep, keep < 1 { throw ValidationError("--keep takes 1 or more") }
+    if check, target != nil {
+      throw ValidationError("--check is for backup.to. For a file: muster restore FILE --dry-run")
+    }
     let isForFile = keep != nil || secret.keyFile != nil || secret.passphrase
     if target?.isEmpty ?? isForFile || target == "-" && isatty(STDOUT_FILENO) == 1 {
       throw ValidationError("name a file or a folder for the backup")
@@ -78,8 +84,12 @@ struct BackupCommand: AsyncParsableCommand {
   }
 
   func run() async throws {
-    guard let target else { return try await agent.follow(RoundRequest(isFresh: true)) }
-    let (isFolder, disk) = try check(target)
+    guard let target else {
+      var request = RoundRequest(isFresh: true)
+      request.checksAll = check
+      return try await agent.follow(request)
+    }
+    let (isFolder, disk) = try inspect(target)
     let backup = try await ClusterBackup(
       of: agent.directory, report: { Terminal.note(escapedForDisplay($0)) }, objects: findObjects)
     let secret = try secret.read(agent.directory, isNew: true)
@@ -135,7 +145,7 @@ struct BackupCommand: AsyncParsableCommand {
 
   /// Returns whether the target is a folder, and its disk. No folder is created: its disk may not
   /// be mounted.
-  private func check(_ target: String) throws(Failure) -> (isFolder: Bool, disk: BackupDisk?) {
+  private func inspect(_ target: String) throws(Failure) -> (isFolder: Bool, disk: BackupDisk?) {
     let isFolder = target != "-" && LocalAgent.exists(target + "/.")
     let folder = isFolder || keep != nil ? target : FileSystem.parent(of: target)
     guard LocalAgent.exists(folder + "/.") else {

@@ -8,9 +8,12 @@ struct DigestFolder: ParsableCommand {
     shouldDisplay: false)
 
   @Flag var withoutContent = false
+  @Flag var withoutAliases = false
   @Argument var folder: String
 
   func run() throws {
-    Terminal.out(try FolderDigest.of(folder, readsContent: !withoutContent) + "\n")
+    let digest = try FolderDigest.of(
+      folder, readsContent: !withoutContent, countsAliases: !withoutAliases)
+    Terminal.out(digest + "\n")
   }
 }

@@ -117,6 +117,40 @@ extension ControllerCase {
     #expect(bench.alerts.isEmpty)
   }
 
+  @Test("A group counts only if all of it is saved, also while it has no pod")
+  func partialGroup() async throws {
+    bench.host.state.members[1] = FakeHost.member(2, release: "0.5.0")
+    try bench.addVolume("c")
+    try bench.addUser("db", of: "a", "c")
+    try await bench.settle()
+    try await nextRound(after: .seconds(7200))
+    bench.api.remove(Pod.self, "shop/db")
+    let pair = ["a", "c"].map { VolumeToSave(name: "pvc-" + $0, claim: "shop/" + $0) }
+    let half = VolumeJobResult(saved: [SavedData("pvc-a", at: .now)], problem: "c is unreadable")
+    bench.host.state.results[.volumeJob(.saveVolumes(round: 15, pair), on: NodeID(2))] = .success(
+      .jobEnded(half))
+    try await bench.settle()
+    try await nextRound(after: .seconds(7200))
+    #expect(saved == ["cluster", "pvc-b"] && bench.host.state.setup.savedRound(of: "pvc-a") == 13)
+  }
+
+  @Test("A trial that restic fails is an alert, and has the original saved and checked at once")
+  func failedTrial() async throws {
+    var transfer = VolumeTransfer(
+      volume: "pvc-t", claim: "shop/t", from: "n2", to: NodeID(2), origin: .backup(snapshot: "1"))
+    transfer.original = "pvc-a"
+    let problem = "n2 did not get it (restic: it is damaged)"
+    let end = state.end(of: .init(transfer, at: 1), in: bench.host.cluster(), problem: problem)
+    bench.host.state.isLeading = false
+    try bench.host.record(.volume(end))
+    try await bench.settle()
+    #expect(
+      bench.alerts.map { $0.hasPrefix("a restore could not read the backups of shop/a") } == [true])
+    bench.host.state.isLeading = true
+    try await nextRound(after: .seconds(10))
+    #expect(saved == ["pvc-a"] && bench.alerts.isEmpty)
+  }
+
   @Test("A loss at the target is an alert for a day, and so is a live backup that nobody asked for")
   func lossAndLive() async throws {
     var data = SavedData("pvc-a", at: bench.clock.wall, .live, reason: "no room")

@@ -140,6 +140,43 @@ extension ControllerCase {
     #expect(bench.placement(of: "c")?.node == "n3" && bench.api[Pod.self, "shop/db"] == nil)
   }
 
+  @Test("After a move, only the scheduler's verdict says whether its pods can run")
+  func arrival() {
+    var pod = Pod(named: "db", in: "shop")
+    pod.spec.mount(claim: "c")
+    func arrival(_ pods: [Pod]) -> PodArrival {
+      PodArrival(of: ["shop/c"], among: pods, earlier: 1)
+    }
+    #expect(arrival([]) == .undecided && arrival([pod]) == .undecided)
+    pod.status.conditions = [
+      ObjectCondition(type: "PodScheduled", status: "False", message: "full")
+    ]
+    pod.status.conditions[0].reason = "Unschedulable"
+    var placed = pod
+    placed.spec.nodeName = "n3"
+    #expect(arrival([pod, placed]) == .placed)
+    placed.metadata.deletionTimestamp = "now"
+    #expect(arrival([pod, placed]) == .refused(pod: "shop/db", reason: "full"))
+  }
+
+  @Test("A claim comes back as it was, but a trial does not look like a part of its application")
+  func shape() {
+    var claim = PersistentVolumeClaim(named: "c", in: "shop")
+    claim.spec.resources.requests["storage"] = "10Gi"
+    claim.spec.storageClassName = "kept"
+    claim.spec.accessModes = ["ReadWriteOncePod"]
+    claim.metadata.labels["app"] = "db"
+    claim.metadata.annotations["meta.helm.sh/release-name"] = "db"
+    var saved = claim
+    saved.metadata.annotations["example.com/password"] = "secret"
+    let shape = ClaimShape(of: saved, .made(for: saved, named: "pvc-c", on: "n2"))
+    for isOriginal in [true, false] {
+      var new = PersistentVolumeClaim(named: "c", in: "shop")
+      shape.apply(to: &new, isOriginal: isOriginal)
+      #expect(new.spec == claim.spec && (new.metadata == claim.metadata) == isOriginal)
+    }
+  }
+
   @Test("A transfer is refused if its pods would not come back, or its old node may still write")
   func checks() throws {
     func obstacle(_ claims: [String], _ ask: (TransferCheck) throws -> Void) throws -> String {

@@ -56,6 +56,18 @@ extension ControllerCase {
     try await bench.settle()
   }
 
+  @Test("A claim may grow, and its volume follows")
+  func growth() async throws {
+    #expect(bench.api[StorageClass.self, "hostpath"]?.allowVolumeExpansion == true)
+    try bench.api.edit(PersistentVolume.self, "pvc-a") { $0.status.phase = "Bound" }
+    try bench.api.edit(PersistentVolumeClaim.self, "shop/a") {
+      $0.spec.volumeName = "pvc-a"
+      $0.spec.resources.requests["storage"] = "20Gi"
+    }
+    try await bench.settle()
+    #expect(bench.api[PersistentVolume.self, "pvc-a"]?.spec.capacity == ["storage": "20Gi"])
+  }
+
   @Test("A released volume goes to the trash, unless it is to be retained")
   func release() async throws {
     try await bench.release("a", policy: "Delete")

@@ -38,17 +38,75 @@ import Testing
       ])
   }
 
+  /// Returns the backups of the volumes a and b, which name each other up to a round.
+  private func pair(a: [Int64], b: [Int64], togetherUpTo last: UInt64) -> [String: [StoredBackup]] {
+    ["a": backups(at: a), "b": backups(at: b, of: "b")].mapValues { own in
+      var own = own.newestFirst(at: hour(9))
+      for place in own.indices where own[place].order?.round ?? 0 <= last {
+        own[place].companions = [own[place].volume == "a" ? "b" : "a"]
+      }
+      return own
+    }
+  }
+
   @Test("The volumes of one pod go back to one moment at which all are whole")
   func companions() {
-    var all = ["a": backups(at: [1, 2, 3]), "b": backups(at: [1, 2], of: "b")].mapValues {
-      $0.newestFirst(at: hour(9))
-    }
-    for place in 0..<3 { all["a"]?[place].companions = ["b"] }
+    var all = pair(a: [1, 2, 3], b: [1, 2], togetherUpTo: 3)
     #expect(BackupChoice.together(among: all, upTo: nil).mapValues(\.id) == ["a": "2", "b": "2"])
     all["a"]?[1].damaged = hour(4)
     #expect(BackupChoice.together(among: all, upTo: nil).mapValues(\.id) == ["a": "1", "b": "1"])
     all["b"] = nil
     #expect(BackupChoice.together(among: all, upTo: nil)["a"]?.id == "3")
+  }
+
+  @Test(
+    "A claim without backups holds no other back, and keeps its last one, also with 0.5.0's tags",
+    arguments: [false, true])
+  func optedOut(hasOldTags: Bool) {
+    var all = pair(a: [1, 2, 3], b: [1], togetherUpTo: hasOldTags ? 3 : 1)
+    for _ in ["before a thinning", "after it"] {
+      let choice = BackupChoice.together(among: all, upTo: nil, optedOut: hasOldTags ? ["b"] : [])
+      #expect(choice.mapValues(\.id) == ["a": "3", "b": "1"])
+      all["a"]?.removeLast()
+    }
+  }
+
+  @Test("The repository that a restore could not read is checked whole, until a backup has done so")
+  func failedRead() {
+    var cluster = Cluster()
+    cluster.setup.settings["backup.to"] = .init("/b", at: 0)
+    func save(inRound round: UInt64) {
+      var outcome = RoundOutcome(after: round, time: hour(1))
+      outcome.saved = ["a", "b"].map { SavedData($0, at: hour(1)) }
+      for place in 0..<2 {
+        outcome.saved[place].checked = hour(1)
+        outcome.saved[place].round = round
+      }
+      cluster.setup.volumes.apply(.backupEnded(outcome), at: 9)
+    }
+    func shares() -> [Int] {
+      let terms = BackupTerms(for: ["a", "b"], round: 9, in: cluster, at: hour(1))
+      return ["a", "b"].map { terms.dueShares(of: $0).count }
+    }
+    let problem = VolumeTransfer.naming("a", in: "n1 did not get it (restic: it is damaged)")
+    let placement = VolumePlacement(
+      volume: "b", node: "n1", after: 3, formerNodes: [], problem: problem)
+    cluster.setup.volumes.apply(.placed(placement), at: 4)
+    save(inRound: 2)
+    #expect(shares() == [28, 0])
+    save(inRound: 5)
+    #expect(shares() == [0, 0])
+  }
+
+  @Test("A rehearsal takes no backups to the target that its restore has named")
+  func rehearsal() {
+    var setup = KubernetesSetup()
+    setup.ancestors = [Ancestor(ClusterID(5), upTo: 10, at: hour(3), goesOn: true)]
+    let takesBackups = [4, 12, 13].map { (index: UInt64) in
+      setup.settings["backup.to"] = .init("/b", at: index)
+      return setup.takesBackups
+    }
+    #expect(takesBackups == [false, false, true])
   }
 
   @Test("An ancestor's backups count up to its succession, and a rehearsal's never by themselves")

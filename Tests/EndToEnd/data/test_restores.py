@@ -3,6 +3,7 @@
 import os
 import shutil
 import stat
+import struct
 
 import mirror
 import pytest
@@ -14,6 +15,33 @@ from support.checks import expect, refused, require
 TARGET = LAB / notes.TARGET.removeprefix("/")
 VOLUMES = "/var/lib/muster-volumes"
 TRIAL = "notes/trial"
+# It lets the user 70 read.
+ACL = struct.pack("<I" + "HHi" * 5, 2, 1, 6, -1, 2, 4, 70, 4, 4, -1, 16, 4, -1, 32, 0, -1)
+KEPT_OBJECTS = """
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata: {name: kept}
+provisioner: muster/hostpath
+reclaimPolicy: Retain
+volumeBindingMode: WaitForFirstConsumer
+allowVolumeExpansion: true
+---""" + notes.OBJECTS.replace("{name: data}", "{name: data, labels: {app: notes}}").replace(
+    "{storage: 1Gi}}", "{storage: 10Gi}}, storageClassName: kept"
+)
+# A pod beside which that of the notes must not run.
+RIVAL = """
+apiVersion: v1
+kind: Pod
+metadata: {name: rival}
+spec:
+  nodeName: NODE
+  terminationGracePeriodSeconds: 1
+  containers: [{name: rival, image: 'busybox:lab', args: [sleep, '99999']}]
+  affinity:
+    podAntiAffinity:
+      requiredDuringSchedulingIgnoredDuringExecution:
+        - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: notes}}}
+"""
 
 
 def lose_data(server: Machine, claim: str) -> None:
@@ -25,6 +53,20 @@ def lose_data(server: Machine, claim: str) -> None:
 def note_in(server: Machine, claim: str) -> str:
     node, path = bank.folder(server, claim)
     return node.shell(f"cat {path}/note").strip()
+
+
+def mount_volumes(machine: Machine, kind: str) -> None:
+    """Gives the volumes a disk with that file system."""
+    image = machine.folder / kind
+    run("truncate", "--size", "640M", image)
+    run(f"mkfs.{kind}", "-q", image)
+    device = run("losetup", "--find", "--show", image).strip()
+    try:
+        os.mknod(machine.path(device), stat.S_IFBLK | 0o600, os.stat(device).st_rdev)
+        machine.shell(f"mkdir -p {VOLUMES}; mount -t {kind} {device} {VOLUMES}")
+    finally:
+        # It ends with its mount.
+        run("losetup", "--detach", device)
 
 
 @pytest.mark.shape(SINGLE)
@@ -73,16 +115,7 @@ def test_reflinks(cluster: Cluster) -> None:
     server = cluster.machines[0]
     notes.begin_backups(server)
     for kind in "xfs", "btrfs":
-        image = server.folder / kind
-        run("truncate", "--size", "640M", image)
-        run(f"mkfs.{kind}", "-q", image)
-        device = run("losetup", "--find", "--show", image).strip()
-        try:
-            os.mknod(server.path(device), stat.S_IFBLK | 0o600, os.stat(device).st_rdev)
-            server.shell(f"mkdir -p {VOLUMES}; mount -t {kind} {device} {VOLUMES}")
-        finally:
-            # It ends with its mount.
-            run("losetup", "--detach", device)
+        mount_volumes(server, kind)
         notes.deploy(server, "first")
         path = bank.folder(server, notes.CLAIM)[1]
         server.shell(f"yes | head -c 330M >{path}/table; sync -f {path}")
@@ -94,6 +127,57 @@ def test_reflinks(cluster: Cluster) -> None:
         notes.require(f"it is restored on {kind}", server, kind)
         server.shell(f"yes | head -c 330M | cmp - {path}/table; muster kubectl delete namespace notes")
         wait_until("the volume's end", lambda: not bank.volumes(server), pause=1)
+
+
+@pytest.mark.shape(PAIR)
+def test_claim_life(cluster: Cluster) -> None:
+    """A claim moves between file systems, comes back as it was, and grows."""
+    server, worker = cluster.machines[0], cluster.worker
+    mount_volumes(worker, "xfs")
+    server.shell(f"muster kubectl cordon {worker.name}; muster kubectl create namespace notes")
+    apply_kept(server)
+    notes.write(server, "saved")
+    path = bank.folder(server, notes.CLAIM)[1]
+    os.setxattr(server.path(f"{path}/note"), "system.posix_acl_access", ACL)
+    notes.begin_backups(server)
+    expect("the list has the copy", server, "muster volume list", "COPY FOR BACKUPS")
+    expect("a full check finds nothing", server, "muster backup --check", "are whole")
+
+    server.shell(f"muster kubectl uncordon {worker.name}")
+    server.shell(f"{notes.KUBECTL} create --validate=false -f -", stdin=RIVAL.replace("NODE", worker.name))
+    move = f"muster volume move {notes.CLAIM} {worker.name}"
+    refused("a move is taken back if its pod finds no place", server, move, "was taken back", "anti-affinity")
+    notes.require("the application runs again", server, "saved")
+    server.shell(f"{notes.KUBECTL} delete pod/rival")
+    for command in move, f"muster volume restore {notes.CLAIM}":
+        cluster.type(server, command)
+        found = os.getxattr(worker.path(f"{path}/note"), "system.posix_acl_access")
+        require(f"an ACL from ext4 is on XFS after: {command}", found == ACL)
+    notes.write(server, "late")
+    deleted_claim(cluster, server)
+
+
+def apply_kept(server: Machine) -> None:
+    server.shell(f"{notes.KUBECTL} apply --validate=false -f -", stdin=KEPT_OBJECTS)
+
+
+def deleted_claim(cluster: Cluster, server: Machine) -> None:
+    delete = f"{notes.KUBECTL} delete deployment/notes pvc/data"
+    server.shell(delete)
+    expect("its volume is retained", server, "muster volume list", "released")
+    said = cluster.type(server, f"muster volume restore {notes.CLAIM}")
+    advice = said.partition("from its manifest after: ")[2].partition("\n")[0]
+    require("a restore names the retained folder", "passes over the folder" in said and advice != "")
+    expect("the claim has its labels", server, f"{notes.KUBECTL} get pvc --selector app=notes", "Bound", "10Gi")
+    require("its volume is retained too", server.shell("muster kubectl get pv").count("Retain") == 2)
+    apply_kept(server)
+    notes.require("its manifest applies again", server, "saved")
+
+    server.shell(f"{notes.KUBECTL} patch pvc/data --patch 'spec: {{resources: {{requests: {{storage: 20Gi}}}}}}'")
+    expect("the claim grows", server, f"{notes.KUBECTL} get pvc/data", "20Gi")
+    server.shell(f"{delete}; {advice}")
+    apply_kept(server)
+    notes.require("the advice brings the retained folder back", server, "late")
 
 
 @pytest.mark.shape(PAIR)
@@ -117,12 +201,15 @@ def test_rehearsal(cluster: Cluster) -> None:
         """
     )
     files = sorted(TARGET.rglob("*"))
-    restore = f"muster restore {notes.TARGET} --rehearsal --key-file /root/backup.key --from {mirror.ADDRESS}"
+    shutil.copytree(TARGET, copy := TARGET.with_name("copy"))
+    copied = sorted(copy.rglob("*"))
+    restore = f"muster restore /shared/copy --rehearsal --key-file /root/backup.key --from {mirror.ADDRESS}"
     cluster.type(spare, f"{restore} && systemctl enable --now muster")
     notes.require("the application runs in the rehearsal", spare, "real")
     notes.write(spare, "rehearsal")
     refused("it takes no backups", spare, "muster backup", "rehearsal")
-    require("the target is as it was", sorted(TARGET.rglob("*")) == files)
+    expect("it reads the copy that it was given", spare, "muster get backup.to", "/shared/copy")
+    require("both targets are as they were", sorted(TARGET.rglob("*")) == files and sorted(copy.rglob("*")) == copied)
     expect("no packet went to an old node", spare, "nft list table inet count", "packets 0 ")
     spare.scrap()
     notes.require("the real application is as it was", server, "real")

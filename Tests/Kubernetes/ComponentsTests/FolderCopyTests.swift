@@ -108,6 +108,34 @@ import Testing
     }
   }
 
+  @Test("Pages that have changed all over a file cost less than twice their size")
+  func pages() async throws {
+    try await shell("seq 1000000 >big")
+    try send()
+    let pages = Array(stride(from: 0, to: 840, by: 40))
+    let list = pages.map(String.init).joined(separator: " ")
+    try await shell(
+      "for page in \(list); do printf x | dd of=big bs=8k seek=$page conv=notrunc; done")
+    #expect(try send() < 2 * pages.count * 8192)
+    for size in ["-5000", "+9000", "1056768", "3M"] {
+      try await shell("truncate -s \(size) big; echo end >>big")
+      try await expectEqual(size)
+    }
+  }
+
+  @Test("Within one turn of the shares, a copy that is wrong is mended", .timeLimit(.minutes(20)))
+  func shares() async throws {
+    try await shell("for name in $(seq 50); do echo right >$name; done")
+    try await settle()
+    try await shell("for file in ../near/*; do echo wrong >$file; done")
+    for share in 1...28 {
+      var pass = FolderCopy(from: base + "/from", to: base + "/near", memory: base + "/memory")
+      pass.doubtedShares = [share]
+      _ = try pass.run()
+    }
+    #expect(try await shell("sort -u ../near/*") == "right\n")
+  }
+
   @Test("No stream writes outside the copy, and one that is cut off is refused")
   func badStreams() async throws {
     func path(_ names: String...) -> [[CChar]] { names.map { Array($0.utf8CString) } }

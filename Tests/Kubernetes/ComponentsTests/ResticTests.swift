@@ -163,8 +163,34 @@ final class ResticTests: Sendable {
     try await thinOut()
     #expect(try await repository.backups().count { $0.damaged != nil } == 1)
     try await shell("tar -xPf lost.tar")
-    try await save()
+    #expect(try await save().loss == "")
     #expect(try await repository.backups().map(\.damaged) == [nil, nil, nil])
+  }
+
+  @Test("A full check finds what no share of today has, and the next backup is whole")
+  func fullCheck() async throws {
+    try await shell("head -c 300000 /dev/urandom >pvc-1/table")
+    try await save()
+    #expect(try await repository.checkAll(markingAt: nil) == nil)
+    try await shell(
+      "chmod u+w \(Self.pack); printf rotten | dd of=\(Self.pack) bs=1 seek=9999 conv=notrunc")
+    #expect(try await repository.checkAll(markingAt: nil)?.hasPrefix("1 of 1 backup") == true)
+    #expect(try await !save(checkedBefore: 0).loss.isEmpty)
+    try await shell("../restic --no-cache dump latest pvc-1/table | cmp - pvc-1/table")
+  }
+
+  @Test("A backup describes its claim, and tells its group from the pod's other volumes")
+  func tags() async throws {
+    let backup = try await ProvenBackup(in: repository, of: "c", terms())
+    var label = backup.label(at: .now)
+    label.shape = ClaimShape(
+      size: "10Gi", storageClass: "kept", accessModes: ["a", "b"], reclaimPolicy: "Retain")
+    label.companions = ["pvc-2"]
+    label.bystanders = ["pvc-3"]
+    _ = try await backup.save(.init(paths: ["pvc-1"], folder: base + "/data-volumes"), as: label)
+    let stored = try #require(try await repository.backups().first)
+    #expect(stored.shape == label.shape)
+    #expect(stored.companions == ["pvc-2"] && stored.bystanders == ["pvc-3"])
   }
 
   @Test("A backup counts although the target lets no snapshot be deleted")

@@ -138,6 +138,18 @@ import Testing
     #expect(found.sorted() == ["moved new", "replaced old"])
   }
 
+  @Test("A copy's memory counts only in the process that wrote it")
+  func memory() async throws {
+    let copies = StandingCopies(folders)
+    try await shell(
+      "mkdir -p data-volumes/copies/pvc-1; echo old >data-volumes/copies/pvc-1/memory")
+    let pass = try await copies.open("pvc-1")
+    #expect(FileStatus(pass.memory) == nil)
+    try await shell("echo new >\(pass.memory)")
+    try await copies.close(["pvc-1"])
+    #expect(FileSystem.text(of: try await copies.open("pvc-1").memory) == "new\n")
+  }
+
   @Test("A node gets only the passwords of its volumes, as the manual derives them")
   func passwords() async throws {
     let digits = String(repeating: "0f", count: 32)

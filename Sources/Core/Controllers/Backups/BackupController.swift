@@ -90,7 +90,8 @@ struct BackupController: Controller {
     for (node, own) in byNode.sorted(by: { $0.key < $1.key }) where nodes.contains(node) {
       guard let pods = pass.list(Pod.on(node: node)) else { return nil }
       let member = own[0].member
-      groups += BackupJob.groups(of: own.map(\.claim), on: member, with: pods).map { (member, $0) }
+      let found = BackupJob.groups(of: own.map(\.claim), on: member, with: pods, duties.setup)
+      groups += found.map { (member, $0) }
     }
     // An arbiter has neither the programs nor the images.
     let servers = cluster.controlPlane.filter { !$0.record.isArbiter && !cluster.setup.isDown($0) }

@@ -8,7 +8,7 @@ extension BackupDuties {
   /// For this many seconds, a loss at the target is an alert.
   static let lossMemory: Int64 = 86_400
 
-  var alerts: [Alert] { failures + delays + losses + liveBackups }
+  var alerts: [Alert] { failures + delays + unreadable + losses + liveBackups }
 
   /// Returns one alert for all names with the same text. A target that is away gives all the same.
   private func alerts(
@@ -50,6 +50,21 @@ extension BackupDuties {
           ? "muster backup"
           : "look for a dump command that hangs, or a huge sparse file; if the target is too slow, "
             + "raise backup.every")
+    }
+  }
+
+  /// No round checks a volume that gets no backups, so its alert ends with the cluster's next one.
+  private var unreadable: [Alert] {
+    failedReads.sorted { $0.key < $1.key }.compactMap { name, failure in
+      let isSaved = volumes[name] != nil
+      guard isSaved || setup.savedRound(of: SavedData.cluster) < failure.index else { return nil }
+      return Alert(
+        "backup-loss", of: name,
+        text: "a restore could not read the backups of \(isSaved ? title(of: name) : name): "
+          + failure.value,
+        fix: isSaved
+          ? "wait while muster reads all of them, and repairs what it can" : "muster backup --check"
+      )
     }
   }
 

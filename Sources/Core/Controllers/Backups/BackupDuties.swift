@@ -22,6 +22,7 @@ struct BackupDuties {
   private(set) var unfinished: [String: UnfinishedBackup] = [:]
   /// The volumes that have a backup, and are deleted.
   let gone: [String]
+  let failedReads: [String: KubernetesSetup.Dated<String>]
 
   init(
     _ all: ObjectList<PersistentVolume>, _ claims: ObjectList<PersistentVolumeClaim>,
@@ -30,10 +31,14 @@ struct BackupDuties {
     let state = cluster.setup.volumes
     setup = cluster.setup
     self.now = now
+    failedReads = setup.failedReads
     gone = state.saved.keys.filter {
       $0 != SavedData.cluster && all[$0] == nil && state.transfers[$0] == nil
     }.sorted()
+    // A volume waits for those of its last backup, or the next one would not fit theirs.
+    let moving = Set(state.transfers.keys.compactMap { state.saved[$0]?.value.time })
     for volume in all.unsorted where !volume.isLost && state.transfers[volume.fullName] == nil {
+      if let last = state.saved[volume.fullName]?.value, moving.contains(last.time) { continue }
       guard let member = Member.named(volume.node(in: cluster), in: cluster),
         let claim = claims[volume.claim], claim.spec.volumeName == volume.fullName,
         !claim.isOptedOut,
@@ -79,6 +84,7 @@ struct BackupDuties {
       let hasWaited = backup.problem == Self.downProblem || seconds(since: backup.since) >= pause
       return !backup.isRunning && hasWaited
     }
+    if failedReads[name] != nil { return true }
     guard let saved = setup.newestBackup(of: name) else { return false }
     let round = setup.savedRound(of: name)
     if round <= setup.lastForeignRound { return true }

@@ -26,15 +26,40 @@ struct BackupJob {
 
   /// Returns a member's volumes, in the groups that are saved as of one moment.
   static func groups(
-    of claims: [PersistentVolumeClaim], on member: Member, with pods: ObjectList<Pod>
+    of claims: [PersistentVolumeClaim], on member: Member, with pods: ObjectList<Pod>,
+    _ setup: KubernetesSetup
   ) -> [[VolumeToSave]] {
     let pods = pods.filter { !$0.hasFinished }
     let dumping = pods.filter {
       $0.metadata.annotations[dumpAnnotation] != nil && $0.status.phase == "Running"
     }
     // A node of release 0.4.0 takes only one job at a time.
-    let groups = member.hasVolumeGroups ? pods.groups(of: claims, by: \.fullName) : [claims]
+    let groups = member.hasVolumeGroups ? groups(of: claims, pods, setup) : [claims]
     return groups.map { group in group.map { volume(of: $0, among: dumping) } }
+  }
+
+  /// Claims without any pod keep the group of their last backup. The files of a database that is
+  /// scaled to zero still have to fit its log.
+  private static func groups(
+    of claims: [PersistentVolumeClaim], _ pods: [Pod], _ setup: KubernetesSetup
+  ) -> [[PersistentVolumeClaim]] {
+    let used = Set(pods.flatMap(\.claims))
+    var groups: [[PersistentVolumeClaim]] = []
+    var places: [Timestamp: Int] = [:]
+    for group in pods.groups(of: claims, by: \.fullName) {
+      let last = setup.volumes.saved[group[0].spec.volumeName ?? ""]?.value
+      guard !used.contains(group[0].fullName), let moment = last?.time else {
+        groups.append(group)
+        continue
+      }
+      if let place = places[moment] {
+        groups[place] += group
+      } else {
+        places[moment] = groups.count
+        groups.append(group)
+      }
+    }
+    return groups
   }
 
   private static func volume(of claim: PersistentVolumeClaim, among dumping: [Pod]) -> VolumeToSave
@@ -77,7 +102,10 @@ struct BackupJob {
     for name in names {
       // A node speaks only for the volumes of its job.
       let saved = result?.saved.first { $0.name == name }
-      if let saved, !duties.gone.contains(name) { outcome.saved.append(recordable(saved, duties)) }
+      if let saved, !duties.gone.contains(name) {
+        let data = recordable(saved, duties)
+        outcome.saved += isPartial ? findings(of: data, duties) : [data]
+      }
       // A claim that was deleted meanwhile needs no backup.
       guard volumes.isEmpty || duties.volumes[name] != nil else { continue }
       var backup = duties.unfinished[name] ?? UnfinishedBackup(round: round, since: since)
@@ -88,8 +116,28 @@ struct BackupJob {
         backup.problem = VolumeEvent.recordable(result.problem ?? "\(member.name) has left it out")
         backup.failures &+= 1
       }
-      outcome.unfinished[name] = saved != nil && result?.problem == nil ? nil : backup
+      let isDone = saved != nil && !isPartial && result?.problem == nil
+      outcome.unfinished[name] = isDone ? nil : backup
     }
+  }
+
+  /// Whether a volume of the group is not saved. A restore then passes over the others' backups, so
+  /// the log does not count them. The job of a node of release 0.4.0 is not one group.
+  private var isPartial: Bool {
+    member.hasVolumeGroups && !Set(names).isSubset(of: result?.saved.map(\.name) ?? [])
+  }
+
+  /// Returns the log's earlier backup with what the check of a later one has found; nothing if that
+  /// is no news. Without the day of that check, each attempt would read more of the target.
+  private func findings(of data: SavedData, _ duties: BackupDuties) -> [SavedData] {
+    guard var earlier = duties.setup.newestBackup(of: data.name) else { return [] }
+    let isCheckOld = earlier.checked.map { duties.seconds(since: $0) >= 86_400 } == true
+    guard isCheckOld || !data.loss.isEmpty && data.lossTime != earlier.lossTime else { return [] }
+    earlier.round = duties.setup.savedRound(of: data.name)
+    earlier.checked = data.checked
+    earlier.loss = data.loss
+    earlier.lossTime = data.lossTime
+    return [earlier]
   }
 
   private func recordable(_ reported: SavedData, _ duties: BackupDuties) -> SavedData {

@@ -11,7 +11,8 @@ extension PersistentVolumeClaim {
   /// With `off`, its volume gets no backups. With `live`, its pods are not paused for them.
   static let backupAnnotation = "muster/backup"
 
-  var isOptedOut: Bool {
+  /// Whether it turns the backups of its volume off.
+  package var isOptedOut: Bool {
     metadata.annotations[Self.backupAnnotation].flatMap(TypedValue.truth) == false
   }
   var mayPause: Bool { metadata.annotations[Self.backupAnnotation] != "live" }

@@ -26,7 +26,8 @@ struct VolumeController: Controller {
     guard pass.cluster.setup.hasHadAddOns else { return }
     let isOn = pass.cluster.setup.has(.storage)
     pass.keep(StorageClass.self, named: "hostpath", if: isOn) { storageClass in
-      // An existing class stays as it is, since the operator may have moved the default.
+      storageClass.allowVolumeExpansion = storageClass.allowVolumeExpansion ?? true
+      // The rest of an existing class stays, since the operator may have moved the default.
       guard storageClass.provisioner.isEmpty else { return }
       storageClass.metadata.annotations["storageclass.kubernetes.io/is-default-class"] = "true"
       storageClass.provisioner = Self.provisioner
@@ -74,6 +75,19 @@ struct VolumeController: Controller {
       }, &pass)
     for claim in new where claim.spec.volumeName == nil {
       provide(for: claim, followsLabel: isCurrent, &pass)
+    }
+    for volume in resting { enlarge(volume, for: claims[volume.claim], &pass) }
+  }
+
+  /// A folder has no size, so only its object grows. The kubelet then updates the claim's status.
+  private func enlarge(
+    _ volume: PersistentVolume, for claim: PersistentVolumeClaim?, _ pass: inout ControllerPass
+  ) {
+    guard let claim, claim.spec.volumeName == volume.fullName, volume.status.phase == "Bound",
+      let size = claim.spec.resources.requests["storage"]
+    else { return }
+    pass.update(volume, to: "note the size of the volume \(volume.fullName)") {
+      $0.spec.capacity["storage"] = size
     }
   }
 

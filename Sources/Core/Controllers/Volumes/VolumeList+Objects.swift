@@ -26,6 +26,10 @@ extension VolumeList {
       all.filter(\.metadata.isManaged).map {
         Row($0, claim: claims[$0.claim], in: cluster, at: now)
       })
+    let failedReads = cluster.setup.failedReads
+    for place in volumes.indices where failedReads[volumes[place].volume] != nil {
+      volumes[place].backup?.caveat = "a restore could not read it"
+    }
     for row in volumes where row.state != .released && cluster.setup[\.backupTarget] != nil {
       if let reason = row.whyUnsaved(in: cluster.setup) {
         notSaved.append(Unsaved(row.claim, because: reason))
@@ -66,7 +70,7 @@ extension VolumeList.Row {
     guard let last = setup.lastRound?.unfinished(volume, on: node) else {
       return backup == nil ? "it gets its first backup in the next round" : nil
     }
-    // Only its dump, its thinning or a companion has failed.
+    // Only its dump or its thinning has failed.
     if setup.savedRound(of: volume) == last.round { return nil }
     return last.problem.isEmpty ? "its backup has run since \(last.since.rfc3339)" : last.problem
   }

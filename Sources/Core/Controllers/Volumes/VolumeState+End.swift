@@ -1,4 +1,5 @@
 package import Membership
+import Projections
 
 extension VolumeState {
   /// Returns whether no pod may use a volume, because of its transfer.
@@ -38,9 +39,11 @@ extension VolumeState {
     let former = Set(earlier + [transfer.value.from] + (isUntouched ? [] : [target])).subtracting([
       node
     ])
+    var text = problem ?? ""
+    if let original = transfer.value.original { text = VolumeTransfer.naming(original, in: text) }
     return .placed(
       VolumePlacement(
         volume: volume, node: node, after: transfer.index, formerNodes: former.sorted(),
-        problem: VolumeEvent.recordable(problem ?? "")))
+        problem: VolumeEvent.recordable(text)))
   }
 }

@@ -104,6 +104,7 @@ package struct StorageClass: APIObject {
   package var provisioner: String = ""
   package var volumeBindingMode: String?
   package var reclaimPolicy: String?
+  package var allowVolumeExpansion: Bool?
 
   package init() {}
 }

@@ -2,29 +2,32 @@ package import Membership
 
 /// Says which backups a restore takes.
 package enum BackupChoice {
-  /// Chooses the newest whole backup of each claim up to a time. Volumes that shared a pod get
-  /// those of one moment, since a round may have failed between them.
-  /// - Parameter all: the backups of the claims that are restored together, the newest first.
+  /// Chooses the newest whole backup of each claim up to a time. It passes over a backup only if
+  /// another claim was to be saved in the same moment, and has nothing but older backups.
+  /// - Parameters:
+  ///   - all: the backups of the claims that are restored together, the newest first.
+  ///   - optedOut: the volumes that get no backups. Release 0.5.0 names them as companions too.
   /// - Returns: nothing for a claim that has no such backup.
-  package static func together(among all: [String: [StoredBackup]], upTo latest: Timestamp?)
-    -> [String: StoredBackup]
-  {
-    let volumes = all.mapValues { Set($0.map(\.volume)) }
+  package static func together(
+    among all: [String: [StoredBackup]], upTo latest: Timestamp?, optedOut: Set<String> = []
+  ) -> [String: StoredBackup] {
+    var owners: [String: Set<String>] = [:]
+    for (claim, backups) in all {
+      for volume in Set(backups.map(\.volume)).subtracting(optedOut) {
+        owners[volume, default: []].insert(claim)
+      }
+    }
     var left = all.mapValues { backups in
       backups.filter { $0.damaged == nil && $0.latestTime <= latest ?? $0.latestTime }[...]
     }
-    func claimToGoBack() -> String? {
-      for claim in left.keys.sorted() {
-        guard let own = left[claim]?.first else { continue }
-        for other in left.keys.sorted()
-        where other != claim && volumes[other]?.isDisjoint(with: own.companions) == false {
-          guard let backups = left[other], backups.first?.moment != own.moment else { continue }
-          return backups.contains { $0.moment == own.moment } ? other : claim
-        }
-      }
-      return nil
+    func isAhead(_ claim: String) -> Bool {
+      guard let own = left[claim]?.first else { return false }
+      let others = own.companions.flatMap { owners[$0] ?? [] }.filter { $0 != claim }
+      return others.contains { other in left[other]?.first.map(own.follows) ?? true }
     }
-    while let claim = claimToGoBack() { left[claim]?.removeFirst() }
+    while case let ahead = left.keys.filter(isAhead), !ahead.isEmpty {
+      for claim in ahead { left[claim]?.removeFirst() }
+    }
     return left.compactMapValues(\.first)
   }
 

@@ -11,6 +11,8 @@ package struct BackupTerms: Codable, Sendable {
   package var time: Int64
   package var retention: BackupRetention? = BackupRetention(BackupRetention.usual)
   package var isThinningDue: Bool = true
+  /// By the names of the volumes; nil under a leader before release 0.6.0.
+  package var shapes: [String: ClaimShape]?
   /// For each repository, the round of the newest backup that it must have.
   private var rounds: [String: UInt64] = [:]
   /// For each repository, the day of its last check, since 1970.
@@ -28,13 +30,9 @@ package struct BackupTerms: Codable, Sendable {
       // Only a node that checks its backups also notes their rounds at the target.
       rounds[data.name] = data.checked == nil ? 0 : data.round
       checkedDays[data.name] = data.checked.map { Self.day(of: $0.milliseconds) }
-      // A restore may have met damage in a share that is not due for weeks, so all are read.
-      if let last = setup.volumes.placements[data.name], last.index > data.round,
-        last.value.problem.contains("(restic: ")
-      {
-        checkedDays[data.name] = 0
-      }
     }
+    // A restore may have met damage in a share that is not due for weeks, so all are read.
+    for name in setup.failedReads.keys where names.contains(name) { checkedDays[name] = 0 }
     let ruleIndex = setup.settings[SettingTable.rows.backupRetention.name]?.index ?? 0
     isThinningDue = names.contains { name in
       checkedDays[name] != Self.day(of: time) || setup.savedRound(of: name) < ruleIndex
@@ -50,6 +48,19 @@ package struct BackupTerms: Codable, Sendable {
     let last = checkedDays[name].flatMap { (0...today).contains($0) ? $0 : nil } ?? today - 1
     let days = (last + 1..<today + 1).suffix(Self.shareCount)
     return days.map { Int($0) % Self.shareCount + 1 }
+  }
+
+  /// Returns the backups to delete. The newest that the log knows stays, since `status` names it
+  /// until the log has a later one.
+  /// - Parameter all: one cluster's backups of the volumes that are saved together.
+  package func surplus(among all: [String: [StoredBackup]]) -> [String: [StoredBackup]] {
+    let surplus = retention?.surplus(among: all, at: Timestamp(milliseconds: time)) ?? [:]
+    return surplus.mapValues { backups in
+      backups.filter { backup in
+        guard backup.damaged == nil, let round = backup.order?.round else { return true }
+        return round != rounds[backup.volume]
+      }
+    }
   }
 
   /// Says what a repository lacks of what the log knows; nil if it lacks nothing.

@@ -37,8 +37,12 @@ package struct StoredBackup: Equatable, Sendable {
   package var claim: String = ""
   /// The bytes that its folder took on the disk; nil if that is not known.
   package var size: Int64?
-  /// The volumes that share a pod with it.
+  /// The volumes that were to be saved in the same moment, since they share a pod with it.
   package var companions: [String] = []
+  /// The other volumes of its pods, which had no part in that backup.
+  package var bystanders: [String] = []
+  /// Nil if a release before 0.6.0 took it.
+  package var shape: ClaimShape?
   /// When it was found to lack data.
   package var damaged: Timestamp?
   /// If `time` cannot be right, the latest time at which it may have been taken.
@@ -55,6 +59,12 @@ package struct StoredBackup: Equatable, Sendable {
   /// It has no write from after this time.
   package var latestTime: Timestamp { correctedTime ?? time }
   package var shortID: String { String(id.prefix(8)) }
+
+  /// Returns whether it is of a later moment than another backup.
+  func follows(_ other: Self) -> Bool {
+    guard let order, let otherOrder = other.order else { return latestTime > other.latestTime }
+    return (order, time) > (otherOrder, other.time)
+  }
 
   /// Returns whether a cluster took it, or one of its ancestors did before it was succeeded.
   package func belongs(to owner: Cluster) -> Bool {

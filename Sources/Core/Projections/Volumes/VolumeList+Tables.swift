@@ -25,7 +25,7 @@ extension VolumeList {
     ]
     tables += others.compactMap(\.self)
     tables += deleted.compactMap { Self.table(ofBackups: $0, title: "BACKUP OF \($0.volume)") }
-    if let trashTable { tables.append(trashTable) }
+    tables += [copyTable, trashTable].compactMap(\.self)
     return tables.joined(separator: "\n")
   }
 
@@ -41,6 +41,13 @@ extension VolumeList {
     return Self.table(["CLAIM", "NODE", "STATE", "SIZE", "BACKUP", "CHECKED", "VOLUME"], rows)
   }
 
+  private var copyTable: String? {
+    let rows = (copies ?? []).map {
+      [$0.path, $0.node, Self.text(ofSize: $0.sizeBytes), $0.claim ?? "-"]
+    }
+    return Self.table(["COPY FOR BACKUPS", "NODE", "SIZE", "CLAIM"], rows)
+  }
+
   private var trashTable: String? {
     let rows = trash.map { entry -> [String] in
       let why = "\(entry.reason) \(Self.ago(entry.ageSeconds))"
@@ -51,10 +58,8 @@ extension VolumeList {
 
   private static func table(ofBackups row: Row, title: String) -> String? {
     let rows = (row.backups ?? []).map { backup -> [String] in
-      let age = backup.age + (backup.caveat.map { " (\($0))" } ?? "")
-      return [
-        backup.time, age, text(ofSize: backup.sizeBytes), String(backup.snapshot?.prefix(8) ?? ""),
-      ]
+      let id = String(backup.snapshot?.prefix(8) ?? "")
+      return [backup.time, backup.age, text(ofSize: backup.sizeBytes), id]
     }
     return table([title, "AGE", "SIZE", "SNAPSHOT"], rows)
   }

@@ -35,7 +35,9 @@ package struct VolumeList: Codable, Sendable {
       if stored.damaged != nil { caveat = "damaged" }
     }
 
-    var age: String { "\(Age(milliseconds: ageSeconds * 1000)) ago\(kind.mark)" }
+    var age: String {
+      "\(Age(milliseconds: ageSeconds * 1000)) ago\(kind.mark)" + (caveat.map { " (\($0))" } ?? "")
+    }
 
     /// The time of the writes that it lacks, like `40 minutes`.
     package var span: String {
@@ -117,6 +119,20 @@ package struct VolumeList: Codable, Sendable {
     }
   }
 
+  /// The local copy from which a volume is saved.
+  package struct Copy: Codable, Sendable {
+    package var node: String = ""
+    package var path: String
+    package var claim: String?
+    /// Nil if its node has not measured it in time.
+    package var sizeBytes: Int64?
+
+    package init(path: String, sizeBytes: Int64?) {
+      self.path = path
+      self.sizeBytes = sizeBytes
+    }
+  }
+
   private static let namedLimit = 3
 
   package var schemaVersion: Int = 1
@@ -126,6 +142,8 @@ package struct VolumeList: Codable, Sendable {
   /// Deleted volumes of which the target has backups, the last one first.
   package var deleted: [Row] = []
   package var strays: [Stray] = []
+  /// Nil from an agent before release 0.6.0.
+  package var copies: [Copy]?
 
   package init(_ volumes: [Row]) { self.volumes = volumes.sorted { $0.claim < $1.claim } }
 

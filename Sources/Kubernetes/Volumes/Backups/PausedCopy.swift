@@ -17,6 +17,8 @@ struct PausedCopy {
   let volumes: [String]
   let copies: StandingCopies
   let pause: PodPause
+  /// For each volume, the shares of its copy that are compared with it.
+  var doubtedShares: [String: [Int]] = [:]
 
   private var folders: VolumeFolders { copies.folders }
   private var tooSlow: String {
@@ -42,29 +44,45 @@ struct PausedCopy {
   }
 
   private func open(size: Int64) async throws -> [FolderCopy] {
-
     var passes: [FolderCopy] = []
     for volume in volumes { passes.append(try await copies.open(volume)) }
     var missing = size
-    if try await folders.space().room < size {
-      missing -= try await folders.sizes(
-        of: volumes.map(copies.holder), within: VolumeFolders.limit
-      ).values.reduce(0, +)
+    if try await folders.space().room(for: .copyInUse).bytes < size {
+      missing -= try await total(of: volumes.map(copies.holder), inInodes: false)
       try await copies.makeRoom(for: missing)
     }
     let space = try await folders.space()
-    guard space.room > 0 else { throw Failure(FolderCopy.noRoom) }
+    guard !space.isFull(for: .copyInUse), try await hasInodes(in: space) else {
+      throw Failure(FolderCopy.noRoom)
+    }
     for place in passes.indices {
-      passes[place].reserve = space.reserve
-      passes[place].onlyClones = space.room < missing
+      passes[place].reserve = space.reserve(for: .copyInUse)
+      passes[place].onlyClones = space.room(for: .copyInUse).bytes < missing
     }
     return passes
   }
 
+  /// Counts the files of the volumes only if a copy of the whole disk would not fit.
+  private func hasInodes(in space: DiskRoom) async throws -> Bool {
+    let room = space.room(for: .copyInUse).inodes
+    guard room < space.disk.inodes - space.disk.freeInodes else { return true }
+    let needed = try await total(of: volumes.map(folders.path), inInodes: true)
+    return try await needed - total(of: volumes.map(copies.holder), inInodes: true) < room
+  }
+
+  private func total(of paths: [String], inInodes: Bool) async throws -> Int64 {
+    try await folders.sizes(of: paths, inInodes: inInodes, within: VolumeFolders.limit).values
+      .reduce(0, +)
+  }
+
   private func run(_ passes: [FolderCopy]) async throws -> (UInt64, [FolderCopy.Total]) {
+    var doubted = doubtedShares
     for _ in 1...Self.attempts {
       let estimate = try await FolderCopy.catchUp {
-        for pass in passes { _ = try await pass.runInChild(.bulk()) }
+        for (volume, var pass) in zip(volumes, passes) {
+          pass.doubtedShares = doubted.removeValue(forKey: volume) ?? []
+          _ = try await pass.runInChild(.bulk())
+        }
       }
       if estimate > pause.limit / 2, let marked = FileStatus(slowMark)?.seconds,
         abs(Timestamp.now.milliseconds / 1000 - marked) < Self.slowCopyMemory

@@ -96,7 +96,7 @@ struct ProvenBackup {
     }
     let left = try await repository.findDamage(reading: terms.dueShares(of: name))
     guard isWhole, left.lostFile == nil, left.brokenPacks.isEmpty else {
-      let error = escapedForDisplay(left.lostFile ?? findings.errors[0])
+      let error = escapedForDisplay(left.lostFile ?? findings.firstError ?? "")
       throw try await discard(
         draft.get(),
         because: "the target is damaged, also after a repair (\(error)). Check its disk")
@@ -107,9 +107,9 @@ struct ProvenBackup {
   /// Returns nil if all that was found was known before.
   private func loss(_ findings: ResticRepository.Findings, _ damaged: Set<String>) -> String? {
     let count = earlier.count { $0.damaged == nil && damaged.contains($0.shortID) }
-    guard
-      let error = findings.lostFile ?? (count > 0 || damaged.isEmpty ? findings.errors.first : nil)
-    else { return nil }
+    // The errors may concern backups that are marked, and whose files have just come back.
+    let isNews = count > 0 || damaged.isEmpty && earlier.allSatisfy { $0.damaged == nil }
+    guard let error = findings.lostFile ?? (isNews ? findings.firstError : nil) else { return nil }
     return count == 0 ? error : "\(counted(count, "older one")) cannot be restored (\(error))"
   }
 
@@ -125,7 +125,7 @@ struct ProvenBackup {
       "--one-file-system",
     ]
     words += (isWhole ? nil : parent).map { ["--parent", $0.id] } ?? ["--force"]
-    words += ResticSnapshot.tags(of: label).flatMap { ["--tag", $0] }
+    words += try ResticSnapshot.tags(of: label).flatMap { ["--tag", $0] }
     words += content.options + ["--"] + content.paths
     let output = try await repository.unlocking {
       try await repository.run(
@@ -185,13 +185,13 @@ struct ProvenBackup {
 
   /// The backups of other clusters stay, so a new cluster never pushes out those that are needed.
   private static func thinOut(_ group: [Self], hasFailed: Bool) async throws {
-    guard let first = group.first, first.terms.isThinningDue, let rule = first.terms.retention,
+    guard let first = group.first, first.terms.isThinningDue, first.terms.retention != nil,
       hasFailed || group.contains(where: { !$0.earlier.isEmpty })
     else { return }
     var all: [String: [StoredBackup]] = [:]
     for member in group { all[member.name] = try await member.repository.backups() }
     let own = all.mapValues { $0.filter { $0.cluster == first.cluster || $0.damaged != nil } }
-    let surplus = rule.surplus(among: own, at: first.now)
+    let surplus = first.terms.surplus(among: own)
     for member in group {
       try await member.delete(surplus[member.name] ?? [], of: all[member.name] ?? [])
     }

@@ -1,7 +1,7 @@
 // Finds out what the target has lost. restic's index goes on listing lost data, so no backup would
 // send it again before a repair.
 
-import Membership
+package import Membership
 import NodeFiles
 import Platform
 import Projections
@@ -11,6 +11,12 @@ extension ResticRepository {
   struct Findings {
     var errors: [String] = []
     var brokenPacks: [String] = []
+
+    /// restic may print an error as a heading, with its reason in the next message.
+    var firstError: String? {
+      guard let first = errors.first, first.hasSuffix(":") else { return errors.first }
+      return errors.count > 1 ? "\(first) \(errors[1])" : String(first.dropLast())
+    }
 
     /// The first error about a file with data, or about the index. Until that is repaired, even a
     /// new backup may lack data.
@@ -50,6 +56,21 @@ extension ResticRepository {
       findings.brokenPacks += summary?.packs ?? []
     }
     return findings
+  }
+
+  /// Reads all data, and repairs the index, so that the next backup sends what is missing.
+  /// - Parameter now: the time with which it marks the backups that lack data; nil to leave that
+  ///   to the next backup, which then reports the loss.
+  /// - Returns: the damage that it has found; nil if there is none.
+  package func checkAll(markingAt now: Timestamp?) async throws -> String? {
+    guard let backups = try await listing() else { return "its repository has vanished" }
+    let findings = try await findDamage(reading: Array(1...BackupTerms.shareCount))
+    guard let error = findings.lostFile ?? findings.firstError else { return nil }
+    try await repair(findings)
+    let damaged = try await damagedSnapshots()
+    if let now { try await mark(damaged, among: backups, at: now) }
+    let count = backups.count { damaged.contains($0.shortID) }
+    return "\(count) of \(counted(backups.count, "backup")) lacked data (\(error))"
   }
 
   /// Has the index list only what the target has. It also finds the files that have come back.

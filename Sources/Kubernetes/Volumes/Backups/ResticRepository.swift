@@ -86,6 +86,8 @@ package struct ResticRepository: Sendable {
   /// - Parameter only: the one path to restore; nil for all.
   package func restore(_ snapshot: String, only: String? = nil, to folder: String) async throws {
     var words = ["restore", "--no-lock", "--sparse", "--target", folder]
+    // Otherwise restic removes them from the files of a backup from another file system.
+    words += ["--exclude-xattr", OpenFolder.aliasPrefix + "*"]
     if let only { words += ["--include", "/" + only] }
     try check(try await run(words + ["--", snapshot], limit: ProgramOptions.longest))
   }

@@ -1,5 +1,7 @@
+import FoundationEssentials
 import History
 import Membership
+import Platform
 import Projections
 
 /// A snapshot as restic lists it. Its host is the cluster, and its tags have the rest.
@@ -12,8 +14,13 @@ struct ResticSnapshot: Decodable {
   var hostname: String?
   var tags: [String]?
 
-  static func tags(of backup: StoredBackup) -> [String] {
+  static func tags(of backup: StoredBackup) throws -> [String] {
     var tags = [backup.kind.rawValue] + backup.companions.map { "with=\($0)" }
+    tags += backup.bystanders.map { "beside=\($0)" }
+    // restic splits a tag at its commas.
+    if let shape = backup.shape {
+      tags.append("shape=" + Data(try JSON.encode(shape)).base64EncodedString())
+    }
     if !backup.claim.isEmpty { tags.append("claim=\(backup.claim)") }
     if let size = backup.size { tags.append("bytes=\(size)") }
     if let order = backup.order { tags.append("round=\(order.incarnation).\(order.round)") }
@@ -38,6 +45,11 @@ struct ResticSnapshot: Decodable {
     backup.claim = values(of: "claim").first ?? ""
     backup.size = values(of: "bytes").first.flatMap { Int64($0) }
     backup.companions = values(of: "with")
+    backup.bystanders = values(of: "beside")
+    // With an unreadable shape, a restore says that the backup has none.
+    backup.shape = values(of: "shape").first.flatMap { Data(base64Encoded: $0) }.flatMap {
+      try? JSON.decode(ClaimShape.self, Array($0))
+    }
     backup.damaged = values(of: "damaged").first.flatMap { Timestamp(rfc3339: $0) }
     let numbers = values(of: "round").first?.split(separator: ".").compactMap { UInt64($0) } ?? []
     if numbers.count == 2 { backup.order = .init(incarnation: numbers[0], round: numbers[1]) }

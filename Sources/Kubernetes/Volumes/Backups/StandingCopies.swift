@@ -3,14 +3,17 @@ import NodeFiles
 import Platform
 
 /// The local copies from which volumes are saved. Each stays from one round to the next, so that a
-/// round costs only what has changed. They give way when the disk fills.
+/// round costs only what has changed. They are only a cache, and give way when the disk fills.
 package struct StandingCopies: Sendable {
-  /// Copies stay only while this percentage of the disk is free beyond its reserve.
-  private static let marginPercent = 4
+  /// How often a job looks at the disk while it uses copies.
+  private static let lookInterval = Duration.seconds(1)
   /// A copy that no backup has used for this many seconds is deleted.
   private static let idleLimit: Int64 = 8 * 86_400
   /// The holders of the copies that are in use.
   private static let used = Shared<Set<String>>([])
+  /// Those whose memory this process has written. After a power cut, a file may have new data and
+  /// its old ctime, so no earlier memory counts.
+  private static let trusted = Shared<Set<String>>([])
 
   let folders: VolumeFolders
 
@@ -21,6 +24,8 @@ package struct StandingCopies: Sendable {
 
   /// Returns the folder in which a volume's copy has the volume's name.
   func holder(of volume: String) -> String { "\(root)/\(volume)" }
+  /// Returns those of all copies.
+  func holders() async throws -> [String] { try await LocalMachine.names(in: root).map(holder) }
   /// Exists only while all that it lists is durable in the copy.
   private func memory(of volume: String) -> String { holder(of: volume) + "/memory" }
   private func draftMemory(of volume: String) -> String { memory(of: volume) + ".draft" }
@@ -39,11 +44,38 @@ package struct StandingCopies: Sendable {
     Self.used.withLock { $0.subtract(volumes.map(holder)) }
   }
 
-  /// Waits for other users. A new leader may group the volumes in another way than the last one.
-  func using(_ volumes: [String], _ body: () async throws -> Void) async throws {
+  /// Runs `body` with some copies, after their other users. If the disk fills meanwhile, it cancels
+  /// `body`, and deletes the copies.
+  /// - Throws: `PausedCopy.Obstacle` in that case.
+  func using(_ volumes: [String], _ body: @escaping @Sendable () async throws -> Void) async throws
+  {
     while !take(volumes) { try await Task.sleep(for: .milliseconds(200)) }
     defer { release(volumes) }
-    try await body()
+    let shortage = try await withThrowingTaskGroup(of: String?.self) { tasks in
+      defer { tasks.cancelAll() }
+      tasks.addTask {
+        try await body()
+        return nil
+      }
+      tasks.addTask { try await awaitShortage() }
+      return try await tasks.next() ?? nil
+    }
+    guard let shortage else { return }
+    try await tryAll(volumes, remove)
+    throw PausedCopy.Obstacle(reason: shortage)
+  }
+
+  /// Returns why the copies have to go, once they have to.
+  private func awaitShortage() async throws -> String {
+    while true {
+      try await Task.sleep(for: Self.lookInterval)
+      do {
+        if try await folders.space().isFull(for: .copyInUse) { return FolderCopy.noRoom }
+      } catch {
+        try Task.checkCancellation()
+        return "the room for a copy is not known: \(error)"
+      }
+    }
   }
 
   // MARK: Passes
@@ -55,7 +87,9 @@ package struct StandingCopies: Sendable {
       try directory.makeFolder($0)
       try folders.closeToUsers()
       try directory.remove(draftMemory(of: volume))
-      if try PathReading.exists(memory(of: volume)) {
+      if !Self.trusted.value.contains(holder(of: volume)) {
+        try directory.remove(memory(of: volume))
+      } else if try PathReading.exists(memory(of: volume)) {
         try directory.move(memory(of: volume), to: draftMemory(of: volume))
       }
     }
@@ -70,6 +104,7 @@ package struct StandingCopies: Sendable {
       try await LocalMachine.change(draftMemory(of: volume)) {
         if try PathReading.exists($0) { try directory.move($0, to: memory(of: volume)) }
       }
+      Self.trusted.withLock { _ = $0.insert(holder(of: volume)) }
     }
   }
 
@@ -81,16 +116,9 @@ package struct StandingCopies: Sendable {
     try await folders.remove(holder(of: volume))
   }
 
-  private func isCrowded() async throws -> Bool {
-    let disk = try await LocalMachine.read(root) { try LocalMachine.space(at: $0) }
-    return try await folders.space().room < disk.size / 100 * Self.marginPercent
-  }
-
   /// Returns the bytes that would give way.
   package func spareSize() async throws -> Int64 {
-    let holders = try await LocalMachine.names(in: root).map(holder).filter {
-      !Self.used.value.contains($0)
-    }
+    let holders = try await holders().filter { !Self.used.value.contains($0) }
     guard !holders.isEmpty else { return 0 }
     // du also counts the blocks that a copy shares with its volume.
     let kind = try await LocalMachine.run(["stat", "--file-system", "--format=%T", "--", root])
@@ -102,23 +130,32 @@ package struct StandingCopies: Sendable {
   /// Deletes other copies if that makes room for some bytes. A backup that is consistent is worth
   /// more than one that is cheap.
   func makeRoom(for bytes: Int64) async throws {
-    let room = try await folders.space().room
+    let room = try await folders.space().room(for: .copyInUse).bytes
     guard room < bytes, try await room + spareSize() >= bytes else { return }
     for volume in try await LocalMachine.names(in: root) where take([volume]) {
       defer { release([volume]) }
-      if try await folders.space().room < bytes { try await remove(volume) }
+      guard try await folders.space().room(for: .copyInUse).bytes < bytes else { return }
+      try await remove(volume)
     }
   }
 
   /// Deletes all unused copies.
-  /// - Returns: whether others will follow after their backups, while the disk can wait for that.
+  /// - Returns: whether others are in use. Their jobs delete them if the disk goes on filling.
   package func giveWay() async throws -> Bool {
     for volume in try await LocalMachine.names(in: root) where take([volume]) {
       defer { release([volume]) }
       try await remove(volume)
     }
-    guard try await !LocalMachine.names(in: root).isEmpty else { return false }
-    return try await folders.space().room > 0
+    return try await !holders().isEmpty
+  }
+
+  /// Deletes the unused copies of the volumes that `isUnwanted` names.
+  package func remove(where isUnwanted: (String) async throws -> Bool) async throws {
+    for volume in try await LocalMachine.names(in: root) where volume.hasPrefix("pvc-") {
+      guard try await isUnwanted(volume), take([volume]) else { continue }
+      defer { release([volume]) }
+      try await remove(volume)
+    }
   }
 
   /// Deletes the copies that no backup needs any more, and others while the disk is nearly full.
@@ -128,7 +165,7 @@ package struct StandingCopies: Sendable {
       defer { release([volume]) }
       let lastUse = try await LocalMachine.status(of: holder(of: volume))?.seconds ?? 0
       if now.milliseconds / 1000 - lastUse < Self.idleLimit, try await folders.has(volume),
-        try await !isCrowded()
+        try await !folders.space().isFull(for: .idleCopy)
       {
         continue
       }

@@ -17,6 +17,9 @@ package struct VolumeSaver: Sendable {
     var size: Int64?
   }
 
+  /// The folders of the volumes that are being saved.
+  private static let busy = Shared<Set<String>>([])
+
   let folders: VolumeFolders
   let cluster: String
   let terms: BackupTerms
@@ -50,12 +53,25 @@ package struct VolumeSaver: Sendable {
     var result = VolumeJobResult()
     do {
       try await tryAll(terms.order == nil ? groups(of: volumes) : [volumes]) { group in
-        try await copies.using(group.map(\.name)) { try await save(group, into: &result) }
+        try await alone(with: group) { try await save(group, into: &result) }
       }
     } catch {
       result.problem = "\(error)"
     }
     return result
+  }
+
+  /// Waits for other jobs. A new leader may group the volumes in another way than the last one.
+  private func alone(with group: [VolumeToSave], _ body: () async throws -> Void) async throws {
+    let paths = try group.map { try folders.path(of: $0.name) }
+    func take(_ busy: inout Set<String>) -> Bool {
+      guard busy.isDisjoint(with: paths) else { return false }
+      busy.formUnion(paths)
+      return true
+    }
+    while !Self.busy.withLock({ take(&$0) }) { try await Task.sleep(for: .milliseconds(200)) }
+    defer { Self.busy.withLock { $0.subtract(paths) } }
+    try await body()
   }
 
   /// Volumes that share a pod are copied in one pause, as are a database's files and its log.
@@ -78,8 +94,16 @@ package struct VolumeSaver: Sendable {
       of: parts.map(\.path), within: VolumeFolders.limit, needsAll: false)
     for place in parts.indices { parts[place].size = sizes[parts[place].path] }
     try await ProvenBackup.thinning(parts.map(\.backup)) {
-      do { try await saveCopies(parts, into: &result) } catch let obstacle as PausedCopy.Obstacle {
-        try await saveLive(parts, because: obstacle.reason, into: &result)
+      let saved = Shared<[SavedData]>([])
+      defer { result.saved += saved.value }
+      do {
+        try await copies.using(group.map(\.name)) { [parts] in
+          try await saveCopies(parts, into: saved)
+        }
+      } catch let obstacle as PausedCopy.Obstacle {
+        // All volumes are saved again, since they have to be of one moment.
+        let superseded = saved.withLock { exchange(&$0, with: []) }
+        try await saveLive(parts, because: obstacle.reason, after: superseded, into: &result)
       }
     }
   }
@@ -104,23 +128,26 @@ package struct VolumeSaver: Sendable {
     }
   }
 
-  /// A pod may have mounted volumes that the group lacks, and a restore has to know of those too.
+  /// A pod may have mounted volumes that the group lacks. They hold no restore back, but it names
+  /// them.
   private func labels(for parts: [Part], at time: Timestamp) async throws -> [StoredBackup] {
     let names = Set(parts.map(\.volume.name))
-    let all = names.union(
+    let mounted = Set(
       try await pause.mounts().values.filter { !$0.isDisjoint(with: names) }.joined())
     return parts.map { part in
       var label = part.backup.label(at: time)
       label.claim = part.volume.claim
       label.size = part.size
-      label.companions = all.subtracting([part.volume.name]).sorted()
+      label.shape = terms.shapes?[part.volume.name]
+      label.companions = names.subtracting([part.volume.name]).sorted()
+      label.bystanders = mounted.subtracting(names).sorted()
       return label
     }
   }
 
   // MARK: Consistent
 
-  private func saveCopies(_ parts: [Part], into result: inout VolumeJobResult) async throws {
+  private func saveCopies(_ parts: [Part], into saved: Shared<[SavedData]>) async throws {
     let names = parts.map(\.volume.name)
     if let live = parts.first(where: { !$0.volume.mayPause }) {
       try await tryAll(names, copies.remove)
@@ -128,8 +155,9 @@ package struct VolumeSaver: Sendable {
         reason: "it shares a pod with \(live.volume.claim), whose claim says so")
     }
     let size = parts.compactMap(\.size).reduce(0, +)
-    let (moment, totals) = try await PausedCopy(volumes: names, copies: copies, pause: pause).take(
-      size: size)
+    var copy = PausedCopy(volumes: names, copies: copies, pause: pause)
+    for name in names { copy.doubtedShares[name] = terms.dueShares(of: name) }
+    let (moment, totals) = try await copy.take(size: size)
     try await requireSameFolders(parts)
     let labels = try await labels(for: parts, at: time(at: moment))
     for (place, name) in names.enumerated() {
@@ -142,7 +170,7 @@ package struct VolumeSaver: Sendable {
       do {
         var data = try await parts[place].backup.save(content, as: labels[place])
         data.sharesDisk = parts[place].sharesDisk
-        result.saved.append(data)
+        saved.withLock { [data] in $0.append(data) }
       } catch let error as Failure where error.exitCode == .damaged {
         // The fault may lie in the copy.
         try await copies.remove(name)
@@ -153,8 +181,10 @@ package struct VolumeSaver: Sendable {
 
   // MARK: Live
 
+  /// - Parameter superseded: what this job has saved so far. It may tell of a loss at the target.
   private func saveLive(
-    _ parts: [Part], because obstacle: String, into result: inout VolumeJobResult
+    _ parts: [Part], because obstacle: String, after superseded: [SavedData],
+    into result: inout VolumeJobResult
   ) async throws {
     let labels = try await labels(for: parts, at: time(at: MonotonicClock.now()))
     var dumped: Set<VolumeToSave.Dump> = []
@@ -175,6 +205,7 @@ package struct VolumeSaver: Sendable {
       }
       data.reason = part.volume.mayPause ? obstacle : VolumeToSave.wishForLive
       data.sharesDisk = part.sharesDisk
+      if data.loss.isEmpty { data.loss = superseded.first { $0.name == data.name }?.loss ?? "" }
       result.saved.append(data)
     }
   }

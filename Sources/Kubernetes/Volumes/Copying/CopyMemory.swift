@@ -1,9 +1,10 @@
 import FoundationEssentials
+import Projections
 
 /// What a copy has after a pass.
 struct CopyMemory {
-  /// The checksums of a file's blocks, by their offsets.
-  typealias Blocks = [UInt64: UInt64]
+  /// For the offset of each block of a file, the checksums of its pages, or one for all of it.
+  typealias Blocks = [UInt64: [UInt64]]
 
   /// One for each entry that needs no copying unless it changes.
   var fingerprints: Set<UInt64> = []
@@ -19,14 +20,30 @@ struct CopyMemory {
     let count = Int(clamping: numbers.first ?? 0)
     fingerprints = Set(numbers.dropFirst().prefix(count))
     var rest = numbers.dropFirst().dropFirst(count)
-    while let path = rest.popFirst(), let offset = rest.popFirst(), let sum = rest.popFirst() {
-      blocks[path, default: [:]][offset] = sum
+    while let path = rest.popFirst(), let offset = rest.popFirst(), let length = rest.popFirst(),
+      length <= rest.count
+    {
+      blocks[path, default: [:]][offset] = Array(rest.prefix(Int(length)))
+      rest = rest.dropFirst(Int(length))
+    }
+  }
+
+  var checksumCount: Int { blocks.values.lazy.flatMap(\.values).reduce(0) { $0 + $1.count } }
+
+  /// Has the next pass compare some shares of the entries with the original. An entry stays in its
+  /// share for as long as it does not change.
+  mutating func forget(shares: [Int]) {
+    guard !shares.isEmpty else { return }
+    fingerprints = fingerprints.filter {
+      !shares.contains(Int(($0 >> 32) % UInt64(BackupTerms.shareCount)) + 1)
     }
   }
 
   var data: Data {
     var numbers = [UInt64(fingerprints.count)] + fingerprints
-    for (path, sums) in blocks { numbers += sums.flatMap { [path, $0, $1] } }
+    for (path, file) in blocks {
+      for (offset, sums) in file { numbers += [path, offset, UInt64(sums.count)] + sums }
+    }
     return numbers.withUnsafeBytes { Data($0) }
   }
 }

@@ -30,6 +30,8 @@ enum FolderChange {
 
   /// The most data in one change.
   static let blockSize = 1 << 20
+  /// The unit in which copies are compared. It is that of PostgreSQL.
+  static let pageSize = 8 << 10
 }
 
 /// Takes the changes of a folder: a copy on this machine, or the way to another one.

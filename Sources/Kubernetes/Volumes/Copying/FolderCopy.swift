@@ -21,8 +21,10 @@ package struct FolderCopy: Codable, Sendable {
   var memory = ""
   /// Whether no program writes meanwhile. Only after such a pass is the copy of one moment.
   var isLast = false
-  /// The bytes that have to stay free on the disk.
-  var reserve = 0
+  /// The shares of the entries that it compares although they seem unchanged, numbered from 1.
+  var doubtedShares: [Int] = []
+  /// What has to stay free on the disk.
+  var reserve = DiskRoom.Amount()
   /// Whether it fails unless the copy shares the blocks of the original.
   var onlyClones = false
 
@@ -91,6 +93,8 @@ package struct FolderCopy: Codable, Sendable {
     guard let bytes = FileSystem.read(file) else { throw Failure.system("read", memory) }
     guard unlink(memory) == 0 else { throw Failure.system("remove", memory) }
     guard try to == Self.pipe || PathReading.exists(to) else { return CopyMemory() }
-    return CopyMemory(Data(bytes))
+    var known = CopyMemory(Data(bytes))
+    known.forget(shares: doubtedShares)
+    return known
   }
 }

@@ -53,6 +53,8 @@ final class FolderReader {
   private static let seek: (data: Int32, hole: Int32) = (3, 4)
   private static let longestWrite: UInt64 = 30_000
   private static let depthLimit = 400
+  /// The checksums of pages take 32 MiB for the first 32 GiB. Further blocks get one each.
+  private static let checksumLimit = 4 << 20
 
   private let sink: any FolderSink
   private let known: CopyMemory
@@ -60,6 +62,7 @@ final class FolderReader {
   private let isLast: Bool
   private let block = UnsafeMutableRawPointer.allocate(
     byteCount: FolderChange.blockSize, alignment: 64)
+  private lazy var checksumCount = known.checksumCount
   private var device: UInt64 = 0
   private var datesAllWrites = false
   /// The first name of each file that has several, and whether this pass has copied it.
@@ -162,9 +165,11 @@ final class FolderReader {
     let isClosed = isLast && !clinux_may_have_writer(file)
     if isTentative, isClosed { return keep(place, as: place.fingerprint) }
     if datesAllWrites, place.isQuiet, isClosed || !isLast {
-      remembered.fingerprints.insert(
-        isClosed || place.age > Self.longestWrite ? place.fingerprint : place.tentative)
-      guard isClosed || clinux_write_back(file) == 0 else {
+      let isSettled = isClosed || place.age > Self.longestWrite
+      if isClosed || clinux_write_back(file) == 0 {
+        remembered.fingerprints.insert(isSettled ? place.fingerprint : place.tentative)
+      } else if ![ENOSPC, EROFS].contains(errno) {
+        // A disk that takes no writes can still be read. The next pass reads that file again.
         throw Failure.system("sync", entry: place.path)
       }
     }
@@ -213,23 +218,38 @@ final class FolderReader {
         if count == 0, !isLast { return }
         guard count > 0 else { throw Failure.system("read", entry: place.path) }
         let bytes = UnsafeRawBufferPointer(start: block, count: count)
-        if try isNew(bytes, at: UInt64(offset), in: place) {
-          try sink.apply(.data(offset: Int64(offset), bytes))
+        for part in try newParts(of: bytes, at: UInt64(offset), in: place) {
+          let data = UnsafeRawBufferPointer(rebasing: bytes[part])
+          try sink.apply(.data(offset: Int64(offset + part.lowerBound), data))
         }
         offset += count
       }
     }
   }
 
-  /// A copy on this machine compares the blocks itself. A file with several names is written anew.
-  private func isNew(_ bytes: UnsafeRawBufferPointer, at offset: UInt64, in place: Place) throws
-    -> Bool
+  /// Returns the parts of a block that the copy lacks. A copy on this machine compares the blocks
+  /// itself, and a file with several names is written anew.
+  private func newParts(of bytes: UnsafeRawBufferPointer, at offset: UInt64, in place: Place) throws
+    -> [Range<Int>]
   {
     guard sink is ChangeStream, place.status.size > FolderChange.blockSize, place.status.links == 1
-    else { return true }
-    let sum = try FolderDigest.checksum(of: bytes).reduce(0) { mixed($0, UInt64($1)) }
-    remembered.blocks[place.hash, default: [:]][offset] = sum
-    return known.blocks[place.hash]?[offset] != sum
+    else { return [bytes.indices] }
+    let old = known.blocks[place.hash]?[offset] ?? []
+    let hasPages = old.isEmpty ? checksumCount < Self.checksumLimit : old.count > 1
+    let unit = hasPages ? FolderChange.pageSize : FolderChange.blockSize
+    var sums: [UInt64] = []
+    var parts: [Range<Int>] = []
+    for (number, start) in stride(from: 0, to: bytes.count, by: unit).enumerated() {
+      let end = min(start + unit, bytes.count)
+      let tag = try FolderDigest.checksum(of: UnsafeRawBufferPointer(rebasing: bytes[start..<end]))
+      sums.append(tag.reduce(0) { mixed($0, UInt64($1)) })
+      if number < old.count, old[number] == sums[number] { continue }
+      let first = parts.last?.upperBound == start ? parts.removeLast().lowerBound : start
+      parts.append(first..<end)
+    }
+    checksumCount += sums.count - old.count
+    remembered.blocks[place.hash, default: [:]][offset] = sums
+    return parts
   }
 
   private func finish(_ place: Place) throws {

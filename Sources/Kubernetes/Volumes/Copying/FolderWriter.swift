@@ -7,9 +7,11 @@ import Platform
 final class FolderWriter: FolderSink {
   private typealias Name = FolderChange.Name
 
-  private static let pageSize = 8 << 10
+  private static let pageSize = FolderChange.pageSize
   /// After this many bytes, it looks at the disk's room again.
   private static let lookInterval = 16 << 20
+  /// What an entry counts for, so that it looks long before a small disk runs out of inodes.
+  private static let entrySize = lookInterval / 256
 
   private let options: FolderCopy
   private let holder: OpenFolder
@@ -47,6 +49,7 @@ final class FolderWriter: FolderSink {
     case .special(let path, let mode, let device, let target):
       let (folder, name) = try place(of: path)
       try require(folder.remove(name), path)
+      try count(Self.entrySize)
       if mode == S_IFLNK {
         try require(symlinkat(target, folder.number, name) == 0, path)
       } else if mode != S_IFSOCK {
@@ -96,7 +99,7 @@ final class FolderWriter: FolderSink {
       try require(
         [ENOENT, ENOTDIR, ELOOP].contains(errno) && parent.remove(name)
           && mkdirat(parent.number, name, 0o700) == 0, path)
-      return try count(Self.pageSize)
+      return try count(Self.entrySize)
     }
     let surplus = folder.names().map { Set($0).subtracting(names) }
     try require(surplus?.allSatisfy(folder.remove) == true, path)
@@ -117,7 +120,7 @@ final class FolderWriter: FolderSink {
     )
     try require(
       file.number >= 0 && (size == file.oldSize || ftruncate(file.number, Int(size)) == 0), path)
-    try count(Self.pageSize)
+    try count(Self.entrySize)
   }
 
   private func write(_ bytes: UnsafeRawBufferPointer, at offset: Int) throws {
@@ -149,7 +152,8 @@ final class FolderWriter: FolderSink {
     written += bytes
     guard written >= Self.lookInterval else { return }
     written = 0
-    guard try LocalMachine.space(at: options.to).free >= options.reserve else {
+    let disk = try LocalMachine.space(at: options.to)
+    guard disk.free >= options.reserve.bytes, disk.freeInodes >= options.reserve.inodes else {
       throw Failure(FolderCopy.noRoom)
     }
   }

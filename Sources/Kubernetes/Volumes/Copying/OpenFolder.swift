@@ -9,6 +9,10 @@ final class OpenFolder {
   /// SELinux's labels belong to the machine.
   private static let label = Name("security.selinux".utf8CString)
 
+  /// XFS lists each ACL a second time, under a name that begins with this. Removing that name
+  /// removes the ACL.
+  static let aliasPrefix = "trusted.SGI_ACL_"
+
   let number: Int32
 
   /// Opens a path that only root can change. It may be a link.
@@ -66,6 +70,8 @@ final class OpenFolder {
   /// Their system calls take only paths.
   private lazy var prefix = Name("/proc/self/fd/\(number)/".utf8CString.dropLast())
 
+  static func isAlias(_ key: Name) -> Bool { key.starts(with: aliasPrefix.utf8CString.dropLast()) }
+
   func attributes(of name: Name) -> [Name: [CChar]]? {
     let path = prefix + name
     guard let list = Self.bytes(of: { llistxattr(path, $0, $1) }) else {
@@ -82,8 +88,10 @@ final class OpenFolder {
   func setAttributes(_ wanted: [Name: [CChar]], of name: Name) -> Bool {
     guard let present = attributes(of: name) else { return false }
     let path = prefix + name
-    return present.keys.allSatisfy { wanted[$0] != nil || lremovexattr(path, $0) == 0 }
-      && wanted.allSatisfy { present[$0] == $1 || lsetxattr(path, $0, $1, $1.count, 0) == 0 }
+    let surplus = present.keys.filter { wanted[$0] == nil && !Self.isAlias($0) }
+    let missing = wanted.filter { present[$0] != $1 && !Self.isAlias($0) }
+    return surplus.allSatisfy { lremovexattr(path, $0) == 0 }
+      && missing.allSatisfy { lsetxattr(path, $0, $1, $1.count, 0) == 0 }
   }
 
   /// Makes a call that gives its size without a buffer.
