@@ -13,6 +13,8 @@ import Testing
     #expect(
       seen.isSuperset(of: [
         "thinned", "copying to failed", "stopping to failed", "installing to arrived",
+        "opted out or in", "joined or left", "made anew", "waited for days", "filled a disk",
+        "moved the target", "a trial met damage", "kept a promise",
       ]))
   }
 

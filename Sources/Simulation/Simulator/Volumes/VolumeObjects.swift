@@ -1,7 +1,7 @@
 import Controllers
 import KubernetesObjects
 
-/// The API server and the scheduler of a `VolumeWorld`. A claim has the name of its volume.
+/// The API server and the scheduler of a `VolumeWorld`.
 struct VolumeObjects {
   private var nodes = ObjectList<Node>()
   private var volumes = ObjectList<PersistentVolume>()
@@ -52,13 +52,30 @@ struct VolumeObjects {
     return .done
   }
 
-  mutating func addVolume(_ name: String, on node: String) {
-    var claim = PersistentVolumeClaim(named: name, in: "shop")
+  /// - Parameter claimName: nil for the name of the volume.
+  mutating func addVolume(_ name: String, of claimName: String? = nil, on node: String) {
+    var claim = PersistentVolumeClaim(named: claimName ?? name, in: "shop")
     claim.spec.volumeName = name
     var volume = PersistentVolume.made(for: claim, named: name, on: node)
     volume.followLabel(at: "/" + name)
     store(claim)
     store(volume)
+  }
+
+  /// Deletes a volume with its claim.
+  mutating func removeVolume(_ name: String) {
+    guard let claim = volumes[name]?.claim else { return }
+    claims[claim] = nil
+    volumes[name] = nil
+    versions[claim] = nil
+    versions[name] = nil
+  }
+
+  /// Turns the backups of a volume off, or on again.
+  mutating func toggleBackups(of name: String) {
+    guard let volume = volumes[name], var claim = claims[volume.claim] else { return }
+    claim.metadata.annotations["muster/backup"] = claim.isOptedOut ? nil : "off"
+    store(claim)
   }
 
   /// Makes a pod, if a Node has the labels of all its volumes.
@@ -70,7 +87,7 @@ struct VolumeObjects {
     pod.metadata.uid = String(revision)
     pod.metadata.ownerReferences = [.init(kind: "StatefulSet")]
     pod.spec.nodeName = node.fullName
-    for name in application.volumes { pod.spec.mount(claim: name) }
+    for volume in own { pod.spec.mount(claim: volume.spec.claimRef.name) }
     store(pod)
   }
 }

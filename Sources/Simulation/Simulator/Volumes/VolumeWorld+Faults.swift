@@ -23,15 +23,24 @@ extension VolumeWorld {
       for place in target[volume, default: []].indices where dice.chance(percent: 40) {
         target[volume]?[place].isIntact = false
       }
-    case 7 where dice.chance(percent: 30): target[volume] = nil
+      life.struck[volume] = cluster.lastIndex
+    case 7 where dice.chance(percent: 30): loseRepository(of: volume)
     case 8:
       for name in application.volumes {
         var backup = StoredBackup("\(dice.next())", of: name, by: "rehearsal", at: wallTime)
         backup.order = .init(incarnation: 2, round: cluster.lastIndex)
         target[name, default: []].append(SimulatedSnapshot(backup: backup, version: -1, round: nil))
       }
+    case 9: life.rottenShares[volume] = dice.below(BackupTerms.shareCount) + 1
     default: break
     }
+  }
+
+  private func loseRepository(of volume: String) {
+    target[volume] = nil
+    life.struck[volume] = cluster.lastIndex
+    life.rottenShares[volume] = nil
+    life.failedTrials[volume] = nil
   }
 
   /// Moves or restores an application's volumes, or cancels that.
@@ -89,7 +98,7 @@ extension VolumeWorld {
     run(for: 4 * Self.interval)
     let sound = applications.dropFirst().flatMap(\.volumes)
     let before = counts
-    target[sound[0]] = nil
+    loseRepository(of: sound[0])
     run(for: 3 * Self.interval)
     for name in sound {
       let count = counts["saved " + name, default: 0] - before["saved " + name, default: 0]

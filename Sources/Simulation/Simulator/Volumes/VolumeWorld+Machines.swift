@@ -21,6 +21,8 @@ final class VolumeMachine {
 
   let id: NodeID
   var offUntil: Int64?
+  /// Until then, its disk has room neither for a copy nor for another volume.
+  var fullUntil: Int64 = 0
   /// The versions on its disk: by volumes, and of what arrives also by groups.
   var folders: [String: Int] = [:]
   var arriving: [UInt64: [String: Int]] = [:]
@@ -86,7 +88,7 @@ extension VolumeWorld {
     case .saveVolumes(let round, let volumes):
       work.steps = save(volumes.map(\.name), in: round, on: machine)
       if volumes[0].name == applications[0].volumes[0] {
-        work.hangsUntil = hasFaults ? now + Int64(dice.spread(5, 600)) : .max
+        work.hangsUntil = isEnding ? .max : hasFaults ? now + Int64(dice.spread(5, 600)) : 0
       }
     case .transfer(let volumes, let group, let stage, _):
       work.steps = volumes.map { volume in
@@ -108,14 +110,22 @@ extension VolumeWorld {
     guard cluster.setup.volumes.stage(of: group) == stage,
       let transfer = cluster.setup.volumes.transfers[volume]?.value
     else { return "the transfer has ended" }
+    if stage == .copying, machine.fullUntil > now { return "the disk of its volumes is full" }
     switch (stage, transfer.origin) {
     case (.installing, _):
       if let version = machine.arriving[group]?.removeValue(forKey: volume) {
         machine.folders[volume] = version
       }
     case (.copying, .backup(let id)):
-      guard let snapshot = target[volume]?.first(where: { $0.backup.id == id && $0.isIntact })
-      else { return "restic fails" }
+      let original = life.trials[volume] ?? volume
+      guard life.rottenShares[original] == nil,
+        let snapshot = target[original]?.first(where: { $0.backup.id == id && $0.isIntact })
+      else {
+        // A node of release 0.5.0 names no repository.
+        let error = "it did not get it (restic: a file is damaged)"
+        let isNamed = bug != .trialNamesNoRepository && dice.chance(percent: 50)
+        return isNamed ? VolumeTransfer.naming(original, in: error) : error
+      }
       machine.arriving[group, default: [:]][volume] = snapshot.version
     case (_, .node(let source)) where stage == .copying || bug != .noLastPass:
       guard let version = self.machine(source)?.folders[volume] else { return "nothing is sent" }
@@ -127,25 +137,35 @@ extension VolumeWorld {
 
   private func save(_ names: [String], in round: UInt64, on machine: VolumeMachine) -> [Step] {
     let terms = BackupTerms(for: names, round: round, in: cluster, at: wallTime)
-    let kind: SavedData.Kind = hasFaults && dice.chance(percent: 50) ? .live : .consistent
-    let mounted = applications.first { $0.volumes.contains(names[0]) }?.volumes ?? []
+    let isLive = machine.fullUntil > now || hasFaults && dice.chance(percent: 50)
+    let kind: SavedData.Kind = isLive ? .live : .consistent
+    var group = bug == .companionsAreIgnored ? [] : names
+    if bug == .optedOutHoldsBack, life.application.volumes.contains(names[0]) {
+      group = life.application.volumes
+    }
     let paused = machine.folders
+    let targetIndex = cluster.setup.backupTargetIndex
     let saves = names.map { name -> Step in
       var backup = StoredBackup(
         "\(dice.next())", of: name, by: cluster.id.description, at: wallTime)
       backup.order = bug == .orderByClock ? nil : terms.order
       backup.kind = kind
-      backup.companions = bug == .companionsAreIgnored ? [] : mounted.filter { $0 != name }
+      backup.companions = group.filter { $0 != name }
       return { [unowned self] work in
         guard let version = paused[name] else { return "its folder is missing" }
+        let snapshot = SimulatedSnapshot(backup: backup, version: version, round: round)
+        // A job goes on writing to the target with which it began.
+        let isCurrent = targetIndex == cluster.setup.backupTargetIndex
         work.result.saved.append(
-          store(SimulatedSnapshot(backup: backup, version: version, round: round), terms))
+          isCurrent ? store(snapshot, terms) : SavedData(name, at: backup.time))
         return nil
       }
     }
     return saves + [
       { [unowned self] _ in
-        if terms.isThinningDue { thinOut(names, terms) }
+        if terms.isThinningDue, targetIndex == cluster.setup.backupTargetIndex {
+          thinOut(names, terms)
+        }
         return nil
       }
     ]
@@ -156,6 +176,7 @@ extension VolumeWorld {
     var data = SavedData(name, at: new.backup.time, new.backup.kind, reason: "no room")
     data.checked = data.time
     data.loss = terms.loss(in: name, having: target[name, default: []].map(\.backup)) ?? ""
+    readShares(of: name, in: new.round ?? 0, terms)
     for (place, old) in target[name, default: []].enumerated()
     where !old.isIntact && old.backup.damaged == nil {
       target[name]?[place].backup.damaged = data.time
@@ -174,10 +195,12 @@ extension VolumeWorld {
       if bug == .thinningIgnoresKind { backup.kind = .live }
       own[backup.volume, default: []].append(backup)
     }
-    for (name, surplus) in terms.retention?.surplus(among: own, at: wallTime) ?? [:] {
+    for (name, surplus) in terms.surplus(among: own) {
       target[name]?.removeAll { surplus.map(\.id).contains($0.backup.id) }
       counts["thinned", default: 0] += surplus.count
     }
+    // A group that changes has to keep what `requirePromisedData` asks for.
+    guard applications.contains(where: { $0.volumes == names }) else { return }
     if [false, true].map({ newestRound(of: names, onlyConsistent: $0) }) != before {
       fail("the newest whole or consistent backup of \(names) was thinned out")
     }

@@ -14,12 +14,12 @@ package final class VolumeWorld {
   /// A mistake that the invariants have to find.
   package enum Bug: CaseIterable, Sendable {
     case orderByClock, rehearsalCounts, claimsGoAlone, companionsAreIgnored, thinningIgnoresKind,
-      noLastPass
+      noLastPass, optedOutHoldsBack, trialNamesNoRepository
   }
 
   final class Application {
     let name: String
-    let volumes: [String]
+    var volumes: [String]
     /// What its next pod has to find.
     var version = 0
 
@@ -43,7 +43,10 @@ package final class VolumeWorld {
   var now: Int64 = 0
   /// By how much the leader's clock is wrong.
   var clockError: Int64 = 0
-  var hasFaults = true
+  var hasFaults = false
+  /// Whether the faults are over, and one dump command hangs for good.
+  var isEnding = false
+  var life = VolumeLife()
   var cluster = Cluster()
   var kubernetes = VolumeObjects()
   var target: [String: [SimulatedSnapshot]] = [:]
@@ -63,17 +66,23 @@ package final class VolumeWorld {
     self.bug = bug
     dice = SplitMix64(seed: seed, stream: 2)
     form()
+    hasFaults = true
     while now < duration / second, violation == nil {
       injectFaults()
       if dice.chance(percent: 5) { giveCommand() }
+      if dice.chance(percent: 8) { live() }
       step()
+      if now % (6 * Self.tick) == 0 { requirePromisedData() }
     }
     hasFaults = false
+    isEnding = true
     clockError = 0
     requireOwnFates()
   }
 
-  var wallTime: Timestamp { Timestamp(milliseconds: (1_800_000_000 + now + clockError) * 1000) }
+  var wallTime: Timestamp {
+    Timestamp(milliseconds: (1_800_000_000 + now + life.skippedTime + clockError) * 1000)
+  }
 
   func fail(_ text: String) { violation = violation ?? "after \(now) s, \(text)" }
 
@@ -93,9 +102,10 @@ package final class VolumeWorld {
     }
     var setup = KubernetesSetup()
     let settings = [
-      AddOn.storage.rawValue: "on", "backup.to": "/target", "backup.every": "\(Self.interval)s",
-      "backup.keep": "2,2h",
+      AddOn.storage.rawValue: "on", "backup.every": "\(Self.interval)s",
+      "backup.keep": "2,2h,2mo",
     ]
+    setup.since = 1
     setup.settings = settings.mapValues { .init($0, at: 0) }
     cluster = Cluster(
       id: ClusterID(7), incarnation: 1, formed: wallTime, nodes: members, setup: setup, lastIndex: 1
@@ -105,7 +115,12 @@ package final class VolumeWorld {
       kubernetes.addVolume(name, on: machines[1].name)
       machines[1].folders[name] = 0
     }
+    for claim in life.claims.keys.sorted() { makeVolume(for: claim) }
     electLeader()
+    // Backups are turned on once the applications run.
+    run(for: 6 * Self.tick)
+    moveTarget()
+    run(for: Self.interval / 2)
   }
 
   @discardableResult
@@ -123,6 +138,7 @@ package final class VolumeWorld {
         application.version = version
       }
     }
+    if case .volume(.placed(let placement)) = event { endTrial(with: placement) }
     return true
   }
 
@@ -138,6 +154,7 @@ package final class VolumeWorld {
     now += Self.tick
     for machine in machines { work(on: machine) }
     for application in applications { runPod(of: application) }
+    runChangingPod()
     let situation = Situation(
       cluster: cluster, objects: kubernetes.cached, isLeading: true, signs: SignsOfLife(at: .zero),
       now: .seconds(now), wallTime: wallTime)

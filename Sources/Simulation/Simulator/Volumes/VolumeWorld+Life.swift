@@ -1,0 +1,188 @@
+// What users do with their claims and their target over months, and what a total loss has to bring
+// back at any moment of that.
+
+import Controllers
+import KubernetesObjects
+import Membership
+import Projections
+import Raft
+
+/// An application whose claims change, and the truth about the target.
+struct VolumeLife {
+  /// Its volumes are those that its pod mounts now.
+  let application = VolumeWorld.Application("blog", volumes: [])
+  /// The present volume of each of its claims.
+  var claims = ["cache": "", "data": "", "uploads": ""]
+  var isScaledDown = false
+  /// The seconds that have passed between the ticks.
+  var skippedTime: Int64 = 0
+  var volumeCount = 0
+
+  /// The volumes of the trials that are under way, each with the volume whose backup it gets.
+  var trials: [String: String] = [:]
+  /// For each repository, the share with a damaged file on which all of its backups build.
+  var rottenShares: [String: Int] = [:]
+  /// The index at which a trial failed on that file.
+  var failedTrials: [String: UInt64] = [:]
+  /// The index up to which each repository may have lost backups through a fault.
+  var struck: [String: UInt64] = [:]
+}
+
+extension VolumeWorld {
+  private var home: VolumeMachine { machines[2] }
+
+  /// Does one thing that a user does.
+  func live() {
+    guard let claim = dice.pick(life.claims.keys.sorted()), let volume = life.claims[claim] else {
+      return
+    }
+    let action: String
+    switch dice.below(20 as Int) {
+    case 0...3:
+      action = "opted out or in"
+      kubernetes.toggleBackups(of: volume)
+    case 4, 5:
+      action = "joined or left"
+      let mounted = Set(life.application.volumes).symmetricDifference([volume])
+      life.application.volumes = mounted.sorted()
+      endChangingPod()
+    case 6:
+      action = "made anew"
+      life.application.volumes.removeAll { $0 == volume }
+      kubernetes.removeVolume(volume)
+      makeVolume(for: claim)
+      endChangingPod()
+    case 7...9:
+      action = "scaled"
+      life.isScaledDown = dice.chance(percent: 30)
+      endChangingPod()
+    case 10, 11:
+      action = "waited for days"
+      life.skippedTime += 86_400 * Int64(dice.between(1, 20))
+    case 12:
+      action = "filled a disk"
+      dice.pick(machines)?.fullUntil = now + Int64(dice.between(30, 300))
+    case 13 where dice.chance(percent: 30):
+      action = "moved the target"
+      moveTarget()
+    default: return beginTrial()
+    }
+    counts[action, default: 0] += 1
+  }
+
+  // MARK: Claims and their pod
+
+  func makeVolume(for claim: String) {
+    let volume = addVolume(of: claim)
+    life.claims[claim] = volume
+    life.application.volumes.append(volume)
+  }
+
+  private func addVolume(of claim: String?) -> String {
+    life.volumeCount += 1
+    let volume = "pvc-a\(life.volumeCount)"
+    kubernetes.addVolume(volume, of: claim, on: home.name)
+    home.folders[volume] = 0
+    return volume
+  }
+
+  private var changingPod: Pod? { kubernetes.pods["shop/" + life.application.name] }
+
+  private func endChangingPod() {
+    if let changingPod { kubernetes.remove(changingPod) }
+  }
+
+  func runChangingPod() {
+    guard !life.isScaledDown, !life.application.volumes.isEmpty else { return }
+    guard changingPod != nil else { return kubernetes.schedule(life.application) }
+    for volume in life.application.volumes where home.offUntil == nil {
+      home.folders[volume] = Int(now)
+    }
+  }
+
+  // MARK: The target
+
+  /// Names a new and empty one.
+  func moveTarget() {
+    let setting = Setting(SettingKey.backupTarget, "/target-\(cluster.lastIndex)")
+    guard append(.rolloutBegun(RolloutPlan(changing: [setting]))),
+      append(.rolloutAdvanced(RolloutPosition(after: cluster.lastIndex, stage: .finished)))
+    else { return fail("the log refuses a new target") }
+    target = [:]
+    life.rottenShares = [:]
+    life.failedTrials = [:]
+  }
+
+  /// Restores a backup into a new claim.
+  private func beginTrial() {
+    guard let original = dice.pick(applications.flatMap(\.volumes)),
+      let snapshot = target[original]?.last(where: { $0.round != nil })
+    else { return }
+    let volume = addVolume(of: nil)
+    kubernetes.toggleBackups(of: volume)
+    life.trials[volume] = original
+    var transfer = VolumeTransfer(
+      volume: volume, claim: "shop/" + volume, from: home.name, to: home.id,
+      origin: .backup(snapshot: snapshot.backup.id))
+    transfer.group = TransferGroup(id: dice.next(), size: 1)
+    transfer.original = bug == .trialNamesNoRepository ? nil : original
+    append(.volume(.moving(transfer)))
+  }
+
+  func endTrial(with placement: VolumePlacement) {
+    guard let original = life.trials.removeValue(forKey: placement.volume) else { return }
+    kubernetes.removeVolume(placement.volume)
+    guard placement.problem.contains("restic"), life.rottenShares[original] != nil else { return }
+    life.failedTrials[original] = life.failedTrials[original] ?? cluster.lastIndex
+    counts["a trial met damage", default: 0] += 1
+  }
+
+  /// Checks a repository during a backup. No backup may build on damage that a trial has met.
+  func readShares(of name: String, in round: UInt64, _ terms: BackupTerms) {
+    guard let share = life.rottenShares[name] else { return }
+    guard terms.dueShares(of: name).contains(share) else {
+      if let trial = life.failedTrials[name], trial < round {
+        fail("a trial of \(name) has failed, and a later backup builds on the same damage")
+      }
+      return
+    }
+    for place in target[name, default: []].indices { target[name]?[place].isIntact = false }
+    life.struck[name] = cluster.lastIndex
+    life.rottenShares[name] = nil
+    life.failedTrials[name] = nil
+  }
+
+  // MARK: A total loss
+
+  /// Chooses backups as a restored cluster would now. None may be older than the list says, from
+  /// which `what-if` takes its words too. One may be newer, since the log follows the target.
+  func requirePromisedData() {
+    guard let list = kubernetes.cached.volumeList(in: cluster, at: wallTime) else {
+      return fail("there is no list of volumes")
+    }
+    let setup = cluster.setup
+    let optedOut = list.volumes.filter { $0.isOptedOut && bug != .optedOutHoldsBack }.map(\.volume)
+    for rows in Array(kubernetes.pods).groups(of: list.volumes, by: \.claim) {
+      let names = rows.map(\.volume)
+      // A backup that a fault has taken is a broken promise of the target's.
+      guard names.allSatisfy({ life.struck[$0] ?? 0 < max(1, setup.savedRound(of: $0)) }) else {
+        continue
+      }
+      var all: [String: [StoredBackup]] = [:]
+      for name in names {
+        let own = target[name, default: []].map(\.backup).filter { $0.belongs(to: cluster) }
+        all[name] = own.newestFirst(at: wallTime)
+      }
+      let choice = BackupChoice.together(among: all, upTo: nil, optedOut: Set(optedOut))
+      for row in rows where row.backup != nil {
+        let promised = setup.savedRound(of: row.volume)
+        let brought = target[row.volume]?.first { $0.backup.id == choice[row.volume]?.id }?.round
+        guard let brought, brought >= promised else {
+          return fail(
+            "the list has round \(promised) for \(row.claim), and a restore brings \(brought ?? 0)")
+        }
+        if brought == promised { counts["kept a promise", default: 0] += 1 }
+      }
+    }
+  }
+}
