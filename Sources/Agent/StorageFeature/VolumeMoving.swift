@@ -12,6 +12,8 @@ import Projections
 /// then only watches: the leader's `TransferController` takes the steps.
 struct VolumeMoving: FeatureOperation {
   let agent: any NodeAccess
+  /// Whether the events' reasons have the plans, since no operator sees the output.
+  var recordsPlans = false
 
   init(_ agent: any NodeAccess) { self.agent = agent }
 
@@ -56,7 +58,7 @@ struct VolumeMoving: FeatureOperation {
     }
     for plan in plans {
       try await agent.append(
-        .volume(.moving(plan.transfer)), actor: actor, reason: change.reason)
+        .volume(.moving(plan.transfer)), actor: actor, reason: reason(for: plan, of: change))
     }
     let transfers = plans.map(\.transfer)
     let outcome = try await follow(transfers, on: node, report)
@@ -70,7 +72,29 @@ struct VolumeMoving: FeatureOperation {
     do { try await new.withdraw() } catch {
       failures.append("The new claims are not deleted: \(error)")
     }
+    failures += await adviceAfterFailedRead(in: transfers, node)
     throw Failure(failures.joined(separator: "\n") + "\nSee: muster volume list")
+  }
+
+  private func reason(for plan: TransferPlanning.Planned, of change: VolumeChange) -> String {
+    guard recordsPlans else { return change.reason }
+    let text = "\(change.reason): \(plan.sentence.replacing("\n", with: "; "))"
+    return String(decoding: text.utf8.prefix(1000), as: UTF8.self)
+  }
+
+  /// The check comes with a backup of the present data, which the same command would then take.
+  private func adviceAfterFailedRead(in transfers: [VolumeTransfer], _ node: any ControlPlaneAccess)
+    async -> [String]
+  {
+    let failedReads = await node.cluster().setup.failedReads
+    for transfer in transfers where failedReads[transfer.original ?? transfer.volume] != nil {
+      guard case .backup(let id) = transfer.origin else { continue }
+      return [
+        "Further backups may follow at once, with a check of the older ones. To try the same one "
+          + "again, give: --snapshot \(id.prefix(8))"
+      ]
+    }
+    return []
   }
 
   // MARK: Transfers that are under way

@@ -125,7 +125,9 @@ struct VolumeRestorer: Keeper, FeatureOperation {
       change.originals = saved.map(\.fullName)
     }
     change.reason = "the cluster was restored"
-    try await VolumeMoving(agent).run(change, actor: settings.name) { line in
+    var moving = VolumeMoving(agent)
+    moving.recordsPlans = true
+    try await moving.run(change, actor: settings.name) { line in
       if let text = line.progress ?? line.output { logger.notice("\(text)") }
     }
   }
