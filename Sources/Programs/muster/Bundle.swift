@@ -9,11 +9,12 @@ import Reports
 struct Bundle: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "bundle",
-    abstract: "Write a support archive that is safe to mail.",
+    abstract: "Write a support archive that can be mailed.",
     discussion: """
       It holds the log's events, what the commands find in them and, if an agent runs, its present \
-      state; the list of contents is printed first. No secret and no key is in it; with --redact \
-      no address and no reason either.
+      state; the list of contents is printed first. No secret and no private key is in it; with \
+      --redact no address, no reason and no digest of an invitation either. Use --redact while an \
+      invitation for muster join --token-file is open.
 
       Examples:
 
@@ -24,7 +25,7 @@ struct Bundle: AsyncParsableCommand {
   @Argument(
     file: "The archive to make, like support.tar; - for standard output.", valueName: "target")
   var target: String
-  @Flag(help: "Replace addresses, and remove reasons.")
+  @Flag(help: "Replace addresses and the digests of invitations, and remove reasons.")
   var redact = false
   @Flag(help: "Only list what it would hold.")
   var dryRun = false

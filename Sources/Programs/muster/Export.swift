@@ -9,7 +9,8 @@ struct Export: AsyncParsableCommand {
     abstract: "Write history into one file that can be mailed and read anywhere.",
     discussion: """
       The file holds events as they were written, with their hashes: readers detect every changed \
-      byte. It contains no secret; with --redact no address and no reason either.
+      byte. It contains no secret; with --redact no address, no reason and no digest of an \
+      invitation either. Use --redact while an invitation for muster join --token-file is open.
 
       Examples:
 
@@ -24,7 +25,7 @@ struct Export: AsyncParsableCommand {
     help: ArgumentHelp("Only these events, like 100..200.", valueName: "range"),
     transform: { try SelectorRange(typed: $0) })
   var range: SelectorRange?
-  @Flag(help: "Replace addresses, and remove reasons.")
+  @Flag(help: "Replace addresses and the digests of invitations, and remove reasons.")
   var redact = false
 
   func run() async throws {

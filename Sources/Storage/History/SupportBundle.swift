@@ -78,7 +78,12 @@ package struct SupportBundle: Sendable {
       + (isRedacted
         ? "\(Redaction.summary) (each address is replaced by the same one everywhere)"
         : "nothing; addresses and reasons are in it (--redact removes them)") + "\n"
-    text += "names of nodes and actors are in it; secrets and keys are not, since no log has them\n"
+    text += "names of nodes and actors are in it; secrets and private keys are not\n"
+    if !isRedacted, history.source.redaction != Redaction.summary {
+      text +=
+        "digests of invitations are in it: while one is open, a reader can pose as a server to a "
+        + "machine that joins with --token-file (--redact removes them)\n"
+    }
     text += "holds\n"
     for file in files { text += "  \(file.name)  \(file.bytes.count) bytes  \(file.words)\n" }
     manifest = text
