@@ -71,7 +71,7 @@ struct NetworkKeeper: Keeper {
     let current = components.changes.version
     guard current != version else { return }
     let demand = await components.networkDemand
-    if case let new = await demand.wish(), new != wish {
+    if case let new = try await demand.wish(), new != wish {
       wish = new
       shared.replaceFeed(by: nil)
       former = exchange(&network, with: nil) ?? former

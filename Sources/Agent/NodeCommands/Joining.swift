@@ -193,19 +193,19 @@ package struct Joining: NodeOperation {
     guard let address = Address(host: connection.host, port: connection.port) else {
       throw Failure("cannot join: the port is 0", .usage)
     }
-    let route = API.admit(joinRequest(intent, token: connection.token, dryRun: dryRun))
+    let route = API.admit(try joinRequest(intent, token: connection.token, dryRun: dryRun))
     return try JSON.decode(
       JoinAnswer.self,
       try await client.send(route, to: address, certificate: intent.certificate, timeout: timeout))
   }
 
-  func joinRequest(_ intent: JoinIntent, token: String, dryRun: Bool) -> JoinRequest {
+  func joinRequest(_ intent: JoinIntent, token: String, dryRun: Bool) throws -> JoinRequest {
     let role: NodeRole = intent.worker ? .worker : .controlPlane
     var settings = settings
     settings.isArbiter = intent.arbiter == true
     if let folder = intent.programs {
       settings.use(programs: folder)
-      settings.kubernetesRelease = ProgramStore(directory).set(in: folder)?.release
+      settings.kubernetesRelease = try ProgramStore(directory).set(in: folder)?.release
     }
     let endpoints = settings.endpoints(for: role)
     var request = JoinRequest(

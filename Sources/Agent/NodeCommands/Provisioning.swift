@@ -33,7 +33,7 @@ struct Provisioning: NodeOperation {
   /// Returns the table's values for a new cluster, and its programs if muster has fetched them.
   /// An add-on that this machine cannot run begins as off.
   func firstSettings(of cluster: Cluster) async throws -> [String: String] {
-    let set = settings.hasManagedPrograms ? store.current : nil
+    let set = settings.hasManagedPrograms ? try store.current : nil
     var values = SettingTable.newValues(for: cluster, hasPrograms: set != nil)
     guard let set else { return values }
     values[SettingKey.programs] = set.description
@@ -51,7 +51,7 @@ struct Provisioning: NodeOperation {
   private func canConnectPods(with set: ProgramSet) async throws -> Bool {
     // A node on loopback shares its machine.
     guard !settings.address.isLoopback else { return false }
-    let plugins = await NetworkPlugins.of(store.folder(of: set), isManaged: true)
+    let plugins = try await NetworkPlugins.of(store.folder(of: set), isManaged: true)
     return try await NodeNetwork.obstacle(plugins, in: directory) == nil
   }
 
@@ -67,7 +67,7 @@ struct Provisioning: NodeOperation {
       throw Failure("cannot join, and nothing was changed: \(why)", .refused)
     }
     if answer.hasNetwork == true, set != nil || settings.kubernetes != nil {
-      var plugins = await NetworkPlugins.of(
+      var plugins = try await NetworkPlugins.of(
         settings.kubernetes ?? "", isManaged: settings.takesPrograms)
       if let set {
         if set.digests[Component.containerd.rawValue] != nil { plugins = NetworkPlugins() }

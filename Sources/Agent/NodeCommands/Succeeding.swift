@@ -76,7 +76,7 @@ package struct Succeeding: NodeOperation {
         connection: connection, worker: true, dryRun: false, replaces: nil, timeoutSeconds: 0)
       var intent = JoinIntent(join, certificate: [])
       intent.node = NodeID(ofKey: identity.keyDigest).description
-      var request = Joining(agent).joinRequest(intent, token: string.token, dryRun: false)
+      var request = try Joining(agent).joinRequest(intent, token: string.token, dryRun: false)
       request.follows = notice.proof.source
       let client = ClusterClient(identity: identity, group: httpGroup)
       let admitted: JoinAnswer

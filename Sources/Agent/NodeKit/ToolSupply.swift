@@ -50,7 +50,7 @@ package struct ToolSupply: FeatureOperation {
         logger.debug("\(server.name) gives no \(tool.pin.rawValue): \(error)")
       }
     }
-    var set = store.current
+    var set = try store.current
     // An arbiter has no programs, but may lead.
     if set == nil, agent.worker == nil {
       set = try await agent.controlPlane("fetch programs").cluster().setup.programs

@@ -153,8 +153,11 @@ package actor HeldAddresses {
   /// Takes over the addresses of Services that the agent before this one has left in the kernel.
   private func adopt(_ context: NodeContext) async {
     guard noted == nil else { return }
-    let lines = FileSystem.text(of: Self.file(context)).split(whereSeparator: \.isNewline)
-    let hosts = lines.compactMap { AddressPool.host(String($0)) }
+    var text = ""
+    do { text = try PathReading.text(of: Self.file(context)) ?? "" } catch {
+      context.logger.warning("Services keep their addresses only if a majority grants it: \(error)")
+    }
+    let hosts = text.split(whereSeparator: \.isNewline).compactMap { AddressPool.host(String($0)) }
     var found: [FloatingAddress] = []
     for host in hosts {
       guard let link = ThisMachine.link(of: host) else { continue }

@@ -55,7 +55,7 @@ package struct ProgramSupply: FeatureOperation {
     progress: @escaping FetchProgress.Handler
   ) async throws -> String {
     guard set.architecture == ProgramStore.architecture else {
-      if let own = store.all.first(where: { $0.release == set.release }) {
+      if let own = try store.all.first(where: { $0.release == set.release }) {
         return store.folder(of: own)
       }
       do {
@@ -69,7 +69,7 @@ package struct ProgramSupply: FeatureOperation {
             + "another source: muster init --fetch-only --version \(set.release) --from SOURCE")
       }
     }
-    if store.set(in: store.folder(of: set)) == nil {
+    if try store.set(in: store.folder(of: set)) == nil {
       let readers = servers.map { server -> ProgramStore.Reader in
         { name, offset in
           if mustStop() { throw CancellationError() }

@@ -18,11 +18,12 @@ struct ProgramSweeper: Keeper {
   mutating func pass(_ pass: inout KeeperPass) async throws {
     pass.again(after: .seconds(3600))
     let now = retention.now(on: pass.clock, retention: .seconds(ProgramStore.keepingTime))
-    let old = store.superseded(at: now)
+    let old = try store.superseded(at: now)
     guard !old.isEmpty else { return }
     // Until an upgrade has reached all nodes, the log has the old set, and others may fetch it.
     guard let recorded = try await settings().programs.flatMap(ProgramSet.init),
-      recorded.release == store.current?.release, !old.contains(where: { $0.name == recorded.name })
+      try recorded.release == store.current?.release,
+      !old.contains(where: { $0.name == recorded.name })
     else { return }
     for set in old where try await store.removeIfUnused(set) {
       pass.logger.info("the programs \(set.name) are deleted, since nothing uses them")

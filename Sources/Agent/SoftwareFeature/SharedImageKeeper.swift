@@ -142,7 +142,7 @@ struct SharedImageKeeper: Keeper {
 
   private mutating func sweep(except wanted: [String: Tarball], at now: Duration) throws {
     let used = wanted.values.map(source.path)
-    let unused = source.files.filter { file in !used.contains(where: file.hasPrefix) }
+    let unused = try source.files.filter { file in !used.contains(where: file.hasPrefix) }
     unusedSince = unused.reduce(into: [:]) { [unusedSince] in $0[$1] = unusedSince[$1] ?? now }
     for (file, start) in unusedSince where now - start >= Self.keepingTime {
       try source.delete(file)

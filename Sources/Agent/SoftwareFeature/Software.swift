@@ -38,7 +38,7 @@ package struct Software: AgentFeature {
       }
     }
     if let set = cluster.setup.programs, agent.settings.takesPrograms,
-      !store.all.contains(where: { $0.release == set.release })
+      try !store.all.contains(where: { $0.release == set.release })
     {
       lacks.append(
         Lack("the programs of Kubernetes") { _ = try await ProgramSupply(agent).folder(of: set) })

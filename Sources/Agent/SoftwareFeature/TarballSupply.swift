@@ -13,7 +13,7 @@ protocol TarballSource: Sendable {
   /// Whether this node hands tarballs to others, and so keeps them after their use.
   var servesOthers: Bool { get }
   /// The paths of all that it has, also of what is not whole.
-  var files: [String] { get }
+  var files: [String] { get throws }
 
   /// Returns where a tarball is, or will be.
   func path(of tarball: Tarball) -> String
@@ -35,7 +35,7 @@ package struct TarballSupply: FeatureOperation, TarballSource {
 
   var architecture: String { ProgramStore.architecture }
   var servesOthers: Bool { file.role != .worker }
-  var files: [String] { store.files }
+  var files: [String] { get throws { try store.files } }
 
   func path(of tarball: Tarball) -> String { store.path(of: tarball.digest) }
   func delete(_ file: String) throws { try directory.remove(file) }

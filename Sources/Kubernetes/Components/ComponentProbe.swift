@@ -19,7 +19,7 @@ protocol ComponentProbe: Sendable {
   /// Returns whether the socket of a container runtime exists.
   func hasRuntime(at socket: String) -> Bool
   /// Asks the machine's containerd for its configuration and version.
-  func askRuntime() async -> RuntimeFacts
+  func askRuntime() async throws -> RuntimeFacts
   /// Returns whether a DNS server has an address for a name that nobody has entered in a domain.
   func hasWildcard(_ domain: String, at server: Host) async throws -> Bool
   /// Why the kernel can run no container; nil if nothing is known to be missing.
@@ -66,7 +66,7 @@ struct SystemProbe: ComponentProbe {
 
   func hasRuntime(at socket: String) -> Bool { directory.exists(socket) }
 
-  func askRuntime() async -> RuntimeFacts { await RuntimeFacts.ofMachine() }
+  func askRuntime() async throws -> RuntimeFacts { try await RuntimeFacts.ofMachine() }
 
   func hasWildcard(_ domain: String, at server: Host) async throws -> Bool {
     // An outside name has at least two labels before the search domain.

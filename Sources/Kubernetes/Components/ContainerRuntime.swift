@@ -137,15 +137,18 @@ struct RuntimeFacts: Equatable, Sendable {
     }
   }
 
-  static var file: String { FileSystem.text(of: "/etc/containerd/config.toml") }
+  /// The machine's configuration of containerd; empty if it has none.
+  static var file: String {
+    get throws { try PathReading.text(of: "/etc/containerd/config.toml") ?? "" }
+  }
 
   /// Asks the machine's containerd, which knows the files that its configuration imports. The
   /// kubelet needs the same cgroup driver, and can only ask containerd 2 for it.
-  static func ofMachine() async -> RuntimeFacts {
+  static func ofMachine() async throws -> RuntimeFacts {
     // The machine may have another runtime, or a containerd outside the standard folders.
     let dump = try? await LocalMachine.run(["containerd", "config", "dump"])
     return RuntimeFacts(
-      configuration: dump ?? file,
+      configuration: try dump ?? file,
       version: (try? await LocalMachine.run(["containerd", "--version"])) ?? "")
   }
 
@@ -168,9 +171,9 @@ struct RuntimeFacts: Equatable, Sendable {
 extension NetworkPlugins {
   /// Returns those of a node that runs from a folder.
   /// - Parameter isManaged: whether muster has fetched the folder.
-  package static func of(_ folder: String, isManaged: Bool) async -> NetworkPlugins {
+  package static func of(_ folder: String, isManaged: Bool) async throws -> NetworkPlugins {
     let isOwn = isManaged && FileStatus(folder + "/containerd") != nil
-    var plugins = isOwn ? NetworkPlugins() : await RuntimeFacts.ofMachine().plugins
+    var plugins = isOwn ? NetworkPlugins() : try await RuntimeFacts.ofMachine().plugins
     if FileStatus(folder + "/ptp") != nil { plugins.source = folder }
     return plugins
   }

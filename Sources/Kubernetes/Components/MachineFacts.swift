@@ -26,22 +26,25 @@ struct MachineFacts: Equatable, Sendable {
   /// Whether `runc exec` gets a label that containerd's AppArmor profile does not know.
   var stacksAppArmor = false
 
+  /// Returns the content of a file; empty if there is none, or if the kernel shows it only to root.
+  static func text(of path: String) throws -> String {
+    (path.hasPrefix("/proc/") ? ProcFiles.text(path) : try PathReading.text(of: path)) ?? ""
+  }
+
   /// - Parameter text: returns the content of a file; empty if there is none.
-  mutating func read(
-    text: (String) -> String = {
-      $0.hasPrefix("/proc/") ? ProcFiles.text($0) ?? "" : FileSystem.text(of: $0)
-    }
-  ) {
+  mutating func read(text: (String) throws -> String) rethrows {
     let file = "/run/systemd/resolve/resolv.conf"
-    resolvers = NodeDNS.servers(in: text("/etc/resolv.conf"))
-    upstreamFile = text(file).isEmpty ? nil : file
-    resolverFile = ResolverFile(text(upstreamFile ?? "/etc/resolv.conf"))
-    let kernel = text("/proc/sys/kernel/osrelease").split { !$0.isNumber }.compactMap { Int($0) }
+    let (own, behind) = (try text("/etc/resolv.conf"), try text(file))
+    resolvers = NodeDNS.servers(in: own)
+    upstreamFile = behind.isEmpty ? nil : file
+    resolverFile = ResolverFile(behind.isEmpty ? own : behind)
+    let release = try text("/proc/sys/kernel/osrelease")
+    let kernel = release.split { !$0.isNumber }.compactMap { Int($0) }
     stacksAppArmor =
-      text("/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined") == "1\n"
+      try text("/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined") == "1\n"
       && !kernel.lexicographicallyPrecedes([6, 17])
-    upstream = resolvers.contains(.ipv4(0x7f00_0035)) ? NodeDNS.servers(in: text(file)) : []
-    let lines = upstream.isEmpty ? [] : text("/etc/hosts").split(whereSeparator: \.isNewline)
+    upstream = resolvers.contains(.ipv4(0x7f00_0035)) ? NodeDNS.servers(in: behind) : []
+    let lines = upstream.isEmpty ? [] : try text("/etc/hosts").split(whereSeparator: \.isNewline)
     // A longer list is one of blocked sites.
     privateNames = Set(lines.prefix(100).flatMap(Self.loopbackNames).prefix(20)).sorted()
   }

@@ -30,12 +30,12 @@ package struct NetworkDemand: Sendable {
   package var hasProbes: Bool { records.settings(of: .kubelet)[SettingKey.probes] == "on" }
 
   /// Returns the network to set up; nil unless it is wanted and has a range.
-  package func wish() async -> NetworkWish? {
+  package func wish() async throws -> NetworkWish? {
     let settings = records.settings(of: .kubelet)
     guard let ranges else { return nil }
     var wish = NetworkWish(
       ranges, alwaysTunnels: settings[AddOn.network.rawValue] == AddOn.alwaysTunnel,
-      plugins: await NetworkPlugins.of(folder, isManaged: isManaged))
+      plugins: try await NetworkPlugins.of(folder, isManaged: isManaged))
     wish.services = settings[SettingKey.serviceRange].flatMap(AddressRange.list) ?? []
     wish.hasPolicies = hasPolicies
     wish.hasProbes = hasProbes
@@ -45,7 +45,7 @@ package struct NetworkDemand: Sendable {
 
   /// Throws why this machine cannot have muster's network.
   func requirePossible(in directory: DataDirectory) async throws {
-    let plugins = await NetworkPlugins.of(folder, isManaged: isManaged)
+    let plugins = try await NetworkPlugins.of(folder, isManaged: isManaged)
     if let why = try await NodeNetwork.obstacle(plugins, in: directory) {
       throw Failure(why, .refused)
     }

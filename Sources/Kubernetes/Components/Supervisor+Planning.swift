@@ -22,8 +22,8 @@ extension Supervisor {
     let component = state.component
     state.nextCheck = now + Self.checkInterval
     if let problem = node.addressProblem { throw Failure(problem) }
-    surveyMachine()
-    await rules[component].willPlan(state, on: self)
+    try surveyMachine()
+    try await rules[component].willPlan(state, on: self)
     if state.overrides == nil || state.process == nil {
       state.overrides = try operatorFlags(of: state)
     }
@@ -50,8 +50,8 @@ extension Supervisor {
   }
 
   /// Reads what all plans need to know about the machine.
-  private func surveyMachine() {
-    machine.read()
+  private func surveyMachine() throws {
+    try machine.read(text: MachineFacts.text)
     machine.podAddress = records.has(.network) ? prerequisites.network.address : nil
     machine.ownRuntime = rules.containerd.folder(on: self)
     if machine.ownRuntime != nil { machine.usesSystemdCgroups = OwnRuntime.usesSystemd }

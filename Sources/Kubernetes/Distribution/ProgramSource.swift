@@ -57,8 +57,8 @@ package struct ProgramSource: Sendable {
     let wanted = model.map { Set($0.digests.keys) } ?? Set(ProgramSet.names)
     let files = isUnpacked ? [] : try await downloads(of: release, wanted, after: model, isCopy)
     let request = files.map { $0[0].address + "\n" }.joined()
-    let known = store.all.first { set in
-      let isSame = isCopy ? set.digests == model?.digests : store.request(of: set) == request
+    let known = try store.all.first { set in
+      let isSame = isCopy ? set.digests == model?.digests : try store.request(of: set) == request
       return isSame && set.release == release && set.source == text
     }
     if let known, !isUnpacked { return known }

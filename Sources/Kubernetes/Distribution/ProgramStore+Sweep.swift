@@ -10,12 +10,12 @@ extension ProgramStore {
 
   /// Returns the sets that came before the current one, if that has been in use for a day. A set
   /// that came later is waiting for an upgrade.
-  package func superseded(at now: Timestamp) -> [ProgramSet] {
-    guard let current, let link = FileStatus(directory.programs + "/current"),
+  package func superseded(at now: Timestamp) throws -> [ProgramSet] {
+    guard let current = try current, let link = FileStatus(directory.programs + "/current"),
       now.milliseconds / 1000 - link.seconds >= Self.keepingTime
     else { return [] }
     func arrival(of set: ProgramSet) -> Int64? { FileStatus(folder(of: set) + "/list")?.seconds }
-    return all.filter {
+    return try all.filter {
       $0.name != current.name && arrival(of: $0) ?? .max < arrival(of: current) ?? .min
     }
   }

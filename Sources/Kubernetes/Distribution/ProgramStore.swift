@@ -48,21 +48,31 @@ package struct ProgramStore: Sendable {
   package func folder(of set: ProgramSet) -> String { "\(directory.programs)/\(set.name)" }
 
   /// Returns the set in a folder; nil if it has none, or only a part.
-  package func set(in folder: String) -> ProgramSet? {
-    ProgramSet(FileSystem.text(of: folder + "/list")).flatMap { set in
-      set.digests.keys.allSatisfy { directory.exists("\(folder)/\($0)") } ? set : nil
+  package func set(in folder: String) throws -> ProgramSet? {
+    guard let list = try PathReading.text(of: folder + "/list"), let set = ProgramSet(list) else {
+      return nil
     }
+    return try set.digests.keys.allSatisfy { try PathReading.exists("\(folder)/\($0)") } ? set : nil
   }
 
   /// The set that this node runs, or is going to.
-  package var current: ProgramSet? { directory.managedPrograms.flatMap(set(in:)) }
-
-  package var all: [ProgramSet] {
-    FileSystem.names(in: directory.programs).compactMap { set(in: "\(directory.programs)/\($0)") }
+  package var current: ProgramSet? {
+    get throws { try directory.managedPrograms.flatMap(set(in:)) }
   }
 
-  /// Returns the addresses that were asked for when a set was downloaded; empty if it was not.
-  func request(of set: ProgramSet) -> String { FileSystem.text(of: folder(of: set) + "/request") }
+  /// The sets that are whole.
+  package var all: [ProgramSet] {
+    get throws {
+      try PathReading.names(in: directory.programs).compactMap {
+        try set(in: "\(directory.programs)/\($0)")
+      }
+    }
+  }
+
+  /// Returns the addresses that were asked for when a set was downloaded; nil if it was not.
+  func request(of set: ProgramSet) throws -> String? {
+    try PathReading.text(of: folder(of: set) + "/request")
+  }
 
   func note(request: String, of set: ProgramSet) throws {
     try directory.write(Array(request.utf8), to: folder(of: set) + "/request")
@@ -72,7 +82,8 @@ package struct ProgramStore: Sendable {
 
   /// Returns a part of a program; an empty one at its end.
   package func chunk(of name: String, inSet setName: String, at offset: Int64) throws -> [UInt8] {
-    guard let set = all.first(where: { $0.name == setName }), set.digests[name] != nil, offset >= 0
+    guard let set = try all.first(where: { $0.name == setName }), set.digests[name] != nil,
+      offset >= 0
     else { throw Failure("it lacks that program", .timedOut) }
     return try ChunkedFile.chunk(of: "\(folder(of: set))/\(name)", at: offset)
   }
@@ -87,7 +98,7 @@ package struct ProgramStore: Sendable {
   ) async throws {
     let lock = try lock()
     defer { close(lock) }
-    let (folder, others) = (folder(of: set), all)
+    let (folder, others) = (folder(of: set), try all)
     try directory.write(Array(set.description.utf8), to: folder + "/list")
     let failedReaders = Shared(0)
     try await withThrowingTaskGroup(of: Void.self) { tasks in

@@ -21,7 +21,9 @@ package struct TarballStore: Sendable {
   package func has(_ tarball: Tarball) -> Bool { directory.exists(path(of: tarball.digest)) }
 
   /// The files that it has, also those that are not whole.
-  package var files: [String] { FileSystem.names(in: folder).map { "\(folder)/\($0)" } }
+  package var files: [String] {
+    get throws { try PathReading.names(in: folder).map { "\(folder)/\($0)" } }
+  }
 
   /// Throws unless the disk can take so many more bytes.
   package func requireRoom(for bytes: Int64) throws {

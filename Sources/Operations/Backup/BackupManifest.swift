@@ -74,8 +74,12 @@ struct SavedFile: Codable {
         report("warning: \(path) is left out: it is no file, folder or link to a file")
       }
     }
-    if !FileSystem.names(in: directory.images).isEmpty {
-      report("note: the archives in \(directory.images) are left out; keep your own copy of them")
+    do {
+      if try !PathReading.names(in: directory.images).isEmpty {
+        report("note: the archives in \(directory.images) are left out; keep your own copy of them")
+      }
+    } catch {
+      report("warning: any archives of images are left out, and muster \(error)")
     }
     return found
   }

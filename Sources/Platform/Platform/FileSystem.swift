@@ -1,7 +1,6 @@
 // The steps that files need to survive a crash. Each sets errno if it fails, and its caller names
 // the failure in its own terms.
 
-import FoundationEssentials
 import Glibc
 
 package enum FileSystem {
@@ -38,16 +37,6 @@ package enum FileSystem {
       if count > 0 { bytes += chunk[..<count] } else if errno != EINTR { return nil }
     }
     return bytes
-  }
-
-  /// Returns the sorted names in a folder; none if it cannot be read.
-  package static func names(in folder: String) -> [String] {
-    ((try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []).sorted()
-  }
-
-  /// Returns the text of a file, which may be a link; empty if it cannot be read.
-  package static func text(of path: String) -> String {
-    String(decoding: FileManager.default.contents(atPath: path) ?? Data(), as: UTF8.self)
   }
 
   package static func parent(of path: String) -> String {

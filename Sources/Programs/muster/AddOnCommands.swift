@@ -37,7 +37,7 @@ struct AddOnOptions: ParsableArguments {
   private func plugins() async throws -> [Setting] {
     try await agent.requireArchiveServer()
     let store = ProgramStore(agent.directory)
-    guard let set = store.current else {
+    guard let set = try store.current else {
       throw Failure(
         "this node has its own programs. Run: apt-get install containernetworking-plugins")
     }

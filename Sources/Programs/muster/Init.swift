@@ -71,7 +71,8 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       return Terminal.out(store.folder(of: try await source.fetch(version, into: store)) + "\n")
     }
     let options = try optionsWithoutPrograms()
-    let isNew = store.current == nil || !directory.hasRunKubernetes && version ?? source.from != nil
+    let current = try store.current
+    let isNew = current == nil || !directory.hasRunKubernetes && version ?? source.from != nil
     var programs: String?
     if isNew {
       // A node on loopback shares its machine, and gets no network.
@@ -80,10 +81,10 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       }
       let restored = directory.inheritedRelease?.description
       programs = store.folder(of: try await source.fetch(version ?? restored, into: store))
-    } else if !source.choices.isEmpty, let release = store.current?.release {
+    } else if !source.choices.isEmpty, let release = current?.release {
       throw Failure(
         "this node has its programs; run: muster upgrade \(release) --with ...", .refused)
-    } else if let version, let release = store.current?.release,
+    } else if let version, let release = current?.release,
       !["1.\(release.minor)", "\(release)"].contains(TypedValue.release(version) ?? version)
     {
       throw Failure("this node has Kubernetes \(release); run: muster upgrade \(version)", .refused)

@@ -87,7 +87,7 @@ struct UpgradeCommand: AsyncParsableCommand {
     var plan = RolloutPlan(.upgrade)
     plan.folder = release ?? DataDirectory.absolute(DataDirectory(target).path)
     let store = ProgramStore(agent.directory)
-    if let current = store.current {
+    if let current = try store.current {
       var source = source
       if release == nil { source.from = plan.folder }
       guard try NodeFile.load(agent.directory)?.role == .controlPlane else {

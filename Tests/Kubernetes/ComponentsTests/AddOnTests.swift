@@ -38,8 +38,8 @@ import Volumes
       _ = try await folders.perform(.init(.trash, "pvc-1"), at: time)
     }
     #expect(try await folders.perform(.init(.find, "pvc-11"), at: .now) == "")
-    #expect(
-      FileSystem.names(in: try await folders.perform(.init(.find, "pvc-1"), at: .now)) == ["newer"])
+    let folder = try await folders.perform(.init(.find, "pvc-1"), at: .now)
+    #expect(try PathReading.names(in: folder) == ["newer"])
     #expect(try await folders.trashEntries().count == 1)
   }
 

@@ -159,7 +159,7 @@ import Testing
       #expect(throws: Failure.self) {
         try FolderCopy(from: "-", to: self.base + "/far").run(input: file)
       }
-      #expect(FileSystem.text(of: base + "/from/row") == "precious\n")
+      #expect(try PathReading.text(of: base + "/from/row") == "precious\n")
     }
   }
 }

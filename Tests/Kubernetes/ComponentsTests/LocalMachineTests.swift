@@ -15,11 +15,11 @@ import Volumes
 
   /// Waits until a child has written a line with ids of processes into the file `ready`.
   private func readyProcesses() async throws -> [Int32] {
-    while !FileSystem.text(of: base + "/ready").hasSuffix("\n") {
+    while try PathReading.text(of: base + "/ready")?.hasSuffix("\n") != true {
       try await Task.sleep(for: .milliseconds(20))
     }
-    let words = FileSystem.text(of: base + "/ready").split(whereSeparator: \.isWhitespace)
-    return words.compactMap { Int32($0) }
+    let line = try #require(try PathReading.text(of: base + "/ready"))
+    return line.split(whereSeparator: \.isWhitespace).compactMap { Int32($0) }
   }
 
   @Test("Standard error is no part of an answer, but explains a failure")

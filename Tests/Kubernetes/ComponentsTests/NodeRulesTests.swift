@@ -30,20 +30,23 @@ struct NodeRulesTests {
   func staticPods() async throws {
     try await SupervisorBench.run { bench in
       var kubeconfig: String {
-        FileSystem.text(of: ComponentFile.kubeconfig(.kubelet).path(in: bench.node.directory))
+        get throws {
+          let file = ComponentFile.kubeconfig(.kubelet).path(in: bench.node.directory)
+          return try PathReading.text(of: file) ?? ""
+        }
       }
       try await bench.begin(["failover": "on", "kubelet.pod-manifest-path": "/pods"])
       bench.prerequisites.noteComeback(.refused("no leader answers"))
       try await bench.clock.pass { bench.machine.runs(.kubelet) }
       try await bench.clock.pass(seconds: 120)
-      #expect(kubeconfig.contains("https://127.0.0.1:1\n") && !bench.machine.runs(.proxy))
+      #expect(try kubeconfig.contains("https://127.0.0.1:1\n") && !bench.machine.runs(.proxy))
       #expect(await bench.supervisor.awaitsComeback)
 
       _ = bench.machine.takeEvents()
       bench.prerequisites.noteComeback(.allowed)
       try await bench.clock.pass { bench.machine.runs(.proxy) }
       #expect(bench.machine.takeEvents() == ["stop kubelet", "start kubelet", "start kube-proxy"])
-      #expect(!kubeconfig.contains("https://127.0.0.1:1\n"))
+      #expect(try !kubeconfig.contains("https://127.0.0.1:1\n"))
     }
   }
 

@@ -52,8 +52,8 @@ struct ProgramAgeTests {
       return set
     }
     try directory.usePrograms(store.folder(of: sets[1]))
-    #expect(store.superseded(at: .now).isEmpty)
-    #expect(store.superseded(at: Timestamp.now.adding(seconds: 90_000)) == [sets[0]])
+    #expect(try store.superseded(at: .now).isEmpty)
+    #expect(try store.superseded(at: Timestamp.now.adding(seconds: 90_000)) == [sets[0]])
     let program = store.folder(of: sets[0]) + "/runc"
     let user = try #require(ChildProcess.start(program, ["sleep", "300"], environment: []))
     #expect(try await !store.removeIfUnused(sets[0]))
@@ -61,6 +61,18 @@ struct ProgramAgeTests {
     _ = ChildProcess.wait(for: user)
     try await store.waitUntilUnlocked()
     #expect(try await store.removeIfUnused(sets[0]))
-    #expect(Set(store.all) == Set(sets[1...]))
+    #expect(try Set(store.all) == Set(sets[1...]))
+  }
+
+  @Test("Programs that cannot be read are not taken to be missing")
+  func unreadable() throws {
+    let directory = ComponentNode.temporary().directory
+    defer { try? FileManager.default.removeItem(atPath: directory.path) }
+    let store = ProgramStore(directory)
+    #expect(try store.all.isEmpty)
+    try directory.makeFolder(directory.programs + "/1.34.1/list")
+    try directory.usePrograms(directory.programs + "/1.34.1")
+    #expect(throws: Failure.self) { try store.all }
+    #expect(throws: Failure.self) { try store.current }
   }
 }

@@ -31,7 +31,7 @@ struct ProgramFetchTests {
     let store = ProgramStore(directory)
     for reader in [damaged, breaking] {
       await #expect(throws: Failure.self) { try await store.fetch(set, from: [reader]) { _ in } }
-      #expect(store.all.isEmpty)
+      #expect(try store.all.isEmpty)
       try await store.waitUntilUnlocked()
     }
     try await store.fetch(set, from: [breaking, good]) { _ in }

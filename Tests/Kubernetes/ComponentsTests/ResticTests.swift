@@ -85,13 +85,15 @@ final class ResticTests: Sendable {
   }
 
   /// The number of snapshots at the target, with the drafts.
-  private var stored: Int { FileSystem.names(in: base + "/target/volumes/pvc-1/snapshots").count }
+  private var stored: Int {
+    get throws { try PathReading.names(in: base + "/target/volumes/pvc-1/snapshots").count }
+  }
 
   private func restoredRow() async throws -> String {
     let newest = try #require(try await repository.backups().newestFirst(at: .now).first)
     #expect(newest.cluster == "c")
     try await repository.restore(newest.id, to: base + "/restored")
-    return FileSystem.text(of: base + "/restored/pvc-1/row")
+    return try #require(try PathReading.text(of: base + "/restored/pvc-1/row"))
   }
 
   @Test("A file that cannot be read fails the backup, and a restore takes the one before")
@@ -105,7 +107,7 @@ final class ResticTests: Sendable {
     let folders = VolumeFolders(DataDirectory(base + "/data"))
     let result = await VolumeSaver(folders, of: "c", terms()) { _ in self.repository }.save([volume]
     )
-    #expect(result.saved.isEmpty && stored == 2)
+    #expect(try stored == 2 && result.saved.isEmpty)
     #expect(result.problem?.contains("row: permission denied") == true, "\(result)")
     #expect(try await restoredRow() == "precious\n")
   }
@@ -117,9 +119,9 @@ final class ResticTests: Sendable {
     await #expect(throws: Failure.self) { try await self.save() }
     try wrap(#"real "$@""#)
     let backups = try await repository.backups()
-    #expect(stored == 2 && backups.count == 1)
+    #expect(try stored == 2 && backups.count == 1)
     try await thinOut()
-    #expect(stored == 1)
+    #expect(try stored == 1)
     #expect(try await restoredRow() == "precious\n")
   }
 
@@ -133,7 +135,7 @@ final class ResticTests: Sendable {
     await #expect(throws: Failure.self) { try await self.save(.consistent) }
     try await shell("chmod 0 pvc-1/row")
     await #expect(throws: Failure.self) { try await self.save() }
-    #expect(stored == 1)
+    #expect(try stored == 1)
   }
 
   /// The one file of the target that has the content of `table`.
@@ -207,7 +209,7 @@ final class ResticTests: Sendable {
     try await shell("../restic backup --stdin-from-command -- sh -c 'kill -9 $PPID' || true")
     try await save()
     let backups = try await repository.backups()
-    #expect(backups.count == 2 && stored == 3)
+    #expect(try stored == 3 && backups.count == 2)
     #expect(try await shell("../restic snapshots --json").contains(#""files_unmodified":2"#))
   }
 }

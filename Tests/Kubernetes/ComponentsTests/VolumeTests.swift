@@ -41,18 +41,20 @@ import Testing
     return pause
   }
 
-  private var states: [String] { (1...2).map { FileSystem.text(of: "\(base)/state\($0)") } }
+  private var states: [String?] {
+    get throws { try (1...2).map { try PathReading.text(of: "\(base)/state\($0)") } }
+  }
 
   @Test("Only the pods of a volume are paused, and they go on whatever becomes of the copy")
   func pausing() async throws {
     let pause = try await makePods()
     await #expect(throws: CancellationError.self) {
       try await pause.whilePaused(pause.users(of: ["pvc-a"])) { _ in
-        #expect(states == ["FROZEN\n", "THAWED\n"])
+        #expect(try states == ["FROZEN\n", "THAWED\n"])
         throw CancellationError()
       }
     }
-    #expect(states == ["THAWED\n", "THAWED\n"])
+    #expect(try states == ["THAWED\n", "THAWED\n"])
 
     var saver = VolumeSaver(folders, of: "1", BackupTerms(at: .now)) { _ in
       throw CancellationError()
@@ -74,11 +76,11 @@ import Testing
       await #expect(throws: Failure.self) {
         try await pause.whilePaused(["0-2"]) { _ in
           hasBegun = true
-          while states[1] != "THAWED\n" { try await Task.sleep(for: .milliseconds(50)) }
+          while try states[1] != "THAWED\n" { try await Task.sleep(for: .milliseconds(50)) }
         }
       }
     }
-    #expect(states[1] == "THAWED\n")
+    #expect(try states[1] == "THAWED\n")
   }
 
   @Test(
@@ -130,11 +132,11 @@ import Testing
     try await shell("touch \(path)/old; mkdir new; touch new/new; ln -s /etc link")
     #expect(throws: Failure.self) { try folders.install(base + "/link", as: "pvc-1", at: .now) }
     try folders.install(base + "/new", as: "pvc-1", at: .now)
-    #expect(FileSystem.names(in: path) == ["new"])
+    #expect(try PathReading.names(in: path) == ["new"])
     try await folders.discard("pvc-1", because: .moved, at: .now)
     #expect(try await folders.perform(.init(.find, "pvc-1"), at: .now) == "")
     let trash = try await folders.inventory(of: nil, at: .now).trash
-    let found = trash.map { "\($0.reason) \(FileSystem.names(in: $0.path).joined())" }
+    let found = try trash.map { "\($0.reason) \(try PathReading.names(in: $0.path).joined())" }
     #expect(found.sorted() == ["moved new", "replaced old"])
   }
 
@@ -147,7 +149,8 @@ import Testing
     #expect(FileStatus(pass.memory) == nil)
     try await shell("echo new >\(pass.memory)")
     try await copies.close(["pvc-1"])
-    #expect(FileSystem.text(of: try await copies.open("pvc-1").memory) == "new\n")
+    let memory = try await copies.open("pvc-1").memory
+    #expect(try PathReading.text(of: memory) == "new\n")
   }
 
   @Test("A node gets only the passwords of its volumes, as the manual derives them")

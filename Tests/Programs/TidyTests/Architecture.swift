@@ -58,12 +58,23 @@ enum Architecture {
         words: ["ChildProcess.start", "ChildProcess.spawn", "waitpid"], within: "Sources/Agent/",
         except: [],
         advice: "the agent runs programs through LocalMachine"),
+      Confinement(
+        words: [
+          "FileSystem.names", "FileSystem.text", "try? PathReading.names",
+          "try? FileManager.default.contentsOfDirectory",
+        ], within: "Sources/",
+        except: [
+          // These list /proc, or use the names only for a message.
+          "/SystemLauncher.swift", "/OpenFiles.swift", "/DoctorProcesses.swift",
+          "/DoctorFiles.swift", "/DataDirectory+Disks.swift", "/DatastoreMember+Damage.swift",
+        ],
+        advice: "what cannot be read is not empty: use PathReading, and handle its error"),
     ]
     + (features.map { "Sources/Agent/\($0)/" }
     + ["Volumes", "PodNetwork"].map { "Sources/Kubernetes/\($0)/" }
     + ["Sources/Node/ObjectArchive/"]).map {
       Confinement(
-        words: ["FileSystem.names", "FileSystem.text", "ProcFiles.text", "NIOThreadPool"],
+        words: ["ProcFiles.text", "NIOThreadPool"],
         within: $0, except: [],
         advice: "LocalMachine tells what is not there from what could not be read, in time")
     }

@@ -61,7 +61,7 @@ class ComponentRules {
   func isDetached(on supervisor: isolated Supervisor) -> Bool { false }
 
   /// Adds to the facts about the machine, from which the plan is made.
-  func willPlan(_ state: ComponentState, on supervisor: isolated Supervisor) async {}
+  func willPlan(_ state: ComponentState, on supervisor: isolated Supervisor) async throws {}
 
   /// Runs if the new plan has another program, other flags or other files.
   func inputsWillChange(on supervisor: isolated Supervisor) {}

@@ -39,7 +39,9 @@ final class CoreDNSRules: ComponentRules {
     guard let zones = digest.flatMap(SettingFiles(node.directory, as: node.role).read) else {
       return line
     }
-    let configuration = FileSystem.text(of: ComponentFile.dnsConfiguration.path(in: node.directory))
+    let file = ComponentFile.dnsConfiguration.path(in: node.directory)
+    // CoreDNS's own words are reported either way. The file only adds the place in the zones.
+    guard let configuration = try? PathReading.text(of: file) else { return line }
     return NodeDNS.locating(line, in: configuration, zones: String(decoding: zones, as: UTF8.self))
   }
 

@@ -100,7 +100,7 @@ final class KubeletRules: ComponentRules {
   override func isDetached(on supervisor: isolated Supervisor) -> Bool { supervisor.awaitsComeback }
 
   /// The kubelet needs the same cgroup driver as the machine's containerd.
-  override func willPlan(_ state: ComponentState, on supervisor: isolated Supervisor) async {
+  override func willPlan(_ state: ComponentState, on supervisor: isolated Supervisor) async throws {
     if state.process == nil || state.mustRestart { supervisor.records.hasKubeletOfWorker = nil }
     supervisor.machine.kubeletRole = supervisor.records.hasKubeletOfWorker.map {
       $0 ? .worker : .controlPlane
@@ -109,9 +109,9 @@ final class KubeletRules: ComponentRules {
     guard supervisor.machine.ownRuntime == nil else { return }
     guard state.process == nil || runtime == nil else { return }
     if supervisor.probe.hasRuntime(at: ComponentPlan.defaultRuntime) {
-      runtime = await supervisor.probe.askRuntime()
+      runtime = try await supervisor.probe.askRuntime()
     } else {
-      runtime = RuntimeFacts(configuration: RuntimeFacts.file, version: "")
+      runtime = RuntimeFacts(configuration: try RuntimeFacts.file, version: "")
     }
     supervisor.machine.usesSystemdCgroups = runtime?.usesSystemd == true
   }

@@ -73,9 +73,8 @@ struct RetentionTests {
           try node.changeObject()
           await bench.leap(by: .seconds(86_400))
         }
-        return Set(
-          FileSystem.names(in: node.directory.objectHistory + "/c").filter { $0.hasSuffix(".base") }
-        )
+        let names = try PathReading.names(in: node.directory.objectHistory + "/c")
+        return Set(names.filter { $0.hasSuffix(".base") })
       }
       let before = try await live(days: 4)
       node.machine.clock.error.replace(by: 400 * 86_400)

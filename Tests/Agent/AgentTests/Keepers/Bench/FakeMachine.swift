@@ -106,7 +106,7 @@ final class FakeMachine: MachineAccess {
 
   func space(at path: String) throws -> DiskSpace {
     var disk = try SystemAccess().space(at: base)
-    let trashed = FileSystem.names(in: base + "/data-volumes/trash").count
+    let trashed = try PathReading.names(in: base + "/data-volumes/trash").count
     disk.size = isCrowded.value ? 100 << 20 : 100 << 30
     disk.free = isCrowded.value ? (21 - 3 * trashed) << 20 : 90 << 30
     return disk
@@ -118,7 +118,10 @@ final class FakeMachine: MachineAccess {
     path.hasPrefix("/") && !path.hasPrefix(base) ? base + path : path
   }
 
-  func text(of file: String) -> String { FileSystem.text(of: path(file)) }
+  /// Returns the text of a file; empty if there is none.
+  func text(of file: String) -> String {
+    do { return try PathReading.text(of: path(file)) ?? "" } catch { return "\(error)" }
+  }
 
   func write(_ text: String, to file: String) throws {
     try FileManager.default.createDirectory(
@@ -132,7 +135,9 @@ final class FakeMachine: MachineAccess {
     var open = [""]
     while let name = open.popLast() {
       guard FileStatus(base + name)?.kind != .folder else {
-        open += FileSystem.names(in: base + name).map { "\(name)/\($0)" }
+        do { open += try PathReading.names(in: base + name).map { "\(name)/\($0)" } } catch {
+          state[name] = "\(error)"
+        }
         continue
       }
       let hasTimes = ["/history/", "/imported/", "trash-ages", "backups.json", ".log"].contains(
