@@ -45,7 +45,7 @@ final class Roles: RoleHost {
     switch step {
     case .saveWaitingHooks: await saveWaitingHookTriggers()
     case .storeHookTrigger(let trigger):
-      if !agent.hooks.hasStored(trigger.hook, cluster: trigger.cluster) {
+      if try !agent.hooks.hasStored(trigger.hook, cluster: trigger.cluster) {
         try agent.hooks.add(trigger)
       }
     case .stopNode(let keepsKubernetes): await stopNode(keepsKubernetes: keepsKubernetes)

@@ -30,8 +30,7 @@ enum HookRecord {
       try HookLedger.startCluster(
         next.cluster, after: answer.index - min(1, answer.index), directory)
     case .successor(let answer):
-      // Without a readable ledger, hooks start from the new cluster's list.
-      let list = (try? HookLedger.load(directory))?.list ?? answer.endpoints
+      let list = try HookLedger.load(directory)?.list ?? answer.endpoints
       try HookLedger.startCluster(next.cluster, after: nil, list: list, directory)
     case .role(let index): try HookLedger.changeRole(after: index - min(1, index), directory)
     case .demotion(let list, let index):

@@ -25,6 +25,22 @@ package struct BackupLedger: Codable, Sendable {
   /// Without a schedule, a backup is overdue after a week.
   private static let defaultLimit: Int64 = 7 * 86_400
 
+  /// Returns the content of the file; an empty ledger if there is none.
+  static func load(_ directory: DataDirectory) throws(Failure) -> BackupLedger {
+    let loss = "muster forgets its warnings about earlier backups"
+    return try directory.record(Self.self, in: directory.backupLedger, loss: loss) ?? BackupLedger()
+  }
+
+  /// Returns this ledger with the facts that only an older one has.
+  func continuing(_ older: BackupLedger) -> BackupLedger {
+    guard cluster == older.cluster else { return self }
+    var next = self
+    next.newest = newest ?? older.newest
+    next.caRetired = caRetired ?? older.caRetired
+    if incomplete == nil { (next.incomplete, next.doubt) = (older.incomplete, older.doubt) }
+    return next
+  }
+
   /// Returns the time until a backup is due; nil if one is, as also after a clock was set back.
   package func timeUntilDue(_ schedule: BackupSchedule, at now: Timestamp) -> Duration? {
     guard let scheduled, folder == schedule.folder, now.milliseconds >= scheduled else {
@@ -55,31 +71,58 @@ package struct BackupLedger: Codable, Sendable {
   }
 }
 
-/// The ledger of backups, in memory and in its file.
+/// The ledger of backups, in memory and in its file. Backups must go on while the file cannot be
+/// read, so the ledger then begins in memory, and is merged with the file later.
 package final class BackupRecords: Sendable {
+  private struct State {
+    var ledger = BackupLedger()
+    /// Whether the file has been read. Until then, it is not replaced.
+    var hasReadFile = false
+  }
+
   private let directory: DataDirectory
-  private let stored: Mutex<BackupLedger>
+  private let state: Mutex<State>
   private let changed: VersionSignal
 
   init(_ directory: DataDirectory, raising changed: VersionSignal) {
     self.directory = directory
     self.changed = changed
-    // An unreadable ledger must not prevent the start. With an empty one, a backup is due at once.
-    let bytes = try? directory.read(directory.backupLedger)
-    stored = Mutex(bytes.flatMap { try? JSON.decode(BackupLedger.self, $0) } ?? BackupLedger())
+    // `requireReadable` reads the file again, and reports the error.
+    let stored = try? BackupLedger.load(directory)
+    state = Mutex(State(ledger: stored ?? BackupLedger(), hasReadFile: stored != nil))
   }
 
   package func ledger(of cluster: String) -> BackupLedger {
-    stored.withLock { $0.cluster == cluster ? $0 : BackupLedger(cluster: cluster) }
+    state.withLock { $0.ledger.cluster == cluster ? $0.ledger : BackupLedger(cluster: cluster) }
+  }
+
+  /// Reads the file if that has failed so far.
+  /// - Throws: if it is still unreadable or damaged.
+  package func requireReadable() async throws {
+    guard state.withLock({ !$0.hasReadFile }) else { return }
+    let stored = try await LocalMachine.read(directory.backupLedger) { [directory] _ in
+      try BackupLedger.load(directory)
+    }
+    let hasNews = state.withLock { state in
+      let hasNews = !state.ledger.cluster.isEmpty
+      state = State(ledger: hasNews ? state.ledger.continuing(stored) : stored, hasReadFile: true)
+      return hasNews
+    }
+    changed.raise()
+    if hasNews { await save() }
   }
 
   package func update(of cluster: String, _ change: (inout BackupLedger) -> Void) async {
-    let ledger = stored.withLock { ledger in
-      if ledger.cluster != cluster { ledger = BackupLedger(cluster: cluster) }
-      change(&ledger)
-      return ledger
+    state.withLock { state in
+      if state.ledger.cluster != cluster { state.ledger = BackupLedger(cluster: cluster) }
+      change(&state.ledger)
     }
     changed.raise()
+    await save()
+  }
+
+  private func save() async {
+    guard let ledger = state.withLock({ $0.hasReadFile ? $0.ledger : nil }) else { return }
     // Without the file, the next start only takes its backup early.
     try? await LocalMachine.change(directory.backupLedger, within: .seconds(5)) { [directory] in
       try directory.write(try JSON.encode(ledger), to: $0)

@@ -67,6 +67,7 @@ package struct Services: Sendable {
             log: { try? agent.controlPlane("take backups") },
             takeBackup: { try await schedule.take(in: agent.directory, logger: logger) }))
       },
+      loop(LedgerWatch(directory: agent.directory, backups: agent.backups)),
       ConditionReporter(
         board: agent.board, servers: { agent.otherServers }, client: { agent.client }, clock: clock,
         logger: logger),

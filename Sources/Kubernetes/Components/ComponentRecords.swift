@@ -82,9 +82,11 @@ struct ComponentRecords: Codable, Equatable, Sendable {
     option = new
   }
 
-  /// Reads the file. Without a readable one, everything is made and checked again.
-  static func load(_ directory: DataDirectory) -> ComponentRecords {
-    (try? JSON.decode(Self.self, directory.read(path(directory)) ?? [])) ?? ComponentRecords()
+  /// Reads the file. Without one, everything is made and checked again.
+  /// - Throws: if it is unreadable or damaged.
+  static func load(_ directory: DataDirectory) throws(Failure) -> ComponentRecords {
+    let loss = "a stopped Kubernetes starts, and the programs are those of the agent's options"
+    return try directory.record(Self.self, in: path(directory), loss: loss) ?? ComponentRecords()
   }
 
   func save(_ directory: DataDirectory) throws(Failure) {
@@ -99,14 +101,20 @@ struct ComponentRecords: Codable, Equatable, Sendable {
 extension DataDirectory {
   /// The files of muster's keys with which this node's API server reads Secrets.
   package var secretsKeyFiles: [String] {
-    let settings = ComponentRecords.load(self).settings?[.apiserver] ?? [:]
-    return Setting.list(settings).filter { $0.key.hasPrefix("secrets.") }
-      .compactMap { SettingKey.file($0.value) }.map { "\(settingFiles)/\($0)" }
+    get throws {
+      let settings = try ComponentRecords.load(self).settings(of: .apiserver)
+      return Setting.list(settings).filter { $0.key.hasPrefix("secrets.") }
+        .compactMap { SettingKey.file($0.value) }.map { "\(settingFiles)/\($0)" }
+    }
   }
 
   /// Whether the cluster has accepted a release for this node.
-  package var hasRunKubernetes: Bool { ComponentRecords.load(self).release != nil }
+  package var hasRunKubernetes: Bool {
+    get throws { try ComponentRecords.load(self).release != nil }
+  }
 
   /// The folder from which muster last ran Kubernetes on this node.
-  package var programFolder: String? { ComponentRecords.load(self).folder }
+  package var programFolder: String? {
+    get throws { try ComponentRecords.load(self).folder }
+  }
 }

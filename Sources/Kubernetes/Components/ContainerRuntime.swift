@@ -187,7 +187,9 @@ extension DataDirectory {
 extension DataDirectory {
   /// The words that call runc for the containers of pods; nil if muster does not run containerd.
   package var runc: [String]? {
-    guard exists(canonical.containers), let programFolder else { return nil }
-    return [programFolder + "/runc", "--root", OwnRuntime.runcRoot + "/k8s.io"]
+    get throws {
+      guard exists(canonical.containers), let folder = try programFolder else { return nil }
+      return [folder + "/runc", "--root", OwnRuntime.runcRoot + "/k8s.io"]
+    }
   }
 }

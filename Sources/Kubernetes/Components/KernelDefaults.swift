@@ -29,7 +29,7 @@ package struct KernelDefaults: Sendable {
 
   /// Notes them, unless Kubernetes has changed them already.
   package func note() async throws {
-    guard !directory.exists(file), !directory.hasRunKubernetes else { return }
+    guard !directory.exists(file), try !directory.hasRunKubernetes else { return }
     var values: [String: String] = [:]
     for change in Self.changes { values[change.name] = try await value(of: change.name) }
     try directory.write(try JSON.encode(values), to: file)

@@ -35,7 +35,9 @@ package enum PodRemoval {
       }
       var failure: (any Error)?
       if hasRuntime, try await ownsRuntime(directory) {
-        let runc = directory.programFolder.map { $0 + "/runc" } ?? "runc"
+        var folder = directory.managedPrograms
+        do { folder = try directory.programFolder } catch { warn("\(error)") }
+        let runc = folder.map { $0 + "/runc" } ?? "runc"
         let root = OwnRuntime.runcRoot + "/k8s.io"
         do {
           try await ContainerShutdown(runc: runc, root: root, limit: longestGrace, warn: warn).run()

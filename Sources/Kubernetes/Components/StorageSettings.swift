@@ -17,7 +17,7 @@ package struct StorageSettings: Sendable {
   package private(set) var currentEncryption: String?
 
   package init(_ directory: DataDirectory) throws {
-    let settings = ComponentRecords.load(directory).settings(of: .apiserver)
+    let settings = try ComponentRecords.load(directory).settings(of: .apiserver)
     let files = SettingFiles(directory.canonical, as: .controlPlane)
     let first: ComponentFlags = ["service-cluster-ip-range": settings[SettingKey.serviceRange]]
     var flags = first.overridden(by: ComponentFlags(of: .apiserver, in: settings, path: files.path))

@@ -18,7 +18,19 @@ extension Supervisor {
         || !process.component.belongs(to: node.role)
     }
     await launcher.stopAll(foreign, hasDatastore: false)
-    var records = ComponentRecords.load(directory)
+    do { try forgetEarlierScope(in: directory, keeping: node, logger: logger) } catch {
+      // A node that runs components has its supervisor do that, once it can read the records.
+      logger.warning("\(error)")
+      if node == nil { removeAllFiles(in: directory, logger: logger) }
+    }
+  }
+
+  /// Deletes the credentials and the settings of another cluster or role than that of `node`.
+  /// - Throws: if the records cannot be read. Nothing is deleted then.
+  static func forgetEarlierScope(
+    in directory: DataDirectory, keeping node: ComponentNode?, logger: Logger
+  ) throws(Failure) {
+    var records = try ComponentRecords.load(directory)
     guard node == nil || records.scope != node?.scope else { return }
     if ComponentNode.isSameMember(records.scope, node?.scope) {
       do { try removeFilesOfServer(in: directory) } catch {
@@ -26,15 +38,19 @@ extension Supervisor {
       }
       return
     }
-    do { try directory.removeTree(ComponentFile.folder(in: directory)) } catch {
-      logger.debug("the files of the components are not deleted: \(error)")
-    }
+    removeAllFiles(in: directory, logger: logger)
     // The other nodes may be upgraded before this one runs Kubernetes again.
     let before = records
     records.forgetReleaseAndSettings()
     guard records != before else { return }
     do { try records.save(directory) } catch {
       logger.debug("the records of the components are not saved: \(error)")
+    }
+  }
+
+  private static func removeAllFiles(in directory: DataDirectory, logger: Logger) {
+    do { try directory.removeTree(ComponentFile.folder(in: directory)) } catch {
+      logger.debug("the files of the components are not deleted: \(error)")
     }
   }
 
@@ -56,11 +72,13 @@ extension Supervisor {
   ) async throws {
     let launcher = SystemLauncher(directory)
     await launcher.stopAll(launcher.running(), hasDatastore: false)
-    var records = ComponentRecords.load(directory)
-    records.isStopped = true
-    if withPods { records.hasNoPods = true }
-    // A full disk does not keep the pods running.
-    let saving = Result { try records.save(directory) }
+    // A full or failing disk does not keep the pods running.
+    let saving = Result {
+      var records = try ComponentRecords.load(directory)
+      records.isStopped = true
+      if withPods { records.hasNoPods = true }
+      try records.save(directory)
+    }
     if withPods {
       try await PodRemoval.run(in: directory, longestGrace: PodRemoval.graceOfStop, warn: warn)
     }

@@ -20,6 +20,7 @@ extension Supervisor {
 
   /// Stores settings, whose files are here, and has the components that they change restarted.
   package func adopt(_ settings: NodeSettings) throws {
+    try requireRecords()
     guard !settings.version.lexicographicallyPrecedes(settingsVersion) else { return }
     for (component, state) in states {
       let new = settings.components[component] ?? [:]
@@ -41,6 +42,7 @@ extension Supervisor {
   /// Throws why this node could not take its turns.
   /// - Returns: the release that it would run after an upgrade.
   package func check(_ plan: RolloutPlan) async throws -> KubernetesRelease? {
+    try requireRecords()
     if !plan.isForced, plan.task != .reboot { try requireStarted() }
     if plan.task == .upgrade {
       let new = try await readPrograms(in: plan.folder)

@@ -35,7 +35,8 @@ package actor Supervisor {
   var programs = ProgramChoice()
   var machine = MachineFacts()
   var records: ComponentRecords
-  private var savedRecords: ComponentRecords
+  /// What the file has, or why it is not read yet. Until it is, no component starts or stops.
+  private var savedRecords: Result<ComponentRecords, Failure>
   /// The version of the settings in the records, and why none are known yet.
   var settingsVersion: [UInt64] = []
   /// The setting `trash-gives-way`; false until a leader has confirmed it.
@@ -84,8 +85,13 @@ package actor Supervisor {
     self.probe = probe
     self.clock = clock
     self.logger = logger
-    var stored = ComponentRecords.load(node.directory)
-    savedRecords = stored
+    var stored = ComponentRecords()
+    do {
+      stored = try ComponentRecords.load(node.directory)
+      savedRecords = .success(stored)
+    } catch {
+      savedRecords = .failure(error)
+    }
     stored.enter(scope: node.scope)
     stored.follow(option: folder)
     records = stored
@@ -98,11 +104,15 @@ package actor Supervisor {
       states[process.component]?.process = process
       states[process.component]?.policy.started(at: now)
     }
-    for state in states.values { rules[state.component].roundsWillBegin(state, on: self) }
-    records.unsteadyStarts = (records.unsteadyStarts ?? 0) + 1
+    noteStart()
     began = now
     saveRecordsIfPossible()
     task = Task { await runRounds() }
+  }
+
+  private func noteStart() {
+    for state in states.values { rules[state.component].roundsWillBegin(state, on: self) }
+    records.unsteadyStarts = (records.unsteadyStarts ?? 0) + 1
   }
 
   /// Ends the rounds. The components go on.
@@ -133,6 +143,7 @@ package actor Supervisor {
   }
 
   private func round() async {
+    guard readMissingRecords() else { return }
     defer { saveRecordsIfPossible() }
     if uptime >= Self.steadyAfter { records.unsteadyStarts = nil }
     guard !records.isStopped else {
@@ -159,10 +170,36 @@ package actor Supervisor {
 
   // MARK: Records
 
+  /// Throws why the records are not read yet.
+  func requireRecords() throws { _ = try savedRecords.get() }
+
+  /// Reads the records if that has failed so far.
+  /// - Returns: whether they are known.
+  private func readMissingRecords() -> Bool {
+    guard case .failure = savedRecords else { return true }
+    let option = records.option ?? ""
+    do {
+      try Self.forgetEarlierScope(in: node.directory, keeping: node, logger: logger)
+      records = try ComponentRecords.load(node.directory)
+    } catch {
+      let text = escapedForDisplay("\(error)")
+      if text != programs.problem?.text { logger.error("Kubernetes is not supervised: \(text)") }
+      programs.problem = (text, now)
+      savedRecords = .failure(error)
+      return false
+    }
+    savedRecords = .success(records)
+    programs.problem = nil
+    records.enter(scope: node.scope)
+    records.follow(option: option)
+    noteStart()
+    return true
+  }
+
   func saveRecords() throws {
-    guard records != savedRecords else { return }
+    guard try records != savedRecords.get() else { return }
     try records.save(node.directory)
-    savedRecords = records
+    savedRecords = .success(records)
     changes.raise()
     // The link follows an upgrade. The records come first, so that no crash undoes that.
     if node.hasManagedPrograms, let folder = records.folder, folder != records.option,

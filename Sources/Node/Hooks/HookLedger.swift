@@ -28,8 +28,13 @@ package struct HookLedger: Codable, Equatable, Sendable {
   /// Returns the content of the file; nil if it does not exist.
   /// - Throws: `Failure` if it is unreadable or damaged.
   package static func load(_ directory: DataDirectory) throws(Failure) -> HookLedger? {
-    guard let bytes = try directory.read(directory.hookLedger) else { return nil }
-    return try JSON.decode(HookLedger.self, bytes)
+    try directory.record(
+      Self.self, in: directory.hookLedger, loss: "hooks that still wait do not run")
+  }
+
+  /// Throws if the node has hooks, and their progress cannot be read.
+  package static func requireReadable(in directory: DataDirectory) throws(Failure) {
+    if HookFolder.exists(directory) { _ = try load(directory) }
   }
 
   package func save(_ directory: DataDirectory) throws(Failure) {
@@ -44,8 +49,7 @@ package struct HookLedger: Codable, Equatable, Sendable {
     adding trigger: HookTrigger? = nil, _ directory: DataDirectory
   ) throws(Failure) {
     guard HookFolder.exists(directory) else { return try directory.remove(directory.hookLedger) }
-    // A damaged file is replaced, since the node enters another cluster.
-    let old = (try? load(directory)) ?? nil
+    let old = try load(directory)
     if old?.cluster == cluster { return }
     var next = HookLedger(cluster: cluster, handled: handled, list: list)
     if let old { next.keepStoredTriggers(of: old) }
@@ -59,8 +63,7 @@ package struct HookLedger: Codable, Equatable, Sendable {
     after handled: UInt64?, list: EndpointsAnswer? = nil, adding trigger: HookTrigger? = nil,
     _ directory: DataDirectory
   ) throws(Failure) {
-    // An unreadable ledger must not prevent the change. The runner warns of it and replaces it.
-    guard HookFolder.exists(directory), let old = (try? load(directory)) ?? nil else { return }
+    guard HookFolder.exists(directory), let old = try load(directory) else { return }
     var next = HookLedger(cluster: old.cluster, handled: handled, list: list)
     next.keepStoredTriggers(of: old)
     if let trigger { next.add(trigger) }

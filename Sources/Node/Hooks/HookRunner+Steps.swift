@@ -17,6 +17,7 @@ extension HookRunner {
   private static let loggedLines = 10
 
   func follow(_ source: Source, _ context: HookContext) async {
+    await waitForReadableLedger(source, context)
     if let child = state.withLock({ $0.ledger?.child }) {
       logger.info("a hook still ran when the agent was killed; it is ended, and runs again")
       await child.terminate()
@@ -29,6 +30,15 @@ extension HookRunner {
       if await runStoredTrigger() { continue }
       if await step(source, context, &reader) { continue }
       await waitForWork(source)
+    }
+  }
+
+  /// Reads the ledger again until that succeeds, or the operator has given the file up.
+  private func waitForReadableLedger(_ source: Source, _ context: HookContext) async {
+    while !mustEnd, state.withLock({ $0.unreadable != nil }) {
+      // Only the end of the runner cancels the pause, and the loop checks for that.
+      try? await Task.sleep(for: Self.pollInterval)
+      state.withLock { loadLedger(into: &$0, source, context) }
     }
   }
 

@@ -30,6 +30,8 @@ package final class HookRunner: Sendable {
 
   struct State {
     var ledger: HookLedger?
+    /// Why the file is not read yet.
+    var unreadable: Failure?
     var context: HookContext?
     var isRunning = false
     /// The last applied index while there is no ledger.
@@ -70,30 +72,38 @@ package final class HookRunner: Sendable {
       if case .controlPlane(let node) = source { node.appliedIndex } else { nil }
     state.withLock { state in
       state.context = context
-      state.ledger = loadLedger(context, appliedIndex, source)
-      state.lastAppliedIndex = state.ledger?.handled ?? appliedIndex ?? 0
+      state.lastAppliedIndex = appliedIndex ?? 0
+      loadLedger(into: &state, source, context)
+      if let handled = state.ledger?.handled { state.lastAppliedIndex = handled }
       state.pastProgress = []
       state.isRunning = true
     }
     task.withLock { $0 = Task { await self.follow(source, context) } }
   }
 
+  /// Loads the ledger. If it cannot be read, hooks wait, and the file stays as it is.
+  func loadLedger(into state: inout State, _ source: Source, _ context: HookContext) {
+    do {
+      state.ledger = try storedLedger(context, state.lastAppliedIndex, source)
+      state.unreadable = nil
+    } catch {
+      if state.unreadable?.message != error.message { logger.warning("hooks wait: \(error)") }
+      state.ledger = nil
+      state.unreadable = error
+    }
+  }
+
   /// Returns the ledger for this cluster. A new one starts with the next event.
-  private func loadLedger(
-    _ context: HookContext, _ appliedIndex: UInt64?, _ source: Source
-  ) -> HookLedger? {
+  private func storedLedger(_ context: HookContext, _ appliedIndex: UInt64, _ source: Source)
+    throws(Failure) -> HookLedger?
+  {
     guard HookFolder.exists(directory) else {
       // If hooks.d is created again later, hooks must start with the events after that.
       // If the removal fails, the next start tries again.
       if directory.exists(directory.hookLedger) { try? directory.remove(directory.hookLedger) }
       return nil
     }
-    var ledger: HookLedger?
-    do {
-      ledger = try HookLedger.load(directory)
-    } catch {
-      logger.warning("hooks start with the next event, because their progress is lost: \(error)")
-    }
+    let ledger = try HookLedger.load(directory)
     var next = ledger ?? HookLedger(cluster: context.cluster)
     if next.cluster != context.cluster {
       next = HookLedger(cluster: context.cluster)
@@ -141,9 +151,9 @@ package final class HookRunner: Sendable {
   }
 
   /// Returns whether a trigger of this kind is stored in `beside`.
-  package func hasStored(_ hook: HookName, cluster: String) -> Bool {
-    // The triggers of an unreadable ledger never run, so they do not count as stored.
-    let ledger = state.withLock { $0.ledger } ?? (try? HookLedger.load(directory)) ?? nil
+  package func hasStored(_ hook: HookName, cluster: String) throws -> Bool {
+    guard HookFolder.exists(directory) else { return false }
+    let ledger = try state.withLock { $0.ledger } ?? HookLedger.load(directory)
     return ledger?.beside.contains { $0.hook == hook && $0.cluster == cluster } ?? false
   }
 
@@ -236,6 +246,10 @@ extension HookRunner {
         throw APIError(
           "\(standing), but its agent is stopping; its hooks run when it is back",
           code: "stopping", .timedOut)
+      }
+      if let unreadable = state.withLock({ $0.unreadable }) {
+        throw APIError(
+          "\(standing), but its hooks wait: \(unreadable)", code: "hook-failed", .failed)
       }
       guard let ledger else { return }
       let isStored = ledger.beside.contains { $0.hook == hook && $0.isAboutSelf }

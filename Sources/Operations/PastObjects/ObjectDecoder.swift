@@ -13,7 +13,7 @@ package struct ObjectDecoder: Sendable {
   package let programs: String
 
   package init(_ directory: DataDirectory) throws {
-    guard let folder = directory.programFolder,
+    guard let folder = try directory.programFolder,
       ["kube-apiserver", "kubectl"].allSatisfy({ access("\(folder)/\($0)", X_OK) == 0 })
     else {
       throw Failure(

@@ -38,7 +38,9 @@ struct ClientProgram {
   /// Returns the program beside the components that muster runs, or else the one in PATH.
   func find(_ name: String) -> String? {
     let path = (environment("PATH") ?? "/usr/bin:/bin").split(separator: ":").map(String.init)
-    return ([directory.programFolder].compactMap(\.self) + path).map { "\($0)/\(name)" }
+    var own = directory.managedPrograms
+    do { own = try directory.programFolder } catch { Terminal.note("warning: \(error)") }
+    return ([own].compactMap(\.self) + path).map { "\($0)/\(name)" }
       .first { access($0, X_OK) == 0 }
   }
 

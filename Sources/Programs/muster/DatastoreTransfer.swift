@@ -41,7 +41,7 @@ struct ExportDatastore: AsyncParsableCommand {
     Terminal.note(
       "exported \(counted(export.content.records, "key")) at revision \(export.revision)"
         + (target == "-" ? "" : " to \(escapedForDisplay(target))"))
-    if case let paths = agent.directory.secretsKeyFiles, !paths.isEmpty {
+    if case let paths = try agent.directory.secretsKeyFiles, !paths.isEmpty {
       Terminal.note(
         escapedForDisplay(
           "note: the Secrets in it are encrypted. Keep their keys: (umask 077; cat "
@@ -104,7 +104,7 @@ struct ImportDatastore: AsyncParsableCommand {
       try file.map { try ExportedFile($0, keepingIn: agent.directory) }
       ?? ExportedFile(emptyIn: agent.directory)
     try await agent.warnOfCollisions(with: exported)
-    if let file, file != "-", agent.directory.programFolder != nil {
+    if let file, file != "-", try agent.directory.programFolder != nil {
       try warnOfMissingKeys(in: file)
     }
     let datastore = try await agent.datastore(taking: exported.index.countedSize, replacing: force)
@@ -124,7 +124,7 @@ struct ImportDatastore: AsyncParsableCommand {
       names.formUnion(SettingFiles.secretsKeyNames(in: tail + bytes))
       tail = Array((tail + bytes).suffix(64))
     }
-    for own in agent.directory.secretsKeyFiles {
+    for own in try agent.directory.secretsKeyFiles {
       names.subtract(
         try SettingFiles.secretsKeys(in: try agent.directory.read(own) ?? []).map(\.name))
     }
@@ -300,7 +300,7 @@ extension LocalAgent {
 
   /// Names what in a copy does not fit the Kubernetes that muster runs here.
   fileprivate func warnOfCollisions(with copy: ExportedFile) async throws {
-    guard directory.programFolder != nil else { return }
+    guard try directory.programFolder != nil else { return }
     let history = try await HistoryReader.open(directory).history
     for warning in try copy.collisions(with: try history.state(at: history.head)) {
       Terminal.note("warning: \(warning)")

@@ -72,7 +72,8 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
     }
     let options = try optionsWithoutPrograms()
     let current = try store.current
-    let isNew = current == nil || !directory.hasRunKubernetes && version ?? source.from != nil
+    let hasRun = try directory.hasRunKubernetes
+    let isNew = current == nil || !hasRun && version ?? source.from != nil
     var programs: String?
     if isNew {
       // A node on loopback shares its machine, and gets no network.
@@ -112,7 +113,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
     guard node.given != AgentOptions() else { return nil }
     let file = try NodeFile.load(agent.directory)
     let options = FirstOptions(node.given, in: agent.directory, node: file)
-    if agent.directory.hasRunKubernetes { try options.requireSameMarks() }
+    if try agent.directory.hasRunKubernetes { try options.requireSameMarks() }
     guard let file, options.concernsNetwork else { return try options.checkedFile() }
     guard file.role == .controlPlane else { return try options.checkedFile(network: .unknown) }
     let history = try await HistoryReader.open(agent.directory).history

@@ -50,6 +50,30 @@ extension ProgramInTrouble {
       }
     }
 
+    @Test("Hooks wait for a ledger that cannot be read, which is reported, and none is skipped")
+    func unreadableLedger() async throws {
+      try await withSandbox { sandbox in
+        let cluster = sandbox.addNode("n1")
+        try cluster.addHook("10-a")
+        try await cluster.start()
+        try await eventually("the first hook has run") { cluster.lastHandledIndex > 0 }
+        #expect(try await cluster.stop() == 0)
+        let (file, whole) = (cluster.data + "/hooks.json", cluster.hookLedger)
+        try "{".write(toFile: file, atomically: true, encoding: .utf8)
+        try await cluster.start()
+        try await cluster.admit(try await sandbox.startNode("w1"), worker: true)
+        try await eventually("health says what to type") {
+          let health = try await cluster.run("health")
+          return health.code != 0 && health.out.contains("mv \(file) \(file).damaged")
+        }
+        #expect(cluster.hookLedger == "{")
+        try whole.write(toFile: file, atomically: true, encoding: .utf8)
+        try await eventually("the hook has run") {
+          cluster.finishedHooks.contains("10-a joined w1")
+        }
+      }
+    }
+
     @Test("A hook that others can write to is not run, nor those after it, until that is fixed")
     func refused() async throws {
       try await withSandbox { sandbox in

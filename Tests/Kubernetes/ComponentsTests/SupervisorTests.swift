@@ -137,6 +137,34 @@ struct SupervisorTests {
     }
   }
 
+  @Test("Records that cannot be read are reported and kept, and a stopped Kubernetes stays so")
+  func unreadableRecords() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      try await bench.change(.stop)
+      await bench.supervisor.end()
+      _ = bench.machine.takeEvents()
+      let (directory, file) = (
+        bench.node.directory, bench.node.directory.components + "/state.json"
+      )
+      let whole = try #require(try directory.read(file))
+      try directory.write(Array("{".utf8), to: file)
+
+      try await bench.begin(nil)
+      await #expect(throws: Failure.self) { try await bench.adopt([:]) }
+      #expect(await failure { try await bench.change(.start) }.contains("is damaged"))
+      try await bench.clock.pass(seconds: 10)
+      #expect(await bench.supervisor.answer.problem?.hasSuffix("\(file).damaged") == true)
+      #expect(try directory.read(file) == Array("{".utf8))
+
+      try directory.write(whole, to: file)
+      try await bench.clock.pass(seconds: 10)
+      #expect(await bench.supervisor.isStopped)
+      #expect(await bench.supervisor.answer.problem == nil)
+      #expect(bench.machine.takeEvents().isEmpty)
+    }
+  }
+
   @Test("An upgrade whose API server fails is undone, and stops nothing else")
   func failedUpgrade() async throws {
     try await SupervisorBench.run { bench in
@@ -152,7 +180,7 @@ struct SupervisorTests {
       bench.machine.crashes.replace { _ in false }
       try await bench.change(.upgrade(folder: new))
       #expect(bench.cluster.announced.value == ["1.34.0", "1.35.0"])
-      #expect(bench.node.directory.programFolder == new)
+      #expect(try bench.node.directory.programFolder == new)
     }
   }
 

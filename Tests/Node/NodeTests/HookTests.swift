@@ -292,6 +292,18 @@ struct HookLedgerTests {
     #expect(throws: Failure.self) { try HookLedger.load(scratch.directory) }
   }
 
+  @Test("No change of the node replaces or skips a ledger that cannot be read")
+  func unreadable() throws {
+    let scratch = try ScratchDataDirectory()
+    defer { scratch.remove() }
+    let directory = scratch.directory
+    try scratch.createFolder("hooks.d")
+    try scratch.write("{", "hooks.json")
+    #expect(throws: Failure.self) { try HookLedger.startCluster("a", after: 0, directory) }
+    #expect(throws: Failure.self) { try HookLedger.changeRole(after: 0, directory) }
+    #expect(try directory.read(directory.hookLedger) == Array("{".utf8))
+  }
+
   @Test("It starts anew in a new cluster, but keeps the triggers about this node")
   func entered() throws {
     let scratch = try ScratchDataDirectory()

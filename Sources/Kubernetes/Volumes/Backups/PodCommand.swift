@@ -18,7 +18,7 @@ struct PodCommand {
   private let runc: [String]
 
   init(_ dump: VolumeToSave.Dump, in directory: DataDirectory) throws {
-    guard let runc = directory.runc else {
+    guard let runc = try directory.runc else {
       throw Failure("a dump command needs muster's own containerd")
     }
     self.dump = dump

@@ -67,9 +67,8 @@ struct KeeperLawTests {
 
   /// These make no call of their own, or have it fail in a test of their own.
   private static let others = [
-    "AddressWatch", "BackupScheduler", "ComponentWatch", "OwnNodeWatch", "ProgramFetcher",
-    "RivalWatch", "RolloutDriver",
-    "WorkerAuthorityFollower", "WorkloadWatch",
+    "AddressWatch", "BackupScheduler", "ComponentWatch", "LedgerWatch", "OwnNodeWatch",
+    "ProgramFetcher", "RivalWatch", "RolloutDriver", "WorkerAuthorityFollower", "WorkloadWatch",
   ]
 
   static func all() async throws -> [KeeperLaws] {

@@ -59,6 +59,25 @@ struct LifeKeeperTests {
     }
   }
 
+  @Test("An unreadable ledger of backups is reported and kept, and counts once it can be read")
+  func unreadableBackupLedger() async throws {
+    try await withDataDirectory { settings in
+      let (directory, file) = (settings.dataDirectory, settings.dataDirectory.backupLedger)
+      try directory.write(Array("{".utf8), to: file)
+      let records = BackupRecords(directory, raising: VersionSignal())
+      let bench = KeeperBench([LedgerWatch(directory: directory, backups: records)])
+      await records.update(of: "c") { $0.newest = 9 }
+      await bench.pass(seconds: 10)
+      #expect(bench.alerts.map { $0.hasSuffix("mv \(file) \(file).damaged") } == [true])
+      #expect(try directory.read(file) == Array("{".utf8))
+
+      try directory.write(try JSON.encode(BackupLedger(cluster: "c", caRetired: 7)), to: file)
+      await bench.pass(seconds: 10)
+      let stored = try BackupLedger.load(directory)
+      #expect(bench.alerts.isEmpty && stored.newest == 9 && stored.caRetired == 7)
+    }
+  }
+
   @Test("A node follows a rotation at once after its start, and else leaves the command 15 minutes")
   func authority() async {
     let (log, adoptions) = (TestLog(), Shared(0))
