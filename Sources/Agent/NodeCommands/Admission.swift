@@ -120,8 +120,7 @@ package struct Admission: NodeOperation {
     guard let member else { return }
     let address = member.record.endpoints.cluster
     // A member that has moved does not answer at its old address, so silence is no refusal.
-    guard address != record.endpoints.cluster,
-      (try? await client.probe(record.key, at: address)) != nil
+    guard address != record.endpoints.cluster, await client.isRunning(record.key, at: address)
     else { return }
     throw Refusal.identityTaken(record.id, by: member.name)
   }

@@ -39,10 +39,9 @@ extension Joining {
 
   /// Verifies the other side before any secret is sent to it.
   /// - Returns: the intent, and whether it is that of an earlier attempt.
-  func prepare(
-    _ localJoin: LocalJoin, _ connection: JoinString, report: ProgressHandler
-  ) async throws -> (JoinIntent, isRepeated: Bool) {
-    report(ProgressLine(progress: "verify the cluster's identity"))
+  func prepare(_ localJoin: LocalJoin, _ connection: JoinString) async throws -> (
+    JoinIntent, isRepeated: Bool
+  ) {
     let certificate: [UInt8]
     do {
       certificate = try await fetchCertificate(connection)

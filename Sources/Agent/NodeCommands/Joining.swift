@@ -50,19 +50,20 @@ package struct Joining: NodeOperation {
       }
       try await waitForRole(until: deadline)
       try await waitForJoinHooks(report)
-      if localJoin.worker { report(ProgressLine(output: Self.workerUsage(directory))) }
-      return report(ProgressLine(output: "Successfully joined the cluster."))
+      return reportSuccess(of: localJoin, report)
     }
     try changes.begin(.join(digest: localJoin.dryRun ? nil : digest))
     defer { changes.end() }
     let accepted = try JoinIntent.load(directory)
     if let accepted, let answer = accepted.answer, accepted.connection == localJoin.connection {
       // Already a member: only the switch is left.
-      return try await finish(accepted, answer, until: deadline, report: report)
+      try await finish(accepted, answer, until: deadline, report: report)
+      return reportSuccess(of: localJoin, report)
     }
     try await requireNotMember(connection)
     try await requireAlone()
     try directory.requireRoomToArchive()
+    try HookLedger.requireReadable(in: directory)
     if localJoin.force != true {
       try await DatastoreQueries(agent).requireEmptyDatastore()
       try await DatastoreQueries(agent).requireNoDatastoreClients(to: "join")
@@ -86,6 +87,7 @@ package struct Joining: NodeOperation {
     intent.answer = answer
     try intent.save(directory)
     try await finish(intent, answer, until: deadline, report: report)
+    reportSuccess(of: localJoin, report)
   }
 
   /// Checks the connection to the cluster, then asks for membership.
@@ -94,15 +96,17 @@ package struct Joining: NodeOperation {
     report: @escaping ProgressHandler
   ) async throws -> (JoinIntent, JoinAnswer) {
     await agent.supervisor.value?.waitForPrograms()
-    var (intent, isRepeated) = try await prepare(localJoin, connection, report: report)
-    // A refusal is reported by the real request, which the leader decides.
-    if !isRepeated,
-      let answer = try? await requestAdmission(
-        intent, connection, dryRun: true, timeout: .seconds(10))
-    {
+    let (timeout, wait) = (deadline.remaining, Deadline(seconds: localJoin.waitSeconds ?? 0))
+    let end = Deadline(after: wait.remaining + timeout)
+    var (intent, isRepeated) = try await awaitIdentity(
+      localJoin, connection, until: wait, report: report)
+    deadline = Deadline(after: min(timeout, end.remaining))
+    // An intent is saved only once it has passed these checks.
+    if !isRepeated {
+      let answer = try await awaitDryRun(localJoin, intent, connection, until: end, report: report)
       try await requireReachableControlPlane(intent, answer, report: report)
-      // A slow link does not use up the time for the join.
-      let left = deadline.remaining
+      // Neither `--wait` nor a slow link uses up the time for the join.
+      let left = min(timeout, end.remaining)
       if intent.arbiter != true {
         intent.programs = try await Provisioning(agent).prepare(
           for: answer, connection, isDryRun: localJoin.dryRun, report: report)
@@ -146,7 +150,26 @@ package struct Joining: NodeOperation {
     if agent.componentNode != nil {
       report(ProgressLine(progress: "Kubernetes is starting; muster status shows when it is ready"))
     }
-    if intent.worker { report(ProgressLine(output: Self.workerUsage(directory))) }
+  }
+
+  /// Reports the end of a join. A repeated one may ask for another role than the node has.
+  private func reportSuccess(of localJoin: LocalJoin, _ report: ProgressHandler) {
+    func role(isWorker: Bool, isArbiter: Bool?) -> (word: String, title: String) {
+      if isWorker { return ("worker", "a worker") }
+      return isArbiter == true
+        ? ("arbiter", "an arbiter") : ("control-plane", "a control-plane node")
+    }
+    let asked = role(isWorker: localJoin.worker, isArbiter: localJoin.arbiter)
+    let held = role(isWorker: file.role == .worker, isArbiter: file.isArbiter)
+    if held != asked {
+      report(
+        ProgressLine(
+          progress: "warning: \(settings.name) is \(held.title), and a repeated join does not make "
+            + "it \(asked.title). To change that, run on a server: muster role \(settings.name) "
+            + asked.word))
+    } else if localJoin.worker {
+      report(ProgressLine(output: Self.workerUsage(directory)))
+    }
     report(ProgressLine(output: "Successfully joined the cluster."))
   }
 
@@ -162,10 +185,9 @@ package struct Joining: NodeOperation {
     var isReported = false
     while true {
       do {
-        return try await requestAdmission(intent, connection, dryRun: dryRun, timeout: .seconds(15))
-      } catch let error as APIError
-        where error.exitCode != .timedOut && error.code != "starting" && !isStopping
-      {
+        let request = try joinRequest(intent, token: connection.token, dryRun: dryRun)
+        return try await send(request, intent, connection)
+      } catch  where !Self.isUnanswered(error) && !isStopping {
         if !dryRun { try directory.remove(directory.joinIntent) }
         throw error
       } catch {
@@ -187,16 +209,16 @@ package struct Joining: NodeOperation {
     }
   }
 
-  func requestAdmission(
-    _ intent: JoinIntent, _ connection: JoinString, dryRun: Bool, timeout: Duration
-  ) async throws -> JoinAnswer {
+  /// Sends one request to the server whose certificate the intent has.
+  func send(_ request: JoinRequest, _ intent: JoinIntent, _ connection: JoinString) async throws
+    -> JoinAnswer
+  {
     guard let address = Address(host: connection.host, port: connection.port) else {
       throw Failure("cannot join: the port is 0", .usage)
     }
-    let route = API.admit(try joinRequest(intent, token: connection.token, dryRun: dryRun))
-    return try JSON.decode(
-      JoinAnswer.self,
-      try await client.send(route, to: address, certificate: intent.certificate, timeout: timeout))
+    let answer = try await client.send(
+      API.admit(request), to: address, certificate: intent.certificate, timeout: .seconds(15))
+    return try JSON.decode(JoinAnswer.self, answer)
   }
 
   func joinRequest(_ intent: JoinIntent, token: String, dryRun: Bool) throws -> JoinRequest {

@@ -45,21 +45,32 @@ package struct Reachability: NodeOperation {
     return answer
   }
 
-  /// Asks other control-plane nodes whether they reach a node. Those that do not answer or do not
-  /// know the request are ignored.
-  func reach(
-    _ target: ReachRequest.Target, from others: [MemberDirectory.Entry]
-  ) async -> [String] {
-    let route = API.reach(ReachRequest(targets: [target]))
-    return await withTaskGroup(of: [String].self) { group in
+  /// What some nodes say about the nodes that they were asked to reach.
+  struct Findings {
+    var problems: [String] = []
+    /// A sentence for each node that did not answer.
+    var unknown: [String] = []
+  }
+
+  /// Asks other nodes whether they reach the targets.
+  func reach(_ targets: [ReachRequest.Target], from others: [NodeAddress]) async -> Findings {
+    let route = API.reach(ReachRequest(targets: targets))
+    let names = joinedList(targets.map(\.name), "and")
+    return await withTaskGroup(of: Findings.self) { group in
       for other in others {
         group.addTask {
-          // A node that does not answer says nothing about the target.
-          let answer = try? await client.call(route, at: NodeAddress(other), timeout: .seconds(4))
-          return answer.map { Array($0.problems.values) } ?? []
+          do {
+            // A probe takes up to four seconds.
+            let answer = try await client.call(route, at: other, timeout: .seconds(6))
+            return Findings(problems: Array(answer.problems.values))
+          } catch {
+            return Findings(unknown: ["\(other.name) did not say if it reaches \(names): \(error)"])
+          }
         }
       }
-      return await group.reduce(into: [String]()) { $0 += $1 }.sorted()
+      let all = await group.reduce(into: [Findings]()) { $0.append($1) }
+      return Findings(
+        problems: all.flatMap(\.problems).sorted(), unknown: all.flatMap(\.unknown).sorted())
     }
   }
 
@@ -80,14 +91,18 @@ package struct Reachability: NodeOperation {
   /// control-plane node, for the others.
   /// - Parameter peers: the other control-plane nodes in contact.
   /// - Returns: a warning for the operator of an unreachable worker; nil if the node is reachable.
-  /// - Throws: `APIError` (exit code 5) for an unreachable control-plane node.
+  /// - Throws: `APIError` (exit code 5) for an unreachable control-plane node; with exit code 7,
+  ///   after which the joining node asks again, if a peer does not answer.
   func reach(_ record: NodeRecord, with peers: [MemberDirectory.Entry]) async throws -> String? {
     let target = ReachRequest.Target(record)
     let isControlPlane = record.role == .controlPlane
     async let ownProblems = reach([target])
-    let others = isControlPlane ? await reach(target, from: peers) : []
-    let problems = await ownProblems.problems.values + others
-    guard let problem = problems.first else { return nil }
+    let others = await reach([target], from: isControlPlane ? peers.map { NodeAddress($0) } : [])
+    let problems = await ownProblems.problems.values + others.problems
+    guard let problem = problems.first else {
+      if others.unknown.isEmpty { return nil }
+      throw APIError(others.unknown.joined(separator: "; "), code: "unchecked", .timedOut)
+    }
     guard isControlPlane else {
       logger.warning("a joining node is unreachable: \(problem)")
       return "\(problem). Its pods, kubectl logs, volumes and rollouts need that way in. Open its "

@@ -125,12 +125,10 @@ package struct RoleChanging: NodeOperation {
     let others = await Reachability(agent).peersInContact(node)
     let thisNode = agent.context.key.flatMap { node.appliedState.directory.member($0) }
     let targets = (others + [thisNode].compactMap(\.self)).map { ReachRequest.Target($0) }
-    // A worker of an earlier version does not know this request.
-    let answer = try? await client.call(
-      API.reach(ReachRequest(targets: targets)), at: NodeAddress(member), timeout: .seconds(4))
-    let problems =
-      await Reachability(agent).reach(ReachRequest.Target(member.record), from: others)
-      + (answer?.problems.values.sorted() ?? [])
+    let outward = await Reachability(agent).reach(targets, from: [NodeAddress(member)])
+    let inward = await Reachability(agent).reach(
+      [ReachRequest.Target(member.record)], from: others.map { NodeAddress($0) })
+    let problems = inward.problems + outward.problems + inward.unknown + outward.unknown
     guard problems.isEmpty else {
       throw APIError(
         "cannot promote \(member.name): \(problems.joined(separator: "; ")). Control-plane nodes"

@@ -188,6 +188,22 @@ package final class ClusterClient: NodeCaller {
     _ = try await fetchCertificate(of: address, key: key)
   }
 
+  /// Returns whether the node with this key runs at the address. Callers expect it to be gone, and
+  /// act on that, so a probe that gets no answer is made three times.
+  package func isRunning(_ key: Digest, at address: Address) async -> Bool {
+    for _ in 1...3 {
+      do {
+        let certificate = try await PinnedProbe.fetchCertificate(
+          HostPort(address.host.description, Int(address.port)), expectedFingerprint: nil,
+          timeout: .seconds(2), group: group)
+        return try NodeIdentity.keyDigest(ofCertificate: certificate) == key.bytes
+      } catch {
+        guard (error as? TransportError)?.kind == .timedOut else { return false }
+      }
+    }
+    return false
+  }
+
   private func certificate(of address: Address, key: Digest) async throws -> [UInt8] {
     if let known = verified.withLock({ $0[key] }) { return known }
     let der = try await fetchCertificate(of: address, key: key)

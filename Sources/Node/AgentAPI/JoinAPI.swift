@@ -28,6 +28,8 @@ package struct JoinRequest: Codable, Sendable {
   package var clock: Int64
   /// Checks only whether the node would be admitted.
   package var dryRun: Bool
+  /// True for the dry run of a real join. A refusal ends that join, so the server logs it.
+  package var precedesJoin: Bool?
   /// The member to be replaced: a name, an id or an address.
   package var replaces: String?
   /// The old cluster of a worker that moves to the cluster that succeeds it. The worker's agent

@@ -176,6 +176,8 @@ package struct LocalJoin: Codable, Sendable {
   /// Whether to join although this node's datastore has keys; nil from earlier versions.
   package var force: Bool?
   package var timeoutSeconds: Double
+  /// How much longer the cluster may take to answer the checks before the join; nil for no longer.
+  package var waitSeconds: Double?
 
   package init(
     connection: String, worker: Bool, dryRun: Bool, replaces: String?, name: String? = nil,

@@ -153,7 +153,7 @@ extension CheckedBackup {
   }
 
   private func requireLostCluster() async throws(Failure) {
-    let names = await Seeding.answeringNodes(among: manifest.controlPlane)
+    let names = try await Seeding.answeringNodes(among: manifest.controlPlane)
     guard !names.isEmpty else { return }
     throw Failure(
       "the backup is older than what still runs on \(joinedList(names, "and")), and nothing was "

@@ -79,7 +79,8 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
 
   func run() async throws {
     let text = connection == ["-"] ? try Self.read() : connection.joined(separator: " ")
-    let string = cancel ? "" : try await awaitServer(text).text
+    let patience = Deadline(after: .seconds(wait ?? 0))
+    let string = cancel ? "" : try await awaitServer(text, until: patience).text
     var body = LocalJoin(
       connection: string, worker: worker || JoinString.isForWorker(text), dryRun: dryRun,
       replaces: replace, name: name, cancel: cancel, force: force, timeoutSeconds: Double(timeout))
@@ -91,22 +92,24 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
     }
     if !cancel { try await prepareNode() }
     try await agent.awaitStart()
+    let waitLeft = patience.remaining.components.seconds
+    body.waitSeconds = waitLeft > 0 ? Double(waitLeft) : nil
+    let limit = timeout + waitLeft
     try await ProgressStream.follow(
-      API.join(body), of: agent.client, timeout: timeout,
+      API.join(body), of: agent.client, timeout: limit,
       lost: "the agent ended while the node was joining. It goes on by itself when it runs again "
         + "(see muster status) if the cluster admitted this node; the same join attaches to it",
       interrupted: dryRun
         ? "nothing was changed"
-        : "the agent goes on joining for up to \(timeout) s. The same join attaches "
+        : "the agent goes on joining for up to \(limit) s. The same join attaches "
           + "to it, muster join --cancel ends it, and muster status tells what this node is")
     if !dryRun, !cancel, !arbiter { await warnUnlessPodsWork() }
   }
 
-  private func awaitServer(_ text: String) async throws -> JoinString {
+  private func awaitServer(_ text: String, until deadline: Deadline) async throws -> JoinString {
     guard tokenFile != nil || wait != nil || marks.given != AgentOptions() else {
       return try JoinString(parsing: text)
     }
-    let deadline = Deadline(after: .seconds(wait ?? 0))
     try agent.directory.requireReadable()
     let node = try NodeFile.load(agent.directory)
     // A mistake shows before the wait.

@@ -15,6 +15,29 @@ extension ProgramInTrouble {
       return copy
     }
 
+    @Test("A copy of a history finds its original, although that misses the first probe")
+    func pausedOriginal() async throws {
+      try await withSandbox { sandbox in
+        let original = try await sandbox.startNode("n1")
+        let file = sandbox.folder.appendingPathComponent("cluster.muster").path
+        try await original.succeed("export", file)
+        let agent = try #require(original.agent)
+        _ = kill(agent.id, SIGSTOP)
+        let copy = sandbox.addNode("m1")
+        let seed = try copy.startCommand(
+          "import", file, "--seed", "--name", copy.name, "--address", copy.address)
+        // The table has addresses in hex, and 08 for a connection that the other side has closed.
+        let port = String(format: "%08X:%04X", inet_addr(original.address), 25000)
+        try await eventually("a probe has given up") {
+          try String(contentsOfFile: "/proc/net/tcp", encoding: .utf8).split(separator: "\n")
+            .map { $0.split(separator: " ") }.contains { $0[1] == port && $0[3] == "08" }
+        }
+        _ = kill(agent.id, SIGCONT)
+        let outcome = try await seed.result()
+        #expect(outcome.code == 0 && outcome.err.contains(" still runs: "), "\(outcome)")
+      }
+    }
+
     @Test("A node gets its own address back when it starts after its copy has run")
     func addressAgain() async throws {
       try await withSandbox { sandbox in

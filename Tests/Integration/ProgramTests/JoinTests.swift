@@ -97,6 +97,27 @@ extension Program {
       }
     }
 
+    @Test("A repeated join with another role says what the node is, and how to change that")
+    func otherRole() async throws {
+      try await withSandbox { sandbox in
+        let cluster = try await sandbox.startNode("n1")
+        let node = try await sandbox.startNode("n2")
+        let string = try await cluster.invitation()
+        try await node.succeed("join", string)
+        for role in ["arbiter", "worker"] {
+          let again = try await node.run("join", string, "--\(role)")
+          #expect(again.code == 0 && !again.out.contains("This worker"), "\(again)")
+          #expect(again.err.contains("n2 is a control-plane node"), "\(again)")
+          #expect(again.err.contains("muster role n2 \(role)\n"), "\(again)")
+        }
+        try await cluster.succeed("role", "n2", "worker")
+        let asServer = try await node.run("join", string)
+        #expect(asServer.err.contains("muster role n2 control-plane\n"), "\(asServer)")
+        let asWorker = try await node.run("join", string, "--worker")
+        #expect(asWorker.out.contains("This worker") && !asWorker.err.contains("muster role"))
+      }
+    }
+
     @Test("Of two nodes that use a token for one node at once, one is admitted")
     func twoAtOnce() async throws {
       try await withSandbox { sandbox in

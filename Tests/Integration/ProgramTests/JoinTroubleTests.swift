@@ -230,6 +230,30 @@ extension ProgramInTrouble {
       }
     }
 
+    @Test(
+      "A join repeats a dry run without an answer for as long as --wait says, and skips no check",
+      .needs("/usr/bin/curl", from: "curl"))
+    func lostDryRun() async throws {
+      try await withSandbox { sandbox in
+        let cluster = sandbox.addNode("n1")
+        let listening = Sandbox.makeAddress()
+        cluster.flags = ["--listen", listening]
+        try await cluster.start()
+        let joiner = try await sandbox.startNode("n2")
+        // The command sees that the server is up, and the agent gets its certificate.
+        let relay = try await LossyRelay(to: listening, passing: 2, in: sandbox)
+        defer { relay.end() }
+        let string = try await cluster.invitation().replacing(cluster.address, with: relay.address)
+        let join = try joiner.startCommand("join", string, "--timeout", "1s", "--wait", "3m")
+        try await eventually("the attempts outlast --timeout") { try relay.losses > 5 }
+        try relay.mend()
+        let outcome = try await join.result()
+        #expect(outcome.code == 5, "\(outcome)")
+        #expect(outcome.err.contains("n1 is not reachable from n2"), "\(outcome)")
+        #expect(try await cluster.status().nodes.map(\.name) == ["n1"])
+      }
+    }
+
     @Test("If another control-plane node cannot reach the joiner, the join fails and names it")
     func unreachableFromOthers() async throws {
       try await withSandbox { sandbox in

@@ -13,7 +13,7 @@ extension Routes {
       answer(API.admit) { call in
         let body = try await call.body
         do { return try await Admission(agent).admit(body, key: call.key) } catch {
-          if !body.dryRun {
+          if !body.dryRun || body.precedesJoin == true {
             Admission(agent).noteRefusal("admit \(body.name), \(body.clusterAddress)", error)
           }
           throw error

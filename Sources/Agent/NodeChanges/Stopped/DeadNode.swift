@@ -6,7 +6,7 @@ import Certificates
 import Membership
 import NIOPosix
 import NodeFiles
-import Platform
+package import Platform
 
 /// The data directory of a dead node whose log seeds a new cluster.
 struct DeadNode {
@@ -127,18 +127,20 @@ extension Seeding {
   }
 
   /// Returns the old cluster's control-plane nodes that still answer.
-  package static func answeringNodes(among machines: [Succession.FormerMember]) async -> [String] {
-    guard let identity = try? NodeIdentity.generate() else { return [] }
+  package static func answeringNodes(among machines: [Succession.FormerMember])
+    async throws(Failure) -> [String]
+  {
+    let identity: NodeIdentity
+    do { identity = try NodeIdentity.generate() } catch {
+      throw .cannot("look for the nodes of the old cluster", error)
+    }
     let client = ClusterClient(identity: identity, group: MultiThreadedEventLoopGroup.singleton)
     let names = await withTaskGroup(of: String?.self) { group in
       for machine in machines where machine.isControlPlane {
         guard let address = Address(machine.address), let key = Digest(machine.key) else {
           continue
         }
-        group.addTask {
-          // These machines are expected to be gone, so a failed probe is the usual result.
-          (try? await client.probe(key, at: address)) == nil ? nil : machine.name
-        }
+        group.addTask { await client.isRunning(key, at: address) ? machine.name : nil }
       }
       return await group.reduce(into: [String]()) { if let name = $1 { $0.append(name) } }
     }

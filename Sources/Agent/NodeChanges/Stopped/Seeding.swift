@@ -153,7 +153,7 @@ package struct Seeding {
     guard var cluster = written?.cluster, let machines = written?.machines else {
       preconditionFailure("a restore fills its files")
     }
-    cluster.answeringNodes = await Self.answeringNodes(among: machines)
+    cluster.answeringNodes = try await Self.answeringNodes(among: machines)
     return cluster
   }
 
