@@ -29,6 +29,8 @@ final class FakeMachine: MachineAccess {
   let facts = Shared<[String: String]>([:])
   /// Whether the disk has enough room only with at most one volume in its trash.
   let isCrowded = Shared(false)
+  /// Of a million.
+  let freeInodes = Shared(900_000)
   let calls = Shared<[Call]>([])
   private let disturbance = Shared<(number: Int, fault: Fault)?>(nil)
 
@@ -109,6 +111,8 @@ final class FakeMachine: MachineAccess {
     let trashed = try PathReading.names(in: base + "/data-volumes/trash").count
     disk.size = isCrowded.value ? 100 << 20 : 100 << 30
     disk.free = isCrowded.value ? (21 - 3 * trashed) << 20 : 90 << 30
+    disk.inodes = 1_000_000
+    disk.freeInodes = freeInodes.value
     return disk
   }
 

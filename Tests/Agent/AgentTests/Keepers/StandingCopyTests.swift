@@ -1,0 +1,45 @@
+import Membership
+import NodeFiles
+import NodeKit
+import Platform
+import Testing
+
+@testable import Volumes
+
+@Suite("The copy for a backup is only a cache", .timeLimit(.minutes(5)))
+struct StandingCopyTests {
+  private static let row = "/data-volumes/copies/pvc-1/pvc-1/row"
+
+  @Test("When bytes or inodes run short, its job ends and it is deleted", arguments: [true, false])
+  func duringJob(lacksInodes: Bool) async throws {
+    try await FakeNode.with { node in
+      let machine = node.machine
+      for file in [Self.row, "/data-volumes/trash/pvc-2.5/row"] { try machine.write("", to: file) }
+      let copies = StandingCopies(VolumeFolders(node.directory))
+      await #expect(throws: PausedCopy.Obstacle.self) {
+        try await copies.using(["pvc-1"]) {
+          // The trash waits for a copy that is in use.
+          guard try await copies.giveWay() else { return }
+          // The kubelet evicts at 5 % of the inodes, and the trash gives way at 17 % of the bytes.
+          if lacksInodes { machine.freeInodes.replace(by: 70_000) }
+          machine.isCrowded.replace(by: !lacksInodes)
+          try await Task.sleep(for: .seconds(3600))
+        }
+      }
+      #expect(FileStatus(machine.path(Self.row)) == nil)
+    }
+  }
+
+  @Test("An idle one stays until inodes run short")
+  func idle() async throws {
+    try await FakeNode.with { node in
+      let machine = node.machine
+      for file in [Self.row, "/data-volumes/pvc-1/row"] { try machine.write("", to: file) }
+      for free in [110_000, 90_000] {
+        machine.freeInodes.replace(by: free)
+        try await StandingCopies(VolumeFolders(node.directory)).tidy(at: .now)
+        #expect((FileStatus(machine.path(Self.row)) != nil) == (free > 100_000))
+      }
+    }
+  }
+}
