@@ -14,7 +14,7 @@ extension ProxyReactor {
   /// Tries servers until one accepts or a connection attempt is under way.
   func connectToServer(_ session: ProxySession) {
     while true {
-      guard let next = shared.table.withLock({ $0.take(except: session.tried) }) else {
+      guard let next = takeServer(for: session) else {
         if session.tried.isEmpty {
           shared.meter.withoutBackend.increment()
         } else {
@@ -40,6 +40,14 @@ extension ProxyReactor {
         failed(session, Self.failureReason(code))
       }
     }
+  }
+
+  private func takeServer(for session: ProxySession) -> (
+    id: BackendTable.ID, address: SocketAddress
+  )? {
+    if let untried = shared.table.withLock({ $0.take(except: session.tried) }) { return untried }
+    guard let slow = session.slowServer.take() else { return nil }
+    return shared.table.withLock { $0.take(except: session.tried.filter { $0 != slow }) }
   }
 
   /// Records that the session's server failed, and disconnects from it.
@@ -111,6 +119,7 @@ extension ProxyReactor {
     guard session.hello != nil, !session.up.sourceEnded,
       shared.table.withLock({ $0.hasHealthyBackend(except: session.tried) })
     else { return }
+    session.slowServer = session.backend
     failed(session, "accepted a client and did not answer it in time")
     connectToServer(session)
   }

@@ -47,6 +47,8 @@ final class ProxySession {
   var phase = Phase.connecting
   var backend: BackendTable.ID?
   var tried: [BackendTable.ID] = []
+  /// A server that was given up only because it was slow. It gets a second try if all others fail.
+  var slowServer: BackendTable.ID?
   /// The client's bytes so far, while they can be resent to another server.
   var hello: ClientHello? = ClientHello()
   var connectedAt: UInt64 = 0

@@ -18,7 +18,8 @@ import Testing
   ) -> TCPProxy {
     var options = ProxyOptions()
     options.check = .none
-    options.firstByteTimeout = .milliseconds(300)
+    // On a busy machine, a healthy server can miss any short limit.
+    options.firstByteTimeout = .minutes(10)
     change(&options)
     return TCPProxy(group: loops, backends: backends, options: options, log: log)
   }
@@ -52,6 +53,7 @@ import Testing
     let notices = Recorder<ProxyNotice>()
     let proxy = proxy(servers.map(\.address)) {
       $0.check = .handshake
+      $0.firstByteTimeout = .milliseconds(300)
       $0.checkInterval = .milliseconds(500)
       $0.checkTimeout = .milliseconds(500)
     } log: {
@@ -128,23 +130,30 @@ import Testing
 
   // MARK: Before the first byte
 
-  /// Sends the ClientHello and expects it back, until the server that does not answer was chosen
-  /// once.
-  /// - Returns: the number of visits, fifty at most.
-  private func visit(
-    _ address: HostPort, until lost: Recorder<[UInt8]>
-  ) async throws -> Int {
-    var visits = 0
-    repeat {
-      visits += 1
-      let recorder = Recorder<Received>()
-      let client = try await plainClient(address, recorder)
-      try await client.writeAndFlush(ByteBuffer(bytes: hello))
-      await recorder.waitForBytes(hello.count)
-      #expect(recorder.bytes == hello)
-      try await client.close()
-    } while lost.facts.isEmpty && visits < 50
-    return visits
+  /// Sends the ClientHello through a proxy without servers, to `first` and then to `second`.
+  /// - Returns: the answer; empty if the proxy closed the connection.
+  private func visit(_ proxy: TCPProxy, first: HostPort, second: HostPort) async throws -> [UInt8] {
+    proxy.setBackends([second])
+    let address = try await proxy.listen(on: loopback)
+    // A client goes to the server with fewer connections.
+    let idle = try await plainClient(address, Recorder<Received>())
+    while proxy.backends.allSatisfy({ $0.connections == 0 }) {
+      try await Task.sleep(for: .milliseconds(5))
+    }
+    proxy.setBackends([first, second])
+    let recorder = Recorder<Received>()
+    let client = try await plainClient(address, recorder)
+    try await client.writeAndFlush(ByteBuffer(bytes: hello))
+    await recorder.wait { facts in
+      facts.contains {
+        switch $0 {
+        case .bytes, .inactive: true
+        default: false
+        }
+      }
+    }
+    for channel in [idle, client] { channel.close(promise: nil) }
+    return recorder.bytes
   }
 
   @Test(
@@ -155,11 +164,10 @@ import Testing
     let heard = Recorder<[UInt8]>()
     let (bad, badAddress) = try await faultyServer(way == 0 ? .closing : .resetting, lost)
     let (good, goodAddress) = try await echoServer(heard)
-    let proxy = proxy([badAddress, goodAddress])
-    let address = try await proxy.listen(on: loopback)
-    let visits = try await visit(address, until: lost)
+    let proxy = proxy([])
+    #expect(try await visit(proxy, first: badAddress, second: goodAddress) == hello)
     #expect(lost.facts.flatMap { $0 } == hello)
-    #expect(heard.facts.flatMap { $0 } == (0..<visits).flatMap { _ in hello })
+    #expect(heard.facts.flatMap { $0 } == hello)
     await proxy.shutdown()
     try await bad.close()
     try await good.close()
@@ -167,17 +175,29 @@ import Testing
 
   @Test("a server that accepts but never answers is avoided, if another is left")
   func neverAnswers() async throws {
-    let lost = Recorder<[UInt8]>()
-    let heard = Recorder<[UInt8]>()
-    let (bad, badAddress) = try await faultyServer(.silent, lost)
-    let (good, goodAddress) = try await echoServer(heard)
-    let proxy = proxy([badAddress, goodAddress])
-    let address = try await proxy.listen(on: loopback)
-    _ = try await visit(address, until: lost)
+    let (bad, badAddress) = try await faultyServer(.silent, Recorder())
+    let (good, goodAddress) = try await echoServer(Recorder())
+    let proxy = proxy([]) { $0.firstByteTimeout = .milliseconds(50) }
+    #expect(try await visit(proxy, first: badAddress, second: goodAddress) == hello)
     #expect(proxy.backends.first { $0.address == badAddress }?.failureReason != nil)
     await proxy.shutdown()
     try await bad.close()
     try await good.close()
+  }
+
+  @Test("a slow server gets a second try if the other one turns out to be dead")
+  func slowAndDead() async throws {
+    let lost = Recorder<[UInt8]>()
+    let (dead, deadAddress) = try await faultyServer(.closing, lost)
+    let (slow, slowAddress) = try await plainServer { channel in
+      guard !lost.facts.isEmpty else { return }
+      try channel.pipeline.syncOperations.addHandler(Echo())
+    }
+    let proxy = proxy([]) { $0.firstByteTimeout = .milliseconds(50) }
+    #expect(try await visit(proxy, first: slowAddress, second: deadAddress) == hello)
+    await proxy.shutdown()
+    try await dead.close()
+    try await slow.close()
   }
 
   @Test("anything but a ClientHello reaches only one server, whose end of stream is forwarded")
