@@ -145,7 +145,8 @@ groups:
           description: "For the API server's answer: muster status"
 
       - alert: MusterConditionFails
-        expr: max by (cluster, condition, subject) (muster_condition_failing) > 0
+        # The quorum and the datastore have alerts of their own.
+        expr: max by (cluster, condition, subject) (muster_condition_failing{condition!~"quorum|datastore"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

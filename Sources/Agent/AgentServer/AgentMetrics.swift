@@ -40,24 +40,27 @@ struct AgentMetrics: Sendable {
         labels: ["version": Version.program, "node": agent.settings.name])
       page.add(
         "muster_ready", .gauge, "Whether this node is ready, as /readyz says.",
-        agent.unreadiness == nil ? 1 : 0)
+        await agent.unreadinessForClients() == nil ? 1 : 0)
       await addFiles(to: &page)
       addHooks(to: &page)
       await addComponents(to: &page)
-      addConditions(to: &page)
       addProbes(to: &page)
+      var failing = boardConditions
       switch agent.mode {
       case .controlPlane(let node):
-        await addCluster(of: node, to: &page)
+        let hasQuorum = await addCluster(of: node, to: &page).quorumHeld
+        failing[["quorum", Alert.wholeCluster]] = !hasQuorum
         await addLog(of: node, to: &page)
         await addLinks(of: node, to: &page)
-        await addDatastore(of: node, to: &page)
+        let datastore = await addDatastore(of: node, to: &page)
+        failing[[Alert.datastore, Alert.wholeCluster]] = datastore.map { !$0.failures.isEmpty }
         addControllers(of: node, to: &page)
         if let backup = await agent.backupStatus(node) { add(backup, to: &page) }
         if let proxy = agent.controlPlaneProxy.value { add(proxy, to: &page) }
       case .worker(let worker): if agent.settings.hasProxy { add(worker.proxy, to: &page) }
       case .starting, .departed: break
       }
+      addConditions(failing, to: &page)
       return page.text
     }
     return Response(
@@ -112,16 +115,20 @@ struct AgentMetrics: Sendable {
       rows.map { (["component": $0.name], $0.restarts) })
   }
 
-  private func addConditions(to page: inout MetricsPage) {
+  /// Whether each condition fails, by its id and its subject.
+  private var boardConditions: [[String]: Bool] {
     let now = agent.board.clock.time
-    let series = Dictionary(
-      agent.board.conditions.map { ([$0.id, $0.subject], $0.failure(at: now) == nil ? 0 : 1) },
-      uniquingKeysWith: max)
+    return Dictionary(
+      agent.board.conditions.map { ([$0.id, $0.subject], $0.failure(at: now) != nil) },
+      uniquingKeysWith: { $0 || $1 })
+  }
+
+  private func addConditions(_ failing: [[String]: Bool], to page: inout MetricsPage) {
     page.add(
       "muster_condition_failing", .gauge, "Whether a condition fails, or has stayed unknown.",
-      series.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map {
-        names, value -> (MetricsPage.Labels, Int) in
-        (["condition": names[0], "subject": names[1]], value)
+      failing.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map {
+        names, fails -> (MetricsPage.Labels, Int) in
+        (["condition": names[0], "subject": names[1]], fails ? 1 : 0)
       })
   }
 
@@ -151,7 +158,9 @@ struct AgentMetrics: Sendable {
 
   // MARK: Control-plane nodes
 
-  private func addCluster(of node: ControlPlane, to page: inout MetricsPage) async {
+  private func addCluster(of node: ControlPlane, to page: inout MetricsPage) async
+    -> HighAvailability
+  {
     let (cluster, health) = await node.observed()
     let (clockOffset, abstains) = await node.driver.withReplica { ($0.clockOffset, $0.abstains) }
     let availability = HighAvailability(cluster, observedHealth: health)
@@ -203,6 +212,7 @@ struct AgentMetrics: Sendable {
     page.add(
       "muster_clock_offset_seconds", .gauge,
       "How far this node's clock is ahead of the median of the voters' clocks.", offsets)
+    return availability
   }
 
   private func addControllers(of node: ControlPlane, to page: inout MetricsPage) {
@@ -284,9 +294,12 @@ struct AgentMetrics: Sendable {
       })
   }
 
-  private func addDatastore(of node: ControlPlane, to page: inout MetricsPage) async {
+  /// - Returns: The condition of the cluster's datastore; nil if it has none.
+  private func addDatastore(of node: ControlPlane, to page: inout MetricsPage) async
+    -> DatastoreCondition?
+  {
     let datastore = node.datastore
-    guard datastore.isFounded else { return }
+    guard datastore.isFounded else { return nil }
     async let surveyed = DatastoreQueries(agent).datastoreCondition(node)
     // A datastore that does not answer in time shows as not running.
     let condition: DatastoreMember.Condition? =
@@ -297,7 +310,11 @@ struct AgentMetrics: Sendable {
       "muster_datastore_running", .gauge, "Whether the datastore runs on this node.",
       condition?.state == .running ? 1 : 0)
     add(await surveyed, to: &page)
-    guard let report = condition?.report else { return }
+    if let report = condition?.report { add(report, of: node, to: &page) }
+    return await surveyed
+  }
+
+  private func add(_ report: DatastoreReport, of node: ControlPlane, to page: inout MetricsPage) {
     page.add(
       "muster_datastore_has_leader", .gauge, "Whether the datastore has a leader.",
       report.leader == nil ? 0 : 1)

@@ -40,6 +40,7 @@ package struct DatastoreQueries: NodeOperation {
     answer.limitBytes = cluster.policy.datastoreLimitBytes
     guard let report = condition.report else { return answer }
     answer.hangingWriteMilliseconds = report.hangingTime.map { Int64($0 / 1_000_000) }
+    answer.isDiskTooSlow = report.isDiskTooSlow ? true : nil
     answer.leadershipMilliseconds = Int64(report.leadershipAge / 1_000_000)
     (answer.revision, answer.compactedRevision) = (report.revision, report.compacted)
     (answer.keys, answer.usedBytes) = (report.keys, report.size)

@@ -49,6 +49,15 @@ extension RunningNode {
     }
   }
 
+  /// Returns why this node should get no clients, as `/readyz` says it; nil if it may.
+  package func unreadinessForClients() async -> String? {
+    guard unreadiness == nil, case .controlPlane(let node) = mode else { return unreadiness }
+    let unfitness = await TimeLimit.run(.seconds(5)) {
+      await node.driver.withReplica { $0.unfitness }
+    }
+    return unfitness ?? "the node does not answer in time"
+  }
+
   /// Returns the member with that key from the applied state.
   /// - Throws: `APIError` if there is none; with details if it departed.
   package func member(_ key: Digest) throws -> MemberDirectory.Entry {

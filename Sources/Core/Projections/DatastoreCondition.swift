@@ -24,7 +24,9 @@ package struct DatastoreCondition: Codable, Hashable, Sendable {
     case diskFull = "disk-full"
     case lostObjects = "lost-objects"
     case noContact = "no-contact"
-    case behind, pending, outvoted
+    case behind
+    case tooSlow = "too-slow"
+    case pending, outvoted
     case notBegun = "not-begun"
     case nearlyFull = "nearly-full"
     case slowDisk = "slow-disk"
@@ -32,7 +34,7 @@ package struct DatastoreCondition: Codable, Hashable, Sendable {
     fileprivate var level: Level {
       switch self {
       case .refusesClients, .full, .noLeader: .outage
-      case .diverged, .failed, .diskFull, .lostObjects, .noContact, .behind: .fault
+      case .diverged, .failed, .diskFull, .lostObjects, .noContact, .behind, .tooSlow: .fault
       case .pending: .pending
       case .outvoted, .notBegun, .nearlyFull, .slowDisk: .warning
       }

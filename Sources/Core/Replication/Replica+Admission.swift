@@ -27,6 +27,7 @@ extension Replica {
     }
     if current.leads, tail == nil {
       foldTail()
+      datastores.peers = [:]
       roleReconciler.begin(at: now.monotonic, after: raft.lastIndex, nodes: cluster.nodes.map(\.id))
     }
     restartReads()
@@ -143,7 +144,9 @@ extension Replica {
     case .append(_, _) where diskFull:
       batch.refusals.append((queued.origin, fullDisk))
     case .append(let envelope, let finishes):
-      if let refusal = refusalToLoseObjects(by: envelope.event, in: state) {
+      if envelope.event.roleChange != nil,
+        let refusal = LastCopyGuard(of: self, in: state).refusal(of: envelope.event)
+      {
         // After a start or an election, the datastore needs a moment.
         return hasWaitedTooLong(queued)
           ? batch.refusals.append((queued.origin, refusal)) : hold(queued)

@@ -20,7 +20,7 @@ extension Replica {
     let record = peerRecords.recordGreeting(of: peer, greeting)
     effects.frames.append(.init(to: peer, frame: .peerRecord(record)))
     if isLeader { roleReconciler.arrivals.insert(peer) }
-    roleReconciler.fitDatastores.remove(peer)
+    datastores.peers[peer] = nil
   }
 
   /// Checks a peer's record of this node against the log here.

@@ -138,11 +138,7 @@ extension Replica {
           } else {
             roleReconciler.unfitDisks.insert(node)
           }
-          if observed.unhealthyReason == .datastore {
-            roleReconciler.fitDatastores.remove(node)
-          } else {
-            roleReconciler.fitDatastores.insert(node)
-          }
+          datastores.peers[node] = .init(reportedAs: observed.unhealthyReason)
           continue
         }
         let at = now.monotonic - min(now.monotonic, observed.silence &* 1_000_000)

@@ -64,8 +64,7 @@ package struct Replica: Sendable {
   var lastLeaderReport: (observations: [PeerObservation], at: UInt64, index: UInt64)?
   /// No applied event after this index changed the voters or learners.
   var rolesIndex: UInt64
-  /// What this node's datastore last reported; nil if it does not run.
-  var datastoreProgress: DatastoreProgress?
+  var datastores = DatastoreFitness()
   /// When workers were promoted. They restart for it, so contact begins a moment later.
   var promotions: [NodeID: UInt64] = [:]
   /// When the current leader became known here, or when contact to the last one was lost.
@@ -205,8 +204,7 @@ package struct Replica: Sendable {
     case .handOver:
       handOver()
     case .datastore(let progress):
-      datastoreProgress = progress
-      roleReconciler.isCheckDue = true
+      if datastores.take(progress, at: now.monotonic) { roleReconciler.isCheckDue = true }
     case .acceptLoss:
       acceptLoss()
     }

@@ -39,8 +39,6 @@ struct RoleReconciler: Sendable {
   var lastHandover: UInt64?
   /// Peers that reported that their disk is full or too slow.
   var unfitDisks: Set<NodeID> = []
-  /// Peers that reported to this leader that they count in the datastore.
-  var fitDatastores: Set<NodeID> = []
   /// What the last report said about datastores, and who led then.
   var reportedDatastores: (leader: NodeID?, fit: Set<NodeID>) = (nil, [])
 
@@ -64,7 +62,6 @@ struct RoleReconciler: Sendable {
     nextCheck = now
     lastReport = 0
     arrivals = []
-    fitDatastores = []
     // Contacts from an earlier term as leader are outdated, so all nodes get the full time again.
     for peer in nodes { workerContacts[peer] = now }
   }
@@ -202,7 +199,8 @@ extension Replica {
     } else if let member = state.memberWithExpiredMaintenance(at: now.wall) {
       ask(.exitMaintenance(member.id.description))
     } else if let roles = RolePolicy.next(
-      state, leader: options.node, observation: includingDatastore(observation))
+      state, leader: options.node, observation: includingDatastore(observation)),
+      LastCopyGuard(of: self, in: state).refusal(of: .roleAssigned(roles)) == nil
     {
       ask(.assignRoles(roles))
     } else if RolePolicy.shouldTransferLeadership(
@@ -276,7 +274,7 @@ extension Replica {
       observations.append(
         PeerObservation(
           node: options.node, silence: 0, isHealthy: !isDiskUnfit,
-          unhealthyReason: countsInDatastore(options.node) ? nil : .datastore))
+          unhealthyReason: datastoreCondition(of: options.node).reportedReason))
       effects.frames.append(.init(to: leader, frame: .observed(observations, clock: ownWall)))
       roleReconciler.unreportedWorkers = []
     }
@@ -285,7 +283,7 @@ extension Replica {
   /// Returns whether the last report is outdated about datastores, or went to another leader.
   private mutating func takeDatastoreNews() -> Bool {
     guard cluster.datastore != nil else { return false }
-    var fit = isLeader ? roleReconciler.fitDatastores : []
+    var fit = isLeader ? Set(datastores.peers.keys.filter(countsInDatastore)) : []
     if countsInDatastore(options.node) { fit.insert(options.node) }
     defer { roleReconciler.reportedDatastores = (leader, fit) }
     return roleReconciler.reportedDatastores != (leader, fit)
@@ -307,13 +305,13 @@ extension Replica {
     return now.monotonic - min(now.monotonic, oldest) > limit
   }
 
-  /// Hands over if this node's disk or clock is unfit, or its datastore is broken and the
-  /// successor's is not. Attempts are spaced out, since a failed one blocks writes for an election
+  /// Hands over if this node's disk or clock is unfit, or its datastore is broken or slow and the
+  /// successor's is fit. Attempts are spaced out, since a failed one blocks writes for an election
   /// timeout.
   private mutating func handOverIfUnfit() {
-    let isBroken =
-      datastoreProgress?.condition == .broken && successor().map(countsInDatastore) == true
-    guard isDiskUnfit || clockOffsets.isWrong || isBroken, raft.transferTarget == nil else {
+    let hasFitterPeer =
+      datastores.shouldHandOver(at: now.monotonic) && successor().map(countsInDatastore) == true
+    guard isDiskUnfit || clockOffsets.isWrong || hasFitterPeer, raft.transferTarget == nil else {
       return
     }
     retryHandOver()

@@ -15,8 +15,8 @@ package protocol EtcdBackend: AnyObject {
   var isFull: Bool { get }
   /// Whether the disk has no space, so that this node may fall behind the others.
   var isDiskFull: Bool { get }
-  /// Whether a write to the disk has not returned for a long time.
-  var isDiskHanging: Bool { get }
+  /// Why clients should prefer the disk of another node; nil if they need not.
+  var diskTrouble: String? { get }
 
   /// Lends the state that is applied here.
   func withStore<Result>(_ body: (borrowing Store) throws -> Result) throws -> Result

@@ -174,7 +174,7 @@ extension EtcdService {
   /// Why this node serves no reads; nil if it does.
   private func unreadiness(needsLeader: Bool) -> String? {
     if needsLeader, backend.status.leader == 0 { return "RAFT NO LEADER" }
-    if needsLeader, backend.isDiskHanging { return "the disk hangs" }
+    if needsLeader, let trouble = backend.diskTrouble { return trouble }
     return (try? backend.withStore { $0.isLoading }) == false ? nil : "clients are refused"
   }
 

@@ -63,6 +63,8 @@ package struct DatastoreAnswer: Codable, Sendable {
   package var slowSyncMilliseconds: Int64?
   /// For how long a write has not returned, if that is ten seconds or more.
   package var hangingWriteMilliseconds: Int64?
+  /// True if its last writes took so long that it does not count for high availability.
+  package var isDiskTooSlow: Bool?
   /// The nodes whose objects differ from this node's, while no majority has decided between them.
   package var differsFrom: [String]?
   /// The folder with objects that this node set aside, because a majority had others.

@@ -31,8 +31,13 @@ extension DatastoreNode: EtcdBackend {
   }
 
   package var isFull: Bool { size.counted > sizeLimit || isDiskFull }
-  /// A write also waits on a full disk, which has its own alarm.
-  package var isDiskHanging: Bool { replica.hangingTime != nil && !isDiskFull }
+
+  package var diskTrouble: String? {
+    // A write also waits on a full disk, which has its own alarm.
+    if replica.hangingTime != nil, !isDiskFull { return "the disk hangs" }
+    // A slow node that still leads has no better one beside it.
+    return replica.isDiskTooSlow && !replica.isLeader ? "the disk is far too slow" : nil
+  }
 
   package func withStore<Result>(_ body: (borrowing Store) throws -> Result) throws -> Result {
     try body(replica.store)

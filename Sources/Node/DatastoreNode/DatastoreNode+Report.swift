@@ -52,6 +52,7 @@ package struct DatastoreReport: Sendable {
   package var syncs: Histogram
   /// For how many nanoseconds the disk has hung; nil if it does not hang.
   package var hangingTime: UInt64?
+  package var isDiskTooSlow: Bool
 }
 
 extension DatastoreNode {
@@ -78,7 +79,8 @@ extension DatastoreNode {
       members: replica.isLeader ? Dictionary(uniqueKeysWithValues: members) : nil,
       differing: replica.areObjectsInDoubt ? replica.differingPeers : [],
       connections: service?.connectionCount ?? 0, watches: service?.watchCount ?? 0,
-      latency: latency, syncs: appender?.syncs ?? Histogram(), hangingTime: replica.hangingTime)
+      latency: latency, syncs: appender?.syncs ?? Histogram(), hangingTime: replica.hangingTime,
+      isDiskTooSlow: replica.isDiskTooSlow)
   }
 
   /// Nanoseconds without an answer after which a member counts as out of contact.

@@ -42,6 +42,7 @@ package final class DatastoreNode {
   private var nextSecond: UInt64 = 0
   private var reported: DatastoreProgress?
   private var reportedIndex: UInt64 = 0
+  private var nextReport: UInt64 = 0
   /// Whether the thread of the records has work. It then has `upkeep`, too.
   var isFlushing = false
   var isFlushWanted = false
@@ -307,8 +308,9 @@ package final class DatastoreNode {
   private func report() {
     reportedIndex = replica.position.rolesIndex
     let progress = replica.progress
-    guard progress != reported else { return }
-    reported = progress
+    let now = host.clock()
+    guard progress != reported || now >= nextReport else { return }
+    (reported, nextReport) = (progress, now + DatastoreProgress.interval)
     host.progressed(progress)
   }
 

@@ -213,14 +213,20 @@ package struct DatastoreSurvey: Sendable {
     }
   }
 
+  /// A slow disk still acknowledges writes, so it costs no majority.
   private var slowDisks: [Problem] {
     cluster.controlPlane.compactMap { member in
-      answers[member.id]?.slowSyncMilliseconds.map {
+      let (name, answer) = (member.name, answers[member.id])
+      let fix = "move other work off the disk of \(name), or use a faster one"
+      if answer?.isDiskTooSlow == true {
+        let text = "the disk of \(name) is far too slow: its last writes took 2 s or more"
+        return Problem(.tooSlow, on: name, text, fix: fix)
+      }
+      return answer?.slowSyncMilliseconds.map {
         Problem(
-          .slowDisk, on: member.name,
-          "the disk of \(member.name) is slow: a sync takes \(Age(milliseconds: $0)), and writes "
-            + "wait for it",
-          fix: "move other work off the disk of \(member.name), or use a faster one")
+          .slowDisk, on: name,
+          "the disk of \(name) is slow: a sync takes \(Age(milliseconds: $0)), and writes wait for "
+            + "it", fix: fix)
       }
     }
   }

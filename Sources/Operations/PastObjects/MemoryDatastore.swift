@@ -58,7 +58,7 @@ final class MemoryDatastore: EtcdBackend {
   var secondsWithoutLeader: Double { 0 }
   var isFull: Bool { !takesWrites }
   var isDiskFull: Bool { false }
-  var isDiskHanging: Bool { false }
+  var diskTrouble: String? { nil }
 
   func withStore<Result>(_ body: (borrowing Store) throws -> Result) throws -> Result {
     try body(store)

@@ -78,6 +78,36 @@ import Testing
     #expect(bench.count(.nodeRemoved, at: 1) == 1)
   }
 
+  @Test("A slow node has the objects, so that a cluster can move off its slow disks")
+  func slowDisks() {
+    let slow = DatastoreProgress(rolesIndex: .max, caughtUp: nil, condition: .slow)
+    let bench = cluster(slow, slow, slow)
+    #expect(bench.isCommitted(ask(bench, .leave(NodeID(3)))))
+  }
+
+  @Test("A dead voter is replaced only while the others have a majority in the datastore")
+  func replacement() {
+    for (second, isSafe) in [(Self.fit, true), (Self.unfit, false), (.ended, false)] {
+      let bench = cluster(Self.fit, second, Self.fit)
+      let join = Command.Join(node: TestBench.record(4), secret: bench.secret, replaces: "n3")
+      for _ in 0..<160 { bench.advance(200_000_000, among: [0, 1]) }
+      let caller = bench.ask(0, .join(join), wait: 60_000_000_000)
+      for _ in 0..<55 { bench.advance(200_000_000, among: [0, 1]) }
+      #expect(bench.count(.nodeReplaced) == (isSafe ? 1 : 0))
+      #expect(bench.refusalCode(caller) == (isSafe ? nil : "quorum-loss"))
+    }
+  }
+
+  @Test("A policy moves no vote until the datastore can follow")
+  func policy() {
+    let bench = cluster(.ended, Self.unfit, Self.unfit)
+    #expect(bench.isCommitted(ask(bench, .changePolicy(PolicyChanged(voters: 1)))))
+    #expect(bench.replicas[0].cluster.voters.count == 3)
+    for position in 0..<3 { bench.give(position, .datastore(Self.fit)) }
+    run(bench, seconds: 2)
+    #expect(bench.replicas[0].cluster.voters.count == 1)
+  }
+
   @Test("If the successor's datastore ends during a leave, the old voter stays until it runs again")
   func endedSuccessor() {
     let bench = cluster(Self.fit, Self.fit)

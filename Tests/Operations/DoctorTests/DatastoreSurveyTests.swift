@@ -96,6 +96,7 @@ struct DatastoreSurveyTests {
       survey = self.survey(by: survey.health.observer, isFounded: false)
       all { $0.failure = "n3 is too old" }
     case .nearlyFull: all { $0.usedBytes = 81 }
+    case .tooSlow: survey.answers[Self.n3]?.isDiskTooSlow = true
     case .slowDisk: survey.answers[Self.n3]?.slowSyncMilliseconds = 2500
     }
   }

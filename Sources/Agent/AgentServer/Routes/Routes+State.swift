@@ -23,7 +23,7 @@ extension Routes {
   var health: [ServedRoute] {
     [API.ready, API.healthy].map { route in
       serve(route) { _ in
-        let reason = agent.unreadiness
+        let reason = await agent.unreadinessForClients()
         return AgentResponse.text(
           reason.map { "not ready: \($0)\n" } ?? "ok\n",
           status: reason == nil ? .ok : .serviceUnavailable)

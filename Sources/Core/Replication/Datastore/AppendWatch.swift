@@ -1,36 +1,69 @@
 import DequeModule
 import Raft
 
-/// Notices a disk whose writes do not return, as on a dying SD card. It times only the writes that
-/// the datastore makes anyway, so an idle cluster writes nothing for it.
+/// Notices a disk whose writes are far too slow or do not return, as on a dying SD card. It times
+/// only the writes that the datastore makes anyway, so an idle cluster writes nothing for it.
 struct AppendWatch: Sendable {
   /// A disk hangs once it has finished none of its jobs for so many nanoseconds.
   static let limit: UInt64 = 10_000_000_000
+  /// A disk is too slow once `slowWrites` writes in a row took at least `slowWrite` each. That
+  /// lasts until a write is quicker, or for `memory` if there is none.
+  static let slowWrite: UInt64 = 2_000_000_000
+  static let slowWrites = 3
+  static let memory: UInt64 = 60_000_000_000
 
-  /// For each unfinished job, whether it installs a snapshot. That takes long on any disk.
-  private var installsSnapshot: Deque<Bool> = []
+  private enum Job {
+    /// It installs a snapshot, which takes long on any disk.
+    case snapshot
+    case sync(handedOut: UInt64)
+    /// It needs no sync.
+    case other
+  }
+
+  private var unfinished: Deque<Job> = []
   /// When the disk began the oldest of these jobs.
   private var start: UInt64 = 0
+  private var slowCount = 0
+  /// When the last slow write or snapshot ended. Jobs that waited for it say nothing new.
+  private var lastDelayEnd: UInt64 = 0
 
   mutating func handedOut(_ job: AppendJob, at now: UInt64) {
-    if installsSnapshot.isEmpty { start = now }
-    installsSnapshot.append(job.snapshot != nil)
+    if unfinished.isEmpty { start = now }
+    unfinished.append(
+      job.snapshot != nil ? .snapshot : job.mustSync ? .sync(handedOut: now) : .other)
   }
 
   mutating func finishedOldest(at now: UInt64) {
-    _ = installsSnapshot.popFirst()
     start = now
+    switch unfinished.popFirst() {
+    case .snapshot: lastDelayEnd = now
+    case .sync(let handedOut) where handedOut >= lastDelayEnd:
+      guard now >= handedOut + Self.slowWrite else { return slowCount = 0 }
+      slowCount = handedOut < lastDelayEnd + Self.memory ? slowCount + 1 : 1
+      lastDelayEnd = now
+    case .sync, .other, nil: break
+    }
   }
 
   /// Returns for how long the disk has hung; nil if it does not hang.
   func hangingTime(at now: UInt64) -> UInt64? {
-    installsSnapshot.first == false && now >= start + Self.limit ? now - start : nil
+    switch unfinished.first {
+    case .sync, .other: now >= start + Self.limit ? now - start : nil
+    case .snapshot, nil: nil
+    }
+  }
+
+  func isTooSlow(at now: UInt64) -> Bool {
+    slowCount >= Self.slowWrites && now < lastDelayEnd + Self.memory
   }
 }
 
 extension DatastoreReplica {
   /// For how many nanoseconds a write has not returned, as of the last input; nil below the limit.
   package var hangingTime: UInt64? { appendWatch.hangingTime(at: now) }
+
+  /// Whether the last writes took so long that clients give up before long.
+  package var isDiskTooSlow: Bool { appendWatch.isTooSlow(at: now) }
 
   /// Whether this node makes no writes durable, so that it must neither lead nor count.
   var isDiskUnfit: Bool { isDiskFull || hangingTime != nil }

@@ -127,9 +127,15 @@ extension DatastoreReplica {
     let caughtUp = raft.progress.filter { $0.id == node || isCaughtUp($0) }
     var progress = DatastoreProgress(
       rolesIndex: current ? roles?.index ?? 0 : 0, caughtUp: isLeader ? caughtUp.map(\.id) : nil,
-      condition: isDiskUnfit ? .broken : canAcknowledge ? .fit : .unfit)
-    progress.begunIndex = position.rolesIndex
+      condition: condition)
+    (progress.begunIndex, progress.isRepeated) = (position.rolesIndex, true)
     return progress
+  }
+
+  private var condition: DatastoreProgress.Condition {
+    if isDiskUnfit { return .broken }
+    guard canAcknowledge else { return .unfit }
+    return isDiskTooSlow ? .slow : .fit
   }
 
   /// Whether a majority could rely on this node. A quick change of leader is no reason for doubt.

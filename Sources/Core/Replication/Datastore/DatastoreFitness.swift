@@ -1,0 +1,104 @@
+// How the roles wait for the datastore: both groups must have the same voters, or one of them could
+// lose its majority while the other one has it. For the same reason, a voter is only healthy if it
+// is fit in both.
+
+import Membership
+import Raft
+import Schema
+
+/// What the membership knows of its own datastore and, while it leads, of those of its peers.
+struct DatastoreFitness: Sendable {
+  typealias Condition = DatastoreProgress.Condition
+
+  /// How long a node is slow before it hands over. If all disks are slow, the others have reported
+  /// that by then, and the leader stays.
+  private static let slowPatience: UInt64 = 10_000_000_000
+
+  private var report: DatastoreProgress?
+  private var reportTime: UInt64 = 0
+  private var slowSince: UInt64 = 0
+  /// What the peers have reported to this leader.
+  var peers: [NodeID: Condition] = [:]
+
+  /// Takes a report of this node's datastore.
+  /// - Returns: Whether it is news.
+  mutating func take(_ progress: DatastoreProgress, at now: UInt64) -> Bool {
+    let before = own(at: now)
+    if before?.condition != .slow { slowSince = now }
+    (report, reportTime) = (progress, now)
+    return progress != before
+  }
+
+  /// Returns the progress of this node's datastore; nil before its start. One that has stopped
+  /// reporting hangs, and counts as ended.
+  func own(at now: UInt64) -> DatastoreProgress? {
+    report?.isRepeated == true && now >= reportTime + AppendWatch.limit ? .ended : report
+  }
+
+  /// Returns whether this node should give its leadership to a fit one.
+  func shouldHandOver(at now: UInt64) -> Bool {
+    switch own(at: now)?.condition {
+    case .broken: true
+    case .slow: now >= slowSince + Self.slowPatience
+    case .fit, .unfit, nil: false
+    }
+  }
+}
+
+extension DatastoreProgress.Condition {
+  /// How a follower names it to the leader. Releases up to 0.5.0 take a slow node for a fit one.
+  var reportedReason: UnhealthyReason? {
+    switch self {
+    case .fit: nil
+    case .slow: .disk
+    case .unfit, .broken: .datastore
+    }
+  }
+
+  init(reportedAs reason: UnhealthyReason?) {
+    self = reason == .datastore ? .unfit : reason == .disk ? .slow : .fit
+  }
+}
+
+extension Replica {
+  /// Returns the condition of this node's datastore, or that of a peer of this leader. Without a
+  /// datastore, all are fit.
+  func datastoreCondition(of node: NodeID) -> DatastoreProgress.Condition {
+    guard cluster.datastore != nil else { return .fit }
+    guard node == options.node else { return datastores.peers[node] ?? .unfit }
+    return datastores.own(at: now.monotonic)?.condition ?? .unfit
+  }
+
+  func countsInDatastore(_ node: NodeID) -> Bool { datastoreCondition(of: node) == .fit }
+
+  /// Whether the datastore has the voters of the newest assignment, so that the old ones may go.
+  var datastoreHasNewVoters: Bool {
+    cluster.datastore == nil || (datastores.own(at: now.monotonic)?.rolesIndex ?? 0) >= rolesIndex
+  }
+
+  /// Returns the observation for the choice of new voters, who must be caught up in both groups.
+  func includingDatastore(_ observation: Observation) -> Observation {
+    guard cluster.datastore != nil else { return observation }
+    var both = observation
+    let caughtUp = datastores.own(at: now.monotonic)?.caughtUp ?? []
+    both.caughtUp.formIntersection(caughtUp.map { NodeID($0) })
+    both.caughtUp.insert(options.node)
+    return both
+  }
+
+  /// Whether a write of an event has not returned for a long time.
+  package var isDiskHanging: Bool {
+    !diskFull && pendingWriteTimes.first.map { now.monotonic >= $0 + AppendWatch.limit } == true
+  }
+
+  /// Why this node should get no clients; nil if it may. A slow node that still leads has no better
+  /// one beside it.
+  package var unfitness: String? {
+    if diskFull || isDiskHanging { return "the disk takes no writes" }
+    return switch datastoreCondition(of: options.node) {
+    case .broken: "the datastore takes no writes here"
+    case .slow: isLeader ? nil : "the disk is far too slow"
+    case .fit, .unfit: nil
+    }
+  }
+}

@@ -1,0 +1,59 @@
+import Membership
+import Projections
+import Raft
+import Schema
+import Testing
+
+@testable import Replication
+
+@Suite("A member is fit while it makes writes durable")
+struct DatastoreFitnessTests {
+  private static let second: UInt64 = 1_000_000_000
+
+  /// Returns three voters, of which the first leads, some seconds after these reports.
+  private func cluster(
+    _ conditions: [DatastoreProgress.Condition], seconds: Int, firstIsRepeated: Bool = false
+  ) -> TestBench {
+    let bench = TestBench(3)
+    for (id, var greeting) in zip(bench.ids, bench.greetings).dropFirst() {
+      greeting.format = 2
+      bench.give(0, .greeted(id, greeting))
+    }
+    bench.ask(0, .foundDatastore)
+    bench.settle()
+    for (position, condition) in conditions.enumerated() {
+      var progress = DatastoreProgress(rolesIndex: .max, caughtUp: nil, condition: condition)
+      progress.isRepeated = firstIsRepeated && position == 0
+      bench.give(position, .datastore(progress))
+    }
+    for _ in 0..<5 * seconds { bench.advance(200_000_000) }
+    return bench
+  }
+
+  private func availability(_ bench: TestBench) -> HighAvailability {
+    HighAvailability(bench.replicas[1].cluster, observedHealth: bench.replicas[1].observedHealth)
+  }
+
+  @Test(
+    "A leader that is not fit hands over, and counts as lost",
+    arguments: [DatastoreProgress.Condition.slow, .broken])
+  func handsOver(condition: DatastoreProgress.Condition) {
+    let bench = cluster([condition, .fit, .fit], seconds: 15)
+    #expect(!bench.replicas[0].isLeader && bench.replicas[0].unfitness != nil)
+    #expect(availability(bench).uncounted == ["n1"] && availability(bench).canLose == 0)
+  }
+
+  @Test("If all disks are slow, the leader stays and the quorum holds")
+  func allSlow() {
+    let bench = cluster([.slow, .slow, .slow], seconds: 15)
+    #expect(bench.replicas[0].isLeader && bench.replicas[0].unfitness == nil)
+    #expect(availability(bench).quorumHeld && availability(bench).canLose == 0)
+  }
+
+  @Test("A datastore that stops reporting counts as lost", arguments: [8, 15])
+  func silent(seconds: Int) {
+    let bench = cluster([.fit, .fit, .fit], seconds: seconds, firstIsRepeated: true)
+    #expect(bench.replicas[0].isLeader == (seconds < 10))
+    #expect(availability(bench).uncounted == (seconds < 10 ? [] : ["n1"]))
+  }
+}
