@@ -4,9 +4,9 @@
 /// there are fewer nodes that could vote, the number of voters is the next lower odd one, since a
 /// smaller set of healthy voters tolerates more failures than a larger one with dead voters.
 ///
-/// The reachable nodes can commit each change. A change never demotes the leader, and lowers fault
-/// tolerance only if an operator reduced the number of voters. Ties are broken by the order of
-/// joining.
+/// The reachable nodes can commit each change. A change lowers fault tolerance only if an operator
+/// reduced the number of voters. It demotes the leader only to lend or return the only vote. Ties
+/// are broken by the order of joining.
 ///
 /// The default numbers are go-dqlite's (3 and 3, research: app/roles.go). Unlike go-dqlite, a voter
 /// is replaced only once the log suspects it or it is in maintenance, and a cluster of two nodes
@@ -163,11 +163,13 @@ private struct Plan {
 
   /// Returns the voters after a node in maintenance lends its vote, or a node gets it back.
   func lending() -> (voters: [NodeID], cause: RoleAssigned.Cause)? {
-    for id in current where id != leader && cluster.node(id)?.maintenance != nil {
+    // A leader first hands over to another voter, if there is one.
+    let movable = current.filter { $0 != leader || current.count == 1 }
+    for id in movable where cluster.node(id)?.maintenance != nil {
       guard let borrower = bestCandidate(besides: current, replacing: id) else { break }
       return (inJoinOrder(current.filter { $0 != id } + [borrower]), .maintenance)
     }
-    for borrower in current where borrower != leader {
+    for borrower in movable {
       if let lender = returningLender(borrower) {
         return (inJoinOrder(current.filter { $0 != borrower } + [lender]), .maintenance)
       }

@@ -105,6 +105,18 @@ import Testing
     #expect(harness.cluster.voters == [1, 2, 3].map { NodeID($0) })
   }
 
+  @Test("Of two servers, the voter lends its vote although it leads, and gets it back")
+  func onlyVoter() throws {
+    var harness = try ClusterHarness.controlPlane(2)
+    try enter(&harness, "n1")
+    harness.applyRolePolicy()
+    #expect(harness.cluster.voters == [NodeID(2)])
+    harness.elect(NodeID(2))
+    try harness.submit(.exitMaintenance("n1"))
+    harness.applyRolePolicy()
+    #expect(harness.cluster.voters == [NodeID(1)])
+  }
+
   @Test("A loan ends when the borrower loses the vote")
   func forgotten() throws {
     var harness = try ClusterHarness.controlPlane(5)

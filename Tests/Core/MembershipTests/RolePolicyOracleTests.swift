@@ -112,7 +112,10 @@ import Testing
     }
     guard committable else { return steps == 0 ? nil : "it moves votes without a quorum" }
     let voters = world.cluster.voters
-    if !voters.contains(world.leader) { return "the leader has no vote" }
+    if !voters.contains(world.leader) {
+      let hasLent = voters.count == 1 && world.cluster.node(world.leader)?.voteLentTo != nil
+      return hasLent ? nil : "the leader has no vote"
+    }
     let lead = Int(world.leader.rawValue) - 1
     let (reached, wanted) = (
       world.toleratedLosses(voters), best(places, leader: lead, wanted: policy.voters)

@@ -48,6 +48,25 @@ extension ProgramInTrouble {
       }
     }
 
+    @Test("Of two servers, the standby takes writes while the voter is in maintenance")
+    func twoServers() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(2)
+        try await nodes[1].putObject("/before", "1")
+        let entered = try await nodes[0].succeed("maintenance", "enter", "n1", "--timeout", "2m")
+        #expect(entered.contains("n1 may be switched off: n2 votes in its place"), "\(entered)")
+        nodes[0].kill()
+        try await nodes[1].putObject("/meanwhile", "2")
+        try await nodes[0].start()
+        try await nodes[1].succeed("maintenance", "exit", "n1", "--timeout", "2m")
+        try await eventually("n1 votes again") {
+          let status = try await nodes[0].status()
+          return role("n1", status) == "voter" && status.pending == nil
+        }
+        #expect(try await nodes[0].objects().objects.count == 2)
+      }
+    }
+
     @Test("Without a standby, a voter keeps its vote in maintenance, and the operator is warned")
     func keepsItsVote() async throws {
       try await withSandbox { sandbox in
