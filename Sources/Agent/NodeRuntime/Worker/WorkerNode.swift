@@ -208,8 +208,10 @@ package final class WorkerNode: HookEndpointsSource {
   package func follow(_ notice: ServerNotice, from key: Digest) throws {
     let authorities = try KubernetesFiles(context.directory).authorityPEM()?.certificate ?? ""
     guard notice.isProven(for: key, by: authorities) else { throw APIError.forbidden }
+    // The cluster may have been recovered while this worker was off.
+    let (offered, known) = (notice.list, endpoints)
     guard !isAnswered.value, timeWithoutContact > .seconds(30),
-      notice.list.incarnation == endpoints.incarnation, notice.list.index > endpoints.index
+      (offered.incarnation, offered.index) > (known.incarnation, known.index)
     else { return }
     noticedList.replace(by: notice.list)
     pollEnds.raise()
