@@ -162,13 +162,21 @@ package struct Previewing: NodeOperation {
     let contactTimeout = await node.driver.withReplica {
       Int64(clamping: $0.options.livenessWindow / 1_000_000)
     }
+    let lastCopy =
+      ["leave", "remove", "demote", "fail"].contains(verb)
+      ? LastCopyRisk(of: target, in: observed.state, observed.observedHealth) : nil
+    var unhealthy = Set(report.highAvailability.uncounted)
+    // The membership decides a removal alone, which may be what the datastore waits for.
+    if verb == "remove", let lastCopy, !lastCopy.isInContact {
+      unhealthy.subtract(lastCopy.unready)
+    }
     let basis = "as \(settings.name) sees it at index \(observed.state.lastIndex)"
-    return try await withTaskExecutorPreference(globalConcurrentExecutor) {
+    var preview = try await withTaskExecutorPreference(globalConcurrentExecutor) { [unhealthy] in
       do {
         let finding = try WhatIf(
           change, on: observed.state,
           unreachable: Set(rows.filter { $0.agentStatus == .notReady }.map(\.name)),
-          unhealthy: Set(report.highAvailability.uncounted),
+          unhealthy: unhealthy,
           alive: Set(
             rows.filter {
               $0.contactAge.map { $0 < contactTimeout }
@@ -181,5 +189,11 @@ package struct Previewing: NodeOperation {
         throw Failure("\(error)", error.exitCode)
       }
     }
+    if let lastCopy {
+      preview.text += "  \(lastCopy.warning)\n"
+      // The cluster itself holds back a node in contact, unless it leaves without asking.
+      if !lastCopy.isInContact || verb == "fail" { preview.costsAvailability = true }
+    }
+    return preview
   }
 }

@@ -106,7 +106,11 @@ extension Recovering {
     }
     let log = node.log
     holdings.log = .init(term: log.lastTerm, index: log.lastIndex)
-    guard !holdings.hasLeader else { return holdings }
+    let isDiskHanging = await node.driver.withReplica { $0.isDiskHanging }
+    holdings.datastore = isDiskHanging ? .broken : await node.datastore.part()
+    // The rest is dear, and counts only in a recovery.
+    let awaitsLeader = holdings.datastore.map { !$0.hasLeader && !$0.isBroken } ?? false
+    guard !holdings.hasLeader || awaitsLeader else { return holdings }
     holdings.events = try await NIOThreadPool.singleton.runIfActive { try Self.newestEvents(log) }
     if let objects = await node.datastore.storedEnd() {
       (holdings.objects, holdings.revision) = (objects.log, objects.revision)

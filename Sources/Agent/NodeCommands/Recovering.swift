@@ -145,7 +145,11 @@ package struct Recovering: NodeOperation {
           + " \(counted(state.voters.count, "voter")) must be running. If fewer are left:"
           + " muster recover", .timedOut)
     }
-    return "\(state.name(of: leader)) leads; events that its log lacks are lost\n"
+    let outcome = "\(state.name(of: leader)) leads; events that its log lacks are lost\n"
+    let datastore = await DatastoreQueries(agent).settledDatastoreCondition(node)
+    guard state.datastore != nil, datastore.leader == nil else { return outcome }
+    return outcome
+      + "The datastore has no leader yet. If that lasts half a minute: muster recover\n"
   }
 
   /// Asks the members, and returns what a recovery here would do and what the operator should do.

@@ -63,6 +63,9 @@ package struct RecoveryFacts: Equatable, Sendable {
     package var finding: RecoveryPlan.Finding
     /// What a recovery on this node would lose.
     package var losses: [String] = []
+    /// Whether the membership has a leader.
+    package var hasLeader = false
+    package var datastore = DatastoreQuorum.held
     /// The control-plane nodes that did not answer.
     package var silent: [String] = []
     /// The nodes that an earlier recovery went on without, and that may rejoin.

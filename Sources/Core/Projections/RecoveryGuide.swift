@@ -190,11 +190,19 @@ extension RecoveryFacts {
         "the log of \(name) does not have it as a control-plane node", type: "muster recover",
         on: "another control-plane node", "If there is none, restore a backup.")
     }
-    let silent = joinedList(survey.silent, "and")
+    if let guide = aboutBrokenDatastores(survey) { return guide }
+    let lostToDatastore = survey.hasLeader ? survey.datastore.lostNodes : nil
+    let silent = joinedList(lostToDatastore ?? survey.silent, "and")
     let found =
-      "the cluster has no leader"
-      + (survey.silent.isEmpty ? "" : ", and there is no answer from \(silent)")
-    let start = survey.silent.isEmpty ? nil : "If you can start \(silent), do that instead."
+      lostToDatastore != nil
+      ? "the datastore has no leader, and cannot elect one without \(silent)"
+      : "the cluster has no leader"
+        + (survey.silent.isEmpty ? "" : ", and there is no answer from \(silent)")
+    let start =
+      survey.silent.isEmpty
+      ? lostToDatastore.map { _ in
+        "If the disk of \(silent) is left, muster import --seed saves its objects instead."
+      } : "If you can start \(joinedList(survey.silent, "and")), do that instead."
     switch survey.finding {
     case .works: return withLeader(survey)
     case .cutOff(let other):
@@ -224,8 +232,31 @@ extension RecoveryFacts {
         "With only an export, run muster recover --accept-loss and muster datastore import FILE "
           + "instead. \(thenRestore)")
     case .quorumLost:
-      return RecoveryGuide(found, lost: survey.losses, type: muster("recover"), start)
+      let command = lostToDatastore == nil ? "recover" : "recover --accept-loss"
+      return RecoveryGuide(found, lost: survey.losses, type: muster(command), start)
     }
+  }
+
+  /// Returns the advice if the datastore needs a node on which it is broken. Such a node may have
+  /// the only copy of some writes, and may be unable to agree to a recovery.
+  private func aboutBrokenDatastores(_ survey: Survey) -> RecoveryGuide? {
+    guard case .needs(let broken, let survivor) = survey.datastore, rival == nil,
+      let node = broken.contains(name) ? name : broken.first
+    else { return nil }
+    switch (survey.finding, objects) {
+    case (.cutOff, _), (.refused, _): return nil
+    case (_, .intact), (_, .failed), (_, .fetching), (_, .lostWithoutLeader): break
+    // These states have advice of their own.
+    default: return nil
+    }
+    let loss = survivor == nil ? sinceBackup[0] : "the writes that only \(node) has"
+    let last = survivor.map { "run muster recover on \($0)" } ?? "restore a backup on another disk"
+    return RecoveryGuide(
+      "the datastore takes no writes, because it has ended or its disk fails on "
+        + joinedList(broken, "and"),
+      lost: ["nothing if \(node) works again; otherwise \(loss)"], type: "systemctl restart muster",
+      on: node == name ? nil : node,
+      "If this advice comes again, give up the disk of \(node): stop its agent, and \(last).")
   }
 
   private func withLeader(_ survey: Survey) -> RecoveryGuide {

@@ -45,6 +45,8 @@ package struct Holdings: Codable, Equatable, Sendable {
   /// The end of its datastore's log, and its revision; nil if it has no readable objects.
   package var objects: LogEnd?
   package var revision: UInt64?
+  /// Nil unless its datastore has started.
+  package var datastore: DatastorePart?
 
   package init(incarnation: UInt64) { self.incarnation = incarnation }
 }
@@ -97,6 +99,16 @@ package struct RecoveryPlan: Equatable, Sendable {
     answering.filter { $0.member.isControlPlane && $0.holdings.log != nil }
   }
 
+  private var datastoreQuorum: DatastoreQuorum {
+    guard cluster.datastore != nil else { return .held }
+    return DatastoreQuorum(cluster, parts: survivors.map { ($0.member.id, $0.holdings.datastore) })
+  }
+
+  /// The nodes without which the datastore has no majority, although the membership has one.
+  private var lostToDatastore: [String]? {
+    own.holdings.hasLeader ? datastoreQuorum.lostNodes : nil
+  }
+
   /// The event that the recovering node appends.
   package var event: ClusterRecovered {
     let highest = answering.reduce(cluster.incarnation) { max($0, $1.holdings.incarnation) }
@@ -137,13 +149,17 @@ package struct RecoveryPlan: Equatable, Sendable {
     case .noObjects:
       "no node that answers has the objects of Kubernetes. Restore a backup instead, or add "
         + "--accept-loss and load an export afterwards"
-    default: nil
+    default:
+      lostToDatastore.map {
+        "the members have a quorum, but the datastore has none without \(joinedList($0, "and")). "
+          + "To give up the writes that the other nodes lack, add --accept-loss"
+      }
     }
   }
 
   /// The state of the cluster, according to the answers.
   package enum Finding: Equatable, Sendable {
-    /// The recovering node is in contact with a leader.
+    /// The recovering node is in contact with a leader, and the datastore needs no recovery.
     case works
     /// It is not, but this other node is.
     case cutOff(String)
@@ -161,12 +177,16 @@ package struct RecoveryPlan: Equatable, Sendable {
 
   /// What the answers show.
   package var finding: Finding {
-    if own.holdings.hasLeader { return .works }
-    if let led = answering.first(where: \.holdings.hasLeader) { return .cutOff(led.member.name) }
+    let isLed = own.holdings.hasLeader
+    if isLed, lostToDatastore == nil { return .works }
+    if !isLed, let led = answering.first(where: \.holdings.hasLeader) {
+      return .cutOff(led.member.name)
+    }
     for member in cluster.nodes {
       if case .refuses(let why)? = responses[member.id] { return .refused("\(member.name) \(why)") }
     }
-    return hasMajority && !survivors.contains(where: \.holdings.isStalled) ? .canElect : comparison
+    let canElect = hasMajority && !survivors.contains(where: \.holdings.isStalled)
+    return canElect && !isLed ? .canElect : comparison
   }
 
   /// Compares what the recovering node has with what the other survivors have.
@@ -188,7 +208,8 @@ package struct RecoveryPlan: Equatable, Sendable {
   /// What a guide needs to know of the cluster.
   package var survey: RecoveryFacts.Survey {
     var survey = RecoveryFacts.Survey(finding)
-    survey.losses = losses
+    (survey.losses, survey.datastore) = (losses, datastoreQuorum)
+    survey.hasLeader = own.holdings.hasLeader
     survey.silent = event.lost.map(cluster.name).sorted()
     survey.turnedAway = cluster.lostNodes.map(\.name)
     survey.hasAPIServer = survivors.contains { !$0.member.record.isArbiter }
@@ -244,6 +265,8 @@ package struct RecoveryPlan: Equatable, Sendable {
       losses += events.map { "event \($0.index) of \(name): \($0.text)" }
       if let theirs = other.holdings.objects, own.holdings.objects.map({ $0 < theirs }) ?? true {
         losses.append("the newer objects of Kubernetes on \(name)")
+      } else if other.holdings.objects == nil, other.holdings.datastore?.isBroken == true {
+        losses.append("any objects that only \(name) has, whose datastore does not work")
       }
     }
     let held = survivors.compactMap(\.holdings.log?.index).max() ?? 0
@@ -255,6 +278,10 @@ package struct RecoveryPlan: Equatable, Sendable {
           + "\(witness.holdings.knownIndex)")
     }
     if lacksObjects { losses.append("all objects of Kubernetes: \(own.member.name) has none") }
+    let former = lostToDatastore?.filter { !event.lost.map(cluster.name).contains($0) } ?? []
+    if !former.isEmpty {
+      losses.append("any objects that only the former member \(joinedList(former, "and")) had")
+    }
     if !event.lost.isEmpty {
       let what = cluster.datastore == nil ? "events" : "events and objects"
       losses.append("any later \(what) that only \(names(event.lost)) had")

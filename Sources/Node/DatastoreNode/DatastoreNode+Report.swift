@@ -5,7 +5,7 @@ import DatastoreStorage
 import EtcdAPI
 package import Monitoring
 package import Raft
-import Replication
+package import Replication
 
 /// How long this node's clients waited.
 package struct DatastoreLatency: Sendable {
@@ -85,6 +85,11 @@ extension DatastoreNode {
 
   /// Nanoseconds without an answer after which a member counts as out of contact.
   private static let contactTimeout: UInt64 = 3_000_000_000
+
+  /// Lends the replica for a question.
+  package func withReplica<Answer>(_ question: (borrowing DatastoreReplica) -> Answer) -> Answer {
+    question(replica)
+  }
 
   /// Whether any key has a value, or a copy is being loaded.
   package var hasKeys: Bool {

@@ -99,15 +99,18 @@ package struct DatastoreSurvey: Sendable {
         fix: fix)
   }
 
-  /// - Parameter isExplained: Whether a voter is away or has a fault, which has its own advice.
+  /// - Parameter isExplained: Whether a voter is away or has a fault.
   private func election(isExplained: Bool) -> Problem? {
     guard cluster.datastore != nil, leader == nil else { return nil }
     let running = answers.values.filter { $0.revision != nil }
     guard health.hasLeader, running.allSatisfy(\.hasNewLeadership) else {
       return Problem(
         .noLeader, "the datastore has no leader, as seen from \(here)",
-        fix: isExplained || !health.hasLeader
-          ? nil : "the agents' logs say why no leader is elected: journalctl -u muster")
+        fix: !health.hasLeader
+          ? nil
+          : isExplained
+            ? "muster recover says what the datastore needs, and changes nothing unasked"
+            : "the agents' logs say why no leader is elected: journalctl -u muster")
     }
     return running.isEmpty ? nil : Problem(.pending, "the datastore elects a leader")
   }
@@ -147,7 +150,8 @@ package struct DatastoreSurvey: Sendable {
     case (_, .failed):
       return Problem(
         .failed, on: name, "the datastore ended on \(name): \(reason)",
-        fix: "remove the cause, then restart the agent of \(name)")
+        fix: "remove the cause, then restart the agent of \(name). If that does not help: muster "
+          + "recover")
     case (.full?, _):
       return Problem(
         .diskFull, on: name, "the disk of \(name) is full, and the datastore takes no writes there",

@@ -16,7 +16,8 @@ struct RecoverCommand: AsyncParsableCommand, ReportsFaultTolerance {
       control-plane nodes that answer follow by themselves. The others are turned away until \
       muster rejoin is run there.
 
-      While a quorum answers, it changes nothing and exits with 3.
+      While a quorum answers, it changes nothing and exits with 3. If only the datastore has lost \
+      its quorum, it needs --accept-loss.
 
       Examples:
 
@@ -29,7 +30,8 @@ struct RecoverCommand: AsyncParsableCommand, ReportsFaultTolerance {
   var yes = false
   @Flag(help: "Only show what would happen.")
   var dryRun = false
-  @Flag(help: "Recover here although another node has newer events or objects.")
+  @Flag(
+    help: "Recover here although another node has newer events or objects, or a leader is known.")
   var acceptLoss = false
   @Option(help: ArgumentHelp("Why; it is recorded with the event.", valueName: "text"))
   var reason = ""

@@ -122,6 +122,17 @@ struct RecoveryGuideTests {
       $0.problem = .init(.outvoted, on: "n2", "n2 was outvoted")
     },
     Row(.works, "no room", "muster datastore status") { $0.problem = .init(.full, "no room") },
+    Row(.works, "fails on n1", lost: "only n1 has", "systemctl restart muster") {
+      $0.objects = .failed("x")
+      $0.survey?.datastore = .needs(["n1"], survivor: "n2")
+    },
+    Row(.canElect, "fails on n3", lost: "after the backup", "systemctl restart muster") {
+      $0.survey?.datastore = .needs(["n3"], survivor: nil)
+    },
+    Row(.quorumLost, "cannot elect one without n3", lost: "plan", "muster recover --accept-loss") {
+      $0.survey?.hasLeader = true
+      $0.survey?.datastore = .lost(["n3"])
+    },
     Row(.cutOff("n2"), "n1 is cut off", "muster doctor"),
     Row(.refused("n2 is old"), "n2 is old", "muster recover"),
     Row(.canElect, "a majority", "muster doctor"),

@@ -64,6 +64,45 @@ struct RecoveryPlanTests {
     #expect(try plan([1: empty]).avoidableLoss?.contains("Restore a backup") == true)
   }
 
+  /// Returns the answer of a node with a leader, whose datastore has none.
+  private func led(voters: [UInt64] = [1, 2, 3, 4, 5], _ change: (inout DatastorePart) -> Void)
+    -> RecoveryPlan.Response
+  {
+    var part = DatastorePart(isBroken: false)
+    part.voterGroups = [voters.map { NodeID($0).description }]
+    change(&part)
+    return holds { ($0.hasLeader, $0.datastore) = (true, part) }
+  }
+
+  @Test("If only the datastore has lost its majority, a recovery needs --accept-loss")
+  func onlyDatastore() throws {
+    let (fit, restored) = (led { _ in }, led { $0.abstains = true })
+    let stuck = try plan([1: fit, 2: fit, 3: restored])
+    #expect(stuck.obstacle == nil && stuck.avoidableLoss?.contains("without n4 and n5") == true)
+    #expect(stuck.losses.contains { $0.contains("only n4 and n5 had") })
+    let olderRelease = holds { $0.hasLeader = true }
+    for others: [UInt64: RecoveryPlan.Response] in [
+      [1: fit, 2: fit, 3: fit], [1: fit, 2: restored, 3: olderRelease],
+      [1: fit, 2: restored, 3: restored, 4: restored, 5: restored],
+    ] {
+      #expect(try plan(others).finding == .works)
+    }
+  }
+
+  @Test("A voter of the datastore that is no member any more is named as the loss")
+  func removedVoter() throws {
+    let stale = led(voters: [9]) { _ in }
+    let stuck = try plan([1: stale, 2: stale, 3: stale, 4: stale, 5: stale])
+    #expect(stuck.obstacle == nil && stuck.losses.contains { $0.contains("former member") })
+  }
+
+  @Test("A node whose datastore is broken is tried again before its writes are given up")
+  func brokenDatastore() throws {
+    let fit = led { _ in }
+    let waiting = try plan([1: fit, 2: fit, 3: led { $0 = .broken }])
+    #expect(waiting.finding == .works && waiting.survey.datastore == .needs(["n3"], survivor: "n1"))
+  }
+
   @Test("The plan promises nothing for a worker that did not answer")
   func silentWorker() throws {
     let text = try plan([6: .silent]).text

@@ -50,6 +50,29 @@ extension ProgramInTrouble {
       }
     }
 
+    @Test("If only the datastore lacks a majority, the printed advice ends in a write")
+    func onlyDatastore() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(3)
+        try await nodes[0].putObject("/before", "1")
+        try await nodes[0].succeed("status", "--wait-available", "--timeout", "2m")
+        for node in nodes { #expect(try await node.objects().objects.count == 1) }
+        #expect(try await nodes[1].stop() == 0)
+        nodes[0].kill()
+        try FileManager.default.removeItem(atPath: nodes[1].data + "/log/datastore")
+        try await nodes[1].start()
+        try await nodes[1].waitForPlan(3, "Next, on n3:\n  muster recover\n")
+        let plan = try await nodes[2].waitForPlan(3, "cannot elect one without n1")
+        #expect(plan.out.contains("only n1 had") && plan.out.contains("recover --accept-loss"))
+        let removal = try await nodes[2].run("remove-node", "n1", "--dry-run")
+        #expect(removal.out.contains("n1 may have the only copy"), "\(removal)")
+        #expect(!removal.out.contains("nothing can be decided"), "\(removal)")
+        try await nodes[2].succeed("recover", "--accept-loss", "--yes")
+        try await nodes[1].putObject("/after", "2")
+        #expect(try await nodes[1].objects().objects.count == 2)
+      }
+    }
+
     @Test(
       "If the node with newer events is gone, the others say so and can do without it",
       arguments: ["recover", "repair"])

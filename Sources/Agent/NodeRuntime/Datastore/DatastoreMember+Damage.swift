@@ -118,6 +118,17 @@ extension DatastoreMember {
     }.get()
   }
 
+  /// Returns what `muster recover` needs to know of this node; nil before its datastore starts.
+  package func part() async -> DatastorePart? {
+    let answer = await TimeLimit.run(.seconds(5)) { [self] () -> DatastorePart? in
+      let part = loop.submit { [self] in
+        state.value.failure != nil ? .broken : state.value.node?.withReplica { $0.part }
+      }
+      do { return try await part.get() } catch { return .broken }
+    }
+    return answer ?? .broken
+  }
+
   /// Returns how far this node's objects reach, also while its datastore waits for a leader; nil if
   /// it has none that can be read.
   package func storedEnd() async -> (log: Holdings.LogEnd, revision: UInt64)? {

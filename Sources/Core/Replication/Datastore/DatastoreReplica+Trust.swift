@@ -9,6 +9,8 @@
 // a unanimous election makes a leader. It never makes one of a node without objects: where all
 // nodes lost theirs, an operator has to say what happens.
 
+import Membership
+package import Projections
 import Raft
 
 /// Why and since when this node abstains, and who else does.
@@ -32,6 +34,16 @@ struct DatastoreTrust: Sendable {
 extension DatastoreReplica {
   /// The caller of this node's own reads.
   static let ownCaller: Caller = 0
+
+  /// What `muster recover` needs to know of this node. A full disk has advice of its own.
+  package var part: DatastorePart {
+    let hangs = hangingTime != nil && !isDiskFull
+    var part = DatastorePart(isBroken: hangs || isDiskTooSlow && leader == nil)
+    (part.abstains, part.hasLeader, part.index) = (raft.abstains, leader != nil, position.index)
+    let groups = [raft.configuration.voters, raft.configuration.outgoing].filter { !$0.isEmpty }
+    part.voterGroups = groups.map { $0.map { NodeID($0).description } }
+    return part
+  }
 
   /// Records whether the membership trusts this node's disk. A node that is not trusted abstains.
   mutating func trust(_ isTrusted: Bool) {
