@@ -65,6 +65,7 @@ struct Disasters {
     world.writeTrace("disaster: \(lost.map(\.name)) are lost")
     for node in lost { world.lose(node) }
     for node in nodes { (node.diskFullUntil, objects.nodes[node.index].fullUntil) = (0, 0) }
+    world.endTroubles()
     askOperator(after: 8 * second, until: now + 28 * second, objects)
   }
 
@@ -110,7 +111,7 @@ struct Disasters {
     return nil
   }
 
-  private func planRecovery(on own: SimulatedNode) -> (RecoveryPlan, tail: Cluster)? {
+  func planRecovery(on own: SimulatedNode) -> (RecoveryPlan, tail: Cluster)? {
     guard let objects = world.objects, let tail = try? own.disk.fold(through: own.disk.lastIndex)
     else {
       return nil
@@ -129,13 +130,21 @@ struct Disasters {
       if node === own || objects.bug != .recoversOnAnyNode {
         holdings.objects = objects.logEnd(node.index)
       }
+      if objects.bug != .advisesWithoutDatastore { holdings.datastore = part(of: node, objects) }
       responses[node.id] = .holds(holdings)
     }
     return RecoveryPlan(on: own.id, applied: own.cluster, tail: tail, responses: responses)
       .map { ($0, tail) }
   }
 
-  private func recover(
+  private func part(of node: SimulatedNode, _ objects: DatastoreWorld) -> DatastorePart? {
+    let isBroken =
+      objects.nodes[node.index].hasEnded || objects.has(.pause, node.index)
+      || node.running?.replica.isDiskHanging == true
+    return isBroken ? .broken : objects.nodes[node.index].replica?.part
+  }
+
+  func recover(
     _ own: SimulatedNode, _ plan: RecoveryPlan, after tail: Cluster, _ objects: DatastoreWorld
   ) {
     objects.count(plan.avoidableLoss == nil ? "recoveries" : "recoveries with --accept-loss")

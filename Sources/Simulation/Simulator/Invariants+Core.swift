@@ -73,7 +73,7 @@ extension Invariants {
     try checkTail(node, running, options)
     // A leader checks its quorum every election timeout. A handover delays the check by one more.
     // Each check waits for a heartbeat, and under overload for longer.
-    after.extraTimeout = max(after.extraTimeout, running.raft.extraTimeout)
+    after.extraTimeout = max(after.extraTimeout, node.host.delays.allowance(at: after.lastTurn))
     let limit = 6 * second + 3 * after.extraTimeout
     guard after.ledFor > limit else { return }
     let since = after.ledFor - limit

@@ -36,6 +36,7 @@ extension Invariants {
     let cluster = running.replica.cluster
     return cluster.leader == node.id && cluster.term == running.raft.term && cluster.joint == nil
       && running.raft.commitIndex == running.raft.lastIndex && node.diskFullUntil <= now
+      && node.diskHangsUntil <= now
   }
 }
 

@@ -9,7 +9,7 @@ import Membership
 import Raft
 import Replication
 
-/// Makes the datastores' disks forget, fill up or go wrong.
+/// Makes the datastores' disks forget, fill up, slow down or go wrong.
 struct ObjectFaults {
   unowned let world: World
   private var now: UInt64 { world.now }
@@ -25,7 +25,9 @@ struct ObjectFaults {
       schedule()
       let running = nodes.filter { objects.nodes[$0.index].replica != nil }
       guard !world.faultsPause, let victim = objects.dice.pick(running) else { return }
-      switch objects.dice.below(10) {
+      // A third of the worlds stay calm enough for many losses.
+      switch objects.dice.below(world.options.seed % 9 < 3 ? 10 : 13) {
+      case 10...: beginTrouble(at: victim, objects)
       case ..<4:
         for node in running {
           objects.nodes[node.index].oldCopy = objects.copyFiles(node.index)
@@ -48,6 +50,16 @@ struct ObjectFaults {
     }
   }
 
+  private func beginTrouble(at victim: SimulatedNode, _ objects: DatastoreWorld) {
+    guard let kind = objects.dice.pick(DatastoreTrouble.allCases) else { return }
+    let length = objects.dice.spread(second / 2, 20 * second)
+    world.trouble(
+      victim, with: kind, until: now + length, isShared: objects.dice.chance(percent: 50))
+    objects.after(length) {
+      if world.injectsFaults { world.restartIfDatastoreEnded(victim) }
+    }
+  }
+
   /// Whether the datastore is calm, and another node has all that a node has committed.
   private func isCovered(_ victim: SimulatedNode, _ objects: DatastoreWorld) -> Bool {
     let members = nodes.filter { truth.isControlPlaneMember($0.id) }
@@ -61,6 +73,7 @@ struct ObjectFaults {
     let isCalm = running.allSatisfy { node in
       let part = objects.nodes[node.index]
       return isSettled(node, objects) && part.fullUntil <= now && !part.isOdd
+        && objects.isUntroubled(node.index)
         && !world.network.isCut(node.index, victim.index)
         && !world.network.isCut(victim.index, node.index)
     }

@@ -46,6 +46,7 @@ package final class SimulatedNode {
   var calls: [(caller: Caller, deadline: UInt64)] = []
   package var diskFullUntil: UInt64 = 0
   package var diskSlowUntil: UInt64 = 0
+  var diskHangsUntil: UInt64 = 0
 
   // What the invariants have noted about this node.
   var seen = Seen()
@@ -72,6 +73,7 @@ package final class SimulatedNode {
     /// Jobs that a disk with a planted bug reported as durable too early.
     var unsynced: [AppendJob] = []
     var isStalled = false
+    var delays = ObservedDelays()
   }
 
   /// Holds the replica, which is large, so that it is never copied.
@@ -94,7 +96,7 @@ package final class SimulatedNode {
     var matches: [(id: PeerID, match: Index)] = []
     /// How long it has been running as leader, by its own clock, in nanoseconds.
     var ledFor: UInt64 = 0
-    /// The most that it has added to a timeout meanwhile.
+    /// The most that it may have added to a timeout meanwhile.
     var extraTimeout: UInt64 = 0
     var lastTurn: UInt64 = 0
     /// Whether it leads and has applied that it is suspected.

@@ -35,6 +35,8 @@ package enum Invariant: String, Sendable, CaseIterable {
   case healthAgreement = "recorded and observed health soon agree"
   case objects = "no acknowledged write is lost, and all members serve the same objects"
   case availability = "if the status says that a node may be lost, both groups can do without it"
+  case tolerance = "once faults stand still, the nodes that the status can lose may be killed"
+  case advice = "the printed advice ends in a write, and loses only what it names"
   case expectation = "the expectations of a scenario hold"
 }
 

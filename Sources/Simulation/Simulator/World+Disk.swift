@@ -35,6 +35,9 @@ extension World {
 
   func diskDone(_ node: SimulatedNode) throws(Violation) {
     let jobs = node.host.writing
+    if node.diskHangsUntil > now, jobs.contains(where: \.mustSync) {
+      return schedule(.diskDone, at: node, after: 100 * millisecond)
+    }
     node.host.writing = []
     if node.diskFullUntil > now { return stall(node, jobs) }
     if let memory = node.host.unstoredPeerRecords.take() { node.peerRecords = memory }

@@ -194,6 +194,7 @@ extension World {
     note(6, 0, 0, 0) { "healed" }
     restoreLinks()
     for node in absent { kill(node) }
+    endTroubles()
     for node in nodes {
       node.diskFullUntil = 0
       node.diskSlowUntil = 0

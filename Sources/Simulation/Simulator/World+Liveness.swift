@@ -19,6 +19,7 @@ extension World {
       world.heal()
     }
     world.recover()
+    if let standstill = Standstill(in: world) { standstill.run() }
     world.statistics.objects = world.objects?.counts ?? [:]
     return world
   }

@@ -168,6 +168,7 @@ extension World {
       if case .frame(let from, .raft(let message)) = input {
         statistics.count(message, at: running.raft.role)
         if node.seen.leads { node.seen.heard[from] = node.seen.ledFor }
+        node.host.delays.heard(from, in: message.term, at: clock.monotonic)
       }
       try take(input, by: node, running, at: clock)
     }
@@ -199,6 +200,9 @@ extension World {
       tamper.step(&running.replica, input, at: clock)
     } else {
       running.replica.step(input, at: clock)
+    }
+    if running.raft.role == .candidate {
+      node.host.delays.campaigns(in: running.raft.term, at: clock.monotonic)
     }
     if before == .follower, running.raft.role != .follower {
       try invariants.checkCampaign(node, running)

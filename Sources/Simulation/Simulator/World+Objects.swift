@@ -62,7 +62,9 @@ extension World {
 
   private func canAcknowledge(_ node: SimulatedNode) -> Bool {
     guard let part = objects?.nodes[node.index] else { return false }
-    return node.isUp && part.replica?.raft.abstains == false && !part.isBlocked
+    // A datastore that stands still has not noticed its full disk yet.
+    let isBlocked = part.isBlocked && objects?.mustHold(node.index) == false
+    return node.isUp && part.replica?.raft.abstains == false && !isBlocked
   }
 
   /// Checks each status which says that a node may be lost.
@@ -93,9 +95,7 @@ extension World {
 
   /// Checks that the datastore has the new voters, now that the old ones may depart.
   func checkDatastoreVoters() throws(Violation) {
-    guard let objects, objects.bug != .endsOnFullDisk, let founding = truth.datastore else {
-      return
-    }
+    guard let objects, let founding = truth.datastore else { return }
     let newest = objects.history.states[objects.history.newestIndex]?.position.configuration
     let voters = newest.map { $0.voters + $0.outgoing } ?? founding.voters.map(\.rawValue)
     guard voters != truth.configuration.voters else { return }
@@ -114,7 +114,8 @@ extension World {
       violation = Violation(.liveness, "in the datastore, \(what):\n  \(objects.states)")
     }
     expect("not all members count") {
-      members.allSatisfy { objects.nodes[$0].progress?.condition == .fit }
+      // A disk counts as slow until it has had something to write.
+      members.allSatisfy { [.fit, .slow].contains(objects.nodes[$0].progress?.condition) }
     }
     guard violation == nil else { return }
     var waiting = Set(members)

@@ -14,7 +14,8 @@ import Testing
     (.forgetsPromises, 18, .objects), (.comparesNothing, 8, .objects),
     (.endsOnFullDisk, 1, .liveness), (.hidesFullDisk, 112, .availability),
     (.trustsShortLog, 18, .objects), (.recoversOnAnyNode, 9, .objects),
-    (.reusesRevisions, 3, .objects),
+    (.reusesRevisions, 3, .objects), (.overlooksHangingSyncs, 1, .tolerance),
+    (.advisesWithoutDatastore, 1, .advice),
   ]
 
   @Test("The simulator finds each loss of objects that is planted", arguments: cases)

@@ -33,6 +33,10 @@ package enum DatastoreBug: String, CaseIterable, Sendable {
   case recoversOnAnyNode
   /// After a recovery or a restore, the datastore goes on at the revision that it has.
   case reusesRevisions
+  /// The membership does not learn that the datastore's syncs hang.
+  case overlooksHangingSyncs
+  /// `muster recover` does not ask the nodes about their datastores.
+  case advisesWithoutDatastore
 }
 
 extension DatastoreWorld {

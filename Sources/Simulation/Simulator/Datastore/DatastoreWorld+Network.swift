@@ -127,9 +127,7 @@ extension DatastoreWorld {
       after(0, on: place) { [unowned self] in run(place) }
     }
     nodes[place].isWriting = true
-    let isSlow = now < nodes[place].slowUntil
-    let delay = dice.time(upTo: isSlow ? 500 * millisecond : 3 * millisecond)
-    after(syncs ? delay : 0, on: place) { [unowned self] in
+    let finish = { [unowned self] in
       nodes[place].jobs.removeFirst(jobs.count)
       nodes[place].isWriting = false
       for job in jobs { nodes[place].log.write(job, bug) }
@@ -137,6 +135,7 @@ extension DatastoreWorld {
       run(place)
       write(place)
     }
+    if syncs { sync(place, then: finish) } else { after(0, on: place, finish) }
   }
 
   private func acknowledge(_ jobs: ArraySlice<AppendJob>, _ place: Int) {

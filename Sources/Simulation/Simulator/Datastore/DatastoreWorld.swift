@@ -45,6 +45,11 @@ final class DatastoreWorld {
     var comparedIndex: Index = 0
     var slowUntil: UInt64 = 0
     var fullUntil: UInt64 = 0
+    var trouble: (kind: DatastoreTrouble, end: UInt64)?
+    /// Whether it has ended while its agent runs.
+    var hasEnded = false
+    /// What has reached it during a pause.
+    var held: [() -> Void] = []
     /// Until when its newest entries are in its log only.
     var unflushedUntil: UInt64 = 0
     /// Whether the last write found the disk full.
@@ -54,6 +59,7 @@ final class DatastoreWorld {
     var oldCopy: FileCopy?
     /// What it last told the membership; nil while it is down.
     var progress: DatastoreProgress?
+    var nextReport: UInt64 = 0
   }
   struct Link {
     var isUp = true
@@ -148,7 +154,8 @@ final class DatastoreWorld {
   func after(_ delay: UInt64, on place: Int, _ action: @escaping () -> Void) {
     let starts = nodes[place].starts
     after(delay) { [unowned self] in
-      if nodes[place].replica != nil, nodes[place].starts == starts { action() }
+      guard nodes[place].replica != nil, nodes[place].starts == starts else { return }
+      if mustHold(place) { hold(place, action) } else { action() }
     }
   }
 
@@ -233,18 +240,21 @@ final class DatastoreWorld {
   }
 
   /// Ends a process. Of the jobs that its disk was writing, any number may be complete.
-  func crash(_ place: Int) {
-    guard nodes[place].replica != nil else { return }
+  func crash(_ place: Int, closesLinks: Bool = true) {
+    let hadEnded = exchange(&nodes[place].hasEnded, with: false)
+    guard nodes[place].replica != nil || hadEnded else { return }
+    nodes[place].held = []
+    if nodes[place].trouble?.kind == .pause { nodes[place].trouble = nil }
     note("\(place + 1) crashes")
     count("crashes")
     (nodes[place].replica, nodes[place].progress) = (nil, nil)
-    if nodes[place].isWriting, !nodes[place].isBlocked {
+    if nodes[place].isWriting, !nodes[place].isBlocked, !hadEnded {
       for job in nodes[place].jobs.prefix(dice.below(nodes[place].jobs.count + 1)) {
         guard job.snapshot == nil else { break }
         nodes[place].log.write(job, bug)
       }
     }
-    for other in nodes.indices where other != place && nodes[other].starts > 0 {
+    for other in nodes.indices where closesLinks && other != place && nodes[other].starts > 0 {
       breakLink(place, other, for: 0)
     }
     for caller in calls.keys.sorted() where calls[caller]?.place == place {
@@ -255,6 +265,9 @@ final class DatastoreWorld {
   /// - Parameter waits: Whether other inputs follow at once, which share one run with this one.
   func input(_ input: DatastoreInput, to place: Int, waits: Bool = false) {
     guard nodes[place].replica != nil else { return }
+    if mustHold(place) {
+      return hold(place) { [unowned self] in self.input(input, to: place, waits: true) }
+    }
     nodes[place].replica?.step(input, at: now)
     guard waits || dice.chance(percent: 10) else { return run(place) }
     guard !nodes[place].willRun else { return }
@@ -307,9 +320,10 @@ final class DatastoreWorld {
 
   func report(_ progress: @autoclosure () -> DatastoreProgress, of place: Int) {
     guard let world else { return }
-    let progress = progress()
-    guard progress != nodes[place].progress else { return }
-    nodes[place].progress = progress
+    var progress = progress()
+    if bug == .overlooksHangingSyncs, has(.hangingSyncs, place) { progress.condition = .fit }
+    guard progress != nodes[place].progress || now >= nodes[place].nextReport else { return }
+    (nodes[place].progress, nodes[place].nextReport) = (progress, now + DatastoreProgress.interval)
     world.post(.datastore(progress), to: world.nodes[place])
     guard let roles = world.nodes[place].running?.wiring.follow(progress) else { return }
     after(0, on: place) { [unowned self] in input(.roles(roles), to: place) }

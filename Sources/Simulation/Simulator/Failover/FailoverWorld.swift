@@ -81,6 +81,9 @@ package final class FailoverWorld {
   var hasFaults = true
   /// The last time in which the agent of some control-plane node was paused.
   var lastPause: (start: UInt64, end: UInt64) = (0, 0)
+  /// What overload adds to an election timeout.
+  private var extraTimeout: UInt64 = 0
+  private var earliestElection: UInt64 = 0
   private var steps = EventQueue<() -> Void>()
   private var commands: UInt64 = 0
 
@@ -102,10 +105,11 @@ package final class FailoverWorld {
     run(until: 15 * second)
     requireQuickSuspicion()
     while now < duration, violation == nil {
+      extraTimeout = dice.chance(percent: 25) ? dice.below(4 * second) : 0
       injectFault()
       run(until: now + dice.spread(200 * millisecond, 20 * second))
     }
-    hasFaults = false
+    (hasFaults, extraTimeout) = (false, 0)
     run(until: now + 90 * second)
     requireFailover()
     requireVerdictOfLateLeader()
@@ -170,12 +174,18 @@ package final class FailoverWorld {
     leader.map { hasMajority($0) && connects(machine, $0) } ?? false
   }
 
+  /// Follows the times of Raft: a leader notices within two timeouts that it has lost its majority,
+  /// and the others campaign after one or two. Under overload, each timeout is longer.
   private func elect() {
-    if let leader, hasMajority(leader) { return leader.leadsUntil = now + 2 * second }
-    guard now + dice.below(second) > leader?.leadsUntil ?? 0,
+    let timeout = second + extraTimeout
+    if let leader, hasMajority(leader) {
+      (leader.leadsUntil, earliestElection) = (now + 2 * timeout, now + timeout)
+      return
+    }
+    guard now > earliestElection + dice.below(second),
       let new = dice.pick(voters.filter(hasMajority))
     else { return }
-    (leader, new.leadsUntil) = (new, now + 2 * second)
+    (leader, new.leadsUntil, earliestElection) = (new, now + 2 * timeout, now + timeout)
   }
 
   @discardableResult
