@@ -81,11 +81,14 @@ package enum SettingFileReader {
 
   private static func variables(in text: String, salt: [UInt8]) throws(Failure) -> [UInt8] {
     let lines: [VariableFile.Variable]
-    do { lines = try VariableFile.parse(text) } catch { throw Failure("that file", error, .usage) }
+    do { lines = try VariableFile.parse(text, pastedBefore: "lego") } catch {
+      throw Failure("that file", error, .usage)
+    }
     guard !lines.isEmpty else { throw Failure("that file has no line like NAME=value", .usage) }
     if let line = lines.first(where: { $0.name.hasSuffix("_FILE") }) {
       throw Failure(
-        "line \(line.line) names a file, which other nodes lack; give its content instead", .usage)
+        "line \(line.line) names a file, which other nodes lack. Give its content instead, on one "
+          + "line: echo \"\(line.name.dropLast(5))='$(tr -d '\\n' <FILE)'\"", .usage)
     }
     return Array(
       VariableFile.text(of: lines.reduce(into: [:]) { $0[$1.name] = $1.value }, comment: hex(salt))

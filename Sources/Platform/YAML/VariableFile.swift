@@ -14,7 +14,7 @@ package enum VariableFile {
       omittingEmptySubsequences: false, whereSeparator: \.isNewline)
     for (number, line) in zip(1..., lines.map(trimmed)) {
       guard let first = line.first, !"#;[".contains(first) else { continue }
-      let parts = line.trimmingPrefix("export ").split(
+      let parts = withoutContinuation(line).trimmingPrefix("export ").split(
         separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
       let name = trimmed(parts[0]).uppercased()
       guard parts.count == 2, !name.isEmpty,
@@ -58,7 +58,13 @@ package enum VariableFile {
     return "# \(comment)\n" + lines.sorted().joined()
   }
 
-  private static func trimmed(_ text: Substring) -> Substring {
+  /// Returns a line without the backslash with which a shell's command goes on.
+  static func withoutContinuation(_ line: Substring) -> Substring {
+    line.last == "\\" && line.dropLast().last?.isWhitespace == true
+      ? trimmed(line.dropLast()) : line
+  }
+
+  static func trimmed(_ text: Substring) -> Substring {
     var rest = text.drop(while: \.isWhitespace)
     while rest.last?.isWhitespace == true { rest.removeLast() }
     return rest

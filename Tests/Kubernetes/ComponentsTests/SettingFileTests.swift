@@ -21,6 +21,13 @@ import Testing
       ),
       ("registry-ca.a.io", authority, "subject=CN=ours\n\(authority)-----BEGIN PRIVATE KEY-----\n"),
       ("acme.credentials", "TOKEN=a#b", "; ours\nexport TOKEN = \"a#b\" # until May\n"),
+      ("acme.credentials", "A=b\nC=d", "A=b \\\nC=\"d\" \\\nlego --dns x \\\n  -d a.example run\n"),
+      ("acme.credentials", "A=b\nC=d e", "export A=b C='d e';\n"),
+      ("acme.credentials", "A=a$b\nB=it's\nC=x\\y", "A=\"a\\$b\"\nB='it'\\''s'\nC='x\\y'\n"),
+      (
+        "backup.credentials", "AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b",
+        "AWS_ACCESS_KEY_ID=a \\\nAWS_SECRET_ACCESS_KEY='b' \\\n"
+      ),
       (
         "backup.credentials", "AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b",
         "[default]\naws_access_key_id = a # ours\naws_secret_access_key = b\n"
@@ -44,6 +51,7 @@ import Testing
       ("acme.ca", "-----BEGIN CERTIFICATE-----\nsesame", "cut off"),
       ("acme.credentials", "A=b\nTOKEN=\"sesame", ":2"),
       ("acme.credentials", "TOKEN_FILE=/sesame", "names a file"),
+      ("acme.credentials", "A=b\nTOKEN=\"${sesame}\"", ":2: muster fills in no"),
       ("acme.credentials", "export =sesame", "NAME=value"),
     ])
   func refusals(key: String, text: String, cause: String) async {
