@@ -21,17 +21,51 @@ struct Lego {
   /// Returns the path of the `crt` or the `key` that it writes.
   func result(_ kind: String) -> String { "\(folder)/certificates/site.\(kind)" }
 
-  func arguments(_ setup: KubernetesSetup, webRoot: String) -> [String] {
+  /// - Parameter acceptsTerms: without this, lego starts its provider, asks about the terms of
+  ///   service, and ends before it opens an account.
+  func arguments(_ setup: KubernetesSetup, webRoot: String, acceptsTerms: Bool = true) -> [String] {
     // The delay is for those pods of the ingress that muster's own try has not met.
     var challenge = ["--http", "--http.webroot=\(webRoot)", "--http.delay=1s"]
     if let provider = setup[\.acmeDNS] {
       challenge = ["--dns=\(provider)"] + setup[\.acmeResolvers].map { "--dns.resolvers=\($0)" }
     }
     let common = [
-      "--accept-tos", "--email=\(email)", "--server=\(order.directory)", "--path=\(folder)",
+      "--email=\(email)", "--server=\(order.directory)", "--path=\(folder)",
       "--filename=site", "--cert.timeout=120",
     ]
-    return common + challenge + order.names.map { "--domains=\($0)" } + ["run"]
+    let terms = acceptsTerms ? ["--accept-tos"] : []
+    return terms + common + challenge + order.names.map { "--domains=\($0)" } + ["run"]
+  }
+
+  /// Returns whether lego has met a limit of the authority. It would then sleep until that ends.
+  static func isRateLimited(_ errors: [UInt8]) -> Bool {
+    guard errors.last == UInt8(ascii: "\n") else { return false }
+    let last = String(decoding: errors.suffix(4096), as: UTF8.self).split(separator: "\n").last
+    return last?.contains("[WARN] retry: ") == true && last?.contains(":rateLimited") == true
+  }
+
+  /// Judges a run that has not accepted the terms.
+  /// - Returns: a note if that run has shown nothing.
+  /// - Throws: lego's reason if the provider does not start.
+  func judgeTrial(of provider: String, _ output: ProgramOutput, program: String) throws(Failure)
+    -> String?
+  {
+    if output.text.contains("Do you accept the TOS") { return nil }
+    guard case .exited = output.ending, !output.errors.isEmpty else {
+      let ending = output.ending == .timedOut ? "not ended in time" : "ended without a reason"
+      return "note: muster could not find out whether lego can use the provider \(provider): "
+        + "lego has \(ending)"
+    }
+    let reason = failure(output.errors, ending: "has ended without a reason").problem
+    if reason.hasPrefix("unrecognized DNS provider") {
+      throw Failure(
+        "lego has no provider \(quoted(provider)). Their names are in lower case. To list them: "
+          + "\(program) dnshelp", .refused)
+    }
+    throw Failure(
+      "lego cannot start with the provider \(provider): \(escapedForDisplay(reason, upTo: 500)). "
+        + "Give acme.credentials=FILE in the same command. To list the variables: "
+        + "\(program) dnshelp --code \(provider)", .refused)
   }
 
   /// Returns the outcome of a run that has failed.
@@ -54,7 +88,7 @@ struct Lego {
     let hasAsked = text.contains("acme: Obtaining") || text.contains("urn:ietf:params:acme:error")
     let noise = [
       "Could not obtain certificates: ", "error: one or more domains had a problem: ",
-      "invalid authorization: ", "urn:ietf:params:acme:error:",
+      "[WARN] retry: ", "invalid authorization: ", "urn:ietf:params:acme:error:",
     ]
     var outcome = OrderOutcome(
       hasAsked ? .failure : .nothing, problem: noise.reduce(message) { $0.replacing($1, with: "") })

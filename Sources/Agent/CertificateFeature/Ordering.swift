@@ -18,6 +18,7 @@ package struct Ordering: FeatureOperation {
   private static let accountSecret = "muster-acme-account"
   /// Some DNS providers take many minutes to publish a record.
   private static let limit = Duration.seconds(1800)
+  private static let trialLimit = Duration.seconds(30)
   private static let routeLimit = Duration.seconds(30)
   /// A certificate that is dropped has still used up the authority's limits.
   private static let storingLimit = Duration.seconds(300)
@@ -34,7 +35,9 @@ package struct Ordering: FeatureOperation {
     var outcome = OrderOutcome(.nothing)
     do {
       let program = try await ToolSupply(agent).program(.lego)
-      let options = try await prepare(&lego, setup)
+      var options = try await prepare(&lego, setup)
+      options.mustStop = { Lego.isRateLimited($0) }
+      try directory.write(try await accountKey(), to: lego.accountKey)
       if setup[\.acmeDNS] == nil { try await awaitRoute(of: order.names[0], token: id) }
       let output = await LocalMachine.outcome(
         of: [program] + lego.arguments(setup, webRoot: directory.webRoot), options)
@@ -43,7 +46,7 @@ package struct Ordering: FeatureOperation {
         try await store(lego)
       } else {
         outcome = lego.failure(
-          output.text,
+          output.errors,
           ending: output.ending == .timedOut ? "has not ended in time" : "was interrupted")
       }
     } catch {
@@ -59,12 +62,28 @@ package struct Ordering: FeatureOperation {
     return outcome
   }
 
+  /// Has lego start the DNS provider of some settings, which would otherwise fail only at the next
+  /// renewal. The authority gets no order.
+  /// - Returns: notes for the operator.
+  /// - Throws: why it does not start.
+  package func checkProvider(of setup: KubernetesSetup, program: String) async throws -> [String] {
+    guard let provider = setup[\.acmeDNS], let email = setup[\.acmeEmail] else { return [] }
+    let id = hex(Random.bytes(16))
+    let order = CertificateOrder.trial(at: setup.acmeDirectory)
+    var lego = Lego(order: order, email: email, folder: "\(directory.orders)/\(id)")
+    var options = try await prepare(&lego, setup)
+    options.limit = Self.trialLimit
+    let arguments = lego.arguments(setup, webRoot: directory.webRoot, acceptsTerms: false)
+    let output = await LocalMachine.outcome(of: [program] + arguments, options)
+    try await uncancelled { try await sweep(id) }
+    return try lego.judgeTrial(of: provider, output, program: program).map { [$0] } ?? []
+  }
+
   private func prepare(_ lego: inout Lego, _ setup: KubernetesSetup) async throws -> ProgramOptions
   {
     guard !lego.email.isEmpty, !lego.order.names.isEmpty else {
       throw Failure("acme.email is not set")
     }
-    try directory.write(try await accountKey(), to: lego.accountKey)
     if let digest = setup[\.acmeCredentials] {
       let text = String(decoding: try await agent.settingFile(digest), as: UTF8.self)
       for variable in try VariableFile.parse(text) {
@@ -72,7 +91,6 @@ package struct Ordering: FeatureOperation {
       }
     }
     var options = ProgramOptions(limit: Self.limit, inheritsEnvironment: true)
-    options.logSize = 64 << 10
     options.variables = lego.variables
     if let digest = setup[\.acmeCA] {
       try directory.write(try await agent.settingFile(digest), to: lego.folder + "/ca.crt")

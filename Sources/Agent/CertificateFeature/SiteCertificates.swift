@@ -1,6 +1,8 @@
 import AgentAPI
+import Certificates
 import Controllers
 import FoundationEssentials
+import KubernetesClient
 import KubernetesObjects
 package import Membership
 import NodeFiles
@@ -27,13 +29,42 @@ package struct SiteCertificates: AgentFeature {
     return String(decoding: answer, as: UTF8.self)
   }
 
-  /// Throws if lego does not know the DNS provider, which would only show at the next renewal.
-  package static func requireProvider(of setup: KubernetesSetup, lego: String) async throws {
-    guard let provider = setup[\.acmeDNS],
-      try await LocalMachine.attempt([lego, "dnshelp", "--code=\(provider)"]).code != 0
-    else { return }
-    throw Failure(
-      "lego has no provider \(quoted(provider)). For their names: \(lego) dnshelp", .refused)
+  /// Returns when the certificate in a Secret is valid; nil if it has none that can be read.
+  package func validity(ofSecret name: String, in namespace: String) async throws
+    -> ClosedRange<Int64>?
+  {
+    let secret = try await agent.kubernetes.get(KeySecret.self, named: name, in: namespace)
+    guard let chain = secret?.data["tls.crt"].flatMap({ Data(base64Encoded: $0) }) else {
+      return nil
+    }
+    return try? CertificateDates.validity(ofLeafInPEM: String(decoding: chain, as: UTF8.self))
+  }
+
+  /// Returns whether a site answers a request by HTTPS with a redirect to the same address; nil if
+  /// it does not answer.
+  package static func hasRedirectLoop(at host: String) async throws -> Bool? {
+    let address = "https://\(host)\(Redirects.checkPath)"
+    // The request has no secret, and a proxy may have a certificate of a private authority.
+    let answer = try await LocalMachine.attempt([
+      "curl", "--silent", "--insecure", "--globoff", "--max-time", "4", "--head",
+      "--output", "/dev/null", "--write-out", "%{http_code} %{redirect_url}", "--url", address,
+    ])
+    guard answer.code == 0, !answer.text.hasPrefix("5") else { return nil }
+    return answer.text.hasSuffix(" " + address)
+  }
+
+  /// Returns a note about the certificates that a change of the authority replaces.
+  package func replacements(from old: KubernetesSetup, to new: KubernetesSetup) async throws
+    -> [String]
+  {
+    guard old.has(.ingress), old.acmeDirectory != new.acmeDirectory else { return [] }
+    let secrets = try await agent.kubernetes.list(CertificateOrder.secrets)
+    let names = CertificateOrder.replaced(among: secrets, by: new.acmeDirectory)
+    guard !names.isEmpty else { return [] }
+    return [
+      "note: muster replaces the certificates in \(shortList(names)) at once. Visitors get a "
+        + "warning unless they trust the authority at \(new.acmeDirectory)"
+    ]
   }
 
   /// Asks the authority of some settings for its directory.

@@ -68,6 +68,10 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
     case .listKeys(let name, let namespace, _):
       let secret = try await access.kubernetes.get(KeySecret.self, named: name, in: namespace)
       return .keys(secret?.data.keys.sorted() ?? [])
+    case .readCertificate(let name, let namespace, _):
+      return .validity(try await SiteCertificates(access).validity(ofSecret: name, in: namespace))
+    case .findRedirectLoop(let host):
+      return .redirectLoop(try await SiteCertificates.hasRedirectLoop(at: host))
     case .readKubeletAuthority:
       let (certificates, root) = try directory.kubeletAuthority()
       return .authority(certificates: certificates, root: root)

@@ -52,11 +52,14 @@ struct Enabling: NodeOperation {
     do {
       if isForCertificates {
         notes.append("note: " + (try await SiteCertificates(access).terms(of: next)))
+        notes += try await SiteCertificates(access).replacements(from: cluster.setup, to: next)
       }
       for pin in Tool.pins
       where keys.contains(pin.key) && next[pin.key] != nil || pin == .lego && isForCertificates {
         let program = try await ToolSupply(access).program(Tool(pin, version: next[pin.key]))
-        if pin == .lego { try await SiteCertificates.requireProvider(of: next, lego: program) }
+        if pin == .lego {
+          notes += try await Ordering(access).checkProvider(of: next, program: program)
+        }
       }
     } catch {
       throw refusal("\(error)")

@@ -73,6 +73,37 @@ extension ControllerCase {
     #expect(pod["spec"]["containers"].elements.map { $0["image"].text } == [image + expected])
   }
 
+  @Test("Traefik gets its folders once no server would take them back, and keeps an operator's own")
+  func writableFolders() async throws {
+    let bench = try ControllerBench(.ingress)
+    var container: JSONValue {
+      bench[Kinds.DaemonSet.self, ingressName]?.body["spec"]["template"]["spec"]["containers"]
+        .elements.first ?? .null
+    }
+    var folders: [String] { container["volumeMounts"].elements.map { $0["mountPath"].text } }
+    bench.host.state.members[0] = FakeHost.member(1, release: "0.5.0")
+    var site = Ingress("shop", hosts: ["shop.example"])
+    site.spec.ingressClassName = "nginx"
+    try bench.api.put(site)
+    bench.start()
+    try await bench.settle()
+    #expect(folders == ["/etc/muster"] && container["startupProbe"] != .null)
+
+    var edited = container
+    edited["volumeMounts"] = .array(
+      edited["volumeMounts"].elements + [["name": "mine", "mountPath": "/tmp"]])
+    edited["readinessProbe"]["successThreshold"] = 1
+    try bench.api.edit(Manifest<Kinds.DaemonSet>.self, ingressName) {
+      $0.body["spec"]["template"]["spec"]["containers"] = [edited]
+    }
+    try await bench.settle()
+    bench.host.state.members[0] = FakeHost.member(1, release: "0.6.0")
+    try await bench.settle()
+    #expect(folders == ["/etc/muster", "/tmp", "/plugins-storage"])
+    #expect(container["startupProbe"] == .null)
+    #expect(container["readinessProbe"]["successThreshold"] == 3)
+  }
+
   @Test("The ingress is unhealthy until it has a pod and an address, and answers there")
   func ingressHealth() async throws {
     let bench = try ControllerBench(.ingress)

@@ -1,3 +1,4 @@
+import ControllerLoop
 import FakeKubernetes
 import KubernetesObjects
 import Membership
@@ -135,6 +136,93 @@ extension ControllerCase {
     for secret in try bench.api.objects(KeySecret.all) {
       #expect(bench.orders[0].filled(secret, with: [:], valid: 1...2) == nil)
     }
+  }
+
+  @Test("A host in several namespaces gets its certificates once the operator allows that")
+  func sharedHost() async throws {
+    let bench = try await certifiedShop()
+    try bench.addSite("login", in: "sso", hosts: ["shop.example"])
+    try await bench.wait(for: "the advice") {
+      bench.group.alerts.contains { $0.fix.hasSuffix("muster set acme.shared-hosts=shop.example") }
+    }
+    bench.host.state.settings["acme.shared-hosts"] = "shop.example"
+    try await bench.wait(for: "the certificate") { bench.certified("sso/login-tls") != nil }
+  }
+
+  @Test("The end of a brought certificate is announced, and the advised handover deletes nothing")
+  func broughtCertificate() async throws {
+    let bench = try await certifiedShop()
+    var brought = KeySecret(named: "own-tls", in: "shop")
+    brought.type = "Opaque"
+    try bench.api.put(brought)
+    let version = try #require(bench.api[KeySecret.self, "shop/own-tls"]).metadata.resourceVersion
+    let now = bench.clock.wall.milliseconds / 1000
+    bench.host.state.results[
+      .readCertificate(ofSecret: "own-tls", namespace: "shop", version: version)] =
+      .success(.validity(now...now + 90 * day))
+    try await bench.settle()
+    try bench.addSite("own", hosts: ["own.example"])
+    try await bench.pass(days: 50)
+    #expect(bench.alerts == [])
+    try await bench.pass(days: 27)
+    try await bench.wait(for: "the alert") {
+      bench.group.alerts.contains {
+        $0.isOne(of: "certificate-end") && $0.subject == "shop/own-tls"
+      }
+    }
+    try bench.api.edit(KeySecret.self, "shop/own-tls") {
+      $0.metadata.annotations["muster/take-over"] = "true"
+    }
+    try await bench.wait(for: "the certificate") { bench.certified("shop/own-tls") != nil }
+    let secret = try #require(bench.api[KeySecret.self, "shop/own-tls"])
+    #expect(secret.type == "Opaque" && !secret.metadata.isHandedOver)
+    #expect(!bench.api.writes.contains { $0.hasPrefix("delete secrets") })
+  }
+
+  @Test("A site whose redirect would lead to itself has none, also while it does not answer")
+  func redirectLoop() async throws {
+    let bench = try ControllerBench(.certificates)
+    let check = Errand.findRedirectLoop(host: "shop.example")
+    bench.host.state.results[check] = .success(.redirectLoop(true))
+    bench.start()
+    try await bench.wait(for: "the notice") { bench.alerts.contains { $0.contains("a proxy") } }
+    bench.host.state.results[check] = .success(.redirectLoop(nil))
+    try await bench.pass(days: 1)
+    #expect(!bench.api.writes.contains("create ingresses muster-redirect"))
+    bench.host.state.results[check] = nil
+    try await bench.pass(days: 1)
+    #expect(ControllerCase.certificates.isDone(bench) && bench.alerts == [])
+  }
+
+  @Test("With a trusted proxy, only a rule that asks for its header redirects")
+  func trustedProxy() async throws {
+    let bench = try await certifiedShop()
+    try bench.api.put(ConfigMap.managed("muster-ingress", in: "kube-system"))
+    var files: [String] {
+      Array((bench.api[ConfigMap.self, "kube-system/muster-ingress"]?.data ?? [:]).values)
+    }
+    let flag = "traefik.entryPoints.web.forwardedHeaders.trustedIPs"
+    bench.host.state.settings[flag] = "10.0.0.50"
+    try await bench.settle()
+    #expect(!ControllerCase.certificates.isDone(bench))
+    #expect(files.contains { $0.contains("(Host(`shop.example`)) && !HeaderRegexp") })
+    bench.host.state.settings[flag] = nil
+    try await bench.settle()
+    #expect(ControllerCase.certificates.isDone(bench) && files == [])
+  }
+
+  @Test("Orders by DNS-01 run one at a time", arguments: [true, false])
+  func oneAtATime(usesDNS: Bool) async throws {
+    let bench = try ControllerBench(.certificates)
+    bench.host.state.settings["acme.dns"] = usesDNS ? "duckdns" : nil
+    // No order ends.
+    bench.host.state.authority = { _ in throw Failure("it takes long") }
+    try bench.addSite("blog", hosts: ["blog.example"])
+    bench.start()
+    try await bench.wait(for: "both notices") {
+      bench.alerts.count { $0.contains("has no new") } == 2
+    }
+    #expect(Set(bench.orders).count == (usesDNS ? 1 : 2))
   }
 
   @Test(

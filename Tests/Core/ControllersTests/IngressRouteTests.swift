@@ -21,9 +21,33 @@ extension Ingress {
   }
 }
 
+extension Ingress {
+  fileprivate var priority: Int? { self[router: "priority"].flatMap { Int($0) } }
+
+  /// Returns it with the class `nginx`, and with annotations for that.
+  fileprivate func forNginx(_ annotations: [String: String] = [:]) -> Ingress {
+    var ingress = self
+    ingress.spec.ingressClassName = "nginx"
+    for (key, value) in annotations { ingress.metadata.annotations[Self.nginxPrefix + key] = value }
+    return ingress
+  }
+}
+
+extension IngressPath {
+  /// Takes the first path of an Ingress.
+  fileprivate init(
+    _ ingress: Ingress, _ treatment: Treatment = .none, beside others: [Ingress] = []
+  ) {
+    let rule = ingress.spec.rules[0]
+    self.init(
+      rule.paths[0], on: rule.host, of: ingress, ingress.className == "nginx" ? .nginx : .standard,
+      treatment, nginx: NginxRules(others + [ingress], KubernetesSetup()))
+  }
+}
+
 extension ControllerBench {
   func enableIngress() throws {
-    host.state.members[0] = FakeHost.member(1, release: "0.5.0")
+    host.state.members[0] = FakeHost.member(1, release: "0.6.0")
     host.state.settings["ingress"] = "on"
     try api.put(Service(named: "web", in: "shop"), with: #"{"spec": {"ports": [{"port": 80}]}}"#)
   }
@@ -61,19 +85,65 @@ extension ControllerCase {
     for host in hosts {
       for (path, type) in places where Bool.random(using: &random) {
         let ingress = Ingress("\(paths.count)", hosts: [host], path: path, type: type)
-        paths.append(
-          IngressPath(
-            ingress.spec.rules[0].paths[0], on: host, of: ingress, .standard, isDenied: false))
+        paths.append(IngressPath(ingress))
       }
     }
     let copies = RouteRanking(paths.shuffled(using: &random)).copies
     let priorities = paths.map { path in
-      let copy = copies.first {
+      let own = copies.filter {
         $0.metadata.annotations["muster/for"] == path.ingress.metadata.name
       }
-      return copy?[router: "priority"].flatMap { Int($0) } ?? path.usualPriority
+      return own.compactMap(\.priority).max() ?? path.usualPriority
     }
     #expect(priorities == Set(priorities).sorted())
+  }
+
+  @Test("The denial of a pattern has that pattern, and no alias that is another site's host")
+  func narrowDenial() throws {
+    let shop = Ingress("shop", hosts: ["shop.example"]).forNginx()
+    let board = Ingress(
+      "board", hosts: ["a.example"], path: "/board(/|$)(.*)", type: IngressPath.freeType
+    )
+    .forNginx(["rewrite-target": "/$2", "server-alias": "b.example,shop.example"])
+    let denial = try #require(
+      RouteRanking([IngressPath(board, .denied, beside: [shop])]).denials.first)
+    #expect(denial.spec.rules.map(\.host) == ["a.example", "b.example"])
+    #expect(denial.spec.rules[0].paths.map(\.path) == ["/{0}(?i)^/board(/|$)(.*)"])
+    #expect(denial[router: "pathmatcher"] == "PathRegexp")
+  }
+
+  @Test(
+    "A denial stands strictly between a protected path and the rule that would get its requests",
+    arguments: ["/a", "/admin", "/metrics", "/administration"], ["Prefix", "Exact"])
+  func standingDenial(path: String, type: String) throws {
+    var admin = Ingress("admin", hosts: ["shop.example"], path: path, type: type)
+    admin[router: "middlewares"] = "shop-password@kubernetescrd"
+    let (guarded, open) = (
+      IngressPath(admin, .guarded), IngressPath(Ingress("shop", hosts: ["shop.example"]))
+    )
+    #expect(RouteRanking([guarded]).denials == [])
+    let ranking = RouteRanking([guarded, open])
+    let denial = try #require(ranking.denials.first?.priority)
+    #expect(open.usualPriority < denial)
+    #expect(denial < ranking.copies.first?.priority ?? guarded.usualPriority)
+  }
+
+  @Test("A protected path of the class nginx that loses is closed only where it loses")
+  func protectedLoser() {
+    let site = Ingress("site", hosts: ["a.io"]).forNginx(["auth-url": "http://sso"])
+    let grafana = Ingress("grafana", hosts: [""], path: "/grafana")
+    let ranking = RouteRanking([IngressPath(site, .guarded), IngressPath(grafana)])
+    #expect(
+      ranking.denials.flatMap(\.spec.rules).map { $0.host + $0.paths[0].path } == ["a.io/grafana"])
+    #expect(ranking.losers.map(\.effect) == [.isDenied])
+  }
+
+  @Test("No denial for a part of a site costs the rest its client certificates")
+  func clientCertificates() {
+    let site = Ingress("site", hosts: ["a.io"]).forNginx(["auth-tls-secret": "shop/clients"])
+    let others = ["/", "/grafana"].map { IngressPath(Ingress("any", hosts: [""], path: $0)) }
+    let denials = RouteRanking([IngressPath(site, .guarded)] + others).denials
+    #expect(denials.map(\.entryPoints) == [["web"], ["web"]])
   }
 
   @Test(
@@ -90,7 +160,8 @@ extension ControllerCase {
       bench.api.writes.contains { $0.hasPrefix("create events") }
     }
     try await bench.settle()
-    #expect(bench.alerts.contains { $0.contains(isNew ? "answers with 403" : "open to anybody") })
+    #expect(
+      bench.alerts.contains { $0.contains(isNew ? "denies its requests" : "open to anybody") })
     #expect(
       try bench.ownRoutes("deny").flatMap(\.spec.rules).map(\.host)
         == (isNew ? ["vault.example"] : []))
@@ -123,7 +194,7 @@ extension ControllerCase {
   }
 
   @Test(
-    "A path is closed exactly if Traefik would drop its protection",
+    "A path is closed exactly if Traefik would serve it without its protection",
     arguments: [
       ("nginx", "own", ["auth-type": "basic", "auth-secret": "auth"], false),
       ("nginx", "own", ["auth-type": "basic", "auth-secret": "htpasswd"], true),
@@ -131,17 +202,34 @@ extension ControllerCase {
       ("nginx", "own", ["auth-tls-secret": "shop/ca.crt"], false),
       ("nginx", "own", ["auth-tls-secret": "shop/none"], true),
       ("nginx", "shop", ["auth-tls-secret": "shop/ca.crt"], true),
-      ("nginx", "own", ["server-snippet": "deny all;"], true),
+      ("nginx", "*", ["auth-tls-secret": "shop/ca.crt"], true),
+      ("nginx", "own", ["ssl-passthrough": "true"], false),
+      ("nginx", "own", ["ssl-passthrough": "true", "allowlist-source-range": "10.0.0.0/8"], true),
       ("traefik", "own", ["router.tls.options": "shop-strict@kubernetescrd"], false),
       ("traefik", "shop", ["router.tls.options": "shop-strict@kubernetescrd"], true),
-      ("traefik", "own", ["router.middlewares": "shop-auth@kubernetescrd"], true),
-      ("traefik", "own", ["router.middlewares": "auth@file"], true),
     ])
   func protections(className: String, host: String, annotations: [String: String], isClosed: Bool)
     async throws
   {
     let bench = try await bench(with: annotations, in: className, on: host + ".example")
     #expect(try bench.ownRoutes("deny").count == (isClosed ? 1 : 0))
+  }
+
+  @Test(
+    "An Ingress that Traefik drops is named, and its requests reach no other rule",
+    arguments: [
+      ("nginx", ["server-snippet": "deny all;"]),
+      ("traefik", ["router.middlewares": "shop-auth@kubernetescrd"]),
+      ("traefik", ["router.middlewares": "auth@file"]),
+    ])
+  func dropped(className: String, annotations: [String: String]) async throws {
+    let bench = try await bench(with: annotations, in: className, on: "shop.example")
+    #expect(try bench.ownRoutes("guard").isEmpty)
+    try bench.api.put(Ingress("shop", hosts: ["shop.example"]))
+    try await bench.wait(for: "the denial") { try bench.ownRoutes("guard").count == 1 }
+    try await bench.wait(for: "the alert") {
+      bench.alerts.contains { $0.contains("shop/vault is not served") }
+    }
   }
 
   @Test(

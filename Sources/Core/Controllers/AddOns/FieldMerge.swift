@@ -6,7 +6,9 @@ import KubernetesObjects
 /// element of a list goes by its name, and an argument by its flag.
 struct FieldMerge {
   /// What the API server fills in is no edit.
-  private static let serverDefaults: JSONValue = ["terminationMessagePolicy": "File"]
+  private static let serverDefaults: JSONValue = [
+    "terminationMessagePolicy": "File", "successThreshold": 1,
+  ]
 
   /// The fields that muster would change, and that somebody has given another value.
   private(set) var conflicts: [String] = []

@@ -14,36 +14,68 @@ struct CertificateController: Controller {
     let setup = pass.cluster.setup
     guard setup.expected(.ingress) != nil else { return }
     let stored = pass.list(ConfigMap.allManaged(for: Self.purpose, in: AddOnObjects.namespace))
-    let own = pass.list(KeySecret.allManaged(for: Self.purpose))
+    let own = pass.list(CertificateOrder.secrets)
     guard let ingresses = pass.list(Ingress.all), let stored, let own else { return }
     var plan = CertificatePlan(stored, pass)
     var routes: [Ingress] = []
-    if setup.has(.ingress), setup[\.acmeEmail] != nil || !own.isEmpty {
-      guard let secrets = pass.list(Secret.all),
-        let providers = IngressProviders(isWanted: true, &pass),
-        let wishes = CertificateWishes(ingresses, providers, &pass)
-      else { return }
-      plan.problems = wishes.problems
-      for wish in wishes.all {
-        let issued = own[wish.fullName].flatMap(DeliveredCertificate.init)
-        let earlier = wish.ingress.spec.tls.map(\.secretName).prefix { $0 != wish.secret }
-        if issued != nil, earlier.contains(where: { secrets["\(wish.namespace)/\($0)"] == nil }) {
-          routes.append(Self.loader(of: wish))
-        }
-        if issued != nil || secrets[wish.fullName] == nil {
-          plan.serve(wish, among: wishes, having: issued, &pass)
-        }
-      }
+    if setup.has(.ingress) {
+      guard let providers = IngressProviders(isWanted: true, &pass) else { return }
+      routes = serve(ingresses, own: own, providers, &plan, &pass)
     }
+    routes += plan.redirects.plan(among: ingresses, &plan.problems, &pass)
+    // A redirect must not go because a list is not known.
+    guard pass.isComplete else { return }
     plan.followOrders(&pass)
-    let challenged = setup[\.acmeDNS] == nil ? plan.orderedNames : []
     ChallengeRoute.keepService(if: setup.has(.ingress) && setup[\.acmeEmail] != nil, &pass)
-    routes += [
-      ChallengeRoute.ingress(for: challenged), Self.redirect(of: plan.redirected.sorted()),
-    ]
+    if setup[\.acmeDNS] == nil { routes += ChallengeRoute.ingresses(for: plan.orderedNames(&pass)) }
     OwnRoutes.keep(
       routes.filter { !$0.spec.rules.isEmpty }, for: Self.purpose, among: ingresses, &pass)
     notices.report(plan.problems, &pass)
+  }
+
+  /// Plans for each Secret that Traefik is to serve, and returns the Ingresses that this takes.
+  private func serve(
+    _ ingresses: ObjectList<Ingress>, own: ObjectList<KeySecret>, _ providers: IngressProviders,
+    _ plan: inout CertificatePlan, _ pass: inout ControllerPass
+  ) -> [Ingress] {
+    var unattended = ServedSecrets(ingresses, providers, &pass).names
+    guard !unattended.isEmpty, let secrets = pass.list(Secret.all),
+      let wishes = CertificateWishes(ingresses, providers, &pass)
+    else { return [] }
+    var routes: [Ingress] = []
+    let isInUse = pass.cluster.setup[\.acmeEmail] != nil || !own.isEmpty
+    if isInUse { plan.problems = wishes.problems }
+    for wish in wishes.all where isInUse {
+      let issued = own[wish.fullName].flatMap(DeliveredCertificate.init)
+      let earlier = wish.ingress.spec.tls.map(\.secretName).prefix { $0 != wish.secret }
+      if issued != nil, earlier.contains(where: { secrets["\(wish.namespace)/\($0)"] == nil }) {
+        routes.append(Self.loader(of: wish))
+      }
+      if issued == nil, let secret = secrets[wish.fullName], !secret.metadata.isHandedOver {
+        if !providers.has(CertificateWishes.certManager), secret.isFromCertManager {
+          plan.problems.append(Self.lackOfRenewal(of: secret, for: wish, pass))
+        }
+        continue
+      }
+      plan.serve(wish, among: wishes, having: issued, &pass)
+      if issued != nil { unattended.remove(wish.fullName) }
+    }
+    let wished = Set(wishes.all.map(\.fullName))
+    for secret in unattended.sorted().compactMap({ secrets[$0] }) {
+      let isWished = wished.contains(secret.fullName) && !secret.metadata.isHandedOver
+      ServedSecrets.announceEnd(of: secret, isWished: isWished, &pass)
+    }
+    return routes
+  }
+
+  private static func lackOfRenewal(
+    of secret: Secret, for wish: CertificateWish, _ pass: ControllerPass
+  ) -> IngressProblem {
+    IngressProblem(
+      of: wish.ingress,
+      "has a certificate in \(wish.secret) that nothing renews, since cert-manager is not "
+        + "installed",
+      fix: ServedSecrets.handover(of: secret, pass))
   }
 
   /// Traefik reads the Secrets of an Ingress only up to the first one that is missing.
@@ -55,29 +87,34 @@ struct CertificateController: Controller {
     ingress.spec.tls = [.init(hosts: [], secretName: wish.secret)]
     return ingress
   }
+}
 
-  private static func redirect(of hosts: [String]) -> Ingress {
-    var ingress = OwnRoutes.route(
-      "muster-redirect", for: purpose, hosts: hosts, .init("/", to: OwnRoutes.noBackend),
-      priority: OwnRoutes.highPriority)
-    ingress[router: "entrypoints"] = "web"
-    ingress[router: "middlewares"] = "https@file"
-    return ingress
+extension Secret {
+  fileprivate var isFromCertManager: Bool {
+    metadata.annotations.keys.contains { $0.hasPrefix("cert-manager.io/") }
   }
 }
 
 /// Leads the requests of HTTP-01 to the leader's cluster port, which needs no rule in a firewall.
-/// Only the names of a running order have that route.
+/// The route exists only during an order.
 private enum ChallengeRoute {
   private static let name = "muster-acme"
 
-  static func ingress(for hosts: [String]) -> Ingress {
+  static func ingresses(for hosts: [String]) -> [Ingress] {
+    guard !hosts.isEmpty else { return [] }
+    // The authority follows a proxy's redirect to HTTPS. That route has no host, since that would
+    // cost the host its TLS options, like client certificates.
+    return [
+      route(name, on: "web", hosts: hosts), route(name + "-tls", on: "websecure", hosts: [""]),
+    ]
+  }
+
+  private static func route(_ title: String, on entryPoint: String, hosts: [String]) -> Ingress {
     let path = Ingress.Path(CertificateOrder.challengePath, to: .init(service: name, port: 443))
     var ingress = OwnRoutes.route(
-      name, for: CertificateController.purpose, hosts: hosts, path,
+      title, for: CertificateController.purpose, hosts: hosts, path,
       priority: OwnRoutes.highPriority + 1)
-    // A route for HTTPS would cost the host its TLS options, like client certificates.
-    ingress[router: "entrypoints"] = "web"
+    ingress[router: "entrypoints"] = entryPoint
     return ingress
   }
 

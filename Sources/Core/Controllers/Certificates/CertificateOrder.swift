@@ -6,6 +6,9 @@ package struct CertificateOrder: Hashable, Sendable {
   /// Where the ingress answers the challenges of HTTP-01.
   package static let challengePath: String = "/.well-known/acme-challenge"
 
+  /// With this annotation, the owner of a Secret lets muster replace its certificate.
+  static let handoverAnnotation = "muster/take-over"
+
   package let namespace: String
   package let secret: String
   package let names: [String]
@@ -17,21 +20,47 @@ package struct CertificateOrder: Hashable, Sendable {
   package static let ingress: ObjectQuery<Service> = Service.named(
     IngressController.objectName, in: AddOnObjects.namespace)
 
+  /// Returns an order that is never sent, for a trial of the settings.
+  package static func trial(at directory: String) -> Self {
+    Self(namespace: "", secret: "", names: ["trial.muster.invalid"], directory: directory, time: 0)
+  }
+
+  /// Finds the Secrets that muster has filled.
+  package static let secrets: ObjectQuery<KeySecret> = KeySecret.allManaged(
+    for: CertificateController.purpose)
+
+  /// Returns the names of those Secrets whose certificates an authority would have to replace.
+  package static func replaced(among secrets: [KeySecret], by directory: String) -> [String] {
+    secrets.filter { DeliveredCertificate($0).map { $0.directory != directory } == true }
+      .map(\.fullName)
+  }
+
   /// Returns the Secret with a new certificate; nil if the existing one is somebody else's.
   /// - Parameter data: `tls.crt` and `tls.key`, in Base64.
   package func filled(
     _ existing: KeySecret?, with data: [String: String], valid: ClosedRange<Int64>
   ) -> KeySecret? {
-    guard existing.map({ DeliveredCertificate($0) != nil }) ?? true else { return nil }
-    var new =
-      existing ?? KeySecret.managed(secret, in: namespace, for: CertificateController.purpose)
-    new.type = "kubernetes.io/tls"
+    guard existing.map({ DeliveredCertificate($0) != nil || $0.metadata.isHandedOver }) ?? true
+    else { return nil }
+    let fresh = KeySecret.managed(secret, in: namespace, for: CertificateController.purpose)
+    var new = existing ?? fresh
+    // The type of a Secret cannot change.
+    if existing == nil { new.type = "kubernetes.io/tls" }
+    new.metadata.labels.merge(fresh.metadata.labels) { _, own in own }
+    new.metadata.annotations[Self.handoverAnnotation] = nil
     new.data.merge(data) { _, own in own }
     let words =
       [DeliveredCertificate.seal(of: new), directory, "\(valid.lowerBound)", "\(valid.upperBound)"]
       + names
     new.metadata.annotations[DeliveredCertificate.annotation] = words.joined(separator: " ")
     return new
+  }
+}
+
+extension ObjectMetadata {
+  /// Whether muster may replace the certificate in a Secret that it has not made.
+  var isHandedOver: Bool {
+    annotations[CertificateOrder.handoverAnnotation].flatMap(TypedValue.truth) == true
   }
 }
 

@@ -4,11 +4,11 @@ import Projections
 
 /// One pass of the `CertificateController`: which orders begin and end, and what is missing.
 struct CertificatePlan {
-  /// The time of day can jump, so no wait is longer.
-  private static let longestWait: Int64 = 300
+  /// The route of a challenge outlasts a failed order, since the other names follow at once.
+  private static let routeRetention: Int64 = 60
 
   var problems: [IngressProblem] = []
-  private(set) var redirected: Set<String> = []
+  private(set) var redirects = Redirects()
   private let setup: KubernetesSetup
   private let now: Int64
   private let stored: ObjectList<ConfigMap>
@@ -35,12 +35,16 @@ struct CertificatePlan {
     }
   }
 
-  /// The names of the orders that run.
-  var orderedNames: [String] {
-    Set(records.values.filter { $0.term != nil }.flatMap(\.names)).sorted()
+  /// Returns the names of the orders that run, or have just failed.
+  func orderedNames(_ pass: inout ControllerPass) -> [String] {
+    let recent = records.values.filter { record in
+      record.term != nil
+        || !record.problem.isEmpty && !pass.hasCome(record.order.time + Self.routeRetention)
+    }
+    return Set(recent.flatMap(\.names)).sorted()
   }
 
-  /// Plans for a Secret that is missing, or muster's own.
+  /// Plans for a Secret that is missing, muster's own, or handed over.
   mutating func serve(
     _ wish: CertificateWish, among wishes: CertificateWishes, having issued: DeliveredCertificate?,
     _ pass: inout ControllerPass
@@ -51,14 +55,17 @@ struct CertificatePlan {
     let names = permittedNames(of: wish, among: wishes, holding: Set(held.keys), pass)
     // A Secret may come back by an undo, long after its record has gone.
     let secured = Set(held.keys).union(names.filter { issued?.names.contains($0) == true })
-    redirected.formUnion(wish.redirected.filter { HostName.covers(secured, $0) })
+    let expected = secured.union(names)
+    let redirected = wish.redirected.filter { HostName.covers(expected, $0.key) }
+    redirects.wanted.merge(redirected) { first, _ in first }
+    redirects.secured.formUnion(wish.redirected.keys.filter { HostName.covers(secured, $0) })
     if setup[\.acmeEmail] != nil, var record = order(names, for: wish, having: issued, &pass) {
       // The other names do not wait for a bad one.
       while record.term == nil, record.blamed.contains(where: record.names.contains) {
         let rest = record.names.filter { !record.blamed.contains($0) }
         // One bad minute must not cost a name the certificate that it has.
         if let issued, record.blamed.contains(where: issued.names.contains),
-          !hasCome(issued.alarm, &pass)
+          !pass.hasCome(issued.alarm)
         {
           break
         }
@@ -66,7 +73,7 @@ struct CertificatePlan {
         record = next
       }
     }
-    guard let issued, !secured.isEmpty, hasCome(issued.alarm, &pass) else { return }
+    guard let issued, pass.hasCome(issued.alarm) else { return }
     let verb = now < issued.end ? "ends" : "has ended"
     pass.alerts.append(
       Alert(
@@ -98,14 +105,19 @@ struct CertificatePlan {
     for name in wildcards + wish.names.subtracting(wildcards).sorted()
     where !HostName.covers(names, name) {
       // A later Ingress of another namespace stops no renewal. kube-system is the operator's.
-      let isEntitled = held.contains(name) || wish.namespace == AddOnObjects.namespace
+      let shared = setup[\.acmeSharedHosts]
+      let isEntitled =
+        held.contains(name) || wish.namespace == AddOnObjects.namespace || shared.contains(name)
       if !isEntitled,
         let other = wishes.namespaces(serving: name).subtracting([wish.namespace]).min()
       {
         problems.append(
           wish.problem(
             "the namespace \(other) serves that host", for: [name],
-            fix: "take it out of one of them: \(edit)"))
+            fix: name.hasPrefix("*")
+              ? "ask for the wildcard with an Ingress in kube-system, and take it out here: \(edit)"
+              : "if that is intended: muster set acme.shared-hosts="
+                + (shared + [name]).joined(separator: ",")))
       } else if name.hasPrefix("*"), setup[\.acmeDNS] == nil {
         problems.append(
           wish.problem(
@@ -128,7 +140,7 @@ struct CertificatePlan {
     let fitting = issued.flatMap {
       $0.directory == setup.acmeDirectory && Set($0.names).isSuperset(of: names) ? $0 : nil
     }
-    guard !names.isEmpty, hasCome(fitting?.renewal ?? 0, &pass) else { return nil }
+    guard !names.isEmpty, pass.hasCome(fitting?.renewal ?? 0) else { return nil }
     var record = OrderRecord(
       namespace: wish.namespace, secret: wish.secret, names: names, directory: setup.acmeDirectory)
     record = records[record.name] ?? record
@@ -141,7 +153,9 @@ struct CertificatePlan {
     ]).fingerprint
     let next = pacing.nextTime(
       of: record, circumstances: circumstances, renewing: fitting?.lifetime)
-    if record.term == nil, hasCome(next, &pass), pacing.admit(record) {
+    if record.term == nil, pass.hasCome(next),
+      pacing.admit(record, isAlone: setup[\.acmeDNS] != nil)
+    {
       record.begin(at: now, term: pass.cluster.term, circumstances: circumstances)
       write(record, &pass)
     }
@@ -149,15 +163,20 @@ struct CertificatePlan {
     let outlook = isWaiting ? "muster tries again at \(Self.text(next))" : "wait for the order"
     if !record.problem.isEmpty {
       let retry = "\(pass.command("annotate", wish.ingress)) --overwrite muster/retry=$(date +%s)"
+      // No annotation ends the wait for a limit.
+      let soonest = pacing.nextTime(of: record, circumstances: "", renewing: fitting?.lifetime)
       problems.append(
         wish.problem(
           record.problem, for: record.blamed.isEmpty ? names : record.blamed,
-          fix: "remove that cause; \(outlook). To try sooner: \(retry)"))
+          fix: "remove that cause; \(outlook)" + (soonest < next ? ". To try sooner: \(retry)" : "")
+        ))
     } else if isWaiting, next - now > 60 {
       problems.append(
         wish.problem("the authority's limits allow no further order yet", for: names, fix: outlook))
-    } else if fitting == nil, hasCome((record.attempts.last?.time ?? 0) + 15, &pass) {
-      problems.append(wish.problem("it is being ordered", for: names, fix: outlook))
+    } else if fitting == nil, pass.hasCome((record.attempts.last?.time ?? 0) + 15) {
+      let isQueued = record.term == nil && !isWaiting
+      let state = isQueued ? "it waits for other orders" : "it is being ordered"
+      problems.append(wish.problem(state, for: names, fix: outlook))
     }
     return record
   }
@@ -168,7 +187,7 @@ struct CertificatePlan {
       var record = OrderRecord(object.data, at: now)
       guard let term = record.term, record.name == object.metadata.name else {
         if !needed.contains(object.metadata.name),
-          hasCome(record.order.time + OrderRecord.week, &pass)
+          pass.hasCome(record.order.time + OrderRecord.week)
         {
           pass.change("delete the ConfigMap \(object.fullName)", .write(.delete, object))
         }
@@ -197,12 +216,6 @@ struct CertificatePlan {
       new.data = record.data
       pass.change(action, .write(.create, new))
     }
-  }
-
-  /// Returns whether a time of day has come. If not, there is another pass by then.
-  private func hasCome(_ time: Int64, _ pass: inout ControllerPass) -> Bool {
-    if now < time { pass.wake(at: pass.now + .seconds(min(time - now, Self.longestWait))) }
-    return now >= time
   }
 
   private static func text(_ time: Int64) -> String { Timestamp(milliseconds: time * 1000).rfc3339 }

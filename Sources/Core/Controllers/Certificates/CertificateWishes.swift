@@ -6,8 +6,8 @@ struct CertificateWish {
   let ingress: Ingress
   let secret: String
   var names: Set<String> = []
-  /// The hosts whose requests are to go to HTTPS once they have a certificate.
-  var redirected: Set<String> = []
+  /// The hosts that redirect to HTTPS once they have a certificate, with an Ingress of each.
+  var redirected: [String: Ingress] = [:]
   /// The annotations `muster/retry`, whose change ends a back-off.
   var retries = ""
 
@@ -23,7 +23,7 @@ struct CertificateWish {
 /// Which certificates the Ingresses ask muster for, and which names each namespace may have.
 struct CertificateWishes {
   static let nameLimit = 100
-  private static let certManager = "certificates.cert-manager.io"
+  static let certManager = "certificates.cert-manager.io"
 
   private(set) var all: [CertificateWish] = []
   private(set) var problems: [IngressProblem] = []
@@ -57,7 +57,9 @@ struct CertificateWishes {
         let hosts = ingress.spec.rules.map(\.host).filter { !$0.isEmpty }
         wish.names.formUnion(tls.hosts.isEmpty ? hosts : tls.hosts)
         // The provider for nginx redirects by itself.
-        if provider == .standard, ingress.wantsRedirect { wish.redirected.formUnion(hosts) }
+        if provider == .standard, ingress.wantsRedirect {
+          for host in hosts { wish.redirected[host] = ingress }
+        }
         wish.retries += ingress.metadata.annotations["muster/retry"] ?? ""
         wishes[wish.fullName] = wish
       }

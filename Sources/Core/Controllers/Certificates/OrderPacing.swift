@@ -32,8 +32,10 @@ struct OrderPacing {
   }
 
   /// Takes a place among the running orders, and returns whether there was one.
-  mutating func admit(_ record: OrderRecord) -> Bool {
-    guard running.count < Self.runningLimit,
+  /// - Parameter isAlone: true for DNS-01. Some providers have one record for a whole zone, or
+  ///   rewrite the zone, so their orders would undo each other's challenges.
+  mutating func admit(_ record: OrderRecord, isAlone: Bool) -> Bool {
+    guard running.count < (isAlone ? 1 : Self.runningLimit),
       running.count(where: { $0.namespace == record.namespace }) < Self.runningLimitOfNamespace,
       running.allSatisfy({ Set($0.names).isDisjoint(with: record.names) })
     else { return false }

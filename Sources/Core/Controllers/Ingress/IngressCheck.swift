@@ -42,7 +42,10 @@ struct IngressCheck {
   func lackOfRoute(_ provider: IngressProviders.Provider, _ pass: inout ControllerPass)
     -> IngressProblem?
   {
-    if provider == .standard, let problem = ignoredField(pass) { return problem }
+    if provider == .standard, let problem = missingMiddleware(&pass) ?? ignoredField(pass) {
+      return problem
+    }
+    if provider == .nginx, let problem = ignoredByNginx(pass) { return problem }
     guard let services = pass.list(Service.all) else { return nil }
     let edit = pass.command("edit", ingress)
     for backend in ingress.spec.rules.flatMap(\.paths).map(\.backend)
@@ -72,8 +75,67 @@ struct IngressCheck {
     return nil
   }
 
+  func problem(with omission: NginxRules.Omission, _ pass: ControllerPass) -> IngressProblem {
+    switch omission {
+    case .snippet(let annotation):
+      return unserved(
+        "it has a \(annotation)",
+        fix:
+          "if it keeps nobody out, remove it: \(pass.command("annotate", ingress)) \(annotation)-")
+    case .pathType(let rule, let index):
+      let path = ingress.spec.rules[rule].paths[index]
+      let field = "/spec/rules/\(rule)/http/paths/\(index)/pathType"
+      let patch = #"[{"op":"replace","path":"\#(field)","value":"\#(IngressPath.freeType)"}]"#
+      return unserved(
+        "its path \(quoted(path.path)) is a pattern, and has the type \(path.pathType)",
+        fix: "\(pass.command("patch", ingress)) --type json -p '\(patch)'")
+    }
+  }
+
+  private func ignoredByNginx(_ pass: ControllerPass) -> IngressProblem? {
+    let paths = ingress.spec.rules.flatMap(\.paths).map(\.path)
+    if let path = paths.first(where: { path in
+      IngressGuard.lookarounds.contains { path.contains($0) }
+    }) {
+      return unserved(
+        "Traefik knows no lookahead or lookbehind, as in \(quoted(path))",
+        fix: "give the exception a rule of its own: \(pass.command("edit", ingress))")
+    }
+    guard ingress.isOn(nginx: "enable-modsecurity") else { return nil }
+    return IngressProblem(
+      of: ingress, "is served without ModSecurity, which Traefik lacks",
+      fix: "\(pass.command("annotate", ingress)) \(Ingress.nginxPrefix)enable-modsecurity-")
+  }
+
+  private func missingMiddleware(_ pass: inout ControllerPass) -> IngressProblem? {
+    let named = (ingress[router: "middlewares"].map(TypedValue.items) ?? []).filter { !$0.isEmpty }
+    guard let missing = named.first(where: { !exists($0, &pass) }) else { return nil }
+    let fix =
+      providers.hasMiddlewares
+      ? "name it as NAMESPACE-NAME@kubernetescrd. See: \(pass.kubectl) get middlewares -A"
+      : "\(pass.kubectl) apply -f \(IngressProviders.middlewareDefinitions)"
+    return unserved("there is no middleware \(quoted(missing))", fix: fix)
+  }
+
+  private func exists(_ middleware: String, _ pass: inout ControllerPass) -> Bool {
+    guard !middleware.hasSuffix("@file") else {
+      // The operator may have added files to that ConfigMap.
+      let maps = pass.list(
+        ConfigMap.named(IngressController.objectName, in: AddOnObjects.namespace))
+      let name = middleware.prefix { $0 != "@" }
+      let files = maps?.map(\.data.values) ?? []
+      return files.joined().contains { $0.contains("\(name):") || $0.contains(".\(name).") }
+    }
+    guard providers.hasMiddlewares, let all = pass.list(Manifest<Kinds.Middleware>.all) else {
+      return false
+    }
+    // Traefik's options choose what stands between the namespace and the name.
+    func words(_ name: String) -> [Substring] { name.split { "/.-_".contains($0) } }
+    return all.names.contains { words($0 + "@kubernetescrd") == words(middleware) }
+  }
+
   /// Returns nil if Traefik's flag has that value already.
-  func commandToSet(_ flag: String, _ value: Bool, _ pass: ControllerPass) -> String? {
+  private func commandToSet(_ flag: String, _ value: Bool, _ pass: ControllerPass) -> String? {
     let chosen = TraefikPod.chosenFlags(in: pass.cluster.setup)[flag]?.value
     return chosen.flatMap(TypedValue.truth) == value
       ? nil : "muster set \(SettingKey.traefik)\(flag)=\(value)"

@@ -36,34 +36,36 @@ package struct IngressController: Controller {
     ]
     objects.keep(
       Kinds.Service.self, named: objects.name, in: AddOnObjects.namespace, ["spec": service], &pass)
+    let query = Manifest<Kinds.DaemonSet>.named(objects.name, in: AddOnObjects.namespace)
     guard let providers = IngressProviders(isWanted: objects.isWanted, &pass),
-      let placement = Self.placement(&pass)
+      let sets = pass.list(query)
     else {
       return condition.note(nil, &pass)
     }
     providers.keepObjects(objects, &pass)
     OwnRoutes.keepObjects(objects.only(if: providers.isCurrent), &pass)
     let pod = TraefikPod(cluster: pass.cluster, providers: providers, objects: objects)
-    let found = objects.keepPods(pod.daemonSet(placement), earlier: pod.earlierDaemonSet, &pass)
+    let existing = sets.first { _ in true }?.body ?? .null
+    let placement = Self.placement(in: pass.cluster.setup, replacing: existing)
+    let fields = pod.daemonSet(placement, replacing: existing)
+    let found = objects.keepPods(fields, earlier: pod.earlierDaemonSet, &pass)
       .flatMap { finding(objects, pods: $0, &pass) }
     condition.note(found, &pass)
   }
 
-  /// Returns the fields of its pods that choose their nodes; nil while those are not known. They go
-  /// by names, since a kubelet can label its own Node.
-  private static func placement(_ pass: inout ControllerPass) -> JSONValue? {
+  /// Returns the fields of its pods that choose their nodes. They go by names, since a kubelet can
+  /// label its own Node.
+  private static func placement(in setup: KubernetesSetup, replacing existing: JSONValue)
+    -> JSONValue
+  {
     let mark = "muster/affinity"
-    let query = Manifest<Kinds.DaemonSet>.named(objectName, in: AddOnObjects.namespace)
-    guard let sets = pass.list(query) else { return nil }
-    var terms = pass.cluster.setup[\.ingressNodes].map { name -> JSONValue in
+    var terms = setup[\.ingressNodes].map { name -> JSONValue in
       ["matchFields": [["key": "metadata.name", "operator": "In", "values": [.string(name)]]]]
     }
     if terms.isEmpty {
-      guard
-        sets.contains(where: {
-          $0.body["spec"]["template"]["metadata"]["annotations"][mark] != .null
-        })
-      else { return [:] }
+      guard existing["spec"]["template"]["metadata"]["annotations"][mark] != .null else {
+        return [:]
+      }
       // An update cannot remove an affinity, so this one takes every node.
       terms = [["matchExpressions": [["key": "kubernetes.io/hostname", "operator": "Exists"]]]]
     }

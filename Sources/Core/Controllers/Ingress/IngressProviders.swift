@@ -27,6 +27,8 @@ struct IngressProviders {
 
   /// False while a server of release 0.4.0 may lead, which would put its own pods back.
   let isCurrent: Bool
+  /// True while a server of release 0.5.0 may lead, which would do the same.
+  let hasFifthRelease: Bool
   private let isOn: Bool
   let classes: ObjectList<Manifest<Kinds.IngressClass>>
   private var definitions = ObjectList<CustomResourceDefinition>()
@@ -38,6 +40,7 @@ struct IngressProviders {
   /// Returns nil while the objects are not known.
   init?(isWanted: Bool, _ pass: inout ControllerPass) {
     isCurrent = SettingTable.rows.ingressGuard.definition.obstacle(in: pass.cluster) == nil
+    hasFifthRelease = SettingTable.rows.acmeSharedHosts.definition.obstacle(in: pass.cluster) != nil
     isOn = isWanted
     guard let classes = pass.list(Manifest<Kinds.IngressClass>.all) else { return nil }
     self.classes = classes

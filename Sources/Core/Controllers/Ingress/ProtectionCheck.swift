@@ -1,20 +1,18 @@
 import KubernetesObjects
 import Membership
 
-/// Finds out whether Traefik would let strangers reach what an Ingress protects.
+/// Finds out whether Traefik would serve an Ingress without its protection.
 struct ProtectionCheck {
   /// Why a protection has no effect, and the cure.
   struct Gap {
     let reason: String
     let fix: String
-    /// Whether Traefik leaves out the route. Its requests then go to the next rule that matches.
-    var dropsRoute = false
   }
 
   private let providers: IngressProviders
   /// The TLS options that the routes of each host ask for.
   private var options: [String: Set<String>] = [:]
-  /// The full names of the Ingresses that answer with 403.
+  /// The full names of the Ingresses that have a denial.
   private var denied: Set<String> = []
 
   init(_ all: ObjectList<Ingress>, _ providers: IngressProviders) {
@@ -47,11 +45,13 @@ struct ProtectionCheck {
   {
     let check = IngressCheck(ingress: ingress, providers: providers)
     if let annotation = IngressGuard.ignoredAnnotation(of: ingress, by: provider) {
-      let fix = IngressGuard.className(for: annotation).map { check.changeOfClass(to: $0, pass) }
+      let fix = IngressGuard.className(for: annotation, of: ingress).map {
+        check.changeOfClass(to: $0, pass)
+      }
       let removal = "\(pass.command("annotate", ingress)) \(annotation)-"
       return Gap(
         reason: "its annotation \(annotation) has no effect",
-        fix: fix ?? "replace it with a middleware, and remove it: \(removal)")
+        fix: fix ?? "protect it in a way that its class knows, and remove that one: \(removal)")
     }
     // Traefik gives a host the default options if its routes disagree.
     if tlsOptions(of: ingress)?.isEmpty == false,
@@ -62,17 +62,33 @@ struct ProtectionCheck {
           "another Ingress serves \(rule.host) without its client certificates or TLS options",
         fix: "put all paths of that host into one Ingress")
     }
-    guard provider == .nginx else { return missingMiddleware(of: ingress, &pass) }
-    if let snippet = IngressGuard.snippets.first(where: {
-      ingress.metadata.annotations[$0]?.isEmpty == false
-    }),
-      let fix = check.commandToSet(
-        "providers.kubernetesingressnginx.allowsnippetannotations", true, pass)
+    guard provider == .nginx else { return nil }
+    if ingress[nginx: "auth-tls-secret"] != nil,
+      let rule = ingress.spec.rules.first(where: { isOpenToOtherHosts($0.host, of: ingress) })
     {
       return Gap(
-        reason: "it has a \(snippet)", fix: "if you trust all namespaces: \(fix)", dropsRoute: true)
+        reason: "Traefik asks for client certificates by the host's name, and its rule for "
+          + "\(rule.host.isEmpty ? "any host" : rule.host) also gets the requests of other hosts",
+        fix: "name each host in full: \(pass.command("edit", ingress))")
+    }
+    if ingress.isOn(nginx: "ssl-passthrough"),
+      !IngressGuard.protection(of: ingress).isEmpty
+    {
+      return Gap(
+        reason: "with ssl-passthrough, Traefik checks neither passwords nor addresses",
+        fix: "let Traefik end TLS: \(pass.command("annotate", ingress)) --overwrite "
+          + "\(Ingress.nginxPrefix)ssl-passthrough- \(Ingress.nginxPrefix)backend-protocol=HTTPS")
     }
     return unusablePassword(of: ingress, &pass) ?? unusableClientCA(of: ingress, &pass)
+  }
+
+  /// Returns whether a rule matches a host that has other TLS options.
+  private func isOpenToOtherHosts(_ host: String, of ingress: Ingress) -> Bool {
+    host.isEmpty
+      || host.hasPrefix("*")
+        && options.contains {
+          HostName.wildcard(above: $0.key) == host && $0.value != [ingress.fullName]
+        }
   }
 
   /// After any error, Traefik 3.7.1 asks for no password.
@@ -116,32 +132,5 @@ struct ProtectionCheck {
       return denied.contains(ingress.fullName) ? gap : nil
     }
     return keys.contains { $0 == key ?? $0 } ? nil : gap
-  }
-
-  private func missingMiddleware(of ingress: Ingress, _ pass: inout ControllerPass) -> Gap? {
-    let named = (ingress[router: "middlewares"].map(TypedValue.items) ?? []).filter { !$0.isEmpty }
-    guard let missing = named.first(where: { !exists($0, &pass) }) else { return nil }
-    let fix =
-      providers.hasMiddlewares
-      ? "name it as NAMESPACE-NAME@kubernetescrd. See: \(pass.kubectl) get middlewares -A"
-      : "\(pass.kubectl) apply -f \(IngressProviders.middlewareDefinitions)"
-    return Gap(reason: "there is no middleware \(quoted(missing))", fix: fix, dropsRoute: true)
-  }
-
-  private func exists(_ middleware: String, _ pass: inout ControllerPass) -> Bool {
-    guard !middleware.hasSuffix("@file") else {
-      // The operator may have added files to that ConfigMap.
-      let maps = pass.list(
-        ConfigMap.named(IngressController.objectName, in: AddOnObjects.namespace))
-      let name = middleware.prefix { $0 != "@" }
-      let files = maps?.map(\.data.values) ?? []
-      return files.joined().contains { $0.contains("\(name):") || $0.contains(".\(name).") }
-    }
-    guard providers.hasMiddlewares, let all = pass.list(Manifest<Kinds.Middleware>.all) else {
-      return false
-    }
-    return all.names.contains {
-      $0.split { "/.-".contains($0) }.joined(separator: "-") + "@kubernetescrd" == middleware
-    }
   }
 }

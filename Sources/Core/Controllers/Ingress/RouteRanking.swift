@@ -1,174 +1,235 @@
 import KubernetesObjects
-import Membership
 
-/// One path of an Ingress on one host.
-struct IngressPath {
-  let ingress: Ingress
-  let provider: IngressProviders.Provider
-  let host: String
-  let path: Ingress.Path
-  /// Whether its requests must get 403.
-  let isDenied: Bool
-  /// The priority that Traefik gives it.
-  private(set) var usualPriority = 0
-  private let segments: [Substring]
-
-  init(
-    _ path: Ingress.Path, on host: String, of ingress: Ingress,
-    _ provider: IngressProviders.Provider, isDenied: Bool
-  ) {
-    self.ingress = ingress
-    self.provider = provider
-    self.host = host
-    self.path = path
-    self.isDenied = isDenied
-    segments = path.path.split(separator: "/")
-    usualPriority = ownPriority ?? rule.utf8.count
-  }
-
-  private var isExact: Bool { path.pathType == "Exact" }
-
-  private var ownPriority: Int? {
-    guard provider == .standard, let number = ingress[router: "priority"].flatMap({ Int($0) }),
-      number != 0
-    else { return nil }
-    return min(number, Int.max / 2)
-  }
-
-  var isPattern: Bool {
-    guard provider == .nginx else {
-      return path.pathType == "ImplementationSpecific" && ingress[router: "pathmatcher"] != nil
-    }
-    return !isExact
-      && (ingress[nginx: "use-regex"] == "true" || ingress[nginx: "rewrite-target"] != nil)
-  }
-
-  /// Whether Kubernetes's order applies to it.
-  var isRanked: Bool { ownPriority == nil && !isPattern }
-
-  var hosts: [String] {
-    let aliases =
-      provider == .nginx && !host.isEmpty
-      ? TypedValue.items(ingress[nginx: "server-alias"] ?? "") : []
-    return [host] + aliases.filter { NodeName.rfc1123Error(String($0.trimmingPrefix("*."))) == nil }
-  }
-
-  /// As Traefik writes it. For a pattern, this text is longer than Traefik's.
-  private var rule: String {
-    let names = hosts.map { "Host('\($0)')" }.joined(separator: " || ")
-    let bare = path.path.hasSuffix("/") ? String(path.path.dropLast()) : path.path
-    let place =
-      isExact
-      ? "Path('\(path.path)')"
-      : bare.isEmpty && !isPattern
-        ? "PathPrefix('/')" : "(Path('\(bare)') || PathPrefix('\(bare)/'))"
-    let parts =
-      (host.isEmpty ? [] : [hosts.count > 1 ? "(\(names))" : names])
-      + (path.path.isEmpty ? [] : [place])
-    return parts.joined(separator: " && ")
-  }
-
-  /// A named host comes before a wildcard, then the longer path, then the exact one.
-  var rank: [Int] {
-    [host.isEmpty ? 0 : host.hasPrefix("*") ? 1 : 2, segments.count, isExact ? 1 : 0]
-  }
-
-  /// Returns whether some request matches both paths.
-  func overlaps(_ other: IngressPath) -> Bool {
-    if isExact, other.isExact { return path.path == other.path.path }
-    return !other.isExact && segments.starts(with: other.segments)
-      || !isExact && other.segments.starts(with: segments)
-  }
-}
-
+/// The routes that give each request to its most specific rule, and keep the requests of a
+/// protected rule from all others.
+///
 /// Traefik ranks routes by the length of their rules' text, so the prefix `/api` beats the exact
 /// `/api/login`. A priority holds for a whole Ingress. So each path that would lose gets a copy in
 /// an Ingress of its own, with a priority that is just high enough.
+///
+/// Traefik drops a route after any error, and the next rule then gets its requests. So a denial
+/// stands between a protected path and that rule. It answers only while the route is missing.
 struct RouteRanking {
+  /// A path that stays too low, since the provider for nginx takes no priority.
+  struct Loser {
+    enum Effect {
+      case losesRequests
+      /// A denial keeps its requests from the winner.
+      case isDenied
+      /// It gets its requests, but no denial fits between it and the other rule.
+      case lacksDenial
+    }
+
+    let path: IngressPath
+    let winner: IngressPath
+    let effect: Effect
+  }
+
+  private struct Route {
+    let path: IngressPath
+    let priority: Int
+    /// Whether muster has added it, for the standard provider.
+    let isAdded: Bool
+  }
+
   /// The paths of one namespace that are ranked, on one host and in all.
   private static let hostLimit = 100
   private static let namespaceLimit = 1000
+  /// The parts of one path that get routes of their own.
+  private static let partLimit = 8
 
   private(set) var copies: [Ingress] = []
-  /// The routes that answer in place of unprotected ones.
   private(set) var denials: [Ingress] = []
-  /// The paths that lose all the same, since the provider for nginx takes no priority.
-  private(set) var losers: [(path: IngressPath, winner: IngressPath)] = []
+  private(set) var losers: [Loser] = []
+  /// By host. Paths are placed in the order of their ranks.
+  private var placed: [String: [Route]] = [:]
 
   init(_ paths: [IngressPath]) {
-    var placed: [String: [(path: IngressPath, priority: Int)]] = [:]
     var counts: [[String]: Int] = [:]
     for path in paths.sorted(by: { $0.rank.lexicographicallyPrecedes($1.rank) }) {
       let namespace = path.ingress.metadata.namespace
       counts[[namespace], default: 0] += 1
       counts[[namespace, path.host], default: 0] += 1
-      var priority = path.usualPriority + (path.isDenied ? 1 : 0)
-      if path.isRanked, counts[[namespace], default: 0] <= Self.namespaceLimit,
+      let priority = path.usualPriority + (path.treatment == .denied ? 1 : 0)
+      if counts[[namespace], default: 0] <= Self.namespaceLimit,
         counts[[namespace, path.host], default: 0] <= Self.hostLimit
       {
-        let rivals = Set([path.host, HostName.wildcard(above: path.host), ""]).sorted().flatMap {
-          placed[$0] ?? []
-        }
-        let strongest = rivals.filter {
-          $0.priority >= priority && $0.path.rank != path.rank && $0.path.overlaps(path)
-        }.max { $0.priority < $1.priority }
-        if let strongest, path.provider == .nginx, !path.isDenied {
-          losers.append((path, strongest.path))
-        } else if let strongest {
-          priority = strongest.priority + 1
-        }
-        placed[path.host, default: []].append((path, priority))
-      }
-      if path.isDenied {
-        denials.append(Self.denial(of: path, priority: priority))
-      } else if priority != path.usualPriority {
-        copies.append(Self.copy(of: path, priority: priority))
+        rank(path, from: priority)
+      } else {
+        _ = addRoutes(for: path, from: priority, above: [])
       }
     }
   }
 
-  private static func name(_ kind: String, _ path: IngressPath) -> String {
-    let identity: JSONValue =
-      "\(path.ingress.fullName) \(path.host) \(path.path.pathType) \(path.path.path)"
-    return "muster-\(kind)-\(identity.fingerprint)"
+  private mutating func rank(_ path: IngressPath, from usual: Int) {
+    guard path.isRouted || path.treatment != .none else { return }
+    let rivals = routes(below: path).filter { Self.mustYield($0, to: path) }
+    var winners = rivals.filter { $0.path.shape.covers(path.shape) }
+    // A rule for any host can have a longer path. A higher priority for the whole path would take
+    // requests from other rules, so only that part gets one.
+    var longer = rivals.filter {
+      !path.shape.isSelective && !$0.path.shape.isSelective && !$0.path.shape.covers(path.shape)
+        && path.shape.covers($0.path.shape) && Self.threatens($0, path, at: usual)
+    }
+    if longer.count > Self.partLimit, path.provider == .standard {
+      winners += exchange(&longer, with: [])
+    }
+    let priority = place(path, from: usual, above: winners)
+    var seen: Set<String> = []
+    for rival in longer.prefix(Self.partLimit) where Self.threatens(rival, path, at: priority) {
+      let part = path.part(under: rival.path.shape)
+      guard seen.insert(part.identity).inserted else { continue }
+      _ = place(part, from: priority, above: rivals.filter { $0.path.shape.covers(part.shape) })
+    }
   }
 
-  private static func copy(of path: IngressPath, priority: Int) -> Ingress {
-    let original = path.ingress.metadata
+  /// Returns the priority at which the path gets its requests.
+  private mutating func place(_ path: IngressPath, from usual: Int, above rivals: [Route]) -> Int {
+    guard let route = addRoutes(for: path, from: usual, above: rivals) else { return usual }
+    for host in path.hosts { placed[host, default: []].append(route) }
+    return route.priority
+  }
+
+  /// Returns the route that gets the path's requests; nil if there is none.
+  private mutating func addRoutes(for path: IngressPath, from usual: Int, above rivals: [Route])
+    -> Route?
+  {
+    let winners = rivals.filter { Self.beats($0, path, at: usual) }
+    let above = winners.map { $0.priority + 1 }.max()
+    if path.treatment == .denied {
+      denials.append(path.denial(priority: above ?? usual))
+      return Route(path: path, priority: above ?? usual, isAdded: true)
+    }
+    var route = Route(path: path, priority: usual, isAdded: false)
+    if let above, path.provider == .standard {
+      // A guarded path leaves room for its denial.
+      route = Route(path: path, priority: above + (path.treatment == .none ? 0 : 1), isAdded: true)
+      copies.append(path.copy(priority: route.priority))
+    } else if let above {
+      // A selective pattern may match none of its requests.
+      let real = winners.filter { !$0.path.shape.isSelective }
+      if let stranger = real.last(where: { Self.exposes(path, to: $0) }) {
+        note(path, .isDenied, by: stranger)
+        denials.append(path.denial(priority: above))
+        return Route(path: path, priority: above, isAdded: true)
+      }
+      if let winner = real.last { note(path, .losesRequests, by: winner) }
+    }
+    if path.provider == .nginx,
+      let next = rivals.first(where: { Self.tiesWithDenial($0, of: path, at: usual) })
+    {
+      note(path, .lacksDenial, by: next)
+    }
+    guard let priority = standingPriority(below: route) else { return path.isRouted ? route : nil }
+    denials.append(path.denial(priority: priority, isStanding: true))
+    return path.isRouted ? route : Route(path: path, priority: priority, isAdded: true)
+  }
+
+  private mutating func note(_ path: IngressPath, _ effect: Loser.Effect, by winner: Route) {
+    if path.isRouted { losers.append(Loser(path: path, winner: winner.path, effect: effect)) }
+  }
+
+  /// Returns the priority of the denial that stands below a route; nil if it needs none.
+  ///
+  /// It is as low as it can be, so it closes no working site if Traefik ranks that a little lower.
+  private func standingPriority(below route: Route) -> Int? {
+    guard route.path.treatment == .guarded else { return nil }
+    let next = routes(below: route.path).filter {
+      Self.exposes(route.path, to: $0) && $0.priority < route.priority
+        && $0.path.shape.mayOverlap(route.path.shape)
+    }
+    return next.map(\.priority).max().map { min(max($0 + 1, 1), route.priority - 1) }
+  }
+
+  /// Returns the less specific routes on the hosts and entry points of a path.
+  private func routes(below path: IngressPath) -> [Route] {
+    let hosts = Set(path.hosts + path.hosts.map(HostName.wildcard(above:)) + [""])
+    return hosts.sorted().flatMap { placed[$0] ?? [] }.filter {
+      $0.path.rank != path.rank && !$0.path.entryPoints.isDisjoint(with: path.entryPoints)
+    }
+  }
+
+  /// Patterns keep Traefik's order, unless a protection or one of muster's routes is involved.
+  private static func mustYield(_ rival: Route, to path: IngressPath) -> Bool {
+    guard path.ownPriority == nil, rival.path.ownPriority == nil else { return false }
+    // A default backend has no rule that could be copied.
+    guard !path.host.isEmpty || !path.path.path.isEmpty else { return false }
+    return path.treatment != .none || rival.isAdded || path.isPlain && rival.path.isPlain
+  }
+
+  /// Returns whether a path with some priority has to rise above a rival.
+  private static func beats(_ rival: Route, _ path: IngressPath, at priority: Int) -> Bool {
+    let canRise = path.provider == .standard || !path.isRouted
+    return canRise ? threatens(rival, path, at: priority) : rival.priority >= priority
+  }
+
+  private static func threatens(_ rival: Route, _ path: IngressPath, at priority: Int) -> Bool {
+    rival.priority >= priority || tiesWithDenial(rival, of: path, at: priority)
+  }
+
+  /// At the same priority, a denial wins only against a route of the provider for nginx.
+  private static func tiesWithDenial(_ rival: Route, of path: IngressPath, at priority: Int) -> Bool
+  {
+    path.treatment == .guarded && exposes(path, to: rival) && rival.priority == priority - 1
+      && (rival.isAdded || rival.path.provider == .standard)
+  }
+
+  /// Returns whether a rival lacks the protection of a path.
+  private static func exposes(_ path: IngressPath, to rival: Route) -> Bool {
+    path.treatment != .none && rival.path.protection != path.protection
+  }
+}
+
+extension IngressPath {
+  private func name(_ kind: String) -> String {
+    "muster-\(kind)-\(JSONValue.string(identity).fingerprint)"
+  }
+
+  /// How the standard provider has to read its path, unless the type says that.
+  private var pathMatcher: String? {
+    if shape.isPattern { return "PathRegexp" }
+    return shape.matcher == .exact && path.pathType == Self.freeType ? "Path" : nil
+  }
+
+  fileprivate func copy(priority: Int) -> Ingress {
+    let original = ingress.metadata
     var copy = OwnRoutes.route(
-      name("rank", path), for: IngressRouteController.purpose, hosts: [path.host], path.path,
-      priority: priority)
+      name("rank"), for: IngressRouteController.purpose, hosts: [host], path, priority: priority)
     copy.metadata.namespace = original.namespace
     copy.metadata.annotations.merge(
       original.annotations.filter { $0.key.hasPrefix(Ingress.traefikPrefix + "router.") }
-    ) { own, _ in own }
+    ) { _, theirs in theirs }
+    copy[router: "priority"] = "\(priority)"
+    copy[router: "pathmatcher"] = pathMatcher
     copy.metadata.annotations["muster/for"] = original.name
     return copy
   }
 
-  private static func denial(of path: IngressPath, priority: Int) -> Ingress {
-    var place =
-      path.isPattern || path.path.path.isEmpty
-      ? Ingress.Path("/", to: OwnRoutes.noBackend) : path.path
-    place.backend = OwnRoutes.noBackend
+  /// Returns a route that answers the same requests with 403.
+  /// - Parameter isStanding: whether it stands below the path's own route.
+  fileprivate func denial(priority: Int, isStanding: Bool = false) -> Ingress {
+    let isDenied = treatment == .denied
+    var place = Ingress.Path(path.path, type: path.pathType, to: OwnRoutes.noBackend)
+    if path.path.isEmpty { place = Ingress.Path("/", to: OwnRoutes.noBackend) }
+    if shape.isPattern { place.pathType = Self.freeType }
+    // A path must begin with a slash, and `/{0}` matches the empty text.
+    if shape.matcher == .nginxPattern { place.path = "/{0}" + shape.expression }
+    // Traefik takes 0 for no priority.
     var denial = OwnRoutes.route(
-      name("deny", path), for: IngressRouteController.purpose, hosts: path.hosts, place,
-      priority: priority)
+      name(isDenied ? "deny" : "guard"), for: IngressRouteController.purpose, hosts: hosts, place,
+      priority: priority != 0 ? priority : isStanding ? -1 : 1)
     denial[router: "middlewares"] = "deny@file"
-    for option in ["entrypoints", "tls.options"] where path.provider == .standard {
-      denial[router: option] = path.ingress[router: option]
+    if provider == .standard {
+      for option in ["entrypoints", "tls", "tls.options"] {
+        denial[router: option] = ingress[router: option]
+      }
+      if ingress[router: "tls.certresolver"] != nil { denial[router: "tls"] = "true" }
+    } else if isRouted, !isDenied, ingress[nginx: "auth-tls-secret"] != nil {
+      // A route for HTTPS would cost the host its client certificates.
+      denial[router: "entrypoints"] = "web"
     }
-    denial.metadata.annotations["muster/for"] = path.ingress.fullName
+    denial[router: "pathmatcher"] = pathMatcher
+    denial.metadata.annotations[isDenied ? "muster/for" : "muster/guards"] = ingress.fullName
     return denial
-  }
-}
-
-/// The hosts of Ingresses and certificates.
-enum HostName {
-  /// Returns `*.example.org` for `shop.example.org`.
-  static func wildcard(above host: String) -> String { "*" + host.drop { $0 != "." } }
-
-  static func covers(_ names: some Collection<String>, _ host: String) -> Bool {
-    names.contains(host) || names.contains(wildcard(above: host))
   }
 }

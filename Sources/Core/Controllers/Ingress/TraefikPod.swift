@@ -9,6 +9,11 @@ struct TraefikPod {
   /// Traefik's limit for a request covers its whole body.
   private static let uploadSeconds = 6 * 3600
 
+  /// The root is read-only. Traefik buffers bodies in the first, and unpacks plugins in the second.
+  private static let writableFolders: KeyValuePairs = [
+    "muster-tmp": "/tmp", "muster-plugins": "/plugins-storage",
+  ]
+
   /// Those of release 0.4.0, in its order.
   private static let firstFlags: KeyValuePairs = [
     "entrypoints.web.address": ":8000", "entrypoints.web.asdefault": "true",
@@ -129,24 +134,45 @@ struct TraefikPod {
     objects.daemonSet(container: Self.firstContainer, pod: template)
   }
 
-  func daemonSet(_ placement: JSONValue) -> JSONValue {
+  /// Returns the folders that get an empty volume. The operator may have mounted one already.
+  private func scratchFolders(in existing: JSONValue) -> [(key: String, value: String)] {
+    guard !providers.hasFifthRelease else { return [] }
+    let mounts = existing["spec"]["template"]["spec"]["containers"].elements.prefix(1)
+      .flatMap { $0["volumeMounts"].elements }
+    return Self.writableFolders.filter { name, path in
+      !mounts.contains { $0["mountPath"].text == path && $0["name"].text != name }
+    }
+  }
+
+  /// - Parameter existing: the fields of the DaemonSet as it is.
+  func daemonSet(_ placement: JSONValue, replacing existing: JSONValue) -> JSONValue {
     guard providers.isCurrent else { return earlierDaemonSet }
+    var mounts: [JSONValue] = [["name": "muster", "mountPath": .string(Self.folder)]]
+    var volumes: [JSONValue] = [["name": "muster", "configMap": ["name": .string(objects.name)]]]
+    for (name, path) in scratchFolders(in: existing) {
+      mounts.append(["name": .string(name), "mountPath": .string(path)])
+      volumes.append(["name": .string(name), "emptyDir": [:]])
+    }
     var container = Self.firstContainer
     container["image"] = .string(image)
     container["args"] = .array(arguments.map(JSONValue.string))
-    container["volumeMounts"] = [["name": "muster", "mountPath": .string(Self.folder)]]
+    container["volumeMounts"] = .array(mounts)
     container["terminationMessagePolicy"] = "FallbackToLogsOnError"
     // Each provider reads its routes by itself, and /ping answers before any has.
     container["readinessProbe"]["httpGet"]["path"] = .string(OwnRoutes.readyPath)
-    if providers.hasNginx {
+    if providers.hasNginx, providers.hasFifthRelease {
       let request: JSONValue = [
         "path": "/", "port": 8000,
         "httpHeaders": [["name": "Host", "value": .string(OwnRoutes.readyHost)]],
       ]
       container["startupProbe"] = ["httpGet": request, "periodSeconds": 2, "failureThreshold": 300]
+    } else if providers.hasNginx {
+      // That provider has routes only on the public entry points, which the operator may close to
+      // the kubelet. It gets four seconds more than the standard one.
+      container["readinessProbe"]["successThreshold"] = 3
     }
     var pod = template.merged(with: placement)
-    pod["spec"]["volumes"] = [["name": "muster", "configMap": ["name": .string(objects.name)]]]
+    pod["spec"]["volumes"] = .array(volumes)
     if cluster.setup[\.dedicatedServers] {
       pod["spec"]["tolerations"] = AddOnObjects.serverTolerations
     }

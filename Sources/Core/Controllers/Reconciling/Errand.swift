@@ -20,6 +20,10 @@ package enum Errand: Hashable, Sendable {
   case readKubeletAuthority
   /// Asks which keys a Secret has. The cache has no content of users' Secrets.
   case listKeys(ofSecret: String, namespace: String, version: String)
+  /// Asks when the certificate in such a Secret is valid.
+  case readCertificate(ofSecret: String, namespace: String, version: String)
+  /// Asks a site for `Redirects.checkPath` by HTTPS, at the address that its name has in DNS.
+  case findRedirectLoop(host: String)
   /// Ends when the Secret has the certificate, or the order has failed.
   case orderCertificate(CertificateOrder)
 
@@ -28,6 +32,7 @@ package enum Errand: Hashable, Sendable {
     switch self {
     case .makeFolder, .trashFolder, .volumeJob, .switchOff, .orderCertificate: false
     case .findFolder, .listPorts, .probe, .resolve, .connect, .readKubeletAuthority, .listKeys: true
+    case .readCertificate, .findRedirectLoop: true
     }
   }
 }
@@ -43,6 +48,10 @@ package enum ErrandResult: Equatable, Sendable {
   /// Like `TCP/22`.
   case ports([String])
   case keys([String])
+  /// In seconds since 1970; nil if there is no certificate.
+  case validity(ClosedRange<Int64>?)
+  /// Nil if the site does not answer.
+  case redirectLoop(Bool?)
   case addressIsFree(Bool)
   /// The IP address of a name; the name itself if it has none.
   case resolved(Host)

@@ -73,6 +73,11 @@ package enum Kinds {
       "DaemonSet", resource: "daemonsets", apiVersion: "apps/v1")
   }
 
+  package enum Gateway: ManifestKind {
+    package static let kind: ObjectKind = .init(
+      "Gateway", resource: "gateways", apiVersion: "gateway.networking.k8s.io/v1")
+  }
+
   package enum GatewayClass: ManifestKind {
     package static let kind: ObjectKind = .init(
       "GatewayClass", resource: "gatewayclasses", apiVersion: "gateway.networking.k8s.io/v1")
@@ -113,5 +118,10 @@ package enum Kinds {
 
   package enum ServiceAccount: ManifestKind {
     package static let kind: ObjectKind = .init("ServiceAccount", resource: "serviceaccounts")
+  }
+
+  package enum TLSStore: ManifestKind {
+    package static let kind: ObjectKind = .init(
+      "TLSStore", resource: "tlsstores", apiVersion: "traefik.io/v1alpha1")
   }
 }

@@ -115,6 +115,8 @@ final class FakeHost: ControllerHost {
     case .volumeJob(let job, _): .jobEnded(VolumeJobResult(saved: saved(by: job)))
     case .switchOff: .notSwitchedOff(problem: nil)
     case .listKeys(let name, _, _): .keys([name])
+    case .readCertificate: .validity(nil)
+    case .findRedirectLoop: .redirectLoop(false)
     case .listPorts: .ports([])
     case .probe: .addressIsFree(true)
     case .resolve(let host): .resolved(host)
