@@ -15,6 +15,8 @@ from machines import DESK, ENVIRONMENT, LAB, Machine, wait_until, write
 from registry import CERTIFICATE
 
 NAME_SERVER = "10.0.0.253"
+# For a proxy in front of the ingress.
+PROXY = "10.0.0.252"
 FOLDER = Machine("desk").folder / "authority"
 ROOT_FILE = FOLDER / "root.crt"
 LOG = FOLDER / "pebble.log"
@@ -31,6 +33,8 @@ ZONE = f"""$TTL 1
 @ NS ns
 ns A {NAME_SERVER}
 bad A {NAME_SERVER}
+tunnel A {PROXY}
+cdn A {PROXY}
 """
 KNOT = f"""
 server:

@@ -6,16 +6,34 @@ import signal
 import time
 
 import pytest
-from applications import ADDRESS
-from authority import CREDENTIALS, LOG, NAME_SERVER, SECRET, authority, visit
+from applications import ADDRESS, PROGRAMS
+from authority import CREDENTIALS, FOLDER, LOG, NAME_SERVER, PROXY, SECRET, authority, on_desk, visit
 from cluster import SERVERS, SINGLE, Cluster
-from machines import Machine, wait_until, write
+from machines import DESK, Machine, wait_until, write
 from support.checks import expect, refused, require, require_in_time
 from support.nodes import METRICS
 from support.reader import follow
 
 desk = Machine("desk")
 SHOP = "shop.example.org"
+# A proxy that ends TLS. It passes the requests for tunnel on to port 80, and those for cdn to port 443.
+FRONT = f"""
+http:
+  routers:
+    tunnel: {{rule: Host(`tunnel.example.org`), service: plain, tls: {{}}}}
+    cdn: {{rule: Host(`cdn.example.org`), service: secure, tls: {{}}}}
+  services:
+    plain: {{loadBalancer: {{servers: [{{url: "http://{ADDRESS}"}}]}}}}
+    secure: {{loadBalancer: {{servers: [{{url: "https://{ADDRESS}"}}]}}}}
+"""
+FRONT_OPTIONS = [
+    f"--entrypoints.web.address={PROXY}:80",
+    f"--entrypoints.websecure.address={PROXY}:443",
+    "--entrypoints.web.http.redirections.entrypoint.to=websecure",
+    "--serverstransport.insecureskipverify=true",
+    "--global.checknewversion=false",
+    f"--providers.file.filename={FOLDER}/front.yaml",
+]
 
 
 def site(name: str, host: str = "", options: str = "") -> str:
@@ -131,3 +149,66 @@ def test_certificate_trouble(cluster: Cluster) -> None:
         server.shell(site("later"))
         expect("a restored cluster gets certificates", desk, visit("later.example.org"), "web")
         require("with the same account", "now 2 accounts" not in LOG.read_text())
+
+
+def follow_advice(server: Machine, subject: str, words: str) -> None:
+    """Waits for an alert, and types the command at the end of its advice."""
+
+    def advice() -> list[str]:
+        alerts = json.loads(server.shell("muster status -o json")).get("alerts", [])
+        return [alert["fix"] for alert in alerts if alert["subject"] == subject and words in alert["text"]]
+
+    command = wait_until(f"an alert about {subject}", advice, pause=1)[0].rpartition(": ")[2]
+    print(f"  {command}")
+    server.shell(command)
+
+
+def check_handover(server: Machine) -> None:
+    server.shell(
+        "openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=brought "
+        "-addext subjectAltName=DNS:old.example.org -keyout /root/old.key -out /root/old.crt\n"
+        "muster kubectl create secret tls old-tls --cert /root/old.crt --key /root/old.key\n"
+        "muster kubectl annotate secret old-tls cert-manager.io/issuer-name=public\n"
+        + site("old", options="--annotation cert-manager.io/cluster-issuer=public")
+    )
+    show = visit("old.example.org", "--insecure --write-out '%{certs}'")
+    expect("a brought certificate is served", desk, show, "brought")
+    follow_advice(server, "default/old", "leaves its certificate to cert-manager")
+    follow_advice(server, "default/old", "nothing renews")
+    seen = []
+
+    def is_replaced() -> bool:
+        seen.append(desk.shell(show))
+        return "Pebble" in seen[-1]
+
+    wait_until("muster's certificate", is_replaced)
+    require("the handover leaves no moment without a certificate", all("brought" in each for each in seen[:-1]))
+
+
+@pytest.mark.shape(SINGLE)
+def test_certificates_of_moved_sites(cluster: Cluster) -> None:
+    """Sites behind a proxy stay up and get certificates. So do a shared host, and a site from cert-manager."""
+    server = cluster.machines[0]
+    with authority(cluster, lifetime=90 * 86400):
+        write(FOLDER / "front.yaml", FRONT)
+        desk.shell(f"ip address replace {PROXY}/24 dev switch")
+        server.shell(f"echo {PROXY} tunnel.example.org cdn.example.org >>/etc/hosts")
+        with on_desk(FOLDER / "front.log", PROGRAMS / "traefik", *FRONT_OPTIONS):
+            server.shell("muster set acme.email=me@example.org\n" + site("tunnel") + site("cdn") + site("shop"))
+            for name in "tunnel", "cdn":
+                expect(f"{name} gets a certificate through a redirect", desk, visit(f"{name}.example.org"), "web")
+            plain = f"curl --silent --include {ADDRESS} --header Host:"
+            expect("a site whose proxy uses HTTPS redirects", desk, plain + "cdn.example.org", "301 Moved")
+            expect("status names the other proxy", server, "muster status", "no redirect to HTTPS for tunnel")
+            expect("whose visitors get the page", desk, visit("tunnel.example.org", "--insecure", PROXY), "web")
+            follow_advice(server, "default/tunnel", "a proxy")
+        cluster.type(server, f"muster set traefik.entrypoints.web.forwardedheaders.trustedips={DESK}")
+        expect("a trusted proxy gets the page", desk, f"{plain}{SHOP} --header X-Forwarded-Proto:https", "200 OK")
+        expect("and other clients the redirect", desk, plain + SHOP, "301 Moved")
+
+        check_handover(server)
+        server.shell("muster kubectl create namespace sso\n" + site("login", SHOP, "--namespace sso"))
+        follow_advice(server, "sso/login", "namespace default serves")
+        expect("a shared host gets its certificate", server, "muster kubectl -n sso get secret login-tls")
+        said = cluster.type(server, f"muster set acme.directory=https://{DESK}:14000/di%72")
+        require("another directory says what it replaces", "replaces the certificates in default/cdn-tls" in said)

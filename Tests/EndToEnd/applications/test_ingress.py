@@ -7,9 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from applications import ADDRESS, add_traefik
+from applications import ADDRESS, PROGRAMS, add_traefik
 from cluster import SERVERS, SINGLE, Cluster, Object
-from machines import DESK, LAB, Machine, run
+from machines import DESK, LAB, ROOT, Machine, run, write
 from support.checks import expect, refused, require
 from support.nodes import OWN_OBJECTS
 from support.reader import follow
@@ -126,7 +126,7 @@ def definition(kind: str, group: str) -> Object:
 
 def check_protection(server: Machine) -> None:
     expect("an Ingress whose password has no effect is closed", desk, get("vault.example"), "=403")
-    expect("status names it", server, "muster status", "default/vault answers with 403", "auth-type")
+    expect("status names it", server, "muster status", "default/vault gets a rule that denies", "auth-type")
     expect("so does an Event", server, "muster kubectl describe ingress vault", "NotServedAsWritten", "auth-type")
     refused("a new one is refused", server, f"{CREATE} new --rule '/x=web:80' {PASSWORD}", "ingressClassName: nginx")
     alerts = json.loads(server.shell("muster status -o json"))["alerts"]
@@ -202,3 +202,22 @@ def test_ingress_providers(cluster: Cluster) -> None:
     cluster.type(server, "muster disable ingress")
     expect("disable leaves nothing", server, OWN_OBJECTS, "none left")
     expect("and the cluster is healthy", server, "muster health")
+
+
+@pytest.mark.shape(SINGLE)
+def test_ingress_laws(cluster: Cluster) -> None:
+    """muster's routes harm no site and leave no hole, for generated Ingresses. SITE_SEEDS may name other seeds."""
+    server = cluster.machines[0]
+    add_traefik()
+    items = [definition(kind, "traefik.io") for kind in KINDS["traefik.io"].split()]
+    server.shell("muster kubectl apply -f -", json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
+    server.shell(f"{CREATE} first --class nginx --rule 'first.example/*=web:80'")
+    cluster.type(server, "muster set ingress=on traefik.providers.providersthrottleduration=100ms")
+    expect("Traefik has all providers", server, DAEMON_SET, "kubernetescrd", "kubernetesingressnginx")
+    server.shell("muster kubectl -n kube-system rollout status daemonset muster-ingress --timeout 3m")
+    write(kubeconfig := desk.folder / "sites.json", server.shell("muster kubectl config view --raw --flatten -o json"))
+    kubeconfig.write_text(kubeconfig.read_text().replace("127.0.0.1", server.address))
+    seeds = os.environ.get("SITE_SEEDS", "1 2 3 4 5 6 7 8").split()
+    trial = ["env", f"PYTHONPATH={ROOT}/Tests/EndToEnd", "python3", "-m", "support.site_trial"]
+    places = ["--kubeconfig", kubeconfig, "--traefik", PROGRAMS / "traefik", "--applications", DESK]
+    print(run(*desk.enter(), *trial, *places, "--ingress", server.address, *seeds, limit=300 + 60 * len(seeds)))
