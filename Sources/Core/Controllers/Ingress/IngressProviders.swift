@@ -40,7 +40,9 @@ struct IngressProviders {
   /// Returns nil while the objects are not known.
   init?(isWanted: Bool, _ pass: inout ControllerPass) {
     isCurrent = SettingTable.rows.ingressGuard.definition.obstacle(in: pass.cluster) == nil
-    hasFifthRelease = SettingTable.rows.acmeSharedHosts.definition.obstacle(in: pass.cluster) != nil
+    hasFifthRelease = pass.cluster.nodes.contains {
+      $0.isActive && $0.isControlPlane && $0.record.reported.precedes("0.6.0")
+    }
     isOn = isWanted
     guard let classes = pass.list(Manifest<Kinds.IngressClass>.all) else { return nil }
     self.classes = classes
