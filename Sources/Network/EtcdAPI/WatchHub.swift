@@ -279,9 +279,13 @@ final class WatchHub {
 
   private func catchUp() {
     let revision = publishedRevision
-    // After a failed read no watch is cancelled here. `collect` reports its own failed reads.
-    let (compacted, oldest) =
-      (try? backend.withStore { ($0.compacted, try $0.oldestChange()) }) ?? (0, 0)
+    let (compacted, oldest): (Revision, Revision)
+    do {
+      (compacted, oldest) = try backend.withStore { ($0.compacted, try $0.oldestChange()) }
+    } catch {
+      // Without these revisions, a watch could skip compacted changes and not notice.
+      return backend.failed(error)
+    }
     var ready: [Watch] = []
     for id in behindIDs {
       guard let watch = watches[id], watch.stream.call.unsent <= Self.maxUnsent else { continue }

@@ -80,10 +80,13 @@ final class TestDatastore: Sendable {
 
   /// Serves this datastore on another socket as well. There, the test has to say when there are
   /// changes, and which time it is.
-  func secondService() async throws -> SecondService {
+  /// - Parameter backend: returns what stands between the service and the datastore.
+  func secondService(
+    behind backend: @escaping @Sendable (DatastoreNode) -> any EtcdBackend = { $0 }
+  ) async throws -> SecondService {
     let (loop, path) = (loop, folder + "/second")
     let service = try await loop.submit { [node] in
-      NIOLoopBound(EtcdService(backend: node.value), eventLoop: loop)
+      NIOLoopBound(EtcdService(backend: backend(node.value)), eventLoop: loop)
     }.get()
     try await serve(at: path) { service.value }
     return SecondService(socket: path, service: service)

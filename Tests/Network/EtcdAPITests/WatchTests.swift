@@ -176,6 +176,21 @@ extension DatastoreAPI {
       }
     }
 
+    @Test("A failed read of the oldest change is reported, although the next read would succeed")
+    func failedCatchUp() async throws {
+      try await withDatastore { datastore, client in
+        try await client.put("a")
+        let (failures, report) = AsyncStream<String>.makeStream()
+        let service = try await datastore.secondService {
+          FailingBackend($0, readsOf: (Revision, Revision).self) { report.yield($0) }
+        }
+        let watch = try await WatchCall(service.socket, .create("a", from: 2))
+        #expect(try await watch.lines(1) == ["0 created"])
+        try await service.run { _ in report.finish() }
+        #expect(await failures.first { _ in true } == "inputOutput")
+      }
+    }
+
     @Test("A watch without changes gets its progress request answered")
     func silentWatch() async throws {
       try await withDatastore { datastore, client in
