@@ -45,8 +45,10 @@ extension VariableFile {
       return name.isEmpty || rest.first != "=" ? nil : (name.uppercased(), String(rest.dropFirst()))
     }
     // Docker takes the rest of a line as it is, so a plain value keeps its backslashes and quotes.
-    let isQuoted = line.drop { $0 != "=" }.dropFirst().first.map("\"'".contains) == true
-    let isForShell = isQuoted || pairs.count > 1 || line.hasPrefix("export ")
+    // A shell does not know the curly quotes of a word processor.
+    let start = line.drop { $0 != "=" }.dropFirst().first ?? " "
+    let isForShell =
+      "\"'".contains(start) || start.isASCII && (pairs.count > 1 || line.hasPrefix("export "))
     if isForShell, words.isClosed, !pairs.isEmpty, pairs.count == words.all.count { return pairs }
     do { return try parse(String(line)).map { ($0.name, $0.value) } } catch {
       throw TextError(line: number, error.reason)

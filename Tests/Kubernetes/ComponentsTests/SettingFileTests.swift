@@ -22,6 +22,7 @@ import Testing
       ("registry-ca.a.io", authority, "subject=CN=ours\n\(authority)-----BEGIN PRIVATE KEY-----\n"),
       ("acme.credentials", "TOKEN=a#b", "; ours\nexport TOKEN = \"a#b\" # until May\n"),
       ("acme.credentials", "A=b\nC=d", "A=b \\\nC=\"d\" \\\nlego --dns x \\\n  -d a.example run\n"),
+      ("acme.credentials", "A=b", "export A=\u{201c}b\u{201d}\n"),
       ("acme.credentials", "A=b\nC=d e", "export A=b C='d e';\n"),
       ("acme.credentials", "A=a$b\nB=it's\nC=x\\y", "A=\"a\\$b\"\nB='it'\\''s'\nC='x\\y'\n"),
       (
