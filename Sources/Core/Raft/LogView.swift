@@ -15,7 +15,7 @@ struct LogView: Sendable {
     self.disk = disk
     tail = LogTail(after: disk.lastIndex)
     // The stored commit index may lag. Compacted entries were applied, and applied ones committed.
-    self.applied = max(applied, disk.firstIndex - 1)
+    self.applied = max(applied, max(disk.firstIndex, 1) - 1)
     committed = max(commit, self.applied)
   }
 
@@ -133,7 +133,7 @@ struct LogView: Sendable {
   /// Records what an ack proves to a node that is now in `term`.
   ///
   /// Within one term, an entry that was replaced never returns. Across terms it can, while the disk
-  /// still has to write its replacement. A snapshot is committed, so its term does not matter.
+  /// still has to write its replacement.
   mutating func markDurable(by ack: AppendAck, in term: Term) {
     markDurable(snapshot: ack.snapshotIndex)
     markDurable(through: ack.term == term ? ack.lastIndex : 0, term: ack.lastTerm)
