@@ -45,35 +45,6 @@ package struct Reachability: NodeOperation {
     return answer
   }
 
-  /// What some nodes say about the nodes that they were asked to reach.
-  struct Findings {
-    var problems: [String] = []
-    /// A sentence for each node that did not answer.
-    var unknown: [String] = []
-  }
-
-  /// Asks other nodes whether they reach the targets.
-  func reach(_ targets: [ReachRequest.Target], from others: [NodeAddress]) async -> Findings {
-    let route = API.reach(ReachRequest(targets: targets))
-    let names = joinedList(targets.map(\.name), "and")
-    return await withTaskGroup(of: Findings.self) { group in
-      for other in others {
-        group.addTask {
-          do {
-            // A probe takes up to four seconds.
-            let answer = try await client.call(route, at: other, timeout: .seconds(6))
-            return Findings(problems: Array(answer.problems.values))
-          } catch {
-            return Findings(unknown: ["\(other.name) did not say if it reaches \(names): \(error)"])
-          }
-        }
-      }
-      let all = await group.reduce(into: [Findings]()) { $0.append($1) }
-      return Findings(
-        problems: all.flatMap(\.problems).sorted(), unknown: all.flatMap(\.unknown).sorted())
-    }
-  }
-
   /// Returns the other control-plane nodes that are in contact with the cluster and answer this
   /// node. The second check matters, since a node that has just died counts as in contact for some
   /// seconds.
@@ -97,7 +68,8 @@ package struct Reachability: NodeOperation {
     let target = ReachRequest.Target(record)
     let isControlPlane = record.role == .controlPlane
     async let ownProblems = reach([target])
-    let others = await reach([target], from: isControlPlane ? peers.map { NodeAddress($0) } : [])
+    let asked = isControlPlane ? peers.map { NodeAddress($0) } : []
+    let others = await client.ask(asked, toReach: [target])
     let problems = await ownProblems.problems.values + others.problems
     guard let problem = problems.first else {
       if others.unknown.isEmpty { return nil }

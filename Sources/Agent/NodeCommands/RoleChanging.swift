@@ -125,9 +125,9 @@ package struct RoleChanging: NodeOperation {
     let others = await Reachability(agent).peersInContact(node)
     let thisNode = agent.context.key.flatMap { node.appliedState.directory.member($0) }
     let targets = (others + [thisNode].compactMap(\.self)).map { ReachRequest.Target($0) }
-    let outward = await Reachability(agent).reach(targets, from: [NodeAddress(member)])
-    let inward = await Reachability(agent).reach(
-      [ReachRequest.Target(member.record)], from: others.map { NodeAddress($0) })
+    let outward = await client.ask([NodeAddress(member)], toReach: targets)
+    let inward = await client.ask(
+      others.map { NodeAddress($0) }, toReach: [ReachRequest.Target(member.record)])
     let problems = inward.problems + outward.problems + inward.unknown + outward.unknown
     guard problems.isEmpty else {
       throw APIError(
