@@ -74,6 +74,10 @@ package struct SettingTable: Sendable {
   package let acmeResolvers = SettingRow(
     "acme.resolvers", .hosts, since: "0.5.0",
     help: "the name servers that lego asks, in place of the machine's", page: "HTTPS.md")
+  package let acmeSharedHosts = SettingRow(
+    "acme.shared-hosts", .hosts, since: "0.6.0",
+    help: "the hosts that get certificates although several namespaces serve them", page: "HTTPS.md"
+  )
 
   // MARK: Names and addresses
 
