@@ -219,9 +219,9 @@ extension ControllerCase {
     bench.host.state.authority = { _ in throw Failure("it takes long") }
     try bench.addSite("blog", hosts: ["blog.example"])
     bench.start()
-    try await bench.wait(for: "both notices") {
-      bench.alerts.count { $0.contains("has no new") } == 2
-    }
+    try await bench.wait(for: "an order") { !bench.orders.isEmpty }
+    let attempts = bench.orders.count
+    try await bench.wait(for: "its repetitions") { bench.orders.count > attempts + 4 }
     #expect(Set(bench.orders).count == (usesDNS ? 1 : 2))
   }
 

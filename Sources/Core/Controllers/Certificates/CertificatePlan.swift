@@ -105,7 +105,7 @@ struct CertificatePlan {
     for name in wildcards + wish.names.subtracting(wildcards).sorted()
     where !HostName.covers(names, name) {
       // A later Ingress of another namespace stops no renewal. kube-system is the operator's.
-      let shared = setup["acme.shared-hosts"].map(TypedValue.items) ?? []
+      let shared = setup[\.acmeSharedHosts]
       let isEntitled =
         held.contains(name) || wish.namespace == AddOnObjects.namespace || shared.contains(name)
       if !isEntitled,
