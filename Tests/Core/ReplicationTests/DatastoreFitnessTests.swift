@@ -1,9 +1,9 @@
 import Membership
 import Projections
-import Raft
 import Schema
 import Testing
 
+@testable import Raft
 @testable import Replication
 
 @Suite("A member is fit while it makes writes durable")
@@ -41,6 +41,36 @@ struct DatastoreFitnessTests {
     let bench = cluster([condition, .fit, .fit], seconds: 15)
     #expect(!bench.replicas[0].isLeader && bench.replicas[0].unfitness != nil)
     #expect(availability(bench).uncounted == ["n1"] && availability(bench).canLose == 0)
+  }
+
+  /// Returns a watch after writes of so many seconds each, and the time then. Three jobs share each
+  /// write.
+  private func watch(after writes: [UInt64]) -> (AppendWatch, UInt64) {
+    let ack = AppendAck(
+      term: 1, lastIndex: 0, lastTerm: 0, snapshotIndex: 0, toSelf: [], positions: [])
+    var (watch, now) = (AppendWatch(), Self.second)
+    for seconds in writes {
+      for mustSync in [false, true, true] {
+        let job = AppendJob(
+          entries: [], hardState: nil, snapshot: nil, mustSync: mustSync, released: [], ack: ack)
+        watch.handedOut(job, at: now)
+      }
+      now += seconds * Self.second
+      for _ in 0..<3 { watch.finishedOldest(at: now) }
+    }
+    return (watch, now)
+  }
+
+  @Test(
+    "A disk is too slow after three slow writes in a row, and for a minute at most",
+    arguments: [
+      ([3, 3, 3], true), ([1, 2, 9, 2], true), ([30], false), ([3, 3, 1, 3], false),
+      ([3, 3, 3, 1], false),
+    ] as [([UInt64], Bool)])
+  func slowWrites(writes: [UInt64], isTooSlow: Bool) {
+    let (watch, now) = watch(after: writes)
+    #expect(watch.isTooSlow(at: now) == isTooSlow)
+    #expect(!watch.isTooSlow(at: now + 60 * Self.second))
   }
 
   @Test("If all disks are slow, the leader stays and the quorum holds")

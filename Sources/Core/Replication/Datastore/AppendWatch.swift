@@ -15,7 +15,7 @@ struct AppendWatch: Sendable {
   private enum Job {
     /// It installs a snapshot, which takes long on any disk.
     case snapshot
-    case sync(handedOut: UInt64)
+    case sync
     /// It needs no sync.
     case other
   }
@@ -23,38 +23,35 @@ struct AppendWatch: Sendable {
   private var unfinished: Deque<Job> = []
   /// When the disk began the oldest of these jobs.
   private var start: UInt64 = 0
+  /// How long the last write took; nil once it is counted. The jobs of one write finish together.
+  private var lastWrite: UInt64?
   private var slowCount = 0
-  /// When the last slow write or snapshot ended. Jobs that waited for it say nothing new.
-  private var lastDelayEnd: UInt64 = 0
+  private var lastSlowWrite: UInt64 = 0
+
+  /// Whether a snapshot keeps the disk from acknowledging anything.
+  var isInstalling: Bool { unfinished.first == .snapshot }
 
   mutating func handedOut(_ job: AppendJob, at now: UInt64) {
     if unfinished.isEmpty { start = now }
-    unfinished.append(
-      job.snapshot != nil ? .snapshot : job.mustSync ? .sync(handedOut: now) : .other)
+    unfinished.append(job.snapshot != nil ? .snapshot : job.mustSync ? .sync : .other)
   }
 
   mutating func finishedOldest(at now: UInt64) {
-    start = now
-    switch unfinished.popFirst() {
-    case .snapshot: lastDelayEnd = now
-    case .sync(let handedOut) where handedOut >= lastDelayEnd:
-      guard now >= handedOut + Self.slowWrite else { return slowCount = 0 }
-      slowCount = handedOut < lastDelayEnd + Self.memory ? slowCount + 1 : 1
-      lastDelayEnd = now
-    case .sync, .other, nil: break
-    }
+    if now > start { (lastWrite, start) = (now - start, now) }
+    guard let job = unfinished.popFirst(), job != .other, let time = lastWrite.take(), job == .sync
+    else { return }
+    guard time >= Self.slowWrite else { return slowCount = 0 }
+    slowCount = now < lastSlowWrite + Self.memory ? slowCount + 1 : 1
+    lastSlowWrite = now
   }
 
   /// Returns for how long the disk has hung; nil if it does not hang.
   func hangingTime(at now: UInt64) -> UInt64? {
-    switch unfinished.first {
-    case .sync, .other: now >= start + Self.limit ? now - start : nil
-    case .snapshot, nil: nil
-    }
+    !unfinished.isEmpty && !isInstalling && now >= start + Self.limit ? now - start : nil
   }
 
   func isTooSlow(at now: UInt64) -> Bool {
-    slowCount >= Self.slowWrites && now < lastDelayEnd + Self.memory
+    slowCount >= Self.slowWrites && now < lastSlowWrite + Self.memory
   }
 }
 
