@@ -417,6 +417,10 @@ let layers: [Target] = [
       "Controllers", "Datastore", "KubernetesObjects", "Linearizability", "Membership",
       "Projections", "Raft", "Replication", "Schema",
     ]),
+  // Dead machines and floating addresses, on a model of the log and of Kubernetes.
+  library(
+    "Sources/Simulation/FailoverSimulator",
+    ["Controllers", "KubernetesObjects", "Membership", "Raft", "Replication", "Simulator"]),
   // Worlds that follow a script.
   library(
     "Sources/Simulation/Scenarios", ["Membership", "Raft", "Replication", "Schema", "Simulator"]),
@@ -433,7 +437,7 @@ let layers: [Target] = [
       "Projections", "Reports", "SettingInput", "Volumes", "WorkerProxy", "YAML", "ArgumentParser",
       "NIOCore", "NIOPosix",
     ]),
-  program("Sources/Programs/muster-sim", ["Raft", "Scenarios", "Simulator"]),
+  program("Sources/Programs/muster-sim", ["FailoverSimulator", "Raft", "Scenarios", "Simulator"]),
   // Without package access, it sees Raft as other packages do.
   program("Sources/Programs/raft-example", ["Raft"], packageAccess: false),
 ]
@@ -548,7 +552,7 @@ let laws: [Target] = [
       "NodeOptions", "Platform", "PodNetwork", "Projections", "Replication", "Reports",
       "WorkerProxy",
     ]),
-  tests("Tests/Simulation/ShortSimulationTests", ["Simulator"]),
+  tests("Tests/Simulation/ShortSimulationTests", ["FailoverSimulator", "Simulator"]),
   tests("Tests/Programs/TidyTests"),
 ]
 

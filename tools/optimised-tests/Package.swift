@@ -64,11 +64,18 @@ let package = Package(
       ],
       swiftSettings: settings),
     .target(
+      name: "FailoverSimulator",
+      dependencies: [
+        "Controllers", "KubernetesObjects", "Membership", "Raft", "Replication", "Simulator",
+      ],
+      swiftSettings: settings),
+    .target(
       name: "Scenarios",
       dependencies: ["Membership", "Raft", "Replication", "Schema", "Simulator"],
       swiftSettings: settings),
     .executableTarget(
-      name: "muster-sim", dependencies: ["Raft", "Scenarios", "Simulator"], swiftSettings: settings),
+      name: "muster-sim", dependencies: ["FailoverSimulator", "Raft", "Scenarios", "Simulator"],
+      swiftSettings: settings),
     .target(name: "Linearizability", swiftSettings: settings),
     .testTarget(
       name: "DatastoreTests", dependencies: ["Datastore", "Raft", "Replication", "Simulator"],
@@ -77,7 +84,8 @@ let package = Package(
     .testTarget(
       name: "SimulationTests",
       dependencies: [
-        "Linearizability", "Membership", "Raft", "Replication", "Scenarios", "Schema", "Simulator",
+        "FailoverSimulator", "Linearizability", "Membership", "Raft", "Replication", "Scenarios",
+        "Schema", "Simulator",
       ],
       swiftSettings: settings),
   ]

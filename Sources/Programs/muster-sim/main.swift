@@ -1,6 +1,7 @@
 // The simulator's command line: many seeds, or one with its trace. Only this file reads a real
 // clock.
 
+import FailoverSimulator
 import Glibc
 import Simulator
 

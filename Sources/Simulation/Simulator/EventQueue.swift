@@ -2,7 +2,7 @@
 
 /// A heap ordered by time, and by insertion order among equal times, so that the order never
 /// depends on the heap's shape.
-struct EventQueue<Element> {
+package struct EventQueue<Element> {
   private struct Item {
     var time: UInt64
     var sequence: UInt64
@@ -16,10 +16,14 @@ struct EventQueue<Element> {
   private var heap: [Item] = []
   private var nextSequence: UInt64 = 0
 
-  var isEmpty: Bool { heap.isEmpty }
-  var nextTime: UInt64? { heap.first?.time }
+  package init() {}
 
-  mutating func push(_ element: Element, at time: UInt64) {
+  var isEmpty: Bool { heap.isEmpty }
+  /// The time of the next element; nil if there is none.
+  package var nextTime: UInt64? { heap.first?.time }
+
+  /// Adds an element, after all others of that time.
+  package mutating func push(_ element: Element, at time: UInt64) {
     heap.append(Item(time: time, sequence: nextSequence, element: element))
     nextSequence += 1
     var child = heap.count - 1
@@ -31,7 +35,8 @@ struct EventQueue<Element> {
     }
   }
 
-  mutating func pop() -> (time: UInt64, element: Element)? {
+  /// Removes the next element.
+  package mutating func pop() -> (time: UInt64, element: Element)? {
     guard let first = heap.first else { return nil }
     let last = heap.removeLast()
     if !heap.isEmpty {

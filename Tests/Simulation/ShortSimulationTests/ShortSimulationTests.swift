@@ -1,3 +1,4 @@
+import FailoverSimulator
 import Simulator
 import Testing
 

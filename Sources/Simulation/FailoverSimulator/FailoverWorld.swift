@@ -9,6 +9,7 @@ import KubernetesObjects
 import Membership
 import Raft
 import Replication
+import Simulator
 
 /// One seed's run.
 package final class FailoverWorld {

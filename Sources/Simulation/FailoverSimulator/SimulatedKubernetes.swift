@@ -1,4 +1,5 @@
 import KubernetesObjects
+import Simulator
 
 /// The Nodes and pods in a simulated API server.
 struct SimulatedKubernetes {

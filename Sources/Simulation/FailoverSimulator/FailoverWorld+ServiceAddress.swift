@@ -3,6 +3,7 @@
 import Membership
 import Raft
 import Replication
+import Simulator
 
 /// What a machine knows of a Service's address, and what the invariants remember of that machine.
 struct ServiceHolding {

@@ -5,6 +5,7 @@ import KubernetesObjects
 import Membership
 import Raft
 import Replication
+import Simulator
 
 extension FailoverWorld {
   var state: FailoverState { cluster.setup.failover }

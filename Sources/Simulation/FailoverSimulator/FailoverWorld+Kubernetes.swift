@@ -6,6 +6,7 @@ import KubernetesObjects
 import Membership
 import Raft
 import Replication
+import Simulator
 
 extension FailoverWorld {
   /// The pods that must never run twice, with their owners.
