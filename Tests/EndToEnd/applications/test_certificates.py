@@ -210,5 +210,5 @@ def test_certificates_of_moved_sites(cluster: Cluster) -> None:
         server.shell("muster kubectl create namespace sso\n" + site("login", SHOP, "--namespace sso"))
         follow_advice(server, "sso/login", "namespace default serves")
         expect("a shared host gets its certificate", server, "muster kubectl -n sso get secret login-tls")
-        said = cluster.type(server, f"muster set acme.directory=https://{DESK}:14000/di%72")
+        said = cluster.type(server, f"muster set acme.directory=https://{DESK}:14000/./dir")
         require("another directory says what it replaces", "replaces the certificates in default/cdn-tls" in said)
