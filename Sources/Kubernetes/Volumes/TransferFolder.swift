@@ -51,8 +51,8 @@ package struct TransferFolder: Sendable {
   }
 
   package func remove() async throws {
-    try await folders.remove(path)
     try await LocalMachine.change(memories) { try directory.removeTree($0) }
+    try await folders.remove(path)
   }
 
   private func make() async throws {
