@@ -50,9 +50,9 @@ class TableTests(unittest.TestCase):
         self.assertEqual(text.split(), ["default", "waiting", "-", "-", "0", "etcd"])
         self.assertEqual(parts.parse(text), [Part("etcd")])
 
-    def test_the_default_tier_ends_with_the_first_application(self):
+    def test_the_default_tier_ends_with_two_scenes(self):
         last = [part.name for part in TABLE if (part.tier, part.lane) == ("default", "alone")]
-        self.assertEqual([name.partition("::")[2] for name in last], ["test_first_application"])
+        self.assertEqual([name.partition("::")[2] for name in last], ["test_first_application", "test_ingress_laws"])
 
     def test_the_guards_of_the_promises_are_in_the_default_tier(self):
         page = (TOOLS.parent / "Sources/Manual/Development.md").read_text()
