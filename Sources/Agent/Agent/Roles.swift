@@ -113,7 +113,8 @@ final class Roles: RoleHost {
     let mode = agent.enter(.starting)
     await stopJobs()
     switch mode {
-    case .controlPlane(let node): await node.stop()
+    // A recovery keeps the log that it has shown, and a new leader would add an event to that.
+    case .controlPlane(let node): await node.stop(handsOver: agent.changes.current != .recovery)
     case .worker(let worker): await worker.stop()
     case .starting, .departed: break
     }

@@ -67,6 +67,9 @@ extension ProgramInTrouble {
         let removal = try await nodes[2].run("remove-node", "n1", "--dry-run")
         #expect(removal.out.contains("n1 may have the only copy"), "\(removal)")
         #expect(!removal.out.contains("nothing can be decided"), "\(removal)")
+        // It is hardest on the leader, which hands over whenever else it stops.
+        try await nodes[2].succeed("maintenance", "enter", "n2", "--timeout", "2m")
+        try await eventually("n3 leads") { try await nodes[2].status().leader == "n3" }
         try await nodes[2].succeed("recover", "--accept-loss", "--yes")
         try await nodes[1].putObject("/after", "2")
         #expect(try await nodes[1].objects().objects.count == 2)

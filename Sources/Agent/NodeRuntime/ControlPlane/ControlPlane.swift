@@ -116,9 +116,10 @@ package final class ControlPlane: Sendable {
     }
   }
 
-  /// Hands leadership over, then closes the links and the log.
-  package func stop() async {
-    await handOver()
+  /// Closes the links and the log.
+  /// - Parameter handsOver: Whether to hand leadership over first.
+  package func stop(handsOver: Bool = true) async {
+    if handsOver { await handOver() }
     await datastore.stop()
     await driver.stop()
     await links.shutdown()
