@@ -44,6 +44,24 @@ import Testing
     world.nodes.contains { $0.replica?.isLeader == true }
   }
 
+  @Test("The voters elect a leader while one learner abstains and another is down")
+  func abstainingLearner() throws {
+    for seed in 1...150 as ClosedRange<UInt64> {
+      let world = try world(seed)
+      guard world.nodes.count >= 4 else { continue }
+      try assign(DatastoreRoles(index: 7, voters: [1, 2], learners: [3, 4]), world)
+      // Only the leader has the last entry, so that only it can win.
+      let leader = try #require(world.nodes.firstIndex { $0.replica?.isLeader == true })
+      for place in 0..<4 where place != leader { world.crash(place) }
+      world.submit(.compact, ProtobufWriter(), to: leader) { _ in }
+      _ = world.run(for: 100 * millisecond)
+      world.crash(leader)
+      lose(2, world)
+      for place in 0..<3 { world.startIfDown(place) }
+      #expect(world.run(for: 5 * second) { leads(world) }, "seed \(seed)")
+    }
+  }
+
   @Test("A node fetches everything again, however often it crashes, and then has a vote")
   func one() throws {
     for seed in 1...10 as ClosedRange<UInt64> {

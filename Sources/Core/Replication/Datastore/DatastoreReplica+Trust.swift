@@ -29,6 +29,8 @@ struct DatastoreTrust: Sendable {
   /// Since when no leader is known.
   var leaderlessSince: UInt64?
   var nextElection: UInt64 = 0
+  /// Whether the last election that this node asked for was unanimous.
+  var wasUnanimous = false
 }
 
 extension DatastoreReplica {
@@ -73,11 +75,11 @@ extension DatastoreReplica {
     if raft.leader != nil {
       trust.leaderlessSince = nil
     } else if trust.leaderlessSince == nil {
-      trust.leaderlessSince = now
+      (trust.leaderlessSince, trust.wasUnanimous) = (now, false)
       trust.nextElection = now + 2 * electionTimeout
     }
     if trust.leaderlessSince != nil, now >= trust.nextElection {
-      // Each attempt restarts Raft's timer. With a fixed delay, no ordinary election might begin.
+      // Each attempt restarts Raft's timer. With a fixed delay, the nodes would stay in step.
       var random = SplitMix64(seed: nonce &+ now)
       trust.nextElection = now + electionTimeout + random.next() % electionTimeout
       holdElection()
@@ -101,9 +103,12 @@ extension DatastoreReplica {
         effects.messages.append(raft.ownMessage(.vote(vote), to: peer, term: raft.term + 1))
       }
     }
-    if !hasLostEverything, abstains || !trust.abstainingPeers.isEmpty {
-      stepRaft(.campaignUnanimously(missing: removedMembers, others: members))
-    }
+    guard !hasLostEverything, abstains || !trust.abstainingPeers.isEmpty else { return }
+    // A member that is down fails every unanimous election, while a majority may need none.
+    let triesMajority = trust.wasUnanimous && !abstains && raft.configuration.isVoter(node)
+    trust.wasUnanimous = !triesMajority
+    stepRaft(
+      triesMajority ? .campaign : .campaignUnanimously(missing: removedMembers, others: members))
   }
 
   /// The members that leave the cluster, or that an operator has removed. An election does not wait
