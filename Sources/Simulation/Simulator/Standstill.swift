@@ -86,7 +86,13 @@ final class Standstill {
 
   /// Returns a command that could leave the only copy of the objects behind.
   private func drawRiskyCommand() -> Workload.Drawn? {
-    guard let member = objects.dice.pick(world.truth.controlPlane) else { return nil }
+    let all = world.truth.controlPlane
+    let sound = all.filter {
+      world.node($0.id).map { $0.isUp && objects.isUntroubled($0.index) } == true
+    }
+    guard let member = objects.dice.pick(objects.dice.chance(percent: 70) ? sound : all) else {
+      return nil
+    }
     let target = member.id.description
     return switch objects.dice.below(6) {
     case ..<2: (.removeNode(.init(target: target, force: true)), nil)
