@@ -194,7 +194,7 @@ extension DatastoreAnswer {
     if disk == .full { return .diskFull }
     if disk == .lostObjects { return leader == nil ? .lostWithoutLeader : .fetching }
     if state == .empty || state == .loading { return .awaited }
-    if state == .failed { return .failed(failure ?? "see the agent's log") }
+    if state == .failed { return .ended(failure ?? "see the agent's log") }
     return state == .absent || leader != nil ? .intact : .failed("it has no leader")
   }
 }

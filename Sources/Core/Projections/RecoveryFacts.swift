@@ -54,6 +54,8 @@ package struct RecoveryFacts: Equatable, Sendable {
     case fetching
     /// The node lost its objects, and no node that has them leads.
     case lostWithoutLeader
+    /// It has ended for this reason, until the agent starts again.
+    case ended(String)
     /// It does not serve, for this reason.
     case failed(String)
   }

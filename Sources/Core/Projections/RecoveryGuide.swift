@@ -245,7 +245,7 @@ extension RecoveryFacts {
     else { return nil }
     switch (survey.finding, objects) {
     case (.cutOff, _), (.refused, _): return nil
-    case (_, .intact), (_, .failed), (_, .fetching), (_, .lostWithoutLeader): break
+    case (_, .intact), (_, .ended), (_, .failed), (_, .fetching), (_, .lostWithoutLeader): break
     // These states have advice of their own.
     default: return nil
     }
@@ -361,6 +361,10 @@ extension RecoveryFacts {
         type: muster("datastore status"),
         "Start the control-plane nodes that are down. If all have lost their objects, stop them, "
           + "and restore a backup.")
+    case .ended(let reason):
+      RecoveryGuide(
+        "the datastore has ended on \(name): \(reason)", type: "systemctl restart muster",
+        "If it ends again, the disk is failing. Then run muster leave, and join another machine.")
     case .failed(let reason):
       RecoveryGuide(
         "the datastore does not serve on \(name): \(reason)", type: muster("datastore status"))

@@ -146,6 +146,9 @@ package struct RecoveryPlan: Equatable, Sendable {
     case .newerEventsElsewhere(let other):
       "\(own.member.name) has the newest objects, but \(other) has newer events. To give those up, "
         + "add --accept-loss"
+    case .noObjects where own.holdings.datastore?.isBroken == true:
+      "the datastore does not work on \(own.member.name), so its objects cannot be read. Restart "
+        + "its agent first"
     case .noObjects:
       "no node that answers has the objects of Kubernetes. Restore a backup instead, or add "
         + "--accept-loss and load an export afterwards"
@@ -277,7 +280,10 @@ package struct RecoveryPlan: Equatable, Sendable {
         "the events after \(held): \(witness.member.name) knows that there was an event "
           + "\(witness.holdings.knownIndex)")
     }
-    if lacksObjects { losses.append("all objects of Kubernetes: \(own.member.name) has none") }
+    if lacksObjects {
+      let why = own.holdings.datastore?.isBroken == true ? "cannot read its own" : "has none"
+      losses.append("all objects of Kubernetes: \(own.member.name) \(why)")
+    }
     let former = lostToDatastore?.filter { !event.lost.map(cluster.name).contains($0) } ?? []
     if !former.isEmpty {
       losses.append("any objects that only the former member \(joinedList(former, "and")) had")

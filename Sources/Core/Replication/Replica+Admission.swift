@@ -64,7 +64,8 @@ extension Replica {
     // The state is large, and each use of it as an optional would copy it.
     guard var state = tail.take() else { return }
     let asksForWorkers = requests.queue.contains { $0.request.command.dependsOnWorkerLiveness }
-    var observation = roleReconciler.observation(of: self, workers: asksForWorkers)
+    var observation = preferringFitSuccessors(
+      roleReconciler.observation(of: self, workers: asksForWorkers))
     observation.clock = now.wall
     var batch = Batch(next: raft.lastIndex + 1, observation: observation)
     let queue = requests.queue

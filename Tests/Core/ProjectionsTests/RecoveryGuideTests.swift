@@ -106,6 +106,7 @@ struct RecoveryGuideTests {
       $0.objects = .lostWithoutLeader
     },
     Row(.works, "does not serve", "muster datastore status") { $0.objects = .failed("x") },
+    Row(.works, "has ended", "systemctl restart muster") { $0.objects = .ended("x") },
     Row(.works, "is missing", lost: "after the backup", move) { $0.objects = .missing },
     Row(.works, "x was moved", "muster datastore export saved-objects") {
       $0.objects = .misplaced("x")

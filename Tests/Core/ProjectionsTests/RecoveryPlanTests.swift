@@ -62,6 +62,8 @@ struct RecoveryPlanTests {
     #expect(try plan([2: objects]).avoidableLoss?.hasPrefix("n2 has newer objects") == true)
     #expect(try plan([2: mixed]).avoidableLoss?.hasPrefix("n1 has the newest objects") == true)
     #expect(try plan([1: empty]).avoidableLoss?.contains("Restore a backup") == true)
+    let ended = holds { ($0.objects, $0.datastore) = (nil, .broken) }
+    #expect(try plan([1: ended]).avoidableLoss?.contains("Restart its agent") == true)
   }
 
   /// Returns the answer of a node with a leader, whose datastore has none.

@@ -85,6 +85,16 @@ import Testing
     #expect(bench.isCommitted(ask(bench, .leave(NodeID(3)))))
   }
 
+  @Test("A voter that leaves gives its vote to the standby whose datastore works")
+  func fitSuccessor() {
+    let bench = cluster(Self.fit, Self.fit, Self.fit)
+    _ = ask(bench, .changePolicy(PolicyChanged(voters: 1)), for: 2)
+    bench.give(1, .datastore(.ended))
+    run(bench, seconds: 2)
+    _ = ask(bench, .leave(NodeID(1)), for: 5)
+    #expect(bench.replicas[2].cluster.voters == [NodeID(3)])
+  }
+
   @Test("A dead voter is replaced only while the others have a majority in the datastore")
   func replacement() {
     for (second, isSafe) in [(Self.fit, true), (Self.unfit, false), (.ended, false)] {

@@ -86,6 +86,15 @@ extension Replica {
     return both
   }
 
+  /// Returns the observation for a departure, whose vote goes to a fit node if there is one.
+  func preferringFitSuccessors(_ observation: Observation) -> Observation {
+    let candidates = observation.caughtUp.filter { cluster.node($0)?.datastoreRole != .voter }
+    guard candidates.contains(where: countsInDatastore) else { return observation }
+    var preferring = observation
+    preferring.caughtUp.subtract(candidates.filter { !countsInDatastore($0) })
+    return preferring
+  }
+
   /// Whether a write of an event has not returned for a long time.
   package var isDiskHanging: Bool {
     !diskFull && pendingWriteTimes.first.map { now.monotonic >= $0 + AppendWatch.limit } == true
