@@ -176,7 +176,7 @@ package struct LocalJoin: Codable, Sendable {
   /// Whether to join although this node's datastore has keys; nil from earlier versions.
   package var force: Bool?
   package var timeoutSeconds: Double
-  /// How much longer the cluster may take to answer the checks before the join; nil for no longer.
+  /// The seconds that `--wait` adds for the checks before the join; nil without that option.
   package var waitSeconds: Double?
 
   package init(
