@@ -96,7 +96,8 @@ package struct Joining: NodeOperation {
     report: @escaping ProgressHandler
   ) async throws -> (JoinIntent, JoinAnswer) {
     await agent.supervisor.value?.waitForPrograms()
-    let (timeout, wait) = (deadline.remaining, Deadline(seconds: localJoin.waitSeconds ?? 0))
+    let timeout = deadline.remaining
+    let wait = Deadline(seconds: localJoin.waitSeconds ?? 0)
     let end = Deadline(after: wait.remaining + timeout)
     var (intent, isRepeated) = try await awaitIdentity(
       localJoin, connection, until: wait, report: report)

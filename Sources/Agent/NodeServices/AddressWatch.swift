@@ -23,7 +23,8 @@ struct AddressWatch: Keeper {
   mutating func pass(_ pass: inout KeeperPass) async throws {
     guard settings.followsMachine else { return pass.skip() }
     pass.again(after: Self.interval)
-    let (current, directory) = (settings.address, settings.dataDirectory)
+    let current = settings.address
+    let directory = settings.dataDirectory
     let own = addresses()
     var history = try self.history ?? AddressHistory.load(at: current, in: directory)
     history.observe(own)

@@ -20,7 +20,9 @@ package struct LastCopyRisk: Equatable, Sendable {
     guard !others.isEmpty, others.allSatisfy({ health.unhealthyReasons[$0.id] != nil }) else {
       return nil
     }
-    (name, isInContact, unready) = (member.name, isPresent(member.id), others.map(\.name))
+    name = member.name
+    isInContact = isPresent(member.id)
+    unready = others.map(\.name)
   }
 
   /// The line for a preview.

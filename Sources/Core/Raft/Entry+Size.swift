@@ -29,7 +29,8 @@ struct EntryRun {
     for entry in source {
       let grown = size.addingSaturated(entry.payload.count + Entry.overhead)
       guard grown <= maxSize || size == 0 else { break }
-      (size, count) = (grown, count + 1)
+      size = grown
+      count += 1
     }
     entries.append(contentsOf: source.prefix(count))
   }

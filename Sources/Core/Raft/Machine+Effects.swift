@@ -52,7 +52,8 @@ extension Machine {
   }
 
   private mutating func takeAppendJob() -> AppendJob {
-    let (old, new) = (handedOutState, hardState)
+    let old = handedOutState
+    let new = hardState
     handedOutState = new
     let (snapshot, entries) = log.takeWrites()
     // A node can learn the commit index again after a crash. It must not lose anything else.

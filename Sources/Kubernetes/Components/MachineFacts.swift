@@ -34,7 +34,8 @@ struct MachineFacts: Equatable, Sendable {
   /// - Parameter text: returns the content of a file; empty if there is none.
   mutating func read(text: (String) throws -> String) rethrows {
     let file = "/run/systemd/resolve/resolv.conf"
-    let (own, behind) = (try text("/etc/resolv.conf"), try text(file))
+    let own = try text("/etc/resolv.conf")
+    let behind = try text(file)
     resolvers = NodeDNS.servers(in: own)
     upstreamFile = behind.isEmpty ? nil : file
     resolverFile = ResolverFile(behind.isEmpty ? own : behind)

@@ -209,7 +209,8 @@ package final class WorkerNode: HookEndpointsSource {
     let authorities = try KubernetesFiles(context.directory).authorityPEM()?.certificate ?? ""
     guard notice.isProven(for: key, by: authorities) else { throw APIError.forbidden }
     // The cluster may have been recovered while this worker was off.
-    let (offered, known) = (notice.list, endpoints)
+    let offered = notice.list
+    let known = endpoints
     guard !isAnswered.value, timeWithoutContact > .seconds(30),
       (offered.incarnation, offered.index) > (known.incarnation, known.index)
     else { return }

@@ -25,7 +25,8 @@ struct DatastoreFitness: Sendable {
   mutating func take(_ progress: DatastoreProgress, at now: UInt64) -> Bool {
     let before = own(at: now)
     if before?.condition != .slow { slowSince = now }
-    (report, reportTime) = (progress, now)
+    report = progress
+    reportTime = now
     return progress != before
   }
 
