@@ -49,6 +49,11 @@ package struct Holdings: Codable, Equatable, Sendable {
   package var datastore: DatastorePart?
 
   package init(incarnation: UInt64) { self.incarnation = incarnation }
+
+  /// Whether one of its groups has no leader, so that a recovery may need its events and its disk.
+  package var mayServeRecovery: Bool {
+    !hasLeader || datastore.map { !$0.hasLeader && !$0.isBroken } == true
+  }
 }
 
 /// The outcome of a recovery on one node.

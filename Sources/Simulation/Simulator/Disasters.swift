@@ -130,7 +130,10 @@ struct Disasters {
       if node === own || objects.bug != .recoversOnAnyNode {
         holdings.objects = objects.logEnd(node.index)
       }
-      if objects.bug != .advisesWithoutDatastore { holdings.datastore = part(of: node, objects) }
+      if objects.bug != .advisesWithoutDatastore {
+        holdings.datastore = part(of: node, objects)
+        if holdings.mayServeRecovery, !takesWrites(node, objects) { holdings.datastore = .broken }
+      }
       responses[node.id] = .holds(holdings)
     }
     return RecoveryPlan(on: own.id, applied: own.cluster, tail: tail, responses: responses)
@@ -142,6 +145,12 @@ struct Disasters {
       objects.nodes[node.index].hasEnded || objects.has(.pause, node.index)
       || node.running?.replica.isDiskHanging == true
     return isBroken ? .broken : objects.nodes[node.index].replica?.part
+  }
+
+  /// Returns the outcome of the write with which a node tries its disk before a recovery.
+  private func takesWrites(_ node: SimulatedNode, _ objects: DatastoreWorld) -> Bool {
+    !objects.has(.hangingSyncs, node.index) && !objects.has(.failingSyncs, node.index)
+      && now >= node.diskHangsUntil
   }
 
   func recover(
