@@ -125,7 +125,7 @@ let layers: [Target] = [
     ["CLinux", "Datastore", "LMDB", "Platform", "Raft", "DequeModule"]),
   // Answers about any moment of a `HistorySource`. Never has a clock or a rule of its own.
   library(
-    "Sources/Storage/History",
+    "Sources/Storage/EventHistory",
     ["EventLog", "Membership", "Projections", "Raft", "Schema", "Crypto"],
     embed: ["Page/timeline.html", "Page/timeline.css", "Page/timeline.js"]),
 
@@ -160,19 +160,19 @@ let layers: [Target] = [
   // The files with the changes of Kubernetes's objects. Never knows a schema, a clock or a peer.
   library(
     "Sources/Node/ObjectArchive",
-    ["Datastore", "History", "Membership", "NodeFiles", "Platform", "Zlib"]),
-  // Flags, environment and agent.yaml, as `Settings`.
+    ["Datastore", "EventHistory", "Membership", "NodeFiles", "Platform", "Zlib"]),
+  // Flags, environment and agent.yaml, as `AgentSettings`.
   library(
     "Sources/Node/NodeOptions",
     [
-      "EventLog", "History", "Membership", "NodeFiles", "Platform", "Projections", "YAML",
+      "EventLog", "EventHistory", "Membership", "NodeFiles", "Platform", "Projections", "YAML",
       "Logging", "NIOCore",
     ]),
   // The routes (`API`), their types, and the clients.
   library(
     "Sources/Node/AgentAPI",
     [
-      "Certificates", "EventLog", "History", "Membership", "NetworkPolicies", "NodeFiles",
+      "Certificates", "EventLog", "EventHistory", "Membership", "NetworkPolicies", "NodeFiles",
       "NodeOptions", "ObjectArchive", "Platform", "Projections", "Schema", "Transport", "YAML",
       "AsyncHTTPClient", "Crypto", "NIOCore", "NIOFoundationEssentialsCompat", "NIOHTTP1",
     ]),
@@ -180,7 +180,7 @@ let layers: [Target] = [
   library(
     "Sources/Node/Reports",
     [
-      "AgentAPI", "EventLog", "History", "Membership", "NodeFiles", "ObjectArchive", "Platform",
+      "AgentAPI", "EventLog", "EventHistory", "Membership", "NodeFiles", "ObjectArchive", "Platform",
       "Projections", "Schema",
     ]),
   // Runs a `DatastoreReplica` with its threads and files. Never knows the membership, only a
@@ -196,7 +196,7 @@ let layers: [Target] = [
   library(
     "Sources/Node/Hooks",
     [
-      "AgentAPI", "EventLog", "History", "Membership", "NodeFiles", "NodeOptions", "Platform",
+      "AgentAPI", "EventLog", "EventHistory", "Membership", "NodeFiles", "NodeOptions", "Platform",
       "Projections", "Crypto", "Logging",
     ]),
 
@@ -252,13 +252,13 @@ let layers: [Target] = [
   library(
     "Sources/Kubernetes/Volumes",
     [
-      "AgentAPI", "CLinux", "Components", "History", "Membership", "NodeFiles", "Platform",
+      "AgentAPI", "CLinux", "Components", "EventHistory", "Membership", "NodeFiles", "Platform",
       "Projections", "YAML", "Crypto",
     ]),
   // Shows a state as objects of Kubernetes. Never knows a connection.
-  library("Sources/Kubernetes/KubernetesAPI", ["History", "Membership", "Projections"]),
+  library("Sources/Kubernetes/KubernetesAPI", ["EventHistory", "Membership", "Projections"]),
   // The messages of MicroK8s's client. Never knows who may join.
-  library("Sources/Kubernetes/MicroK8s", ["History", "Membership"]),
+  library("Sources/Kubernetes/MicroK8s", ["EventHistory", "Membership"]),
 
   // MARK: Agent: the process that runs a node.
 
@@ -266,7 +266,7 @@ let layers: [Target] = [
   library(
     "Sources/Agent/NodeChanges",
     [
-      "AgentAPI", "Certificates", "Datastore", "DatastoreNode", "EventLog", "History", "Hooks",
+      "AgentAPI", "Certificates", "Datastore", "DatastoreNode", "EventLog", "EventHistory", "Hooks",
       "Membership", "NodeFiles", "NodeOptions", "Platform", "Projections", "Raft", "Replication",
       "Reports", "Schema", "WorkerProxy", "Crypto", "Logging", "NIOPosix",
     ]),
@@ -290,7 +290,7 @@ let layers: [Target] = [
   library(
     "Sources/Agent/CertificateFeature",
     [
-      "AgentAPI", "Certificates", "Controllers", "History", "KubernetesClient", "KubernetesObjects",
+      "AgentAPI", "Certificates", "Controllers", "EventHistory", "KubernetesClient", "KubernetesObjects",
       "Membership", "NodeFiles", "NodeKit", "NodeOptions", "Platform", "Projections", "YAML",
       "Crypto", "Logging",
     ]),
@@ -308,9 +308,9 @@ let layers: [Target] = [
       "Platform", "Projections", "Logging",
     ]),
   library(
-    "Sources/Agent/HistoryFeature",
+    "Sources/Agent/ObjectHistoryFeature",
     [
-      "AgentAPI", "Controllers", "Datastore", "History", "Hooks", "Membership", "NodeFiles",
+      "AgentAPI", "Controllers", "Datastore", "EventHistory", "Hooks", "Membership", "NodeFiles",
       "NodeKit", "NodeOptions", "ObjectArchive", "Platform", "Projections", "Reports", "Volumes",
       "Logging",
     ]),
@@ -319,7 +319,7 @@ let layers: [Target] = [
     "Sources/Agent/NodeRuntime",
     [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Datastore", "DatastoreNode",
-      "DatastoreStorage", "EtcdAPI", "EventLog", "History", "Hooks", "KubernetesClient",
+      "DatastoreStorage", "EtcdAPI", "EventLog", "EventHistory", "Hooks", "KubernetesClient",
       "Membership", "Monitoring", "NodeChanges", "NodeFiles", "NodeKit", "NodeOptions", "Platform",
       "PodNetwork", "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema", "Transport",
       "Volumes", "WorkerProxy", "Logging", "NIOCore", "NIOPosix", "NIOSSL",
@@ -329,7 +329,7 @@ let layers: [Target] = [
     "Sources/Agent/NodeCommands",
     [
       "AgentAPI", "CertificateFeature", "Certificates", "Components", "ControllerLoop",
-      "Controllers", "DatastoreNode", "Distribution", "EventLog", "History", "Hooks",
+      "Controllers", "DatastoreNode", "Distribution", "EventLog", "EventHistory", "Hooks",
       "KubernetesClient", "KubernetesObjects", "Membership", "MicroK8s", "Monitoring",
       "NodeChanges", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "Platform", "PodNetwork",
       "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema", "SoftwareFeature",
@@ -340,7 +340,7 @@ let layers: [Target] = [
     "Sources/Agent/AgentServer",
     [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "DatastoreNode",
-      "EventLog", "History", "HistoryFeature", "Hooks", "KubernetesAPI", "Membership", "MicroK8s",
+      "EventLog", "EventHistory", "ObjectHistoryFeature", "Hooks", "KubernetesAPI", "Membership", "MicroK8s",
       "Monitoring", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime",
       "ObjectArchive", "Platform", "Projections", "Proxy", "Replication", "Reports", "Schema",
       "StorageFeature", "Transport", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore",
@@ -352,7 +352,7 @@ let layers: [Target] = [
     "Sources/Agent/NodeServices",
     [
       "AgentAPI", "CertificateFeature", "Certificates", "Components", "ControllerLoop",
-      "Controllers", "Datastore", "Distribution", "EtcdAPI", "HistoryFeature", "Hooks",
+      "Controllers", "Datastore", "Distribution", "EtcdAPI", "ObjectHistoryFeature", "Hooks",
       "KubernetesClient", "KubernetesObjects", "Membership", "NetworkFeature", "NodeCommands",
       "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "Platform", "PodNetwork", "Projections",
       "Proxy", "Replication", "Schema", "SoftwareFeature", "StorageFeature", "Transport", "Volumes",
@@ -362,7 +362,7 @@ let layers: [Target] = [
   library(
     "Sources/Agent/Agent",
     [
-      "AgentAPI", "AgentServer", "Certificates", "Components", "EventLog", "History", "Hooks",
+      "AgentAPI", "AgentServer", "Certificates", "Components", "EventLog", "EventHistory", "Hooks",
       "Membership", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
       "NodeRuntime", "NodeServices", "Platform", "WorkerProxy", "Logging", "UnixSignals",
     ]),
@@ -380,7 +380,7 @@ let layers: [Target] = [
   library(
     "Sources/Operations/Backup",
     [
-      "AgentAPI", "Certificates", "DatastoreCopy", "EventLog", "History", "Membership",
+      "AgentAPI", "Certificates", "DatastoreCopy", "EventLog", "EventHistory", "Membership",
       "NodeChanges", "NodeFiles", "NodeOptions", "Platform", "Reports", "Crypto", "CryptoExtras",
     ]),
   // Reads the files that operators give for settings. Never runs in the agent.
@@ -401,7 +401,7 @@ let layers: [Target] = [
   library(
     "Sources/Operations/Doctor",
     [
-      "AgentAPI", "Certificates", "EventLog", "History", "Hooks", "Membership", "NodeFiles",
+      "AgentAPI", "Certificates", "EventLog", "EventHistory", "Hooks", "Membership", "NodeFiles",
       "NodeOptions", "Platform", "Projections", "Transport", "WorkerProxy", "YAML", "NIOCore",
       "NIOPosix",
     ]),
@@ -432,7 +432,7 @@ let layers: [Target] = [
     "Sources/Programs/muster",
     [
       "Agent", "AgentAPI", "Backup", "CLinux", "Components", "DatastoreCopy", "Distribution",
-      "Doctor", "History", "KubernetesObjects", "Membership", "NetworkPolicies", "NodeChanges",
+      "Doctor", "EventHistory", "KubernetesObjects", "Membership", "NetworkPolicies", "NodeChanges",
       "NodeFiles", "NodeOptions", "ObjectArchive", "PastObjects", "Platform", "PodNetwork",
       "Projections", "Reports", "SettingInput", "Volumes", "WorkerProxy", "YAML", "ArgumentParser",
       "NIOCore", "NIOPosix",
@@ -474,8 +474,8 @@ let laws: [Target] = [
     ["Datastore", "DatastoreNode", "DatastoreStorage", "LMDB", "Raft", "Replication"]),
   tests("Tests/Storage/EventLogTests", ["EventLog", "LMDB", "Raft"]),
   tests(
-    "Tests/Storage/HistoryTests",
-    ["EventLog", "History", "Membership", "Projections", "Raft", "Schema", "Crypto"]),
+    "Tests/Storage/EventHistoryTests",
+    ["EventLog", "EventHistory", "Membership", "Projections", "Raft", "Schema", "Crypto"]),
   tests("Tests/Storage/PeerDataTests", ["EventLog", "Raft"]),
   tests("Tests/Storage/StoreTests", ["Datastore", "DatastoreStorage", "Raft"]),
   program("Tests/Storage/datastore-load", ["Datastore", "DatastoreStorage", "Raft"]),
@@ -495,7 +495,7 @@ let laws: [Target] = [
   tests(
     "Tests/Node/NodeTests",
     [
-      "AgentAPI", "Certificates", "History", "Hooks", "Membership", "NodeFiles", "NodeOptions",
+      "AgentAPI", "Certificates", "EventHistory", "Hooks", "Membership", "NodeFiles", "NodeOptions",
       "Platform", "Schema",
     ]),
   tests(
@@ -508,7 +508,7 @@ let laws: [Target] = [
   tests(
     "Tests/Kubernetes/KubernetesTests",
     [
-      "AgentAPI", "Certificates", "History", "KubernetesAPI", "Membership", "MicroK8s",
+      "AgentAPI", "Certificates", "EventHistory", "KubernetesAPI", "Membership", "MicroK8s",
       "NodeCommands", "NodeFiles", "Platform", "PodNetwork", "Projections", "Proxy", "Transport",
       "WorkerProxy", "NIOSSL",
     ]),
@@ -525,7 +525,7 @@ let laws: [Target] = [
     "Tests/Agent/AgentTests",
     [
       "AgentAPI", "AgentServer", "CertificateFeature", "Certificates", "Components", "Controllers",
-      "Datastore", "Distribution", "EventLog", "FakeKubernetes", "History", "HistoryFeature",
+      "Datastore", "Distribution", "EventLog", "FakeKubernetes", "EventHistory", "ObjectHistoryFeature",
       "Hooks", "KubernetesClient", "KubernetesObjects", "Membership", "NetworkFeature",
       "NetworkPolicies", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
       "NodeRuntime", "NodeServices", "Platform", "PodNetwork", "Probes", "Projections", "Raft",
@@ -542,7 +542,7 @@ let laws: [Target] = [
   tests(
     "Tests/Operations/PastObjectsTests",
     [
-      "Datastore", "History", "KubernetesObjects", "Membership", "ObjectArchive", "PastObjects",
+      "Datastore", "EventHistory", "KubernetesObjects", "Membership", "ObjectArchive", "PastObjects",
       "Platform", "Raft",
     ]),
   tests(

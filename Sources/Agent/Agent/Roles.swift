@@ -1,7 +1,7 @@
 import AgentServer
 import Components
+import EventHistory
 import EventLog
-import History
 import Hooks
 import Logging
 import Membership
@@ -34,7 +34,7 @@ final class Roles: RoleHost {
     agent.features.replace(by: features)
     let listeners = Listeners(agent, features: features)
     self.listeners = listeners
-    notify = { notice in agent.tasks.start { await Following(agent).follow(notice) } }
+    notify = { notice in agent.tasks.start { await NoticeFollowing(agent).follow(notice) } }
     services = Services(agent, features: features, notify: notify) { listeners.isClusterPortOpen }
     agent.attach(self)
   }

@@ -1,5 +1,5 @@
 import Controllers
-import History
+import EventHistory
 import Membership
 import Platform
 

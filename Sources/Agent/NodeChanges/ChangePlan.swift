@@ -33,7 +33,7 @@ struct ChangePlan {
 
 extension NodeChange {
   /// Returns the steps of the change for a node with that node.json.
-  func plan(for file: NodeFile, _ settings: Settings) -> ChangePlan {
+  func plan(for file: NodeFile, _ settings: AgentSettings) -> ChangePlan {
     let directory = settings.dataDirectory
     let stop: [ChangeStep] = [.role(.saveWaitingHooks), .role(.stopNode(keepsKubernetes: false))]
     // The next start ends the components that the new role lacks.
@@ -131,7 +131,7 @@ extension NodeChange {
 
   /// `Leaving` has written `leave.json` with `departed` before this begins.
   private static func leave(
-    _ intent: LeaveIntent, _ farewell: HookTrigger?, _ file: NodeFile, _ settings: Settings
+    _ intent: LeaveIntent, _ farewell: HookTrigger?, _ file: NodeFile, _ settings: AgentSettings
   ) -> ChangePlan {
     let directory = settings.dataDirectory
     // Otherwise this is a repetition, after `commitIdentity`.

@@ -13,7 +13,7 @@ import WorkerProxy
 struct ChangeRun {
   let change: NodeChange
   let runner: ChangeRunner
-  let settings: Settings
+  let settings: AgentSettings
   let host: (any RoleHost)?
   let report: ProgressHandler
 

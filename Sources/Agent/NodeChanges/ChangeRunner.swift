@@ -25,7 +25,7 @@ package final class ChangeRunner: Sendable {
   /// - Returns: the folder in `archive/` with the old log; nil if there was nothing to keep.
   @discardableResult
   package func run(
-    _ change: NodeChange, _ settings: Settings, on host: (any RoleHost)? = nil,
+    _ change: NodeChange, _ settings: AgentSettings, on host: (any RoleHost)? = nil,
     report: @escaping ProgressHandler = { _ in }, afterStep: () -> Bool = { true }
   ) async throws -> String? {
     let plan = change.plan(for: file, settings)

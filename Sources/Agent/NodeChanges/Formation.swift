@@ -70,7 +70,7 @@ package enum Formation {
   /// hooks. It counts once its node.json is written.
   /// - Parameter setup: what the cluster takes over from the one before it.
   static func form(
-    _ file: NodeFile, _ settings: Settings, identity folder: String, datastore: FirstDatastore,
+    _ file: NodeFile, _ settings: AgentSettings, identity folder: String, datastore: FirstDatastore,
     setup: KubernetesSetup = KubernetesSetup()
   ) throws {
     let directory = settings.dataDirectory
@@ -122,7 +122,7 @@ package enum Formation {
   /// the same Kubernetes objects, settings and users. Its old log is archived.
   /// - Returns: the new node.json.
   /// - Throws: `Failure` if other nodes know it by its old name.
-  package static func rename(_ old: NodeFile, _ settings: Settings) async throws -> NodeFile {
+  package static func rename(_ old: NodeFile, _ settings: AgentSettings) async throws -> NodeFile {
     let directory = settings.dataDirectory
     try settings.options.locating {
       try old.checkRename(to: settings.name, in: directory, state: directory.recordedState)
@@ -150,7 +150,7 @@ package enum Formation {
   }
 
   /// Returns the record of a cluster's first node.
-  static func firstNode(_ node: NodeID, key: Digest, _ settings: Settings) -> NodeRecord {
+  static func firstNode(_ node: NodeID, key: Digest, _ settings: AgentSettings) -> NodeRecord {
     NodeRecord(
       id: node, name: settings.name, role: .controlPlane,
       endpoints: settings.endpoints(for: .controlPlane), key: key,

@@ -1,7 +1,7 @@
 // Changes that no log of this node records are stored for its hooks before they happen.
 
 package import AgentAPI
-package import History
+package import EventHistory
 package import Hooks
 import NodeFiles
 

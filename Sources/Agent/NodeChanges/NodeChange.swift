@@ -3,7 +3,7 @@
 
 package import AgentAPI
 package import Certificates
-package import History
+package import EventHistory
 package import Hooks
 package import Membership
 package import NodeFiles
@@ -46,7 +46,7 @@ package enum NodeChange {
   ///   - before: the old cluster's state for hooks; nil if unknown.
   ///   - notifiesHooks: whether hooks are told of a departure.
   package static func leave(
-    _ intent: LeaveIntent, _ file: NodeFile, _ settings: Settings, before: Document? = nil,
+    _ intent: LeaveIntent, _ file: NodeFile, _ settings: AgentSettings, before: Document? = nil,
     notifiesHooks: Bool = true
   ) -> NodeChange {
     let farewell = HookContext(file, settings.dataDirectory).departure(
@@ -57,7 +57,7 @@ package enum NodeChange {
 
   /// Returns the change that a crash interrupted after the cluster had decided it; nil if there is
   /// none. Its plan removes the intent as its last step.
-  package static func interrupted(_ file: NodeFile, _ settings: Settings) throws -> NodeChange? {
+  package static func interrupted(_ file: NodeFile, _ settings: AgentSettings) throws -> NodeChange? {
     if let intent = try LeaveIntent.load(settings.dataDirectory), intent.departed {
       return .leave(intent, file, settings)
     }
@@ -69,7 +69,7 @@ package enum NodeChange {
   /// Returns node.json after the change. It is applied to the file as it is at that moment, so that
   /// no change overwrites another one's fields.
   /// - Parameter keptRevision: the last revision of the objects that a recovery has kept.
-  func applied(to old: NodeFile, _ settings: Settings, keptRevision: UInt64? = nil) throws
+  func applied(to old: NodeFile, _ settings: AgentSettings, keptRevision: UInt64? = nil) throws
     -> NodeFile
   {
     var file = old
@@ -121,7 +121,7 @@ package enum NodeChange {
 
 extension NodeFile {
   /// Creates the file of a new cluster's first node, with new ids.
-  package init(firstNodeWith settings: Settings) {
+  package init(firstNodeWith settings: AgentSettings) {
     self.init(
       cluster: ClusterID(Random.number()).description, node: NodeID(Random.number()).description,
       name: settings.name, role: .controlPlane, address: "", clusterPort: 0, datastorePort: 0,
@@ -129,7 +129,7 @@ extension NodeFile {
     takeAddress(of: settings)
   }
 
-  fileprivate mutating func takeAddress(of settings: Settings) {
+  fileprivate mutating func takeAddress(of settings: AgentSettings) {
     address = settings.address.description
     isAddressChosen = settings.isAddressChosen
     clusterPort = settings.clusterPort

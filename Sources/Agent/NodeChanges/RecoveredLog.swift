@@ -1,7 +1,7 @@
 import Datastore
 import DatastoreNode
+import EventHistory
 import EventLog
-import History
 package import Membership
 import NIOPosix
 import NodeFiles
@@ -52,7 +52,7 @@ package struct RecoveredLog: Sendable {
     guard (log.lastIndex, log.lastTerm) == (tail.lastIndex, tail.term) else {
       throw Self.changedMeanwhile
     }
-    try History(LogSource(log, applied: .max)).restore(to: directory.newLog) { state, term in
+    try EventHistory(LogSource(log, applied: .max)).restore(to: directory.newLog) { state, term in
       Entry(
         index: index, term: max(term, log.hardState.term) + 1, kind: .change,
         change: ConfigurationChange(of: envelope.event, in: state), payload: envelope.encoded())

@@ -16,7 +16,7 @@ package struct AgentAccess: NodeAccess {
 
   package init(_ agent: RunningNode) { self.agent = agent }
 
-  package var settings: Settings { agent.settings }
+  package var settings: AgentSettings { agent.settings }
   package var file: NodeFile { agent.file }
   package var key: Digest? { agent.context.key }
   package var logger: Logger { agent.logger }

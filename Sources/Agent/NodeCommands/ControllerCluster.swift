@@ -52,10 +52,10 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
     case .volumeJob(let job, let id):
       return .jobEnded(try await VolumeCalls(access).finish(job, on: member(id), in: cluster()))
     case .switchOff(let id, _): return try await switchOff(member(id))
-    case .listPorts(let id): return .ports(try await Floating(agent).ports(of: member(id)))
+    case .listPorts(let id): return .ports(try await FloatingAddresses(agent).ports(of: member(id)))
     case .probe(let host):
       let members = LoadBalancerController.servingMembers(of: await cluster())
-      return .addressIsFree(await Floating(agent).probe(host, from: members) == .fit)
+      return .addressIsFree(await FloatingAddresses(agent).probe(host, from: members) == .fit)
     case .resolve(let host):
       let address = await TimeLimit.runBlocking(Self.resolverLimit, for: "\(host)") {
         host.resolved

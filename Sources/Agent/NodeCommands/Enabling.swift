@@ -139,7 +139,7 @@ struct Enabling: NodeOperation {
     if let other { return "the Service \(other.fullName) has" }
     let members = LoadBalancerController.servingMembers(of: cluster)
     for member in members {
-      let ports = try await Floating(agent).ports(of: member)
+      let ports = try await FloatingAddresses(agent).ports(of: member)
       if !ports.contains(where: IngressController.ports.contains) { return nil }
     }
     return members.isEmpty ? nil : "programs on \(shortList(members.map(\.name))) have"

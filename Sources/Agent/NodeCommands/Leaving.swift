@@ -1,6 +1,6 @@
 package import AgentAPI
 import Components
-import History
+import EventHistory
 import Hooks
 import Membership
 import NodeChanges

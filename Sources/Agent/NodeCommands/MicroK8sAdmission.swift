@@ -1,6 +1,6 @@
 import AgentAPI
 import Certificates
-package import History
+package import EventHistory
 import Logging
 import Membership
 package import MicroK8s

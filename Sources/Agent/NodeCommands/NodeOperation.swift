@@ -18,7 +18,7 @@ protocol NodeOperation: Sendable {
 }
 
 extension NodeOperation {
-  var settings: Settings { agent.settings }
+  var settings: AgentSettings { agent.settings }
   var directory: DataDirectory { agent.directory }
   var file: NodeFile { agent.file }
   var identity: NodeIdentity { agent.identity }

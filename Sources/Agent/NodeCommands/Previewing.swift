@@ -1,7 +1,7 @@
 package import AgentAPI
 import Components
 import Controllers
-import History
+import EventHistory
 import Membership
 import NodeFiles
 import NodeKit

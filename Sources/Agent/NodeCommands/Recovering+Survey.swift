@@ -2,7 +2,7 @@
 
 import AgentAPI
 import EventLog
-import History
+import EventHistory
 import Hooks
 package import Membership
 import NIOPosix
@@ -24,7 +24,7 @@ extension Recovering {
   func planRecovery() async throws -> (plan: RecoveryPlan, tail: Cluster) {
     let node = try agent.controlPlane("recover the cluster")
     let applied = await node.cluster()
-    let history = History(LogSource(node.log, applied: .max))
+    let history = EventHistory(LogSource(node.log, applied: .max))
     let tail = try await NIOThreadPool.singleton.runIfActive { try history.state(at: history.head) }
     let workers = tail.nodes.filter { $0.isActive && !$0.isControlPlane && !$0.record.isKeyless }
     let asked = tail.controlPlane + Random.shuffled(workers).prefix(Self.surveyedWorkers)
@@ -119,13 +119,13 @@ extension Recovering {
   }
 
   private static func newestEvents(_ log: EventLog) throws -> [Holdings.HeldEvent] {
-    let history = History(LogSource(log, applied: .max))
+    let history = EventHistory(LogSource(log, applied: .max))
     let before = history.head - min(history.head, Holdings.eventLimit)
     var state = before == 0 ? Cluster() : try history.state(at: before)
     var events: [Holdings.HeldEvent] = []
     try history.source.forEach(from: before + 1, through: history.head) { entry, hash in
-      let (recorded, earlier) = (try History.event(entry), state)
-      try History.apply(recorded, to: &state)
+      let (recorded, earlier) = (try EventHistory.event(entry), state)
+      try EventHistory.apply(recorded, to: &state)
       let effect = recorded.effect(from: earlier, to: state)
       events.append(
         .init(

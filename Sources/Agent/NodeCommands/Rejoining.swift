@@ -1,6 +1,6 @@
 package import AgentAPI
 import EventLog
-import History
+import EventHistory
 package import Membership
 import NodeChanges
 import NodeFiles
@@ -105,7 +105,7 @@ package struct Rejoining: NodeOperation {
     }
     let log = try LogReading.open(directory.log, allowsNewProcess: false)
     defer { log.close() }
-    let history = History(LogSource(log, applied: .max))
+    let history = EventHistory(LogSource(log, applied: .max))
     return try history.state(at: history.head)
   }
 

@@ -65,7 +65,7 @@ package struct RollingOut: NodeOperation {
         report)
     }
     if let address = await node.cluster().sharedAPIAddress, address != cluster.sharedAPIAddress {
-      await Floating(agent).awaitAPI(at: address)
+      await FloatingAddresses(agent).awaitAPI(at: address)
     }
   }
 
@@ -173,7 +173,7 @@ package struct RollingOut: NodeOperation {
     if let why = cluster.setup.conflict(after: plan.changes) {
       throw Failure("nothing was changed: \(why)", .refused)
     }
-    try await Floating(agent).requireFree(plan.changes, in: cluster)
+    try await FloatingAddresses(agent).requireFree(plan.changes, in: cluster)
     let steps = Rollout(plan, at: 0).steps(in: cluster)
     let turns = Set(steps.map(\.node))
     let members = cluster.nodes.filter { $0.isActive && $0.isControlPlane || turns.contains($0.id) }

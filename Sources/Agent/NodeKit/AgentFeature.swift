@@ -46,7 +46,7 @@ package protocol FeatureOperation: Sendable {
 }
 
 extension FeatureOperation {
-  package var settings: Settings { agent.settings }
+  package var settings: AgentSettings { agent.settings }
   package var directory: DataDirectory { agent.directory }
   package var file: NodeFile { agent.file }
   package var logger: Logger { agent.logger }

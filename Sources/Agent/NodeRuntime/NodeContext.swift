@@ -11,7 +11,7 @@ package import Platform
 
 /// Shared by everything that runs in one agent.
 package struct NodeContext: Sendable {
-  package var settings: Settings
+  package var settings: AgentSettings
   package var identity: NodeIdentity
   package var file: NodeFile
   /// Runs the replica and the links; nothing else may block it.

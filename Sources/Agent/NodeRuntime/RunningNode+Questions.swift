@@ -3,7 +3,7 @@
 package import AgentAPI
 package import Components
 import ControllerLoop
-package import History
+package import EventHistory
 package import Hooks
 package import Membership
 import NodeChanges

@@ -30,7 +30,7 @@ package final class RunningNode: Sendable {
 
   private struct State {
     var mode = Mode.starting
-    var settings: Settings
+    var settings: AgentSettings
     var identity: NodeIdentity
     var client: ClusterClient
     var isStopping = false
@@ -76,8 +76,9 @@ package final class RunningNode: Sendable {
   package let jobs: JobTable
   package let succession = Shared(SuccessionState())
 
-  package init(_ runner: ChangeRunner, _ settings: Settings, identity: NodeIdentity, logger: Logger)
-  {
+  package init(
+    _ runner: ChangeRunner, _ settings: AgentSettings, identity: NodeIdentity, logger: Logger
+  ) {
     self.runner = runner
     self.logger = logger
     jobs = JobTable(among: tasks)
@@ -95,7 +96,7 @@ package final class RunningNode: Sendable {
   }
 
   package var file: NodeFile { runner.file }
-  package var settings: Settings { state.withLock { $0.settings } }
+  package var settings: AgentSettings { state.withLock { $0.settings } }
   package var directory: DataDirectory { state.withLock { $0.settings.dataDirectory } }
   package var mode: Mode { state.withLock { $0.mode } }
   package var identity: NodeIdentity { state.withLock { $0.identity } }

@@ -9,7 +9,7 @@ import Projections
 struct AddressWatch: Keeper {
   let condition: ConditionID = "own-address"
   let duty = "follow the address of its machine"
-  let settings: Settings
+  let settings: AgentSettings
   let addresses: @Sendable () -> [MachineAddress]
   /// Returns whether the nodes of the pods' network use IPv6; nil without that network.
   let isClusterIPv6: @Sendable () async -> Bool?
@@ -50,7 +50,7 @@ struct AddressWatch: Keeper {
   }
 }
 
-extension Settings {
+extension AgentSettings {
   /// Whether the node's address is one that muster has taken from the machine.
   fileprivate var followsMachine: Bool {
     if case .name = address { return false }

@@ -40,7 +40,8 @@ extension ControlPlane {
   /// Submits this node's addresses, version and readiness; returns nil if the log has them.
   /// - Parameter isReady: whether the API server is ready; nil keeps the recorded state of a real
   ///   one. The embedded API server is ready whenever this node is.
-  func report(_ settings: Settings, isReady: Bool?, timeout: Duration) async -> RequestOutcome? {
+  func report(_ settings: AgentSettings, isReady: Bool?, timeout: Duration) async -> RequestOutcome?
+  {
     guard let ownID = context.file.nodeID else { return nil }
     let recorded = await driver.withReplica { $0.cluster.node(ownID) }
     let isReady =
@@ -54,7 +55,7 @@ extension ControlPlane {
 
 extension WorkerNode {
   /// Submits this worker's address and version. The log appends nothing if they are unchanged.
-  func report(_ settings: Settings) async -> RequestOutcome? {
+  func report(_ settings: AgentSettings) async -> RequestOutcome? {
     guard let ownID = context.file.nodeID else { return nil }
     let request = EndpointRefreshed(ownID, as: .worker, settings, isReady: false).request(
       by: settings.name)
@@ -64,7 +65,7 @@ extension WorkerNode {
 }
 
 extension EndpointRefreshed {
-  fileprivate init(_ node: NodeID, as role: NodeRole, _ settings: Settings, isReady: Bool) {
+  fileprivate init(_ node: NodeID, as role: NodeRole, _ settings: AgentSettings, isReady: Bool) {
     self.init(
       node: node, endpoints: settings.endpoints(for: role), apiserverReady: isReady,
       version: settings.reportedVersion(for: role).field)

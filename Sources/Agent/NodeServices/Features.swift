@@ -1,7 +1,7 @@
 import CertificateFeature
-import HistoryFeature
 import NetworkFeature
 package import NodeKit
+import ObjectHistoryFeature
 import SoftwareFeature
 import StorageFeature
 

@@ -89,7 +89,7 @@ struct PodFailover: NodeService {
   private func delete(_ key: String) async throws {
     var request = ProtobufWriter()
     request.add(1, key)
-    let client = try await EtcdClient.connect(to: .socket(path: context.directory.datastoreSocket))
+    let client = try await GRPCClient.connect(to: .socket(path: context.directory.datastoreSocket))
     do {
       _ = try await client.call("/etcdserverpb.KV/DeleteRange", request.bytes, timeout: .seconds(2))
     } catch {

@@ -91,7 +91,7 @@ extension Services {
           targets: { agent.otherServers.map { $0.preferring(agent.settings.peers) } },
           clock: clock)
       },
-      ServiceAddressKeeper(look: Floating(agent).keepServiceAddresses, clock: clock),
+      ServiceAddressHolder(look: FloatingAddresses(agent).keepServiceAddresses, clock: clock),
       ComebackReporter(
         prerequisites: supervisor.prerequisites, isAwaited: { await supervisor.awaitsComeback },
         changes: supervisor.changes, comeBack: { try await Fencing(agent).comeBack() }, clock: clock

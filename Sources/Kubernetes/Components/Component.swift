@@ -52,7 +52,7 @@ package struct ComponentNode: Sendable {
 
 extension ComponentNode {
   /// Returns nil if muster runs no Kubernetes on this node.
-  package init?(_ settings: Settings, _ file: NodeFile, hasProxy: Bool) {
+  package init?(_ settings: AgentSettings, _ file: NodeFile, hasProxy: Bool) {
     guard settings.kubernetes != nil, !settings.isArbiter, file.departed == nil,
       let id = file.nodeID
     else { return nil }

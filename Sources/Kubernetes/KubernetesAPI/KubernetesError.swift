@@ -1,7 +1,7 @@
 // The errors of the Kubernetes API. Clients act on the code, reason and details of the Status
 // object.
 
-package import History
+package import EventHistory
 
 /// An error in the form of kube-apiserver (k8s.io/apimachinery, api/errors).
 package struct KubernetesError: Error {

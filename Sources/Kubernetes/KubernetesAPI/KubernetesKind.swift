@@ -3,7 +3,7 @@
 // Pods, events and leases are always empty and not in discovery. They can be listed only because
 // `kubectl describe node` requests them without discovery.
 
-package import History
+package import EventHistory
 
 /// A kind of object in the Kubernetes API.
 package enum KubernetesKind: String, CaseIterable, Sendable {

@@ -3,7 +3,7 @@
 // It becomes a JSON document only when it is sent. Thousands of objects can therefore be kept,
 // compared and shared.
 
-package import History
+package import EventHistory
 import Membership
 import Projections
 

@@ -2,7 +2,7 @@
 // 1 only with `-o wide`. The first five columns of a node are those of real clusters, so that
 // scripts that count columns work.
 
-package import History
+package import EventHistory
 package import Membership
 import Projections
 

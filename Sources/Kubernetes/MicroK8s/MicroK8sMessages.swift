@@ -2,7 +2,7 @@
 // names, types and texts.
 
 import FoundationEssentials
-package import History
+package import EventHistory
 package import Membership
 
 /// An error for MicroK8s's client, which prints `Connection failed. TEXT (CODE).`

@@ -144,7 +144,7 @@ package struct RuntimeClient: PodStarter {
   }
 
   private func call(_ method: String, _ request: [UInt8], seconds: Int64) async throws -> [UInt8] {
-    let client = try await EtcdClient.connect(to: .socket(path: socket))
+    let client = try await GRPCClient.connect(to: .socket(path: socket))
     do {
       let answer = try await withTaskCancellationHandler {
         try await client.call(

@@ -1,6 +1,6 @@
 // The answers about a node's log: how far it is applied, and what its replica holds.
 
-package import History
+package import EventHistory
 import NodeOptions
 package import Projections
 

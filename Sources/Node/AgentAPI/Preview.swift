@@ -1,6 +1,6 @@
 // The expected effect of a command, shown before it runs.
 
-package import History
+package import EventHistory
 package import Membership
 import Platform
 

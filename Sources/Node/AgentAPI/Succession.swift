@@ -6,8 +6,8 @@
 // That is the node whose disk the history came from.
 
 package import Certificates
+package import EventHistory
 package import EventLog
-package import History
 package import Membership
 package import NodeFiles
 package import Platform
@@ -30,7 +30,7 @@ package struct Succession: Codable, Sendable {
   ///   - members: the last members of the old cluster.
   ///   - identity: a node of the old cluster. It signs the proof if it was a control-plane node.
   package init(
-    _ members: [Member], _ history: History, goingOnAs cluster: ClusterID, key: Digest,
+    _ members: [Member], _ history: EventHistory, goingOnAs cluster: ClusterID, key: Digest,
     signedBy identity: NodeIdentity?
   ) throws {
     machines = members.map(FormerMember.init)

@@ -1,8 +1,8 @@
 // Reads the triggers for a node's hooks from its log, by index.
 
 package import AgentAPI
+import EventHistory
 package import EventLog
-import History
 import Membership
 
 /// Keeps the states around the last event, so that reading on does not replay earlier events.
@@ -17,7 +17,7 @@ struct HookReader {
     after handled: UInt64, through: UInt64, of log: EventLog, _ context: HookContext
   ) throws -> (index: UInt64, triggers: [HookTrigger]) {
     guard handled < through else { return (handled, []) }
-    let history = History(LogSource(log, applied: through))
+    let history = EventHistory(LogSource(log, applied: through))
     if states?.before.lastIndex != handled {
       let state = try history.state(at: handled)
       states = (state, state)

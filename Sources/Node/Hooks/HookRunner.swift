@@ -54,7 +54,7 @@ package final class HookRunner: Sendable {
   /// Whether to end the running hook, too.
   private let isKilling = Atomic<Bool>(false)
 
-  package init(_ settings: Settings, logger: Logger) {
+  package init(_ settings: AgentSettings, logger: Logger) {
     directory = settings.dataDirectory
     timeout = UInt64(settings.hookTimeout) * 1_000_000_000
     self.logger = logger

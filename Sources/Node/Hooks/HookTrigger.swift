@@ -2,7 +2,7 @@
 // that late and repeated runs receive the same input.
 
 import AgentAPI
-package import History
+package import EventHistory
 package import Membership
 package import NodeFiles
 package import Projections

@@ -27,7 +27,7 @@ extension AgentOptions {
   /// - Parameter ranKubernetes: whether muster ran the API servers, which have their own port.
   package func restoring(
     _ old: NodeFile, unpacked: DataDirectory, ranKubernetes: Bool, report: (String) -> Void
-  ) throws -> Settings {
+  ) throws -> AgentSettings {
     var (options, text) = (try merged(), "")
     if !unpacked.exists(file), let bytes = try unpacked.read(unpacked.configFile) {
       text = String(decoding: bytes, as: UTF8.self)
@@ -47,7 +47,7 @@ extension AgentOptions {
     if (try? options.resolved(recorded: recorded)) == nil {
       (recorded.address, recorded.isAddressChosen) = ("", nil)
     }
-    let settings: Settings
+    let settings: AgentSettings
     do {
       settings = try options.locating { try options.resolved(recorded: recorded) }
     } catch let missing as MissingAddress {

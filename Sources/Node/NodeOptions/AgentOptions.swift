@@ -103,7 +103,7 @@ package struct AgentOptions: Equatable, Sendable {
   ///   - recorded: this node's file from its last run.
   ///   - takesVirtual: whether the address of a container bridge or a VPN is acceptable.
   /// - Throws: `Failure` with exit code 2 that names the problem; `MissingAddress`.
-  package func resolved(recorded: NodeFile?, takesVirtual: Bool = true) throws -> Settings {
+  package func resolved(recorded: NodeFile?, takesVirtual: Bool = true) throws -> AgentSettings {
     let machineAddresses = ThisMachine.addresses()
     let (settings, hasAddress) = try self.settings(
       recorded: recorded, among: machineAddresses, takesVirtual: takesVirtual)
@@ -138,7 +138,7 @@ package struct AgentOptions: Equatable, Sendable {
   /// Checks all options, but not whether this machine has the address.
   func settings(
     recorded: NodeFile?, among machineAddresses: [MachineAddress], takesVirtual: Bool
-  ) throws -> (settings: Settings, hasAddress: Bool) {
+  ) throws -> (settings: AgentSettings, hasAddress: Bool) {
     let name = try nodeName(recorded)
     let choice = try ownAddress(recorded, among: machineAddresses, takesVirtual: takesVirtual)
     let host = choice?.host ?? .ipv4(0x7f00_0001)
@@ -155,7 +155,7 @@ package struct AgentOptions: Equatable, Sendable {
         "\(flag) \(host) cannot be reached by others: \(why); give an address of this machine and "
           + "use --listen to bind elsewhere", .usage)
     }
-    var settings = Settings(
+    var settings = AgentSettings(
       dataDirectory: DataDirectory(dataDirectory), name: name, address: host,
       isAddressChosen: choice?.isChosen, listen: listen, extraAddresses: extra,
       clusterPort: try Self.port(

@@ -1,8 +1,8 @@
 // Tells whether an agent would start with some options. `doctor` and `config show` call the same
 // functions as the agent's start, so they refuse the same files.
 
+import EventHistory
 import EventLog
-import History
 package import Membership
 package import NodeFiles
 import Platform
@@ -65,7 +65,7 @@ extension DataDirectory {
   package func recordedState() throws -> Cluster {
     let log = try LogReading.open(self.log, allowsNewProcess: false)
     defer { log.close() }
-    let history = History(LogSource(log))
+    let history = EventHistory(LogSource(log))
     return try history.state(at: history.head)
   }
 }

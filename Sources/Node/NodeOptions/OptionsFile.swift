@@ -2,7 +2,7 @@
 // value prevents the start. An unknown key in the file is ignored, and the log, `status` and
 // `doctor` report it.
 
-import History
+import EventHistory
 package import Membership
 package import Platform
 package import YAML

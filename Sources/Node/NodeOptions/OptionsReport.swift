@@ -65,7 +65,7 @@ package struct OptionsReport: Codable, Sendable {
 
   /// Describes a running agent, and compares its options with the file as it is now.
   /// - Parameter state: the state after the node's log; nil on a worker.
-  package init(running settings: Settings, recorded: NodeFile, state: Cluster?) {
+  package init(running settings: AgentSettings, recorded: NodeFile, state: Cluster?) {
     self.init(settings.options, recorded: recorded)
     running = true
     do {

@@ -1,8 +1,8 @@
 // Chooses the address by which other nodes know this one, and waits for it if this machine does not
 // have it yet: at boot, the network may come up after the agent.
 
+import EventHistory
 import EventLog
-import History
 package import Logging
 import Membership
 import NIOCore
@@ -107,7 +107,7 @@ extension AgentOptions {
       let log = try? EventLog.open(directory: directory.log, mode: .readOnly)
     else { return false }
     defer { log.close() }
-    let history = History(LogSource(log))
+    let history = EventHistory(LogSource(log))
     guard let state = try? history.state(at: history.head) else { return false }
     return state.nodes.allSatisfy { $0.id == recorded.nodeID } && state.departed.isEmpty
   }
@@ -118,7 +118,9 @@ extension AgentOptions {
   /// Returns the settings once this machine has the address that they need. Meanwhile the log and
   /// the service manager get the reason for waiting.
   /// - Throws: `Failure` with exit code 2 that names the problem.
-  package func resolvedOnceAvailable(recorded: NodeFile?, logger: Logger) async throws -> Settings {
+  package func resolvedOnceAvailable(recorded: NodeFile?, logger: Logger) async throws
+    -> AgentSettings
+  {
     let start = ContinuousClock.now
     var reported: String?
     while true {

@@ -1,5 +1,5 @@
+import EventHistory
 import Glibc
-import History
 package import Membership
 import Platform
 

@@ -2,7 +2,7 @@
 // record nodes that were already out of contact, and a running agent knows of nodes that no event
 // records yet.
 
-package import History
+package import EventHistory
 package import Membership
 package import Projections
 

@@ -4,7 +4,7 @@
 package import AgentAPI
 package import EventLog
 import FoundationEssentials
-package import History
+package import EventHistory
 package import Membership
 package import NodeFiles
 package import Platform
@@ -13,7 +13,7 @@ import Synchronization
 
 /// A history that one command has opened.
 package struct HistoryReader: Sendable {
-  package let history: History
+  package let history: EventHistory
   /// The node's log; nil for an exported file.
   package let log: EventLog?
   /// The data directory; nil if the history was read from elsewhere.
@@ -50,7 +50,7 @@ package struct HistoryReader: Sendable {
       if let found = try openDamaged(path, precheck, named: file, nil) { return found }
       let log = try LogReading.open(path)
       return HistoryReader(
-        history: History(LogSource(log, name: file)), log: log, directory: nil, position: nil)
+        history: EventHistory(LogSource(log, name: file)), log: log, directory: nil, position: nil)
     }
     if FileStatus(folder.path)?.kind == .folder {
       for path in ["/history.muster", "/muster-support/history.muster"]
@@ -64,7 +64,7 @@ package struct HistoryReader: Sendable {
           + "subfolder log")
     }
     return HistoryReader(
-      history: History(try openExport(file)), log: nil, directory: nil, position: nil)
+      history: EventHistory(try openExport(file)), log: nil, directory: nil, position: nil)
   }
 
   /// The damage in the exported files that this command read, without duplicates.
@@ -88,7 +88,7 @@ package struct HistoryReader: Sendable {
     guard let damage = found.damage else { return nil }
     LogReading.reportDamage(of: path)
     return HistoryReader(
-      history: History(try DamagedSource(path, through: found.intactThrough, name: name)), log: nil,
+      history: EventHistory(try DamagedSource(path, through: found.intactThrough, name: name)), log: nil,
       directory: directory, position: nil, damage: damage)
   }
 
@@ -157,15 +157,15 @@ package struct HistoryReader: Sendable {
     // After a change of identity, the log may not be the agent's.
     let isSame = position?.cluster == ClusterID(log.identity.cluster).description
     return HistoryReader(
-      history: History(
+      history: EventHistory(
         LogSource(log, applied: isSame ? position?.applied : nil, name: directory.path)),
       log: log, directory: directory, position: isSame ? position : nil)
   }
 
   /// Returns the current history, up to `applied` if given.
-  package func refreshed(applied: UInt64?) -> History {
+  package func refreshed(applied: UInt64?) -> EventHistory {
     guard let log else { return history }
-    return History(LogSource(log, applied: applied, name: history.source.name))
+    return EventHistory(LogSource(log, applied: applied, name: history.source.name))
   }
 
   package var now: Timestamp { .now }
@@ -178,7 +178,7 @@ package struct HistoryReader: Sendable {
     let source = try openExport(file)
     let isThere = FileStatus(folder) != nil
     do {
-      try History(source).restore(to: folder)
+      try EventHistory(source).restore(to: folder)
     } catch {
       // Remove the incomplete folder.
       if !isThere { try? FileManager.default.removeItem(atPath: folder) }

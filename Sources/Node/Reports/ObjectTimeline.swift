@@ -1,4 +1,4 @@
-package import History
+package import EventHistory
 import Membership
 package import NodeFiles
 package import ObjectArchive

@@ -4,7 +4,7 @@
 package import AgentAPI
 package import DatastoreCopy
 import EventLog
-import History
+import EventHistory
 import Membership
 package import NodeFiles
 import Platform

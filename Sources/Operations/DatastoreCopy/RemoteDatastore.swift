@@ -8,7 +8,7 @@ import Transport
 
 /// A connection to a datastore that is copied, or that takes a copy.
 package struct RemoteDatastore: Sendable {
-  private let client: EtcdClient
+  private let client: GRPCClient
   /// What messages call it.
   package let name: String
   /// Whether it is kine, which k3s and MicroK8s put before an SQL database. It serves only what an

@@ -18,7 +18,7 @@ package struct ServerAddress: Sendable {
 
   /// Reads the URL and the files.
   /// - Throws: `Failure` with exit code 2 if the URL is not one of a datastore.
-  func server() throws(Failure) -> EtcdClient.Server {
+  func server() throws(Failure) -> GRPCClient.Server {
     if url.hasPrefix("unix://") { return .socket(path: String(url.dropFirst(7))) }
     let isEncrypted = url.hasPrefix("https://")
     guard isEncrypted || url.hasPrefix("http://") else { throw invalid }

@@ -7,7 +7,7 @@ import AgentAPI
 import Certificates
 import EventLog
 import Glibc
-import History
+import EventHistory
 import Hooks
 import Membership
 import NIOCore
@@ -181,7 +181,7 @@ struct DoctorFactCollector: Sendable {
       let found = DoctorFacts.LogFacts(
         last: log.lastIndex, lost: examination.metadata?.lostThrough ?? 0, used: space.used,
         fileSize: space.fileSize, mapSize: space.mapSize, fill: space.fill)
-      let history = History(LogSource(log, name: directory.path))
+      let history = EventHistory(LogSource(log, name: directory.path))
       // Without a state, the checks that need one are skipped with "the log cannot be read".
       return (.value(found), try? history.state(at: history.head))
     } catch let error as LogError where error.kind == .damaged || error.kind == .foreign {

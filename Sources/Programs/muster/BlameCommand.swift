@@ -1,5 +1,5 @@
 import ArgumentParser
-import History
+import EventHistory
 import Reports
 
 struct BlameCommand: AsyncParsableCommand {

@@ -1,5 +1,5 @@
 import ArgumentParser
-import History
+import EventHistory
 import Membership
 import NodeFiles
 import NodeOptions

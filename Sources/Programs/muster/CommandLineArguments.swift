@@ -2,7 +2,7 @@
 // in capital letters, a word processor's long dashes. The parser gets the standard form.
 
 import ArgumentParser
-import History
+import EventHistory
 import Membership
 import Platform
 

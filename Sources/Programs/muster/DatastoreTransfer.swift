@@ -5,7 +5,7 @@ import ArgumentParser
 import Components
 import DatastoreCopy
 import Glibc
-import History
+import EventHistory
 import Membership
 import NodeChanges
 import NodeFiles

@@ -1,6 +1,6 @@
 import AgentAPI
 import ArgumentParser
-import History
+import EventHistory
 import Membership
 import NodeFiles
 import Reports
@@ -164,7 +164,7 @@ struct Events: AsyncParsableCommand {
     }
   }
 
-  private func drawGraph(_ history: History, _ filter: EventFilter) throws {
+  private func drawGraph(_ history: EventHistory, _ filter: EventFilter) throws {
     var lines: [EventLine] = []
     var eventReader = EventReader()
     try eventReader.lines(

@@ -1,7 +1,7 @@
 // Options shared by the commands that read history: which history, and how to print the result.
 
 import ArgumentParser
-import History
+import EventHistory
 import Membership
 import NodeFiles
 import Platform

@@ -3,8 +3,8 @@
 import AgentAPI
 import ArgumentParser
 import Distribution
+import EventHistory
 import Glibc
-import History
 import Membership
 import NodeFiles
 import Platform

@@ -3,7 +3,7 @@ import ArgumentParser
 import Components
 import Distribution
 import Glibc
-import History
+import EventHistory
 import Membership
 import NodeFiles
 import NodeOptions

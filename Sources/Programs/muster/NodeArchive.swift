@@ -1,6 +1,6 @@
 import AgentAPI
 import ArgumentParser
-import History
+import EventHistory
 import Membership
 import NodeFiles
 import ObjectArchive

@@ -3,7 +3,7 @@
 import AgentAPI
 import ArgumentParser
 import Distribution
-import History
+import EventHistory
 import Membership
 import NodeFiles
 import Platform

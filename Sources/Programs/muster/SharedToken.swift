@@ -1,7 +1,7 @@
 import AgentAPI
 import DatastoreCopy
 import FoundationEssentials
-import History
+import EventHistory
 import Membership
 import NodeFiles
 import Platform

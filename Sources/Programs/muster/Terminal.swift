@@ -2,8 +2,8 @@
 
 import AgentAPI
 import ArgumentParser
+import EventHistory
 import Glibc
-import History
 import Membership
 import NodeFiles
 import Platform

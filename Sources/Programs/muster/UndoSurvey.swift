@@ -1,6 +1,6 @@
 import AgentAPI
 import Components
-import History
+import EventHistory
 import KubernetesObjects
 import Membership
 import NodeFiles

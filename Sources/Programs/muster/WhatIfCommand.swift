@@ -1,6 +1,6 @@
 import ArgumentParser
 import Components
-import History
+import EventHistory
 import Membership
 import Reports
 

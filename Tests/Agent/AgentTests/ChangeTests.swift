@@ -6,8 +6,8 @@ import Testing
 
 @testable import AgentAPI
 @testable import Certificates
+@testable import EventHistory
 @testable import EventLog
-@testable import History
 @testable import Hooks
 @testable import Membership
 @testable import NodeChanges
@@ -108,7 +108,7 @@ struct ChangeTests {
   }
 
   /// Creates the node that a case begins with.
-  private func prepare(_ which: Case, _ settings: Settings) async throws {
+  private func prepare(_ which: Case, _ settings: AgentSettings) async throws {
     guard which != .firstStart else { return }
     let (runner, directory) = (
       ChangeRunner(Self.first, logger: quietLogger), settings.dataDirectory
@@ -122,7 +122,9 @@ struct ChangeTests {
   }
 
   /// Returns the change, with its intent on the disk, as a command does.
-  private func change(_ which: Case, of file: NodeFile, _ settings: Settings) throws -> NodeChange {
+  private func change(_ which: Case, of file: NodeFile, _ settings: AgentSettings) throws
+    -> NodeChange
+  {
     let directory = settings.dataDirectory
     switch which {
     case .firstStart: return .firstStart(file)
@@ -151,7 +153,7 @@ struct ChangeTests {
     case .recovery:
       let log = try EventLog.open(directory: directory.log, mode: .readOnly)
       defer { log.close() }
-      let tail = try History(LogSource(log, applied: .max)).state(at: log.lastIndex)
+      let tail = try EventHistory(LogSource(log, applied: .max)).state(at: log.lastIndex)
       let event = ClusterRecovered(
         incarnation: 2, voter: NodeID(0xaa), followers: [], lost: [], index: tail.lastIndex)
       let envelope = Envelope(
@@ -170,7 +172,9 @@ struct ChangeTests {
   /// Runs a case on the node that the files describe, and crashes it after that many steps.
   /// - Returns: whether it crashed.
   @discardableResult
-  private func run(_ which: Case, _ settings: Settings, steps: Int = .max, on host: Agent = Agent())
+  private func run(
+    _ which: Case, _ settings: AgentSettings, steps: Int = .max, on host: Agent = Agent()
+  )
     async throws -> Bool
   {
     let runner = ChangeRunner(
@@ -186,7 +190,7 @@ struct ChangeTests {
   }
 
   /// Does what `Daemon` does before the node serves.
-  private func restart(_ settings: Settings) async throws {
+  private func restart(_ settings: AgentSettings) async throws {
     try Formation.settle(settings.dataDirectory)
     guard let file = try NodeFile.load(settings.dataDirectory) else { return }
     let runner = ChangeRunner(file, logger: quietLogger)
@@ -195,7 +199,7 @@ struct ChangeTests {
     }
   }
 
-  private func picture(_ settings: Settings) throws -> Picture {
+  private func picture(_ settings: AgentSettings) throws -> Picture {
     var picture = try Picture(settings.dataDirectory, known: Self.ids)
     picture.files = picture.files.map { String($0.dropFirst(settings.dataDirectory.path.count)) }
     return picture

@@ -1,6 +1,6 @@
+import EventHistory
 import EventLog
 import Foundation
-import History
 import Raft
 import Reports
 import Testing
@@ -21,7 +21,7 @@ struct ImportTests {
     defer { stored.close() }
     let file = folder.appending(path: "file.muster").path
     var bytes: [UInt8] = []
-    try History(LogSource(stored)).export { bytes += $0 }
+    try EventHistory(LogSource(stored)).export { bytes += $0 }
     try Data(bytes).write(to: URL(filePath: file))
     return file
   }

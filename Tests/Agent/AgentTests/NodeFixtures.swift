@@ -8,15 +8,15 @@ import Testing
 @testable import Platform
 
 /// Returns the settings of a node named n1.
-func settings(in path: String = "/nowhere", address: String = "10.0.0.1") throws -> Settings {
+func settings(in path: String = "/nowhere", address: String = "10.0.0.1") throws -> AgentSettings {
   let host = try Membership.Host(parsing: address)
-  return Settings(
+  return AgentSettings(
     dataDirectory: DataDirectory(path), name: "n1", address: host, listen: host,
     extraAddresses: [], clusterPort: 25000, datastorePort: 19001, apiserverPort: 16443)
 }
 
 /// Runs `body` with the settings of a node whose data directory is empty.
-func withDataDirectory(_ body: (Settings) async throws -> Void) async throws {
+func withDataDirectory(_ body: (AgentSettings) async throws -> Void) async throws {
   let settings = try settings(in: NSTemporaryDirectory() + "muster-node-\(UUID().uuidString)")
   defer { try? FileManager.default.removeItem(atPath: settings.dataDirectory.path) }
   try settings.dataDirectory.prepare()

@@ -9,9 +9,9 @@ import Testing
 struct OwnProxyTests {
   private func settings(
     _ address: String, listen: String? = nil, endpoint: String? = nil,
-    _ change: (inout Settings) -> Void = { _ in }
-  ) throws -> Settings {
-    var settings = Settings(
+    _ change: (inout AgentSettings) -> Void = { _ in }
+  ) throws -> AgentSettings {
+    var settings = AgentSettings(
       dataDirectory: DataDirectory("/nowhere"), name: "n1", address: try Host(parsing: address),
       listen: try Host(parsing: listen ?? address), extraAddresses: [], clusterPort: 25000,
       datastorePort: 19001, apiserverPort: 16443,

@@ -8,7 +8,7 @@ extension Program {
   struct DatastoreTests {
     /// A client of a node's datastore.
     struct Client {
-      let client: EtcdClient
+      let client: GRPCClient
 
       init(_ node: Node) async throws {
         client = try await .connect(to: .socket(path: node.data + "/datastore.sock"))

@@ -1,8 +1,8 @@
 // The recorded history in Fixtures for tests of the Kubernetes API. Five nodes join, one of them is
 // suspected and recovers, and two leave.
 
+import EventHistory
 import Foundation
-import History
 import Membership
 import Projections
 import Testing
@@ -14,8 +14,8 @@ enum KubernetesFixture {
     .deletingLastPathComponent()
     .deletingLastPathComponent().deletingLastPathComponent().appending(path: "Fixtures")
 
-  static func history() throws -> History {
-    History(try ExportSource(path: fixtures.path + "/histories/schema-1.muster"))
+  static func history() throws -> EventHistory {
+    EventHistory(try ExportSource(path: fixtures.path + "/histories/schema-1.muster"))
   }
 
   /// Returns n1's view of a state: n3 is unreachable, and the last contact with the other nodes was

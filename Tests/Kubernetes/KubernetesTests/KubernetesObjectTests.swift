@@ -1,6 +1,6 @@
 // Tests of the objects' format, on which clients rely.
 
-import History
+import EventHistory
 import Membership
 import Projections
 import Testing

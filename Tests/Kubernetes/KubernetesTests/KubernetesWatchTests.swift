@@ -1,7 +1,7 @@
 // Tests that the changes of a watch lead to the same objects as a list, for any start and
 // selection.
 
-import History
+import EventHistory
 import Membership
 import Projections
 import Testing

@@ -1,7 +1,7 @@
 // Tests of the messages of MicroK8s's client, with recorded requests and replies.
 
 import Foundation
-import History
+import EventHistory
 import Membership
 import Testing
 

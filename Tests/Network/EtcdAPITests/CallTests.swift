@@ -25,7 +25,7 @@ extension DatastoreAPI {
     func tooLargeAnswer() async throws {
       try await withDatastore { datastore, writer in
         try await writer.put("a", [UInt8](repeating: 1, count: 300_000))
-        let client = try await EtcdClient.connect(to: .socket(path: datastore.socket))
+        let client = try await GRPCClient.connect(to: .socket(path: datastore.socket))
         var request = ProtobufWriter()
         request.add(1, "a")
         let (method, bytes) = ("/etcdserverpb.KV/Range", request.bytes)

@@ -70,7 +70,7 @@ extension DatastoreAPI {
             id: RecordID(2), created: 2, version: 1, lease: 0, previous: nil)
           copy.records = [Record(fields: fields, key: Array("a".utf8), value: [])]
           (copy.isFirst, copy.revision) = (true, 4)
-          let loader = try await EtcdClient.connect(to: .socket(path: datastore.socket))
+          let loader = try await GRPCClient.connect(to: .socket(path: datastore.socket))
           _ = try await loader.call("/muster.Datastore/Load", copy.encoded())
         } else {
           for value in ["2", "3", "4"] { try await client.put("a", value) }

@@ -129,7 +129,7 @@ extension DatastoreAPI {
         for value in ["2", "3"] { try await client.put("a", value) }
         var copy = LoadRequest(copy: 2)
         (copy.isFirst, copy.replacesKeys, copy.revision) = (true, true, 1)
-        let loader = try await EtcdClient.connect(to: .socket(path: datastore.socket))
+        let loader = try await GRPCClient.connect(to: .socket(path: datastore.socket))
         _ = try await loader.call("/muster.Datastore/Load", copy.encoded())
         await loader.close()
         try await client.put("b")

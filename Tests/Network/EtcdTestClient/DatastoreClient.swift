@@ -5,7 +5,7 @@ import EtcdAPI
 import NIOCore
 
 package struct DatastoreClient: Sendable {
-  private let client: EtcdClient
+  private let client: GRPCClient
 
   /// Connects to a node's socket.
   package init(_ socket: String) async throws {

@@ -1,4 +1,4 @@
-// Calls with any number of messages, such as watches. `EtcdClient` has none.
+// Calls with any number of messages, such as watches. `GRPCClient` has none.
 
 import EtcdAPI
 import NIOCore

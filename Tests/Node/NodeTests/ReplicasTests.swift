@@ -1,5 +1,5 @@
+import EventHistory
 import Foundation
-import History
 import Testing
 
 @testable import AgentAPI

@@ -3,7 +3,7 @@ import ObjectArchive
 import Platform
 import Testing
 
-@testable import History
+@testable import EventHistory
 
 @Suite struct OddNameTests {
   private static let names = [
@@ -17,7 +17,7 @@ import Testing
     let words = try await LocalMachine.run(["bash", "-c", "printf '%s|' \(odd.arguments)"])
     #expect(words == "poddisruptionbudgets/\(name)|-n|team|")
     #expect(!hasControlCharacters(odd.recorded) && ObjectKey(recorded: odd.recorded) == odd)
-    #expect(!TimelinePage.escapedForScript(.text(name)).utf8.contains(UInt8(ascii: "<")))
+    #expect(!TimelinePage.escapedForScript(.string(name)).utf8.contains(UInt8(ascii: "<")))
   }
 
   @Test("Names that only look alike are two objects")

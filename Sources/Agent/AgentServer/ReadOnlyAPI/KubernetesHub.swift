@@ -8,7 +8,7 @@
 // then. Therefore `KubernetesVersions` gives each state a version and remembers the latest lists.
 // If it does not know what a client was sent, the watch sends the nodes again.
 
-import History
+import EventHistory
 import Hooks
 import KubernetesAPI
 import Membership
@@ -96,8 +96,8 @@ final class KubernetesHub: Sendable {
   // MARK: Earlier states
 
   /// The history up to the last event that this node has applied.
-  var history: History {
-    History(LogSource(node.log, applied: node.appliedState.appliedIndex))
+  var history: EventHistory {
+    EventHistory(LogSource(node.log, applied: node.appliedState.appliedIndex))
   }
 
   /// Returns the state after an event.

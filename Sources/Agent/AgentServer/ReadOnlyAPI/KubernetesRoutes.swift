@@ -4,7 +4,7 @@
 // It handles every method and path itself, because each error must be a Kubernetes `Status`.
 
 import HTTPTypes
-import History
+import EventHistory
 import Hummingbird
 import KubernetesAPI
 import Membership

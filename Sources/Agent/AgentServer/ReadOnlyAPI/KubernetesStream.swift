@@ -1,7 +1,7 @@
 // The response to a watch, one JSON object per line: first the changes since the client's version,
 // from the log, then new changes as they happen.
 
-import History
+import EventHistory
 import Hummingbird
 import KubernetesAPI
 import Membership

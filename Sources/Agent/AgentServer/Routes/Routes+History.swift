@@ -3,7 +3,7 @@
 
 import AgentAPI
 import EventLog
-import History
+import EventHistory
 import Hooks
 import Membership
 import NIOPosix

@@ -32,7 +32,7 @@ extension Routes {
       },
       answer(API.membership) { try await Admission(agent).membership(of: $0.key) },
       answer(API.succession) {
-        try Succeeding(agent).handleSuccession(await $0.body, from: $0.key)
+        try ClusterSuccession(agent).handleSuccession(await $0.body, from: $0.key)
       },
       answer(API.invitationProof) { try await Inviting(agent).proof($0.query.text("id") ?? "") },
       perform(API.serverNotice) { call in

@@ -3,7 +3,7 @@
 // the connection authenticate it. Replies are the same as MicroK8s's, including the content type.
 
 import AgentAPI
-import History
+import EventHistory
 import Hummingbird
 import MicroK8s
 import NIOCore

@@ -4,8 +4,8 @@
 import AgentAPI
 import Certificates
 import HTTPTypes
-import History
-import HistoryFeature
+import EventHistory
+import ObjectHistoryFeature
 import Hooks
 import Hummingbird
 import Membership
@@ -61,7 +61,7 @@ extension Routes {
     let name = "\(agent.settings.name) (\(agent.settings.clusterAddress))"
     // Reading much of the log must not block the event loop.
     return try await withTaskExecutorPreference(globalConcurrentExecutor) {
-      let history = History(LogSource(node.log, applied: applied, name: name))
+      let history = EventHistory(LogSource(node.log, applied: applied, name: name))
       return PageResponse.page(
         try TimelinePage(history, option: agent.directory.option, live: "events"))
     }

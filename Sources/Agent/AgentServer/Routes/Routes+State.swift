@@ -2,7 +2,7 @@
 
 import AgentAPI
 import Crypto
-import History
+import EventHistory
 import Hooks
 import Hummingbird
 import Membership
@@ -241,7 +241,7 @@ extension Routes {
     var facts = HealthFacts(view, answers)
     facts.datastore = datastore
     if let address = view.state.sharedAPIAddress {
-      facts.reachesAPIAddress = await Floating(agent).reachesAPI(at: address)
+      facts.reachesAPIAddress = await FloatingAddresses(agent).reachesAPI(at: address)
     }
     // The leader looks at the workloads only now and then, and a gate needs the present.
     facts.alerts.removeAll { $0.isOne(of: .workloads) }

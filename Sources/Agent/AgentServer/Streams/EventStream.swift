@@ -1,7 +1,7 @@
 // Streams the applied events of a running node's log as lines. A client that follows the log
 // resumes by index, so that it neither misses nor repeats events.
 
-import History
+import EventHistory
 import Hooks
 import Hummingbird
 import Membership
@@ -97,7 +97,7 @@ struct EventStream: Sendable {
   ) throws -> [EventLine] {
     var lines: [EventLine] = []
     try reader.lines(
-      filter, of: History(LogSource(node.log, applied: index)), through: index,
+      filter, of: EventHistory(LogSource(node.log, applied: index)), through: index,
       limit: isFollowing ? .max : limit, newest: filter.from <= 1,
       reversed: !isFollowing && isReversed
     ) { lines.append($0) }

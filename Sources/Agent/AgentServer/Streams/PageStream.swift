@@ -3,8 +3,7 @@
 // cluster.
 
 import AgentAPI
-import History
-import HistoryFeature
+import EventHistory
 import Hooks
 import Hummingbird
 import Membership
@@ -15,6 +14,7 @@ import NodeKit
 import NodeOptions
 import NodeRuntime
 import ObjectArchive
+import ObjectHistoryFeature
 import Platform
 import Projections
 import Reports
@@ -104,7 +104,7 @@ struct PageStream: Sendable {
         due = ContinuousClock.now + .seconds(1)
       }
       try await send("event: pulse\ndata: \(try await pulse(datastore))\n\n", to: &writer)
-      let history = History(LogSource(node.log, applied: node.appliedState.appliedIndex))
+      let history = EventHistory(LogSource(node.log, applied: node.appliedState.appliedIndex))
       if history.head > last, history.head >= history.first {
         // After a long interruption, skip to the oldest event that the page can show.
         last = max(last, TimelinePage.first(of: history.first...history.head) - 1)
@@ -176,7 +176,7 @@ struct PageStream: Sendable {
   }
 
   private func records(
-    _ history: History, from first: UInt64, _ recorder: inout TimelineRecorder
+    _ history: EventHistory, from first: UInt64, _ recorder: inout TimelineRecorder
   ) throws -> (text: String, last: UInt64) {
     var text = ""
     var last = first

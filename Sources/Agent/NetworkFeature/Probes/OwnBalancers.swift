@@ -41,7 +41,7 @@ struct Entrance: Equatable, Sendable {
 /// Watches the LoadBalancers for those that this machine serves. The watch begins with the first
 /// question.
 struct OwnBalancers: Sendable {
-  private let settings: Settings
+  private let settings: AgentSettings
   private let cache: ObjectCache
   private let query = ObjectQuery<Service>(fields: ["spec.type": "LoadBalancer"])
   private let changes = VersionSignal()

@@ -95,7 +95,7 @@ package struct RestoredContent {
 extension Seeding {
   /// Creates the first node of a restored cluster, in a data directory without a node.
   package static func restore(
-    _ content: RestoredContent, _ settings: Settings, holding lock: AgentLock, reason: String
+    _ content: RestoredContent, _ settings: AgentSettings, holding lock: AgentLock, reason: String
   ) async throws -> NodeFile {
     let directory = settings.dataDirectory
     let seeding = Seeding(restoring: content, settings, holding: lock)

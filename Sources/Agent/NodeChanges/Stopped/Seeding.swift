@@ -15,9 +15,9 @@ import Certificates
 import Crypto
 import Datastore
 import DatastoreNode
+import EventHistory
 import EventLog
 import FoundationEssentials
-import History
 import Hooks
 import Membership
 import NodeFiles
@@ -31,7 +31,7 @@ import Schema
 /// Creates a cluster with the history of another one in a data directory.
 package struct Seeding {
   let directory: DataDirectory
-  private let settings: Settings
+  private let settings: AgentSettings
   /// An exported file, a folder with a log, or a data directory.
   private let origin: String
   /// The data directory that the history comes from; nil for other sources.
@@ -86,7 +86,7 @@ package struct Seeding {
     }
   }
 
-  init(restoring content: RestoredContent, _ settings: Settings, holding lock: AgentLock) {
+  init(restoring content: RestoredContent, _ settings: AgentSettings, holding lock: AgentLock) {
     directory = settings.dataDirectory
     self.settings = settings
     origin = content.history ?? ""
@@ -110,7 +110,7 @@ package struct Seeding {
     }
     let log = try LogReading.open(directory.log, allowsNewProcess: false)
     defer { log.close() }
-    let history = History(LogSource(log))
+    let history = EventHistory(LogSource(log))
     let state = try history.state(at: history.head)
     let others =
       state.nodes.map(\.name).filter { $0 != file.name } + state.departed.map(\.name)
@@ -157,7 +157,7 @@ package struct Seeding {
     return cluster
   }
 
-  private static func requireComplete(_ history: History) throws {
+  private static func requireComplete(_ history: EventHistory) throws {
     if let redaction = history.source.redaction {
       throw Failure(
         "cannot begin a cluster with \(history.source.name): \(redaction) were taken out of it, so "

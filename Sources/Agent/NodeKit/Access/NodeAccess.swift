@@ -10,7 +10,7 @@ package import Platform
 /// All that a feature may know of its node and its cluster, in any role.
 package protocol NodeAccess: Sendable {
   /// The agent's options.
-  var settings: Settings { get }
+  var settings: AgentSettings { get }
   /// The node's id, cluster and role.
   var file: NodeFile { get }
   /// The digest of this node's key.

@@ -1,7 +1,7 @@
 // Stores checkpoints of the state, as `StoredStates` decides, and encodes them on another thread.
 
+import EventHistory
 import EventLog
-import History
 import Membership
 import NIOCore
 import NIOPosix

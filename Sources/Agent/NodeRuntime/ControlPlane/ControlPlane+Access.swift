@@ -1,5 +1,5 @@
 package import AgentAPI
-import History
+import EventHistory
 import Hooks
 package import Membership
 package import NodeKit
@@ -17,8 +17,9 @@ extension ControlPlane: ControlPlaneAccess, HookLogSource {
 
   package func actor(ofEvent index: UInt64) throws -> String {
     var actor = ""
-    try History(LogSource(log, applied: max(index, appliedIndex))).walk(from: index, through: index)
-    { recorded, _, _ in
+    try EventHistory(LogSource(log, applied: max(index, appliedIndex))).walk(
+      from: index, through: index
+    ) { recorded, _, _ in
       actor = recorded.envelope.actor
       return false
     }

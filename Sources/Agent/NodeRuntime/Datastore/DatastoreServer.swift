@@ -94,7 +94,7 @@ package final class DatastoreServer: NodeService {
   }
 
   /// Returns TLS settings that admit clients with a certificate of the datastore's authority.
-  private static func tls(_ settings: Settings, on host: Host) throws -> NIOSSLContext {
+  private static func tls(_ settings: AgentSettings, on host: Host) throws -> NIOSSLContext {
     let authority = try KubernetesFiles(settings.dataDirectory).authority().datastoreAuthority()
     let addresses = Set([settings.address, settings.listen, host] + settings.extraAddresses)
     let issued = try authority.issueServer(

@@ -99,7 +99,7 @@ package final class WorkerNode: HookEndpointsSource {
     guard context.settings.hasProxy else { return }
     let hosts =
       context.settings.address.isLoopback
-      ? [context.settings.address.description] : Settings.loopback
+      ? [context.settings.address.description] : AgentSettings.loopback
     var bound = 0
     var problem: (any Error)?
     for host in hosts {

@@ -30,10 +30,10 @@ extension Services {
           logger.notice("\(name) is missing: no control-plane node reaches it")
           memory.newlyMissing.raise()
         }, record: recorder(of: "that a node is down"), clock: clock),
-      AddressKeeper(
+      AddressAssigner(
         log: node, isLeading: isLeading, memory: memory,
         candidates: { observation.controllers.controller(LoadBalancerController.self)?.candidates },
-        nodes: Floating(agent), record: recorder(of: "who holds an address"), clock: clock),
+        nodes: FloatingAddresses(agent), record: recorder(of: "who holds an address"), clock: clock),
     ]
     return DeferredServices(services: all, log: node, clock: clock) { $0.setup.since != nil }
   }

@@ -22,7 +22,7 @@ package struct LoadBalancerController: Controller {
 
   package let name: String = "load-balancers"
   /// The nodes that could hold each address of the pool that is in use; nil while that is not
-  /// known. `AddressKeeper` chooses among them.
+  /// known. `AddressAssigner` chooses among them.
   package private(set) var candidates: [Host: [NodeID]]?
   /// The addresses that each Service may have from muster.
   private var given: [String: Set<Host>] = [:]

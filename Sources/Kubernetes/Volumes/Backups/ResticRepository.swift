@@ -1,7 +1,7 @@
 package import AgentAPI
+import EventHistory
 import FoundationEssentials
 import Glibc
-import History
 import Membership
 package import NodeFiles
 import Platform

@@ -1,5 +1,5 @@
+import EventHistory
 import FoundationEssentials
-import History
 import Membership
 import Platform
 import Projections

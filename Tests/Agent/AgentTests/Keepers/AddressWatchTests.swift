@@ -18,7 +18,7 @@ struct AddressWatchTests {
       .map { MachineAddress(host: $0, interface: "eth0") }
   }
 
-  private func watch(_ settings: Settings, isClusterIPv6: Bool? = nil) -> KeeperBench {
+  private func watch(_ settings: AgentSettings, isClusterIPv6: Bool? = nil) -> KeeperBench {
     var settings = settings
     settings.isAddressChosen = false
     let watch = AddressWatch(
@@ -34,7 +34,7 @@ struct AddressWatchTests {
   }
 
   /// Returns the address with which the agent would start now.
-  private func addressAtStart(_ settings: Settings) throws -> String? {
+  private func addressAtStart(_ settings: AgentSettings) throws -> String? {
     var options = AgentOptions()
     options.dataDirectory = settings.dataDirectory.path
     let file = NodeFile(

@@ -1,6 +1,6 @@
-import HistoryFeature
 import NodeFiles
 import NodeKit
+import ObjectHistoryFeature
 import Platform
 import Projections
 import Testing

@@ -18,7 +18,7 @@ final class FakeNode: NodeAccess, WorkerAccess, ControlPlaneAccess {
   static let freezer = "/sys/fs/cgroup/freezer/kubepods/pod1/freezer.state"
 
   let machine = FakeMachine()
-  let settings: Settings
+  let settings: AgentSettings
   let components: FakeComponents
   let file = NodeFile(
     cluster: "c", node: "\(NodeID(1))", name: "n1", role: .controlPlane, address: "10.0.0.1",

@@ -1,0 +1,94 @@
+package import AgentAPI
+import EventHistory
+package import Membership
+import NodeFiles
+package import NodeKit
+import NodeOptions
+package import ObjectArchive
+import Platform
+import Reports
+
+/// The archive of the changes of objects, and undo.
+package struct ObjectHistory: AgentFeature {
+  private let agent: any NodeAccess
+  private let volumes: VolumeFinder
+  private let shared = ArchiveExchange()
+
+  package init(_ agent: any NodeAccess, volumes: @escaping VolumeFinder) {
+    self.agent = agent
+    self.volumes = volumes
+  }
+
+  private var archiving: Archiving { Archiving(agent: agent, shared: shared) }
+  private var undoing: Undoing { Undoing(agent: agent, shared: shared, volumes: volumes) }
+
+  /// Returns the changes after a position for the history page, as JSON; nil if there are none.
+  package func timeline(after known: ArchivePosition?) async throws -> (
+    line: String, end: ArchivePosition
+  )? {
+    guard let reader = shared.reader.value, let end = reader.catalog.runs.last?.end, end != known
+    else { return nil }
+    do {
+      return try await LocalMachine.read(reader.folder) { _ in
+        (try reader.timeline(after: known).line, end)
+      }
+    } catch let damage as DamagedArchive {
+      shared.suspects.withLock { _ = $0.insert(damage.name) }
+      return nil
+    }
+  }
+
+  package func keepers(for lifetime: KeeperLifetime) -> [any Keeper] {
+    switch lifetime {
+    case .controlPlane(let node):
+      guard let id = agent.file.nodeID else { return [] }
+      return [
+        ObjectArchiver(node: id, folderName: agent.file.cluster, log: node, host: archiving),
+        UndoDriver(log: node, undoing: undoing),
+      ]
+    case .worker: return [ArchiveRemover(directory: agent.directory)]
+    case .components, .noComponents: return []
+    }
+  }
+
+  package func lacks(comparedWith member: Member, in cluster: Cluster) async throws -> [Lack] {
+    // A node that is gone has nothing left to give.
+    guard let limit = cluster.setup[\.history], !agent.settings.isArbiter, !member.record.isArbiter,
+      !member.isSuspected
+    else { return [] }
+    let theirs = try await archiving.files(of: member, after: 0)
+    let own = shared.reader.value?.catalog ?? Catalog()
+    let missing =
+      own.segments.isEmpty
+      ? theirs.segments : own.wanted(of: theirs, within: limit, at: agent.clock.wall)
+    guard !missing.isEmpty else { return [] }
+    return [
+      Lack("the history of objects") {
+        shared.wantsBackfill.replace(by: true)
+        if let problem = try await archiving.update().problem { throw Failure(problem) }
+      }
+    ]
+  }
+
+  package func routes<Server: RouteServer>(on server: Server) -> [Server.Served] {
+    [
+      server.answer(API.updateArchive) { try await archiving.update(damaged: $0.text("damaged")) },
+      server.answer(API.archiveFiles) { call in
+        let after = try call.number("after")
+        // A peer that has a gap needs this archive to reach its end, at the next call.
+        if after == 0 { shared.requests.raise() }
+        return shared.reader.value?.catalog.segments.filter { $0.extent.through > after } ?? []
+      },
+      server.answer(API.archiveBlocks) { try await archiving.blocks($0.body) },
+      server.answer(API.testify) { try await archiving.testify($0.body(upTo: Inquiry.sizeLimit)) },
+      server.answer(API.volumeTrace) {
+        try await undoing.node(of: $0.text("volume") ?? "", annotated: $0.text("node") ?? "")
+      },
+      server.progress(API.undo) { try await undoing.run($0, actor: $1, $2) },
+      server.progress(API.forget) { try await archiving.forget($0, actor: $1, $2) },
+    ]
+  }
+}
+
+/// Has a member look for the folder of a volume, and returns its path; empty if there is none.
+package typealias VolumeFinder = @Sendable (VolumeRequest, Member) async throws -> String
