@@ -70,7 +70,7 @@ let layers: [Target] = [
   // Orders opaque payloads. Never knows a clock, a disk or a socket. A library for other packages,
   // so its public declarations follow semantic versioning.
   library("Sources/Core/Raft"),
-  // Reads what people type, and words what they read. Never knows a cluster.
+  // Reads what people type, words what they read, and has `JSONValue`. Never knows a cluster.
   library("Sources/Core/PlainText"),
   // The rules: `Cluster.decide` and `evolve`, `RolePolicy`, `FaultTolerance`. Never knows Raft or
   // views.
@@ -86,7 +86,7 @@ let layers: [Target] = [
     "Sources/Core/Replication",
     ["Datastore", "Membership", "Projections", "Raft", "Schema", "DequeModule"]),
   // One type for each kind of Kubernetes's objects, and queries and writes as values.
-  library("Sources/Core/KubernetesObjects", ["HashTreeCollections"]),
+  library("Sources/Core/KubernetesObjects", ["PlainText", "HashTreeCollections"]),
   // What NetworkPolicies allow each pod, as addresses and ports. Never knows a firewall.
   library("Sources/Core/NetworkPolicies", ["KubernetesObjects", "Membership"]),
   // What Kubernetes should have, given the log, and when a change is retried. Never knows a client.

@@ -1,8 +1,9 @@
 // Changes that no log of this node records are stored for its hooks before they happen.
 
 package import AgentAPI
-package import EventHistory
+import EventHistory
 package import Hooks
+package import Membership
 import NodeFiles
 
 /// What `hooks.json` must know of a change.
@@ -42,23 +43,23 @@ enum HookRecord {
 
 extension HookContext {
   /// Returns the cluster as a worker's hooks receive it.
-  package func view(_ list: EndpointsAnswer) -> Document {
+  package func view(_ list: EndpointsAnswer) -> JSONValue {
     .object([
-      ("node", ownSubject[0].document), ("controlPlane", .texts(list.servers.map(\.name))),
-      ("endpoints", .texts(list.addresses)),
+      ("node", ownSubject[0].document), ("controlPlane", .strings(list.servers.map(\.name))),
+      ("endpoints", .strings(list.addresses)),
     ])
   }
 
   /// Returns the trigger for this node's departure.
   /// - Parameter index: the index of the event; nil if unknown.
   package func departure(
-    _ hook: HookName, index: UInt64?, actor: String, how: String? = nil, before: Document?
+    _ hook: HookName, index: UInt64?, actor: String, how: String? = nil, before: JSONValue?
   ) -> HookTrigger {
-    let data = [("node", Document.text(id))] + (how.map { [("how", .text($0))] } ?? [])
-    let event = Document.object([
-      ("actor", .text(actor)), ("data", .object(data)),
+    let data = [("node", JSONValue.string(id))] + (how.map { [("how", .string($0))] } ?? [])
+    let event = JSONValue.object([
+      ("actor", .string(actor)), ("data", .object(data)),
       ("index", index.map { .number($0) } ?? .null),
-      ("type", .text(hook == .left ? "node.left" : "node.removed")),
+      ("type", .string(hook == .left ? "node.left" : "node.removed")),
     ])
     return trigger(hook, index: index, about: ownSubject, event: event, before: before, after: nil)
   }

@@ -3,7 +3,7 @@
 
 package import AgentAPI
 package import Certificates
-package import EventHistory
+import EventHistory
 package import Hooks
 package import Membership
 package import NodeFiles
@@ -46,7 +46,7 @@ package enum NodeChange {
   ///   - before: the old cluster's state for hooks; nil if unknown.
   ///   - notifiesHooks: whether hooks are told of a departure.
   package static func leave(
-    _ intent: LeaveIntent, _ file: NodeFile, _ settings: AgentSettings, before: Document? = nil,
+    _ intent: LeaveIntent, _ file: NodeFile, _ settings: AgentSettings, before: JSONValue? = nil,
     notifiesHooks: Bool = true
   ) -> NodeChange {
     let farewell = HookContext(file, settings.dataDirectory).departure(
@@ -57,7 +57,8 @@ package enum NodeChange {
 
   /// Returns the change that a crash interrupted after the cluster had decided it; nil if there is
   /// none. Its plan removes the intent as its last step.
-  package static func interrupted(_ file: NodeFile, _ settings: AgentSettings) throws -> NodeChange? {
+  package static func interrupted(_ file: NodeFile, _ settings: AgentSettings) throws -> NodeChange?
+  {
     if let intent = try LeaveIntent.load(settings.dataDirectory), intent.departed {
       return .leave(intent, file, settings)
     }

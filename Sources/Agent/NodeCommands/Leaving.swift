@@ -100,7 +100,7 @@ package struct Leaving: NodeOperation {
 
   /// Gives up the cluster after this node's departure.
   func finishLeave(
-    _ intent: LeaveIntent, before: Document?, report: @escaping ProgressHandler
+    _ intent: LeaveIntent, before: JSONValue?, report: @escaping ProgressHandler
   ) async throws {
     let name = settings.name
     var intent = intent

@@ -1,8 +1,8 @@
 import AgentAPI
 import Certificates
-package import EventHistory
+import EventHistory
 import Logging
-import Membership
+package import Membership
 package import MicroK8s
 package import NIOCore
 import NodeFiles
@@ -33,7 +33,7 @@ package struct MicroK8sAdmission: NodeOperation {
   /// Admits a MicroK8s worker as a member.
   /// - Returns: the reply for its client.
   package func admit(_ request: MicroK8sJoinRequest, from channel: any Channel) async throws
-    -> Document
+    -> JSONValue
   {
     let node = try agent.controlPlane("admit nodes")
     let secret = Digest(secret: request.token)
@@ -144,7 +144,7 @@ package struct MicroK8sAdmission: NodeOperation {
 
   /// Signs one of the two certificates of a worker that joined from the address of this request.
   package func sign(_ request: MicroK8sSigningRequest, for channel: any Channel) async throws
-    -> Document
+    -> JSONValue
   {
     let node = try agent.controlPlane("sign certificates")
     let source = try Self.source(channel, contacted: settings.address)
@@ -199,7 +199,7 @@ package struct MicroK8sAdmission: NodeOperation {
       failed(message)
     }
     logger.info("signed a certificate", metadata: ["subject": "\(subject)"])
-    return .object([("certificate", .text(certificate.pem))])
+    return .object([("certificate", .string(certificate.pem))])
   }
 
   /// Returns the addresses in a kubelet's request besides the one from which its node joined. With

@@ -152,7 +152,7 @@ extension RunningNode {
   package var hookContext: HookContext { HookContext(file, directory) }
 
   /// Returns the current cluster as hooks receive it; nil if this node has no view of it.
-  package func viewForHooks() async -> Document? {
+  package func viewForHooks() async -> JSONValue? {
     switch mode {
     case .controlPlane(let node): hookContext.view(await node.cluster())
     case .worker(let worker): hookContext.view(worker.endpoints)

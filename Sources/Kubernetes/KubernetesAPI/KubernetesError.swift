@@ -1,19 +1,20 @@
 // The errors of the Kubernetes API. Clients act on the code, reason and details of the Status
 // object.
 
-package import EventHistory
+import EventHistory
+package import Membership
 
 /// An error in the form of kube-apiserver (k8s.io/apimachinery, api/errors).
 package struct KubernetesError: Error {
   package var code: Int
   var reason: String
   var message: String
-  var details: [(String, Document)] = []
+  var details: [(String, JSONValue)] = []
   /// The number of seconds after which the client should retry; nil if it should not.
   package var retryAfter: Int?
 
   init(
-    _ code: Int, _ reason: String, _ message: String, details: [(String, Document)] = [],
+    _ code: Int, _ reason: String, _ message: String, details: [(String, JSONValue)] = [],
     retryAfter: Int? = nil
   ) {
     self.code = code
@@ -24,13 +25,13 @@ package struct KubernetesError: Error {
   }
 
   /// The Status object.
-  package var document: Document {
+  package var document: JSONValue {
     let details =
       self.details + (retryAfter.map { [("retryAfterSeconds", .number($0))] } ?? [])
     return .object(
       [
-        ("kind", .text("Status")), ("apiVersion", .text("v1")), ("metadata", .object([])),
-        ("status", .text("Failure")), ("message", .text(message)), ("reason", .text(reason)),
+        ("kind", .string("Status")), ("apiVersion", .string("v1")), ("metadata", .object([])),
+        ("status", .string("Failure")), ("message", .string(message)), ("reason", .string(reason)),
       ] + (details.isEmpty ? [] : [("details", .object(details))]) + [("code", .number(code))])
   }
 
@@ -47,7 +48,7 @@ package struct KubernetesError: Error {
     KubernetesError(
       404, "NotFound", "\(kind.qualified) \"\(name)\" not found",
       details: [
-        ("name", .text(name)), ("group", .text(kind.group)), ("kind", .text(kind.rawValue)),
+        ("name", .string(name)), ("group", .string(kind.group)), ("kind", .string(kind.rawValue)),
       ])
   }
 
@@ -57,13 +58,14 @@ package struct KubernetesError: Error {
 
   /// The options contradict each other.
   static func invalid(_ field: String, _ message: String, _ reason: String) -> KubernetesError {
-    let cause = Document.object([
-      ("reason", .text(reason)), ("message", .text(message)), ("field", .text(field)),
+    let cause = JSONValue.object([
+      ("reason", .string(reason)), ("message", .string(message)), ("field", .string(field)),
     ])
     return KubernetesError(
       422, "Invalid", "ListOptions.meta.k8s.io \"\" is invalid: \(field): \(message)",
       details: [
-        ("group", .text("meta.k8s.io")), ("kind", .text("ListOptions")), ("causes", .list([cause])),
+        ("group", .string("meta.k8s.io")), ("kind", .string("ListOptions")),
+        ("causes", .array([cause])),
       ])
   }
 
@@ -104,12 +106,12 @@ package struct KubernetesError: Error {
   /// The client has a version from another server that this node has not reached yet.
   package static func tooLarge(_ version: UInt64, current: UInt64) -> KubernetesError {
     let text = "Too large resource version"
-    let cause = Document.object([
-      ("reason", .text("ResourceVersionTooLarge")), ("message", .text(text)),
+    let cause = JSONValue.object([
+      ("reason", .string("ResourceVersionTooLarge")), ("message", .string(text)),
     ])
     return KubernetesError(
       504, "Timeout", "Timeout: \(text): \(version), current: \(current)",
-      details: [("causes", .list([cause]))], retryAfter: 1)
+      details: [("causes", .array([cause]))], retryAfter: 1)
   }
 
   package static func unavailable(_ message: String) -> KubernetesError {

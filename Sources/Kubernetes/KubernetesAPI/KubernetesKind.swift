@@ -3,7 +3,8 @@
 // Pods, events and leases are always empty and not in discovery. They can be listed only because
 // `kubectl describe node` requests them without discovery.
 
-package import EventHistory
+import EventHistory
+package import Membership
 
 /// A kind of object in the Kubernetes API.
 package enum KubernetesKind: String, CaseIterable, Sendable {
@@ -71,61 +72,61 @@ package enum KubernetesKind: String, CaseIterable, Sendable {
 /// The documents that tell clients which kinds there are.
 package enum KubernetesDiscovery {
   /// The answer to `GET /`.
-  package static var root: Document {
+  package static var root: JSONValue {
     let groups = namedGroups.flatMap { ["/apis/\($0)", "/apis/\($0)/v1"] }
     let paths =
       ["/api", "/api/v1", "/apis"] + groups + ["/healthz", "/livez", "/readyz", "/version"]
-    return .object([("paths", .texts(paths))])
+    return .object([("paths", .strings(paths))])
   }
 
   /// The answer to `GET /api`.
-  package static var coreVersions: Document {
+  package static var coreVersions: JSONValue {
     .object([
-      ("kind", .text("APIVersions")), ("versions", .texts(["v1"])),
-      ("serverAddressByClientCIDRs", .list([])),
+      ("kind", .string("APIVersions")), ("versions", .strings(["v1"])),
+      ("serverAddressByClientCIDRs", .array([])),
     ])
   }
 
   /// The answer to `GET /apis`.
-  package static var groups: Document {
+  package static var groups: JSONValue {
     .object([
-      ("kind", .text("APIGroupList")), ("apiVersion", .text("v1")),
+      ("kind", .string("APIGroupList")), ("apiVersion", .string("v1")),
       ("groups", .objects(namedGroups) { group($0) }),
     ])
   }
 
   /// Returns the answer to `GET /apis/GROUP`; nil if there is no such group.
-  package static func group(named name: String) -> Document? {
+  package static func group(named name: String) -> JSONValue? {
     guard namedGroups.contains(name) else { return nil }
-    return .object([("kind", .text("APIGroup")), ("apiVersion", .text("v1"))] + group(name))
+    return .object([("kind", .string("APIGroup")), ("apiVersion", .string("v1"))] + group(name))
   }
 
   /// Returns the answer to `GET /api/v1` or `/apis/GROUP/v1`; nil if there is no such group.
-  package static func resources(group: String) -> Document? {
+  package static func resources(group: String) -> JSONValue? {
     let kinds = KubernetesKind.served.filter { $0.group == group }
     guard !kinds.isEmpty else { return nil }
     return .object([
-      ("kind", .text("APIResourceList")), ("apiVersion", .text("v1")),
-      ("groupVersion", .text(kinds[0].apiVersion)), ("resources", .list(kinds.map(resource))),
+      ("kind", .string("APIResourceList")), ("apiVersion", .string("v1")),
+      ("groupVersion", .string(kinds[0].apiVersion)), ("resources", .array(kinds.map(resource))),
     ])
   }
 
   /// Returns the answer to `GET /api` or `/apis` with all resources, which kubectl requests from
   /// 1.26 on.
   /// - Parameter version: `v2` or `v2beta1`.
-  package static func aggregated(core: Bool, version: String) -> Document {
-    let items = Document.objects(core ? [""] : namedGroups) { group in
+  package static func aggregated(core: Bool, version: String) -> JSONValue {
+    let items = JSONValue.objects(core ? [""] : namedGroups) { group in
       let kinds = KubernetesKind.served.filter { $0.group == group }
-      let v1 = Document.object([
-        ("version", .text("v1")), ("resources", .list(kinds.map(aggregatedResource))),
-        ("freshness", .text("Current")),
+      let v1 = JSONValue.object([
+        ("version", .string("v1")), ("resources", .array(kinds.map(aggregatedResource))),
+        ("freshness", .string("Current")),
       ])
-      let name: [(String, Document)] = group.isEmpty ? [] : [("name", .text(group))]
-      return [("metadata", .object(name)), ("versions", .list([v1]))]
+      let name: [(String, JSONValue)] = group.isEmpty ? [] : [("name", .string(group))]
+      return [("metadata", .object(name)), ("versions", .array([v1]))]
     }
     return .object([
-      ("kind", .text("APIGroupDiscoveryList")),
-      ("apiVersion", .text("apidiscovery.k8s.io/" + version)), ("metadata", .object([])),
+      ("kind", .string("APIGroupDiscoveryList")),
+      ("apiVersion", .string("apidiscovery.k8s.io/" + version)), ("metadata", .object([])),
       ("items", items),
     ])
   }
@@ -134,41 +135,42 @@ package enum KubernetesDiscovery {
     KubernetesKind.served.map(\.group).filter { !$0.isEmpty }.withoutRepeats
   }
 
-  private static func group(_ name: String) -> [(String, Document)] {
-    let version = Document.object([
-      ("groupVersion", .text(name + "/v1")), ("version", .text("v1")),
+  private static func group(_ name: String) -> [(String, JSONValue)] {
+    let version = JSONValue.object([
+      ("groupVersion", .string(name + "/v1")), ("version", .string("v1")),
     ])
     return [
-      ("name", .text(name)), ("versions", .list([version])), ("preferredVersion", version),
+      ("name", .string(name)), ("versions", .array([version])), ("preferredVersion", version),
     ]
   }
 
-  private static func resource(_ kind: KubernetesKind) -> Document {
+  private static func resource(_ kind: KubernetesKind) -> JSONValue {
     .object(
       [
-        ("name", .text(kind.rawValue)), ("singularName", .text(kind.singular)),
-        ("namespaced", .bool(kind.isNamespaced)), ("kind", .text(kind.kind)),
-        ("verbs", .texts(KubernetesKind.verbs)),
+        ("name", .string(kind.rawValue)), ("singularName", .string(kind.singular)),
+        ("namespaced", .bool(kind.isNamespaced)), ("kind", .string(kind.kind)),
+        ("verbs", .strings(KubernetesKind.verbs)),
       ] + names(kind))
   }
 
-  private static func aggregatedResource(_ kind: KubernetesKind) -> Document {
+  private static func aggregatedResource(_ kind: KubernetesKind) -> JSONValue {
     .object(
       [
-        ("resource", .text(kind.rawValue)),
+        ("resource", .string(kind.rawValue)),
         (
           "responseKind",
           .object([
-            ("group", .text(kind.group)), ("version", .text("v1")), ("kind", .text(kind.kind)),
+            ("group", .string(kind.group)), ("version", .string("v1")),
+            ("kind", .string(kind.kind)),
           ])
         ),
-        ("scope", .text(kind.isNamespaced ? "Namespaced" : "Cluster")),
-        ("singularResource", .text(kind.singular)), ("verbs", .texts(KubernetesKind.verbs)),
+        ("scope", .string(kind.isNamespaced ? "Namespaced" : "Cluster")),
+        ("singularResource", .string(kind.singular)), ("verbs", .strings(KubernetesKind.verbs)),
       ] + names(kind))
   }
 
-  private static func names(_ kind: KubernetesKind) -> [(String, Document)] {
-    (kind.shortNames.isEmpty ? [] : [("shortNames", .texts(kind.shortNames))])
-      + (kind.categories.isEmpty ? [] : [("categories", .texts(kind.categories))])
+  private static func names(_ kind: KubernetesKind) -> [(String, JSONValue)] {
+    (kind.shortNames.isEmpty ? [] : [("shortNames", .strings(kind.shortNames))])
+      + (kind.categories.isEmpty ? [] : [("categories", .strings(kind.categories))])
   }
 }

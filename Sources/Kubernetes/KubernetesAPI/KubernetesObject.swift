@@ -3,8 +3,8 @@
 // It becomes a JSON document only when it is sent. Thousands of objects can therefore be kept,
 // compared and shared.
 
-package import EventHistory
-import Membership
+import EventHistory
+package import Membership
 import Projections
 
 package struct KubernetesObject: Sendable {
@@ -111,17 +111,17 @@ package struct KubernetesObject: Sendable {
   // MARK: Documents
 
   /// The object's metadata as JSON.
-  var metadata: Document {
-    var fields: [(String, Document)] = [("name", .text(name))]
-    if let namespace { fields.append(("namespace", .text(namespace))) }
+  var metadata: JSONValue {
+    var fields: [(String, JSONValue)] = [("name", .string(name))]
+    if let namespace { fields.append(("namespace", .string(namespace))) }
     fields += [
-      ("uid", .text(uid)), ("resourceVersion", .text("\(version)")),
-      ("creationTimestamp", .text(created.rfc3339)),
-      ("labels", .object(labels.map { ($0, .text($1)) })),
+      ("uid", .string(uid)), ("resourceVersion", .string("\(version)")),
+      ("creationTimestamp", .string(created.rfc3339)),
+      ("labels", .object(labels.map { ($0, .string($1)) })),
     ]
     let annotations = annotations
     if !annotations.isEmpty {
-      fields.append(("annotations", .object(annotations.map { ($0, .text($1)) })))
+      fields.append(("annotations", .object(annotations.map { ($0, .string($1)) })))
     }
     return .object(fields)
   }
@@ -141,21 +141,21 @@ package struct KubernetesObject: Sendable {
   }
 
   /// The whole object as JSON.
-  package var document: Document {
+  package var document: JSONValue {
     .object(
       [
-        ("kind", .text(kind.kind)), ("apiVersion", .text(kind.apiVersion)),
+        ("kind", .string(kind.kind)), ("apiVersion", .string(kind.apiVersion)),
         ("metadata", metadata),
       ] + body)
   }
 
-  private var body: [(String, Document)] {
+  private var body: [(String, JSONValue)] {
     switch content {
     case .node(let node): [("spec", .object([])), ("status", nodeStatus(node))]
     case .namespace:
       [
-        ("spec", .object([("finalizers", .texts(["kubernetes"]))])),
-        ("status", .object([("phase", .text("Active"))])),
+        ("spec", .object([("finalizers", .strings(["kubernetes"]))])),
+        ("status", .object([("phase", .string("Active"))])),
       ]
     case .service(let port): Self.service(port)
     case .endpoints(let servers): [("subsets", Self.subsets(servers))]
@@ -164,59 +164,60 @@ package struct KubernetesObject: Sendable {
   }
 
   /// A headless service: muster has no service network.
-  private static func service(_ port: UInt16) -> [(String, Document)] {
-    let https = Document.object([
-      ("name", .text("https")), ("protocol", .text("TCP")), ("port", .number(443)),
+  private static func service(_ port: UInt16) -> [(String, JSONValue)] {
+    let https = JSONValue.object([
+      ("name", .string("https")), ("protocol", .string("TCP")), ("port", .number(443)),
       ("targetPort", .number(port)),
     ])
-    let spec = Document.object([
-      ("ports", .list([https])), ("clusterIP", .text("None")), ("clusterIPs", .texts(["None"])),
-      ("type", .text("ClusterIP")), ("sessionAffinity", .text("None")),
+    let spec = JSONValue.object([
+      ("ports", .array([https])), ("clusterIP", .string("None")),
+      ("clusterIPs", .strings(["None"])),
+      ("type", .string("ClusterIP")), ("sessionAffinity", .string("None")),
     ])
     return [("spec", spec), ("status", .object([("loadBalancer", .object([]))]))]
   }
 
   /// The subsets of an Endpoints object. It can have IP addresses only, no host names.
-  private static func subsets(_ servers: [ControlPlaneServer]) -> Document {
+  private static func subsets(_ servers: [ControlPlaneServer]) -> JSONValue {
     .objects(servers.map(\.address.port).withoutRepeats) { port in
-      let addresses = Document.objects(servers.filter { $0.address.port == port }) {
-        [("ip", .text($0.address.host.description)), ("nodeName", .text($0.node))]
+      let addresses = JSONValue.objects(servers.filter { $0.address.port == port }) {
+        [("ip", .string($0.address.host.description)), ("nodeName", .string($0.node))]
       }
-      return [("addresses", addresses), ("ports", .list([Self.port(port)]))]
+      return [("addresses", addresses), ("ports", .array([Self.port(port)]))]
     }
   }
 
-  private static func slice(_ servers: [ControlPlaneServer]) -> [(String, Document)] {
-    let conditions = Document.object([
+  private static func slice(_ servers: [ControlPlaneServer]) -> [(String, JSONValue)] {
+    let conditions = JSONValue.object([
       ("ready", .bool(true)), ("serving", .bool(true)), ("terminating", .bool(false)),
     ])
-    let endpoints = Document.objects(servers) {
+    let endpoints = JSONValue.objects(servers) {
       [
-        ("addresses", .texts([$0.address.host.description])), ("conditions", conditions),
-        ("nodeName", .text($0.node)), ("zone", .text($0.zone)),
+        ("addresses", .strings([$0.address.host.description])), ("conditions", conditions),
+        ("nodeName", .string($0.node)), ("zone", .string($0.zone)),
       ]
     }
     return [
-      ("addressType", .text(servers.first?.address.host.family ?? "IPv4")),
+      ("addressType", .string(servers.first?.address.host.family ?? "IPv4")),
       ("endpoints", endpoints),
-      ("ports", .list(servers.first.map { [port($0.address.port)] } ?? [])),
+      ("ports", .array(servers.first.map { [port($0.address.port)] } ?? [])),
     ]
   }
 
-  private static func port(_ number: UInt16) -> Document {
+  private static func port(_ number: UInt16) -> JSONValue {
     .object([
-      ("name", .text("https")), ("port", .number(number)), ("protocol", .text("TCP")),
+      ("name", .string("https")), ("port", .number(number)), ("protocol", .string("TCP")),
     ])
   }
 
   // MARK: Nodes
 
-  private func nodeStatus(_ node: NodeDetails) -> Document {
+  private func nodeStatus(_ node: NodeDetails) -> JSONValue {
     let unknown = [
       "machineID", "systemUUID", "bootID", "kernelVersion", "osImage", "containerRuntimeVersion",
-    ].map { ($0, Document.text("")) }
+    ].map { ($0, JSONValue.string("")) }
     return .object([
-      ("conditions", .list([readyCondition(node)])), ("addresses", addresses(node)),
+      ("conditions", .array([readyCondition(node)])), ("addresses", addresses(node)),
       (
         "daemonEndpoints", .object([("kubeletEndpoint", .object([("Port", .number(0))]))])
       ),
@@ -224,28 +225,30 @@ package struct KubernetesObject: Sendable {
         "nodeInfo",
         .object(
           unknown + [
-            ("kubeletVersion", .text(node.record.program)),
-            ("kubeProxyVersion", .text("")), ("operatingSystem", .text("")),
-            ("architecture", .text("")),
+            ("kubeletVersion", .string(node.record.program)),
+            ("kubeProxyVersion", .string("")), ("operatingSystem", .string("")),
+            ("architecture", .string("")),
           ])
       ),
     ])
   }
 
-  private func addresses(_ node: NodeDetails) -> Document {
+  private func addresses(_ node: NodeDetails) -> JSONValue {
     let endpoints = node.record.endpoints
     let hosts = ([endpoints.cluster] + endpoints.extra).map(\.host).withoutRepeats
     let own = hosts.map { ($0.family == "FQDN" ? "InternalDNS" : "InternalIP", $0.description) }
-    return .objects(own + [("Hostname", name)]) { [("type", .text($0)), ("address", .text($1))] }
+    return .objects(own + [("Hostname", name)]) {
+      [("type", .string($0)), ("address", .string($1))]
+    }
   }
 
   /// The Ready condition. It says only what muster knows, since no kubelet reports here.
-  private func readyCondition(_ node: NodeDetails) -> Document {
+  private func readyCondition(_ node: NodeDetails) -> JSONValue {
     let (status, reason, message, since) = readiness(node)
-    var fields: [(String, Document)] = [("type", .text("Ready")), ("status", .text(status))]
-    if let lastContact { fields.append(("lastHeartbeatTime", .text(lastContact.rfc3339))) }
-    if let since { fields.append(("lastTransitionTime", .text(since.rfc3339))) }
-    fields += [("reason", .text(reason)), ("message", .text(message))]
+    var fields: [(String, JSONValue)] = [("type", .string("Ready")), ("status", .string(status))]
+    if let lastContact { fields.append(("lastHeartbeatTime", .string(lastContact.rfc3339))) }
+    if let since { fields.append(("lastTransitionTime", .string(since.rfc3339))) }
+    fields += [("reason", .string(reason)), ("message", .string(message))]
     return .object(fields)
   }
 

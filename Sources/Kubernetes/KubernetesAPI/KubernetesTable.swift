@@ -2,7 +2,7 @@
 // 1 only with `-o wide`. The first five columns of a node are those of real clusters, so that
 // scripts that count columns work.
 
-package import EventHistory
+import EventHistory
 package import Membership
 import Projections
 
@@ -35,25 +35,25 @@ package struct KubernetesTable {
   ///   - metadata: the metadata of the list.
   ///   - hasColumns: whether to define the columns. A watch does so in its first event only.
   package func document(
-    _ objects: [KubernetesObject], metadata: Document, hasColumns: Bool = true
-  ) -> Document {
+    _ objects: [KubernetesObject], metadata: JSONValue, hasColumns: Bool = true
+  ) -> JSONValue {
     .object([
-      ("kind", .text("Table")), ("apiVersion", .text("meta.k8s.io/" + version)),
+      ("kind", .string("Table")), ("apiVersion", .string("meta.k8s.io/" + version)),
       ("metadata", metadata),
-      ("columnDefinitions", hasColumns ? .list(columns) : .null),
-      ("rows", .list(objects.map(row))),
+      ("columnDefinitions", hasColumns ? .array(columns) : .null),
+      ("rows", .array(objects.map(row))),
     ])
   }
 
-  private func column(_ name: String, format: String = "", priority: Int = 0) -> Document {
+  private func column(_ name: String, format: String = "", priority: Int = 0) -> JSONValue {
     .object([
-      ("name", .text(name)), ("type", .text("string")), ("format", .text(format)),
-      ("description", .text("")), ("priority", .number(priority)),
+      ("name", .string(name)), ("type", .string("string")), ("format", .string(format)),
+      ("description", .string("")), ("priority", .number(priority)),
     ])
   }
 
-  private func row(_ object: KubernetesObject) -> Document {
-    var fields: [(String, Document)] = [("cells", .texts(cells(object)))]
+  private func row(_ object: KubernetesObject) -> JSONValue {
+    var fields: [(String, JSONValue)] = [("cells", .strings(cells(object)))]
     switch include {
     case .none: break
     case .object: fields.append(("object", object.document))
@@ -64,14 +64,14 @@ package struct KubernetesTable {
   }
 
   /// Returns only the metadata of an object.
-  package static func partial(_ object: KubernetesObject, version: String) -> Document {
+  package static func partial(_ object: KubernetesObject, version: String) -> JSONValue {
     .object([
-      ("kind", .text("PartialObjectMetadata")),
-      ("apiVersion", .text("meta.k8s.io/" + version)), ("metadata", object.metadata),
+      ("kind", .string("PartialObjectMetadata")),
+      ("apiVersion", .string("meta.k8s.io/" + version)), ("metadata", object.metadata),
     ])
   }
 
-  private var columns: [Document] {
+  private var columns: [JSONValue] {
     let names: [String] =
       switch kind {
       case .nodes: ["Status", "Roles", "Age", "Version"]

@@ -1,8 +1,8 @@
 // The messages between `microk8s join ... --worker` and a control-plane node, with MicroK8s's field
 // names, types and texts.
 
+import EventHistory
 import FoundationEssentials
-package import EventHistory
 package import Membership
 
 /// An error for MicroK8s's client, which prints `Connection failed. TEXT (CODE).`
@@ -58,8 +58,8 @@ package struct MicroK8sRefusal: Error, Equatable {
   }
 
   /// The error as JSON.
-  package var document: Document {
-    .object([("error", .text(text.prefix(1).uppercased() + text.dropFirst()))])
+  package var document: JSONValue {
+    .object([("error", .string(text.prefix(1).uppercased() + text.dropFirst()))])
   }
 }
 
@@ -181,15 +181,15 @@ package struct MicroK8sJoinReply: Equatable {
   }
 
   /// The reply as JSON.
-  package var document: Document {
+  package var document: JSONValue {
     let arguments = kubeletArguments.hasSuffix("\n") ? kubeletArguments : kubeletArguments + "\n"
     return .object([
-      ("ca", .text(authority)), ("callback_token", .text(callbackToken)),
-      ("apiport", .text("\(apiserverPort)")), ("api_authz_mode", .text("Node,RBAC")),
+      ("ca", .string(authority)), ("callback_token", .string(callbackToken)),
+      ("apiport", .string("\(apiserverPort)")), ("api_authz_mode", .string("Node,RBAC")),
       // The client appends more lines.
-      ("kubelet_args", .text(arguments)), ("hostname_override", .text(address.description)),
-      ("service_account_key", .text("")), ("ca_key", .null),
-      ("control_plane_nodes", .texts(controlPlane)),
+      ("kubelet_args", .string(arguments)), ("hostname_override", .string(address.description)),
+      ("service_account_key", .string("")), ("ca_key", .null),
+      ("control_plane_nodes", .strings(controlPlane)),
     ])
   }
 

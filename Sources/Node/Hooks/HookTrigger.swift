@@ -2,7 +2,7 @@
 // that late and repeated runs receive the same input.
 
 import AgentAPI
-package import EventHistory
+import EventHistory
 package import Membership
 package import NodeFiles
 package import Projections
@@ -60,17 +60,17 @@ package struct HookContext: Sendable {
   ///   - event: the event in the format of `muster events -o json`.
   ///   - before, after: the states as returned by `view`; nil if unknown.
   package func trigger(
-    _ hook: HookName, index: UInt64?, about: [(name: String, id: String, document: Document)],
-    event: Document? = nil, before: Document?, after: Document?
+    _ hook: HookName, index: UInt64?, about: [(name: String, id: String, document: JSONValue)],
+    event: JSONValue? = nil, before: JSONValue?, after: JSONValue?
   ) -> HookTrigger {
-    let document = Document.object([
-      ("schemaVersion", .number(1)), ("hook", .text(hook.rawValue)),
-      ("observed", .bool(hook.isObserved)), ("cluster", .text(cluster)),
-      ("node", ownDocument), ("about", .list(about.map(\.document))),
+    let document = JSONValue.object([
+      ("schemaVersion", .number(1)), ("hook", .string(hook.rawValue)),
+      ("observed", .bool(hook.isObserved)), ("cluster", .string(cluster)),
+      ("node", ownDocument), ("about", .array(about.map(\.document))),
       ("aboutSelf", .bool(about.contains { $0.id == id })),
       ("index", index.map { .number($0) } ?? .null), ("event", event ?? .null),
       ("before", before ?? .null), ("after", after ?? .null),
-      ("dataDirectory", .text(directory.path)), ("received", .text(directory.received)),
+      ("dataDirectory", .string(directory.path)), ("received", .string(directory.received)),
     ])
     return HookTrigger(
       hook: hook, index: index, cluster: cluster, about: about.map(\.name),
@@ -78,35 +78,35 @@ package struct HookContext: Sendable {
   }
 
   /// This node, for triggers about itself.
-  package var ownSubject: [(name: String, id: String, document: Document)] {
+  package var ownSubject: [(name: String, id: String, document: JSONValue)] {
     [(name, id, ownDocument)]
   }
 
-  private var ownDocument: Document {
-    .object([("id", .text(id)), ("name", .text(name)), ("role", .text(role))])
+  private var ownDocument: JSONValue {
+    .object([("id", .string(id)), ("name", .string(name)), ("role", .string(role))])
   }
 
   /// Returns a member in the form that `trigger` takes.
-  static func subject(_ member: Member) -> (name: String, id: String, document: Document) {
+  static func subject(_ member: Member) -> (name: String, id: String, document: JSONValue) {
     (member.name, member.id.description, document(member))
   }
 
-  static func document(_ member: Member) -> Document {
+  static func document(_ member: Member) -> JSONValue {
     let endpoints = member.record.endpoints
     return .object([
-      ("id", .text(member.id.description)), ("name", .text(member.name)),
-      ("role", .text(member.record.role.name)),
-      ("datastoreRole", .text(member.datastoreRole?.name)),
-      ("state", .text(member.isActive ? "active" : "left")),
-      ("clusterAddress", .text(endpoints.cluster.description)),
-      ("datastoreAddress", .text(endpoints.datastore?.description)),
-      ("apiserverAddress", .text(endpoints.apiserver?.description)),
+      ("id", .string(member.id.description)), ("name", .string(member.name)),
+      ("role", .string(member.record.role.name)),
+      ("datastoreRole", .string(member.datastoreRole?.name)),
+      ("state", .string(member.isActive ? "active" : "left")),
+      ("clusterAddress", .string(endpoints.cluster.description)),
+      ("datastoreAddress", .string(endpoints.datastore?.description)),
+      ("apiserverAddress", .string(endpoints.apiserver?.description)),
     ])
   }
 
   /// Returns the part of a state that hooks receive: this node, the availability and the API
   /// servers.
-  package func view(_ state: Cluster, observedHealth: ObservedHealth? = nil) -> Document {
+  package func view(_ state: Cluster, observedHealth: ObservedHealth? = nil) -> JSONValue {
     guard state.isFormed else { return .null }
     let availability = HighAvailability(state, observedHealth: observedHealth)
     let own = nodeID.flatMap { state.node($0) }
@@ -118,13 +118,13 @@ package struct HookContext: Sendable {
           ("highAvailability", .bool(availability.isHighlyAvailable)),
           ("canLose", .number(availability.canLose)),
           ("quorumHeld", .bool(availability.quorumHeld)),
-          ("leader", .text(state.leader.map { state.name(of: $0) })),
-          ("voters", .texts(state.nodes(.voter).map(\.name))),
-          ("standbys", .texts(state.nodes(.standby).map(\.name))),
+          ("leader", .string(state.leader.map { state.name(of: $0) })),
+          ("voters", .strings(state.nodes(.voter).map(\.name))),
+          ("standbys", .strings(state.nodes(.standby).map(\.name))),
         ])
       ),
-      ("controlPlane", .texts(state.controlPlane.map(\.name))),
-      ("endpoints", .texts(EndpointList(state).apiservers.map(\.description))),
+      ("controlPlane", .strings(state.controlPlane.map(\.name))),
+      ("endpoints", .strings(EndpointList(state).apiservers.map(\.description))),
     ])
   }
 
@@ -168,7 +168,7 @@ extension HookContext {
   ) rethrows -> [HookTrigger] {
     let event = recorded.envelope.event
     let isNewCluster = [.clusterFormed, .clusterImported].contains(event.type)
-    var found: [(HookName, [(name: String, id: String, document: Document)])] = []
+    var found: [(HookName, [(name: String, id: String, document: JSONValue)])] = []
     if isNewCluster {
       found.append((.formed, after.nodes.filter(\.isActive).map(Self.subject)))
     } else {
@@ -198,8 +198,8 @@ extension HookContext {
 
   private func members(
     _ type: EventType, _ before: Cluster, _ after: Cluster
-  ) -> [(HookName, [(name: String, id: String, document: Document)])] {
-    var found: [(HookName, [(name: String, id: String, document: Document)])] = []
+  ) -> [(HookName, [(name: String, id: String, document: JSONValue)])] {
+    var found: [(HookName, [(name: String, id: String, document: JSONValue)])] = []
     func add(_ hook: HookName, _ members: [Member]) {
       if !members.isEmpty { found.append((hook, members.map(Self.subject))) }
     }
@@ -225,9 +225,9 @@ extension HookContext {
 
 extension EndpointsAnswer {
   /// A server list as a worker's hooks receive it.
-  fileprivate var view: Document {
+  fileprivate var view: JSONValue {
     .object([
-      ("controlPlane", .texts(servers.map(\.name))), ("endpoints", .texts(addresses)),
+      ("controlPlane", .strings(servers.map(\.name))), ("endpoints", .strings(addresses)),
     ])
   }
 }

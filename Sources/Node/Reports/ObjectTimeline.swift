@@ -1,5 +1,5 @@
-package import EventHistory
-import Membership
+import EventHistory
+package import Membership
 package import NodeFiles
 package import ObjectArchive
 
@@ -17,23 +17,23 @@ extension ArchiveReader {
 
   /// Returns the newest changes for the history page, without values and without Secrets.
   /// - Parameter known: the position up to which the page has them.
-  package func timeline(after known: ArchivePosition? = nil) throws -> Document {
+  package func timeline(after known: ArchivePosition? = nil) throws -> JSONValue {
     var query = ChangeQuery()
     query.after = known
     query.hidesSecrets = true
     query.limit = 1000
     let found = try query.run(on: self)
-    let changes = found.changes.map(\.change).map { change -> Document in
+    let changes = found.changes.map(\.change).map { change -> JSONValue in
       .object([
-        ("t", .integer(change.time.milliseconds)), ("a", .text(change.author ?? "unknown")),
-        ("c", .text(change.action.rawValue)), ("o", .text(change.key.arguments)),
+        ("t", .number(change.time.milliseconds)), ("a", .string(change.author ?? "unknown")),
+        ("c", .string(change.action.rawValue)), ("o", .string(change.key.arguments)),
       ])
     }
     let gaps = found.gaps.map {
-      Document.list([.integer($0.from.milliseconds), .integer($0.until.milliseconds)])
+      JSONValue.array([.number($0.from.milliseconds), .number($0.until.milliseconds)])
     }
     return .object([
-      ("changes", .list(changes)), ("gaps", .list(gaps)), ("whole", .bool(known == nil)),
+      ("changes", .array(changes)), ("gaps", .array(gaps)), ("whole", .bool(known == nil)),
       ("cut", .bool(found.isCut)),
     ])
   }

@@ -27,9 +27,9 @@ package struct EditUndo: Sendable {
       metadata["annotations", default: [:]][rollout] = number
     }
     var fields = past.fields
-    fields["metadata"] = .object(metadata)
+    fields["metadata"] = JSONValue(fields: metadata)
     fields["status"] = present.fields["status"]
-    object = .object(fields)
+    object = JSONValue(fields: fields)
     changes = FieldChange.between(present, object)
   }
 }

@@ -66,7 +66,7 @@ struct OutputOptions: ParsableArguments {
   /// The query that asks the agent for this format.
   var query: String { "format=\(format.rawValue)" }
 
-  func print(_ text: @autoclosure () -> String, _ document: @autoclosure () -> Document) {
+  func print(_ text: @autoclosure () -> String, _ document: @autoclosure () -> JSONValue) {
     switch format {
     case .pretty: Terminal.out(text())
     case .json: Terminal.out(document().json)

@@ -45,7 +45,7 @@ struct Timeline: AsyncParsableCommand {
   }
 
   /// Only a node has the changes of objects. The page is of use without them, too.
-  private func objects() -> Document {
+  private func objects() -> JSONValue {
     guard origin.file == nil else { return .null }
     do {
       return try ArchiveReader.of(origin.agent.directory)?.timeline() ?? .null

@@ -15,17 +15,17 @@ extension ArchiveEvent {
     }
   }
 
-  var fields: [(String, Document)] {
+  var fields: [(String, JSONValue)] {
     switch self {
     case .undoBegun(let undo):
       [
-        ("subject", .text(undo.subject)), ("revision", .number(undo.revision)),
-        ("keys", .texts(undo.keys)),
-        ("volumes", .object(Setting.list(undo.volumes).map { ($0.key, .text($0.value)) })),
+        ("subject", .string(undo.subject)), ("revision", .number(undo.revision)),
+        ("keys", .strings(undo.keys)),
+        ("volumes", .object(Setting.list(undo.volumes).map { ($0.key, .string($0.value)) })),
       ]
     case .undoEnded(let after, let problem):
-      [("after", .number(after)), ("problem", .text(problem))]
-    case .forgotten(let key, let revision): [("key", .text(key)), ("through", .number(revision))]
+      [("after", .number(after)), ("problem", .string(problem))]
+    case .forgotten(let key, let revision): [("key", .string(key)), ("through", .number(revision))]
     }
   }
 }

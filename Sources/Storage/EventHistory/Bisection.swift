@@ -117,13 +117,13 @@ package struct Bisection: Sendable {
     return text
   }
 
-  package var document: Document {
+  package var document: JSONValue {
     .answer([
-      ("condition", .text(condition)), ("index", .number(event.recorded.index)),
+      ("condition", .string(condition)), ("index", .number(event.recorded.index)),
       ("holdsAfter", .bool(holdsAfter)), ("looked", .number(checkedStates)),
       ("event", event.document),
-      ("changes", changes.map { .list($0.map { .number($0) }) } ?? .null),
-      ("events", .list(events.map(\.document))),
+      ("changes", changes.map { .array($0.map { .number($0) }) } ?? .null),
+      ("events", .array(events.map(\.document))),
     ])
   }
 }

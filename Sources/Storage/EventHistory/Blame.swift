@@ -1,7 +1,7 @@
 // For each current fact: which event set it, when, and who caused it. Each fact says where to find
 // the event.
 
-import Membership
+package import Membership
 
 /// A fact and the event that set it.
 package struct Blame: Sendable {
@@ -60,10 +60,10 @@ package struct Blame: Sendable {
     }.joined()
   }
 
-  package static func document(_ lines: [Blame]) -> Document {
-    let facts = Document.objects(lines) {
+  package static func document(_ lines: [Blame]) -> JSONValue {
+    let facts = JSONValue.objects(lines) {
       [
-        ("path", .text($0.fact.path)), ("value", .text($0.fact.value)),
+        ("path", .string($0.fact.path)), ("value", .string($0.fact.value)),
         ("origin", $0.origin.document),
       ]
     }

@@ -1,7 +1,7 @@
 // One event with its causes, effects and changes, as `muster show` prints it.
 
 import EventLog
-import Membership
+package import Membership
 import Projections
 
 /// An event with what it changed, and the events that are linked to it.
@@ -105,22 +105,22 @@ package struct EventDetails: Sendable {
     ).map { $0.isEmpty ? "\n" : "  \($0)\n" }.joined()
   }
 
-  package var document: Document {
-    func links(_ links: [(line: EventLine, words: String)]) -> Document {
+  package var document: JSONValue {
+    func links(_ links: [(line: EventLine, words: String)]) -> JSONValue {
       .objects(links) {
         [
           ("index", .number($0.line.recorded.index)),
-          ("type", .text($0.line.recorded.envelope.event.type.name)),
-          ("effect", .text($0.line.effect)), ("words", .text($0.words)),
+          ("type", .string($0.line.recorded.envelope.event.type.name)),
+          ("effect", .string($0.line.effect)), ("words", .string($0.words)),
         ]
       }
     }
-    let views = Document.objects(views) {
-      [("name", .text($0.name)), ("before", .text($0.before)), ("after", .text($0.after))]
+    let views = JSONValue.objects(views) {
+      [("name", .string($0.name)), ("before", .string($0.before)), ("after", .string($0.after))]
     }
     return .answer([
       ("event", line.document), ("causedBy", links(causes)), ("ledTo", links(effects)),
-      ("changes", .list(changes.map(\.document))), ("views", views),
+      ("changes", .array(changes.map(\.document))), ("views", views),
     ])
   }
 }

@@ -35,107 +35,107 @@ package struct EventLine: Sendable {
   var actor: String { actorName ?? recorded.envelope.actor }
 
   /// The event, with its keys in alphabetical order.
-  package var document: Document {
+  package var document: JSONValue {
     let envelope = recorded.envelope
-    var fields: [(String, Document)] = [
-      ("actor", .text(envelope.actor)), ("commandId", .text(envelope.command.description)),
+    var fields: [(String, JSONValue)] = [
+      ("actor", .string(envelope.actor)), ("commandId", .string(envelope.command.description)),
       ("data", envelope.event.document),
     ]
-    if let effect { fields.append(("effect", .text(effect))) }
-    fields += [("hash", .text(hash)), ("index", .number(recorded.index))]
-    if !envelope.reason.isEmpty { fields.append(("reason", .text(envelope.reason))) }
+    if let effect { fields.append(("effect", .string(effect))) }
+    fields += [("hash", .string(hash)), ("index", .number(recorded.index))]
+    if !envelope.reason.isEmpty { fields.append(("reason", .string(envelope.reason))) }
     fields += [
-      ("term", .number(recorded.term)), ("time", .text(envelope.time.rfc3339)),
-      ("type", .text(envelope.event.type.name)),
+      ("term", .number(recorded.term)), ("time", .string(envelope.time.rfc3339)),
+      ("type", .string(envelope.event.type.name)),
     ]
     return .object(fields)
   }
 }
 
 extension NodeJoined {
-  var fields: [(String, Document)] {
-    node.fields + [("token", .text(token.description))]
-      + (bundle.map { [("bundle", .text($0.description))] } ?? [])
+  var fields: [(String, JSONValue)] {
+    node.fields + [("token", .string(token.description))]
+      + (bundle.map { [("bundle", .string($0.description))] } ?? [])
   }
 }
 
 extension NodeReplaced {
-  var fields: [(String, Document)] {
+  var fields: [(String, JSONValue)] {
     let moved = RoleAssigned(assignments: assignments, cause: .departure, joint: joint).fields
-    return joined.fields + [("replaces", .text(node.description))]
+    return joined.fields + [("replaces", .string(node.description))]
       + (assignments.isEmpty ? [] : moved.filter { $0.0 == "assignments" || $0.0 == "joint" })
   }
 }
 
 extension ClusterImported {
-  var fields: [(String, Document)] {
+  var fields: [(String, JSONValue)] {
     [
-      ("cluster", .text(cluster.description)), ("sourceCluster", .text(source.description)),
-      ("sourceIndex", .number(sourceIndex)), ("sourceHash", .text(sourceHash.description)),
-      ("sourceFile", .text(file?.description)),
+      ("cluster", .string(cluster.description)), ("sourceCluster", .string(source.description)),
+      ("sourceIndex", .number(sourceIndex)), ("sourceHash", .string(sourceHash.description)),
+      ("sourceFile", .string(file?.description)),
     ] + first.fields
   }
 }
 
 extension ClusterRecovered {
-  var fields: [(String, Document)] {
+  var fields: [(String, JSONValue)] {
     [
-      ("incarnation", .number(incarnation)), ("node", .text(voter.description)),
-      ("followers", .texts(followers.map(\.description))),
-      ("lost", .texts(lost.map(\.description))), ("upTo", .number(index)),
+      ("incarnation", .number(incarnation)), ("node", .string(voter.description)),
+      ("followers", .strings(followers.map(\.description))),
+      ("lost", .strings(lost.map(\.description))), ("upTo", .number(index)),
     ]
   }
 }
 
 extension AuthorityRotation {
-  var fields: [(String, Document)] {
+  var fields: [(String, JSONValue)] {
     [
-      ("stage", .text(stage.name)), ("certificate", .text(certificate.description)),
-      ("previous", .text(previous.description)), ("expires", .text(expires.rfc3339)),
+      ("stage", .string(stage.name)), ("certificate", .string(certificate.description)),
+      ("previous", .string(previous.description)), ("expires", .string(expires.rfc3339)),
     ]
   }
 }
 
 extension NodeRecord {
-  var fields: [(String, Document)] {
+  var fields: [(String, JSONValue)] {
     endpoints.fields + [
-      ("node", .text(id.description)), ("name", .text(name)), ("role", .text(role.name)),
-      ("key", .text(key.description)), ("failureDomain", .text(failureDomain)),
-      ("version", .text(version)),
+      ("node", .string(id.description)), ("name", .string(name)), ("role", .string(role.name)),
+      ("key", .string(key.description)), ("failureDomain", .string(failureDomain)),
+      ("version", .string(version)),
     ]
   }
 }
 
 extension Endpoints {
-  var fields: [(String, Document)] {
-    var fields: [(String, Document)] = [("clusterAddress", .text(cluster.description))]
-    if let datastore { fields.append(("datastoreAddress", .text(datastore.description))) }
-    if let apiserver { fields.append(("apiserverAddress", .text(apiserver.description))) }
-    if !extra.isEmpty { fields.append(("extraAddresses", .texts(extra.map(\.description)))) }
+  var fields: [(String, JSONValue)] {
+    var fields: [(String, JSONValue)] = [("clusterAddress", .string(cluster.description))]
+    if let datastore { fields.append(("datastoreAddress", .string(datastore.description))) }
+    if let apiserver { fields.append(("apiserverAddress", .string(apiserver.description))) }
+    if !extra.isEmpty { fields.append(("extraAddresses", .strings(extra.map(\.description)))) }
     return fields
   }
 }
 
 extension TokenIssued {
-  var fields: [(String, Document)] {
-    let secrets = Document.objects(secrets) {
-      [("roles", .texts($0.roles.map(\.name))), ("sha256", .text($0.hash.description))]
+  var fields: [(String, JSONValue)] {
+    let secrets = JSONValue.objects(secrets) {
+      [("roles", .strings($0.roles.map(\.name))), ("sha256", .string($0.hash.description))]
     }
-    return [("token", .text(id.description)), ("uses", .number(uses)), ("secrets", secrets)]
-      + (expires.map { [("expires", .text($0.rfc3339))] } ?? [])
+    return [("token", .string(id.description)), ("uses", .number(uses)), ("secrets", secrets)]
+      + (expires.map { [("expires", .string($0.rfc3339))] } ?? [])
   }
 }
 
 extension RoleAssigned {
-  var fields: [(String, Document)] {
-    let roles = Document.objects(assignments) {
-      [("node", .text($0.node.description)), ("role", .text($0.role?.name ?? "none"))]
+  var fields: [(String, JSONValue)] {
+    let roles = JSONValue.objects(assignments) {
+      [("node", .string($0.node.description)), ("role", .string($0.role?.name ?? "none"))]
     }
-    var fields = [("assignments", roles), ("cause", .text(cause.name)), ("joint", .bool(joint))]
+    var fields = [("assignments", roles), ("cause", .string(cause.name)), ("joint", .bool(joint))]
     if let departing {
       fields += [
-        ("departing", .text(departing.node.description)),
-        ("how", .text(departing.kind.name)),
+        ("departing", .string(departing.node.description)),
+        ("how", .string(departing.kind.name)),
         ("forced", .bool(departing.forced)),
       ]
     }
@@ -145,7 +145,7 @@ extension RoleAssigned {
 
 extension PolicyChanged {
   /// The settings that change.
-  var fields: [(String, Document)] {
+  var fields: [(String, JSONValue)] {
     let numbers: [(String, UInt32?)] = [
       ("voters", voters), ("standbys", standbys), ("suspectAfterMilliseconds", suspectAfter),
       ("recoverAfterMilliseconds", recoverAfter), ("datastoreLimitMebibytes", datastoreLimit),

@@ -48,31 +48,31 @@ extension EventPhrasing {
 
 extension Event {
   /// The data of this type of event, with its keys in alphabetical order.
-  package var document: Document {
-    func node(_ id: NodeID) -> (String, Document) { ("node", .text(id.description)) }
-    let fields: [(String, Document)] =
+  package var document: JSONValue {
+    func node(_ id: NodeID) -> (String, JSONValue) { ("node", .string(id.description)) }
+    let fields: [(String, JSONValue)] =
       switch self {
       case .clusterFormed(let formed):
-        [("cluster", .text(formed.cluster.description))] + formed.first.fields
+        [("cluster", .string(formed.cluster.description))] + formed.first.fields
       case .clusterImported(let imported): imported.fields
       case .leaderElected(let elected): [node(elected.node)]
       case .tokenIssued(let token): token.fields
-      case .tokenRevoked(let revoked): [("token", .text(revoked.id.description))]
+      case .tokenRevoked(let revoked): [("token", .string(revoked.id.description))]
       case .nodeJoined(let joined): joined.fields
       case .nodeLeft(let left): [node(left.node)]
       case .nodeReplaced(let replaced): replaced.fields
       case .nodeRemoved(let removed): [node(removed.node), ("forced", .bool(removed.forced))]
       case .nodePromoted(let promoted):
         promoted.endpoints.fields + [node(promoted.node)]
-          + (promoted.bundle.map { [("bundle", .text($0.description))] } ?? [])
+          + (promoted.bundle.map { [("bundle", .string($0.description))] } ?? [])
       case .nodeDemoted(let demoted): demoted.endpoints.fields + [node(demoted.node)]
       case .endpointRefreshed(let refreshed):
         refreshed.endpoints.fields + [
           node(refreshed.node), ("apiserverReady", .bool(refreshed.apiserverReady)),
-          ("version", .text(NodeVersion(field: refreshed.version).text)),
+          ("version", .string(NodeVersion(field: refreshed.version).text)),
         ]
           + (NodeVersion(field: refreshed.version).failureDomain.map {
-            [("failureDomain", .text($0))]
+            [("failureDomain", .string($0))]
           }
             ?? [])
       case .roleAssigned(let assigned): assigned.fields
@@ -87,24 +87,25 @@ extension Event {
       case .replicaRefetched(let refetched):
         [node(refetched.node), ("upTo", .number(refetched.index))]
       case .maintenanceEntered(let entered):
-        [node(entered.node), ("until", .text(entered.until?.rfc3339Milliseconds))]
+        [node(entered.node), ("until", .string(entered.until?.rfc3339Milliseconds))]
       case .maintenanceExited(let exited): [node(exited.node)]
       case .policyChanged(let change): change.fields
       case .certificateIssued(let issued):
         [
-          node(issued.node), ("subject", .text(issued.subject)),
-          ("certificate", .text(issued.certificate.description)),
-          ("serial", .text(hex(issued.serial))), ("expires", .text(issued.expires.rfc3339)),
+          node(issued.node), ("subject", .string(issued.subject)),
+          ("certificate", .string(issued.certificate.description)),
+          ("serial", .string(hex(issued.serial))), ("expires", .string(issued.expires.rfc3339)),
         ]
       case .kubernetesCARotated(let step): step.fields
       case .clusterRecovered(let recovered): recovered.fields
       case .backupTaken(let taken):
         [
           node(taken.node), ("upTo", .number(taken.index)), ("size", .number(taken.size)),
-          ("upToHash", .text(taken.hash.description)), ("destination", .text(taken.destination)),
+          ("upToHash", .string(taken.hash.description)),
+          ("destination", .string(taken.destination)),
         ]
       case .datastoreFounded(let founded):
-        [("voters", .texts(founded.voters.map(\.description)))]
+        [("voters", .strings(founded.voters.map(\.description)))]
       case .setup(let event): event.fields
       }
     return .object(fields.sorted { $0.0 < $1.0 })

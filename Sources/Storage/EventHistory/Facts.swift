@@ -136,7 +136,7 @@ package struct Facts: Hashable, Sendable {
   /// The facts as lines of `path = value`.
   package var text: String { all.map { "\($0.path) = \($0.value)\n" }.joined() }
 
-  package var document: Document { .object(all.map { ($0.path, .text($0.value)) }) }
+  package var document: JSONValue { .object(all.map { ($0.path, .string($0.value)) }) }
 
   private mutating func add(
     _ path: String, _ value: some CustomStringConvertible, _ origin: FactOrigin
@@ -316,7 +316,7 @@ package struct FactChange: Hashable, Sendable {
     }
   }
 
-  package var document: Document {
-    .object([("path", .text(path)), ("before", .text(before)), ("after", .text(after))])
+  package var document: JSONValue {
+    .object([("path", .string(path)), ("before", .string(before)), ("after", .string(after))])
   }
 }

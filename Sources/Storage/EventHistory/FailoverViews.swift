@@ -15,16 +15,17 @@ extension FailoverEvent {
     }
   }
 
-  var fields: [(String, Document)] {
+  var fields: [(String, JSONValue)] {
     switch self {
     case .down(let node, let since):
-      [("node", .text(node.description)), ("since", .text(since.rfc3339))]
+      [("node", .string(node.description)), ("since", .string(since.rfc3339))]
     case .fenced(let node, let outage):
-      [("node", .text(node.description)), ("outage", .number(outage))]
-    case .up(let node, let fence): [("node", .text(node.description)), ("fence", .number(fence))]
+      [("node", .string(node.description)), ("outage", .number(outage))]
+    case .up(let node, let fence): [("node", .string(node.description)), ("fence", .number(fence))]
     case .addressAssigned(let holder):
       [
-        ("address", .text(holder.address.description)), ("node", .text(holder.node?.description)),
+        ("address", .string(holder.address.description)),
+        ("node", .string(holder.node?.description)),
         ("after", .number(holder.after)),
       ]
     }

@@ -2,7 +2,7 @@
 // logs up to there, so a binary search finds where two logs diverge.
 
 import EventLog
-import Membership
+package import Membership
 
 /// The difference between two moments.
 package struct HistoryDifference: Sendable {
@@ -80,7 +80,8 @@ package struct HistoryDifference: Sendable {
   /// Returns the facts at an index; nil if they are unknown. Another history that is the same up to
   /// `common` may know them.
   private static func facts(
-    _ history: EventHistory, _ index: UInt64, or other: EventHistory? = nil, through common: UInt64? = nil
+    _ history: EventHistory, _ index: UInt64, or other: EventHistory? = nil,
+    through common: UInt64? = nil
   ) throws -> Facts? {
     if try history.knowsState(at: index) { return try history.facts(at: index) }
     guard let other, let common, index <= common, try other.knowsState(at: index) else {
@@ -120,15 +121,15 @@ package struct HistoryDifference: Sendable {
     return text
   }
 
-  package var document: Document {
+  package var document: JSONValue {
     .answer([
-      ("from", .object([("source", .text(from.name)), ("index", .number(from.index))])),
-      ("to", .object([("source", .text(to.name)), ("index", .number(to.index))])),
+      ("from", .object([("source", .string(from.name)), ("index", .number(from.index))])),
+      ("to", .object([("source", .string(to.name)), ("index", .number(to.index))])),
       ("same", changes == nil ? .null : .bool(isEmpty)),
-      ("changes", changes.map { .list($0.map(\.document)) } ?? .null),
-      ("unknown", .text(unknownReason)),
-      ("contradiction", .text(contradiction)),
-      ("events", .list(events.map(\.document))), ("moreEvents", .number(moreEvents)),
+      ("changes", changes.map { .array($0.map(\.document)) } ?? .null),
+      ("unknown", .string(unknownReason)),
+      ("contradiction", .string(contradiction)),
+      ("events", .array(events.map(\.document))), ("moreEvents", .number(moreEvents)),
       ("fork", fork?.document ?? .null),
     ])
   }
@@ -163,8 +164,8 @@ package struct Fork: Sendable {
       listCommand = "muster events \(last + 1)..\(history.head)\(option)"
     }
 
-    fileprivate var document: Document {
-      .object([("events", .list(events.map(\.document))), ("moreEvents", .number(more))])
+    fileprivate var document: JSONValue {
+      .object([("events", .array(events.map(\.document))), ("moreEvents", .number(more))])
     }
 
     fileprivate func text(_ sign: String) -> String {
@@ -238,12 +239,12 @@ package struct Fork: Sendable {
     return "one history, equal by hash through index \(commonIndex ?? 0)\(before); \(ends)\n"
   }
 
-  package var document: Document {
+  package var document: JSONValue {
     .object([
       ("commonIndex", commonIndex.map { .number($0) } ?? .null), ("forks", .bool(branches != nil)),
-      ("heads", .list([.number(heads.a), .number(heads.b)])),
-      ("events", .list(firstDifference.map { [$0.a.document, $0.b.document] } ?? [])),
-      ("since", branches.map { .list([$0.a.document, $0.b.document]) } ?? .null),
+      ("heads", .array([.number(heads.a), .number(heads.b)])),
+      ("events", .array(firstDifference.map { [$0.a.document, $0.b.document] } ?? [])),
+      ("since", branches.map { .array([$0.a.document, $0.b.document]) } ?? .null),
     ])
   }
 }

@@ -108,10 +108,10 @@ package struct HistoryVerification: Sendable {
     }.joined()
   }
 
-  package var document: Document {
-    let checks = Document.objects(checks) { check in
-      let isGood = check.isGood.map(Document.bool) ?? .null
-      return [("name", .text(check.name)), ("good", isGood), ("words", .text(check.words))]
+  package var document: JSONValue {
+    let checks = JSONValue.objects(checks) { check in
+      let isGood = check.isGood.map(JSONValue.bool) ?? .null
+      return [("name", .string(check.name)), ("good", isGood), ("words", .string(check.words))]
     }
     return .answer([("good", .bool(isGood)), ("checks", checks)])
   }

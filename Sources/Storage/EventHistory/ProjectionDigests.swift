@@ -72,9 +72,10 @@ package struct ProjectionDigests: Hashable, Sendable {
     entries.filter { entry in other.entries.first { $0.name == entry.name } != entry }.map(\.name)
   }
 
-  package var document: Document {
+  package var document: JSONValue {
     .answer([
-      ("index", .number(index)), ("digests", .object(entries.map { ($0.name, .text($0.digest)) })),
+      ("index", .number(index)),
+      ("digests", .object(entries.map { ($0.name, .string($0.digest)) })),
     ])
   }
 }

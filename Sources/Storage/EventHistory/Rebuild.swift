@@ -29,7 +29,8 @@ package struct Rebuild: Sendable {
   /// - Throws: `HistoryError` at the first event that cannot be understood or contradicts earlier
   ///   ones.
   package init(
-    _ history: EventHistory, through index: UInt64? = nil, _ inspect: (RecordedEvent) -> Void = { _ in }
+    _ history: EventHistory, through index: UInt64? = nil,
+    _ inspect: (RecordedEvent) -> Void = { _ in }
   ) throws {
     let source = history.source
     let last = min(index ?? history.head, history.head)
@@ -99,13 +100,13 @@ package struct Rebuild: Sendable {
       + names.joined(separator: ", ")
   }
 
-  package var document: Document {
+  package var document: JSONValue {
     .answer([
       ("first", .number(first)), ("last", .number(last)), ("events", .number(events)),
-      ("hash", .text(hash)), ("storedStates", .number(storedStates)),
+      ("hash", .string(hash)), ("storedStates", .number(storedStates)),
       ("unreadableStates", .number(unreadableStates)),
-      ("digests", .object(digests.entries.map { ($0.name, .text($0.digest)) })),
-      ("identical", .bool(difference == nil)), ("difference", .text(difference)),
+      ("digests", .object(digests.entries.map { ($0.name, .string($0.digest)) })),
+      ("identical", .bool(difference == nil)), ("difference", .string(difference)),
     ])
   }
 }

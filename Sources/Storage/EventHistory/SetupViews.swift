@@ -13,7 +13,7 @@ extension Setting {
 
 extension [Setting] {
   var words: String { map(\.words).joined(separator: ", ") }
-  fileprivate var document: Document { .object(map { ($0.key, .text($0.value)) }) }
+  fileprivate var document: JSONValue { .object(map { ($0.key, .string($0.value)) }) }
 }
 
 extension SetupEvent {
@@ -39,33 +39,33 @@ extension SetupEvent {
     }
   }
 
-  var fields: [(String, Document)] {
+  var fields: [(String, JSONValue)] {
     switch self {
     case .settingsRecorded(let settings): [("settings", settings.document)]
     case .rolloutBegun(let plan):
       [
-        ("task", .text(plan.task.rawValue)), ("settings", plan.changes.document),
-        ("components", .texts(plan.components.map(\.rawValue))), ("folder", .text(plan.folder)),
+        ("task", .string(plan.task.rawValue)), ("settings", plan.changes.document),
+        ("components", .strings(plan.components.map(\.rawValue))), ("folder", .string(plan.folder)),
         ("forced", .bool(plan.isForced)),
       ]
     case .rolloutAdvanced(let position):
       [
-        ("after", .number(position.after)), ("stage", .text(position.stage.rawValue)),
-        ("node", .text(position.step?.node.description)), ("problem", .text(position.problem)),
-        ("component", .text(position.step?.component?.rawValue)),
+        ("after", .number(position.after)), ("stage", .string(position.stage.rawValue)),
+        ("node", .string(position.step?.node.description)), ("problem", .string(position.problem)),
+        ("component", .string(position.step?.component?.rawValue)),
       ]
     case .flagsReported(let node, let flags):
-      [("node", .text(node.description)), ("flags", flags.document)]
+      [("node", .string(node.description)), ("flags", flags.document)]
     case .userAdded(let user):
       [
-        ("name", .text(user.name)), ("role", .text(user.role.rawValue)),
-        ("expires", .text(user.expires.rfc3339)),
-      ] + (user.namespaces.isEmpty ? [] : [("namespaces", Document.texts(user.namespaces))])
-    case .userRevoked(let name): [("name", .text(name))]
+        ("name", .string(user.name)), ("role", .string(user.role.rawValue)),
+        ("expires", .string(user.expires.rfc3339)),
+      ] + (user.namespaces.isEmpty ? [] : [("namespaces", JSONValue.strings(user.namespaces))])
+    case .userRevoked(let name): [("name", .string(name))]
     case .rangeAssigned(let range):
       [
-        ("node", .text(range.node.description)), ("number", .number(UInt64(range.number ?? 0))),
-        ("address", .text(range.address)),
+        ("node", .string(range.node.description)), ("number", .number(UInt64(range.number ?? 0))),
+        ("address", .string(range.address)),
       ]
     case .failover(let event): event.fields
     case .volume(let event): event.fields

@@ -8,7 +8,7 @@
 
 import Crypto
 import FoundationEssentials
-import Membership
+package import Membership
 import Projections
 
 /// The page, ready to be written to a file or sent to a browser.
@@ -31,21 +31,21 @@ package struct TimelinePage: Sendable {
   ///   - objects: the changes of Kubernetes's objects to draw beside the events.
   package init(
     _ history: EventHistory, _ range: ClosedRange<UInt64>? = nil, option: String = "",
-    live: String? = nil, objects: Document = .null
+    live: String? = nil, objects: JSONValue = .null
   ) throws {
     let all = range ?? history.first...max(history.first, history.head)
     let low = Self.first(of: all)
     var recorder = TimelineRecorder()
-    var records: [Document] = []
+    var records: [JSONValue] = []
     try history.walk(from: low, through: all.upperBound) { recorded, before, after in
       records.append(recorder.record(recorded, before: before, after: after))
       return true
     }
-    let about = Document.object([
-      ("cluster", .text(history.source.cluster.description)),
-      ("source", .text(history.source.name)), ("option", .text(option)),
+    let about = JSONValue.object([
+      ("cluster", .string(history.source.cluster.description)),
+      ("source", .string(history.source.name)), ("option", .string(option)),
       ("first", .number(history.first)), ("head", .number(history.head)),
-      ("limit", .number(Self.limit)), ("live", .text(live)),
+      ("limit", .number(Self.limit)), ("live", .string(live)),
       ("from", .number(all.lowerBound)), ("to", .number(all.upperBound)),
       ("objects", objects),
     ])
@@ -53,7 +53,7 @@ package struct TimelinePage: Sendable {
     let texts = [
       "POLICY": policy, "STYLE": Self.style, "SCRIPT": Self.script,
       "CLUSTER": Self.escaped(history.source.cluster.description),
-      "ABOUT": Self.escapedForScript(about), "RECORDS": Self.escapedForScript(.list(records)),
+      "ABOUT": Self.escapedForScript(about), "RECORDS": Self.escapedForScript(.array(records)),
     ]
     // In one pass, so that no text is taken for the name of another.
     html = Self.markup.split(separator: "@").map { texts[String($0)] ?? String($0) }.joined()
@@ -75,7 +75,7 @@ package struct TimelinePage: Sendable {
   }
 
   /// Escapes data so that it cannot end the script element that holds it.
-  static func escapedForScript(_ data: Document) -> String {
+  static func escapedForScript(_ data: JSONValue) -> String {
     escaping(data.line, ["<": "\\u003c"])
   }
 

@@ -24,17 +24,17 @@ package struct TimelineRecorder: Sendable {
   /// workers. `g` marks an election after a long gap, in which there may have been no leader.
   package mutating func record(
     _ recorded: RecordedEvent, before: Cluster, after: Cluster
-  ) -> Document {
+  ) -> JSONValue {
     let envelope = recorded.envelope
     let line = EventLine(recorded, hash: "", before: before, after: after)
-    var fields: [(String, Document)] = [
+    var fields: [(String, JSONValue)] = [
       ("i", .number(recorded.index)), ("t", .number(envelope.time.milliseconds)),
-      ("a", .text(line.actor)),
-      ("y", .text(envelope.event.type.name)), ("e", .text(line.effect ?? "")),
+      ("a", .string(line.actor)),
+      ("y", .string(envelope.event.type.name)), ("e", .string(line.effect ?? "")),
     ]
-    if !envelope.reason.isEmpty { fields.append(("r", .text(envelope.reason))) }
+    if !envelope.reason.isEmpty { fields.append(("r", .string(envelope.reason))) }
     if let mark = envelope.event.mark {
-      fields.append(("m", .texts([mark.node.description, mark.kind])))
+      fields.append(("m", .strings([mark.node.description, mark.kind])))
     }
     if case .leaderElected = envelope.event, before.leader != nil,
       EventHistory.quietPeriod(from: before.lastTime, to: envelope.time) != nil
@@ -42,19 +42,19 @@ package struct TimelineRecorder: Sendable {
       fields.append(("g", .bool(true)))
     }
     let nodes = changes(envelope.event, before, after)
-    if !nodes.isEmpty { fields.append(("n", .list(nodes))) }
+    if !nodes.isEmpty { fields.append(("n", .array(nodes))) }
     let available = HighAvailability(after)
     let words = Self.words(available, DatastoreNodes(after))
     if words != lastAvailability || !hasRecorded {
-      let facts: [Document] = [
-        .number(available.canLose), .bool(available.quorumHeld), .text(words),
+      let facts: [JSONValue] = [
+        .number(available.canLose), .bool(available.quorumHeld), .string(words),
       ]
-      fields.append(("h", .list(facts)))
+      fields.append(("h", .array(facts)))
       lastAvailability = words
     }
     let list = EndpointList(after).apiservers.map(\.description).joined(separator: "\n")
     if list != lastServers || !hasRecorded {
-      fields.append(("p", .text(list)))
+      fields.append(("p", .string(list)))
       lastServers = list
     }
     hasRecorded = true
@@ -65,7 +65,7 @@ package struct TimelineRecorder: Sendable {
   ///
   /// All control-plane nodes are compared, since an event about one may change another. Of workers,
   /// which may be thousands, only those are compared that the event names.
-  private func changes(_ event: Event, _ before: Cluster, _ after: Cluster) -> [Document] {
+  private func changes(_ event: Event, _ before: Cluster, _ after: Cluster) -> [JSONValue] {
     let candidates =
       hasRecorded
       ? event.nodes + Self.closedRecords(by: event, before) + before.controlPlane.map(\.id)
@@ -77,7 +77,7 @@ package struct TimelineRecorder: Sendable {
       guard !hasRecorded || now != Self.appearance(before.node(id), before) else { return nil }
       guard let known = after.node(id) ?? before.node(id) else { return nil }
       let address = known.record.endpoints.cluster.description
-      return .texts([id.description, known.name, now.code, address])
+      return .strings([id.description, known.name, now.code, address])
     }
   }
 

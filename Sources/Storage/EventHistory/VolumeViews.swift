@@ -29,43 +29,43 @@ extension VolumeEvent {
     }
   }
 
-  var fields: [(String, Document)] {
+  var fields: [(String, JSONValue)] {
     switch self {
     case .moving(let transfer):
       var snapshot: String?
       if case .backup(let id) = transfer.origin { snapshot = id }
       return [
-        ("volume", .text(transfer.volume)), ("claim", .text(transfer.claim)),
-        ("from", .text(transfer.from)), ("node", .text(transfer.to.description)),
-        ("snapshot", .text(snapshot)),
-      ] + (transfer.group.map { [("group", .text(hex($0.id)))] } ?? [])
+        ("volume", .string(transfer.volume)), ("claim", .string(transfer.claim)),
+        ("from", .string(transfer.from)), ("node", .string(transfer.to.description)),
+        ("snapshot", .string(snapshot)),
+      ] + (transfer.group.map { [("group", .string(hex($0.id)))] } ?? [])
     case .advanced(let step):
       return [
-        ("group", .text(hex(step.group))), ("stage", .text(step.to.rawValue)),
-        ("problem", .text(step.problem)),
+        ("group", .string(hex(step.group))), ("stage", .string(step.to.rawValue)),
+        ("problem", .string(step.problem)),
       ]
     case .placed(let placement):
       return [
-        ("volume", .text(placement.volume)), ("name", .text(placement.node)),
-        ("after", .number(placement.after)), ("problem", .text(placement.problem)),
+        ("volume", .string(placement.volume)), ("name", .string(placement.node)),
+        ("after", .number(placement.after)), ("problem", .string(placement.problem)),
       ]
     case .backupBegun(let start):
       return [
         ("after", .number(start.after)), ("retry", .bool(start.retried != nil)),
-        ("retried", .texts(start.retried ?? [])),
+        ("retried", .strings(start.retried ?? [])),
       ]
     case .backupEnded(let outcome):
       let running = outcome.unfinished.filter(\.value.isRunning).keys.sorted()
-      let saved = outcome.saved.map { data -> (String, Document) in
+      let saved = outcome.saved.map { data -> (String, JSONValue) in
         (
           data.name,
-          .object([("time", .text(data.time.rfc3339)), ("kind", .text(data.kind.rawValue))])
+          .object([("time", .string(data.time.rfc3339)), ("kind", .string(data.kind.rawValue))])
         )
       }
       return [
         ("after", .number(outcome.after)), ("saved", .object(saved)),
-        ("problems", .object(Setting.list(outcome.problems).map { ($0.key, .text($0.value)) })),
-      ] + (running.isEmpty ? [] : [("running", .texts(running))])
+        ("problems", .object(Setting.list(outcome.problems).map { ($0.key, .string($0.value)) })),
+      ] + (running.isEmpty ? [] : [("running", .strings(running))])
     }
   }
 }

@@ -226,22 +226,22 @@ package struct WhatIf: Sendable {
     return text
   }
 
-  package var document: Document {
-    func scene(_ scene: ClusterSummary) -> Document {
+  package var document: JSONValue {
+    func scene(_ scene: ClusterSummary) -> JSONValue {
       .object([
         ("highAvailability", .bool(scene.isHighlyAvailable)), ("canLose", .number(scene.canLose)),
-        ("quorumHeld", .bool(scene.quorumHeld)), ("summary", .text(scene.sentence)),
-        ("voters", .texts(scene.voters)), ("standbys", .texts(scene.standbys)),
-        ("endpoints", .texts(scene.endpoints)),
+        ("quorumHeld", .bool(scene.quorumHeld)), ("summary", .string(scene.sentence)),
+        ("voters", .strings(scene.voters)), ("standbys", .strings(scene.standbys)),
+        ("endpoints", .strings(scene.endpoints)),
       ])
     }
-    let refusals = Document.objects(refusals) {
-      [("code", .text($0.code)), ("message", .text($0.message))]
+    let refusals = JSONValue.objects(refusals) {
+      [("code", .string($0.code)), ("message", .string($0.message))]
     }
     return .answer([
-      ("supposed", .text(changeText)), ("basis", .text(basis)), ("before", scene(before)),
+      ("supposed", .string(changeText)), ("basis", .string(basis)), ("before", scene(before)),
       ("meanwhile", meanwhile.map(scene) ?? .null), ("after", scene(after)),
-      ("steps", .texts(steps)), ("leader", .text(leaderMoves)), ("refusals", refusals),
+      ("steps", .strings(steps)), ("leader", .string(leaderMoves)), ("refusals", refusals),
       ("losesQuorum", .bool(losesQuorum)),
     ])
   }

@@ -56,7 +56,9 @@ package struct Why: Sendable {
   }
 
   /// Cites the given events and those that led to them, in order, each once.
-  init(_ history: EventHistory, verdict: [String], citing citations: [Citation], depth: Int = 4) throws {
+  init(_ history: EventHistory, verdict: [String], citing citations: [Citation], depth: Int = 4)
+    throws
+  {
     var steps: [UInt64: CitedEvent] = [:]
     var reasons: [UInt64: [String]] = [:]
     for citation in citations {
@@ -100,10 +102,10 @@ package struct Why: Sendable {
       }.joined()
   }
 
-  package var document: Document {
-    let chain = Document.objects(chain) {
-      [("event", $0.line.document), ("words", .text($0.words))]
+  package var document: JSONValue {
+    let chain = JSONValue.objects(chain) {
+      [("event", $0.line.document), ("words", .string($0.words))]
     }
-    return .answer([("verdict", .texts(verdict)), ("chain", chain)])
+    return .answer([("verdict", .strings(verdict)), ("chain", chain)])
   }
 }

@@ -13,7 +13,10 @@ import Testing
   func sum() throws {
     var world = PolicyWorld()
     let blocks = Self.list(100) { ["ipBlock": ["cidr": "172.20.0.\($0)/\($0 == 7 ? 28 : 32)"]] }
-    let ports = Self.list(100) { ["port": .number(2000 + 2 * $0)] }
+    let ports = Self.list(100) { (index: Int) in
+      let port: Int = 2000 + 2 * index
+      return ["port": .number(port)]
+    }
     for number in 0..<10 {
       try world.addPod("pod\(number)", app: "\(number)")
       let others: JSONValue = [["key": "app", "operator": "NotIn", "values": ["\(number)"]]]

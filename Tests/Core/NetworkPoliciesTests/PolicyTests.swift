@@ -32,7 +32,10 @@ private struct PolicyDice {
       ["port": 80], ["port": "http"], ["protocol": "UDP"], ["port": 81, "endPort": 90],
     ]
     func rules(_ key: String) -> JSONValue {
-      .array((0..<pick([0, 1, 2])).map { _ in .object([key: some(peers), "ports": some(ports)]) })
+      .array(
+        (0..<pick([0, 1, 2])).map { _ in
+          JSONValue(fields: [key: some(peers), "ports": some(ports)])
+        })
     }
     return [
       "podSelector": pick([[:], web, others]), "ingress": rules("from"), "egress": rules("to"),

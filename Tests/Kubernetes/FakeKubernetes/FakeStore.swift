@@ -61,7 +61,7 @@ struct FakeStore: Sendable {
     if request.verb == "update" {
       var patch = body.fields
       patch[request.subresource == "status" ? "spec" : "status"] = nil
-      new = existing.merged(with: .object(patch))
+      new = existing.merged(with: JSONValue(fields: patch))
     } else if request.kind == Pod.kind, options["gracePeriodSeconds"] != .number(0) {
       // The pod stays until the test, as its kubelet, removes it.
       new = existing
@@ -76,7 +76,7 @@ struct FakeStore: Sendable {
     let start = request.parameters["continue"] ?? ""
     let rest = all.filter { $0.key >= start && request.selects($0.value) }
     let size = Int(request.parameters["limit"] ?? "") ?? .max
-    var page = JSONValue.object(["items": .array(rest.prefix(size).map(\.value))])
+    var page = JSONValue(fields: ["items": .array(rest.prefix(size).map(\.value))])
     page["metadata"]["resourceVersion"] = .string(String(version))
     page["metadata"]["continue"] = .string(rest.dropFirst(size).first?.key ?? "")
     return page
@@ -86,10 +86,12 @@ struct FakeStore: Sendable {
     history[version...].filter { $0.kind.resource == request.kind.resource }.compactMap {
       revision in
       if let new = revision.new, request.selects(new) {
-        return .object(["type": .string(revision.old == nil ? "ADDED" : "MODIFIED"), "object": new])
+        return JSONValue(fields: [
+          "type": .string(revision.old == nil ? "ADDED" : "MODIFIED"), "object": new,
+        ])
       }
       guard let old = revision.old, request.selects(old) else { return nil }
-      return .object(["type": .string("DELETED"), "object": old])
+      return JSONValue(fields: ["type": .string("DELETED"), "object": old])
     }
   }
 }

@@ -18,7 +18,8 @@ import Testing
   func unknownFields() async throws {
     try api.put(Node(named: "n1"), with: #"{"spec": {"unschedulable": true, "providerID": "p"}}"#)
     try await client.update(Node.self, named: "n1") { $0.spec.unschedulable = false }
-    #expect(api.json(of: Node.self, "n1")["spec"] == .object(["providerID": .string("p")]))
+    #expect(
+      api.json(of: Node.self, "n1")["spec"] == JSONValue(fields: ["providerID": .string("p")]))
   }
 
   @Test("No write takes effect on an object that has changed since it was read")

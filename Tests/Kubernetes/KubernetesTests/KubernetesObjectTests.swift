@@ -12,7 +12,7 @@ struct KubernetesObjectTests {
   @Test("the objects of every kind match their golden files", arguments: KubernetesKind.served)
   func golden(_ kind: KubernetesKind) throws {
     let view = KubernetesFixture.currentView(try KubernetesFixture.history().state(at: 24))
-    let list = Document.list(view.objects(kind).map(\.document))
+    let list = JSONValue.array(view.objects(kind).map(\.document))
     try KubernetesFixture.expect(list.json, is: "\(kind.rawValue).json")
   }
 
@@ -29,7 +29,7 @@ struct KubernetesObjectTests {
 
   @Test("discovery matches its golden file")
   func discovery() throws {
-    var documents: [Document] = [
+    var documents: [JSONValue] = [
       KubernetesDiscovery.root, KubernetesDiscovery.coreVersions, KubernetesDiscovery.groups,
       KubernetesDiscovery.aggregated(core: true, version: "v2"),
       KubernetesDiscovery.aggregated(core: false, version: "v2beta1"),
@@ -37,7 +37,7 @@ struct KubernetesObjectTests {
     documents += ["", "discovery.k8s.io"].compactMap { KubernetesDiscovery.resources(group: $0) }
     documents += ["discovery.k8s.io"].compactMap { KubernetesDiscovery.group(named: $0) }
     #expect(documents.count == 8)
-    try KubernetesFixture.expect(Document.list(documents).json, is: "discovery.json")
+    try KubernetesFixture.expect(JSONValue.array(documents).json, is: "discovery.json")
     #expect(KubernetesDiscovery.resources(group: "apps") == nil)
     #expect(KubernetesDiscovery.group(named: "apps") == nil)
   }

@@ -1,7 +1,7 @@
 // Tests of the messages of MicroK8s's client, with recorded requests and replies.
 
-import Foundation
 import EventHistory
+import Foundation
 import Membership
 import Testing
 
@@ -22,7 +22,7 @@ struct MicroK8sMessagesTests {
   }
 
   /// Compares a reply with the file of that name. `UPDATE_GOLDEN=1` rewrites the file.
-  private func expect(_ document: Document, is name: String) throws {
+  private func expect(_ document: JSONValue, is name: String) throws {
     if ProcessInfo.processInfo.environment["UPDATE_GOLDEN"] == "1" {
       try Data(document.line.utf8).write(to: Self.folder.appending(path: name + ".json"))
     }

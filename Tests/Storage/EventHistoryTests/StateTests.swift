@@ -1,7 +1,7 @@
 // The state at any index, and any part of the events, are what they were originally.
 
-import EventLog
 import EventHistory
+import EventLog
 import Membership
 import Projections
 import Raft
@@ -70,7 +70,7 @@ import Testing
     let story = try HistoryBuilder.sample()
     for step in [1, 2, 7] {
       var reader = EventReader()
-      var read: [Document] = []
+      var read: [JSONValue] = []
       var last = 0
       while last < story.entries.count {
         let next = min(last + step, story.entries.count)

@@ -3,8 +3,8 @@
 //
 // It handles every method and path itself, because each error must be a Kubernetes `Status`.
 
-import HTTPTypes
 import EventHistory
+import HTTPTypes
 import Hummingbird
 import KubernetesAPI
 import Membership
@@ -80,12 +80,12 @@ struct KubernetesRoutes: HTTPResponder {
   // MARK: Discovery
 
   /// The Kubernetes version whose formats this API follows. Clients compare it with their own.
-  private static var version: Document {
+  private static var version: JSONValue {
     .object([
-      ("major", .text("1")), ("minor", .text("33")),
-      ("gitVersion", .text("v1.33.0+muster-\(Version.program)")), ("gitCommit", .text("")),
-      ("gitTreeState", .text("")), ("buildDate", .text("")), ("goVersion", .text("")),
-      ("compiler", .text("")), ("platform", .text("linux")),
+      ("major", .string("1")), ("minor", .string("33")),
+      ("gitVersion", .string("v1.33.0+muster-\(Version.program)")), ("gitCommit", .string("")),
+      ("gitTreeState", .string("")), ("buildDate", .string("")), ("goVersion", .string("")),
+      ("compiler", .string("")), ("platform", .string("linux")),
     ])
   }
 
@@ -95,7 +95,7 @@ struct KubernetesRoutes: HTTPResponder {
         KubernetesDiscovery.aggregated(core: place == .coreVersions, version: version),
         type: "application/json;g=apidiscovery.k8s.io;v=\(version);as=APIGroupDiscoveryList")
     }
-    let document: Document? =
+    let document: JSONValue? =
       switch place {
       case .root: KubernetesDiscovery.root
       case .coreVersions: KubernetesDiscovery.coreVersions
@@ -140,10 +140,10 @@ struct KubernetesRoutes: HTTPResponder {
     let rest = options.continueToken.map { page in all.filter { $0.name > page.after } } ?? all
     let shown = Array(rest.prefix(options.limit ?? .max))
     let version = view.version.number
-    var metadata: [(String, Document)] = [("resourceVersion", .text("\(version)"))]
+    var metadata: [(String, JSONValue)] = [("resourceVersion", .string("\(version)"))]
     if shown.count < rest.count, let last = shown.last {
       let page = KubernetesContinueToken(version: version, after: last.name)
-      metadata.append(("continue", .text(page.token)))
+      metadata.append(("continue", .string(page.token)))
       if options.selection.matchesAll {
         metadata.append(("remainingItemCount", .number(rest.count - shown.count)))
       }
@@ -165,11 +165,11 @@ struct KubernetesRoutes: HTTPResponder {
   }
 
   private static func list(
-    _ kind: String, _ version: String, _ metadata: [(String, Document)], _ items: [Document]
-  ) -> Document {
+    _ kind: String, _ version: String, _ metadata: [(String, JSONValue)], _ items: [JSONValue]
+  ) -> JSONValue {
     .object([
-      ("kind", .text(kind)), ("apiVersion", .text(version)),
-      ("metadata", .object(metadata)), ("items", .list(items)),
+      ("kind", .string(kind)), ("apiVersion", .string(version)),
+      ("metadata", .object(metadata)), ("items", .array(items)),
     ])
   }
 
@@ -186,7 +186,7 @@ struct KubernetesRoutes: HTTPResponder {
         KubernetesTable(version: version, include: options.include, kind: kind, now: .now)
           .document(
             [object],
-            metadata: .object([("resourceVersion", .text("\(view.version.number)"))]))
+            metadata: .object([("resourceVersion", .string("\(view.version.number)"))]))
       case .partial(let version): KubernetesTable.partial(object, version: version)
       case .plain, .aggregated: object.document
       }
@@ -218,12 +218,12 @@ struct KubernetesRoutes: HTTPResponder {
   // MARK: Responses
 
   /// Encoding a long list must not block the event loop.
-  private static func rendered(_ body: @Sendable () -> Document) async -> Response {
+  private static func rendered(_ body: @Sendable () -> JSONValue) async -> Response {
     await withTaskExecutorPreference(globalConcurrentExecutor) { json(body()) }
   }
 
   private static func json(
-    _ document: Document, status: HTTPResponse.Status = .ok, type: String = "application/json"
+    _ document: JSONValue, status: HTTPResponse.Status = .ok, type: String = "application/json"
   ) -> Response {
     Response(
       status: status, headers: [.contentType: type, .cacheControl: "no-cache, private"],

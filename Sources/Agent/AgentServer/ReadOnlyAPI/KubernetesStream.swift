@@ -145,7 +145,7 @@ struct KubernetesStream: Sendable {
 
     mutating func bookmark(_ version: KubernetesVersion, endsInitial: Bool = false) async throws {
       try checkAccess()
-      var metadata: [(String, Document)] = [("resourceVersion", .text("\(version.number)"))]
+      var metadata: [(String, JSONValue)] = [("resourceVersion", .string("\(version.number)"))]
       let kind = stream.kind
       if case .table(let version) = stream.form {
         let table = KubernetesTable(version: version, kind: kind, now: .now)
@@ -155,10 +155,10 @@ struct KubernetesStream: Sendable {
       }
       metadata.append(("creationTimestamp", .null))
       if endsInitial {
-        metadata.append(("annotations", .object([("k8s.io/initial-events-end", .text("true"))])))
+        metadata.append(("annotations", .object([("k8s.io/initial-events-end", .string("true"))])))
       }
-      let object = Document.object([
-        ("kind", .text(kind.kind)), ("apiVersion", .text(kind.apiVersion)),
+      let object = JSONValue.object([
+        ("kind", .string(kind.kind)), ("apiVersion", .string(kind.apiVersion)),
         ("metadata", .object(metadata)),
       ])
       try await writer.write(ByteBuffer(string: line("BOOKMARK", object)))
@@ -168,11 +168,11 @@ struct KubernetesStream: Sendable {
       try await writer.write(ByteBuffer(string: line("ERROR", error.document)))
     }
 
-    private func line(_ type: String, _ object: Document) -> String {
-      Document.object([("type", .text(type)), ("object", object)]).line
+    private func line(_ type: String, _ object: JSONValue) -> String {
+      JSONValue.object([("type", .string(type)), ("object", object)]).line
     }
 
-    private mutating func document(_ object: KubernetesObject) -> Document {
+    private mutating func document(_ object: KubernetesObject) -> JSONValue {
       switch stream.form {
       case .table(let version):
         defer { hasColumns = false }
@@ -180,7 +180,7 @@ struct KubernetesStream: Sendable {
           version: version, include: stream.options.include, kind: stream.kind, now: .now
         ).document(
           [object],
-          metadata: .object([("resourceVersion", .text("\(object.version)"))]),
+          metadata: .object([("resourceVersion", .string("\(object.version)"))]),
           hasColumns: hasColumns)
       case .partial(let version): return KubernetesTable.partial(object, version: version)
       case .plain, .aggregated: return object.document

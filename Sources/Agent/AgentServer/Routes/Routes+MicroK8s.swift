@@ -5,6 +5,7 @@
 import AgentAPI
 import EventHistory
 import Hummingbird
+import Membership
 import MicroK8s
 import NIOCore
 import NIOHTTP1
@@ -14,7 +15,7 @@ extension Routes {
   var microK8s: [ServedRoute] {
     let (admission, log) = (MicroK8sAdmission(agent), Admission(agent))
     return [
-      reply(API.microK8sHealth) { _, _ in .object([("status", .text("OK"))]) },
+      reply(API.microK8sHealth) { _, _ in .object([("status", .string("OK"))]) },
       reply(API.microK8sJoin) { body, source in
         let request = try MicroK8sJoinRequest(body: body)
         do { return try await admission.admit(request, from: source) } catch {
@@ -57,7 +58,7 @@ extension Routes {
   /// Serves a route whose replies and errors have MicroK8s's format.
   private func reply(
     _ route: Route<some Any, String>,
-    _ body: @escaping @Sendable ([UInt8], _ source: any Channel) async throws -> Document
+    _ body: @escaping @Sendable ([UInt8], _ source: any Channel) async throws -> JSONValue
   ) -> ServedRoute {
     serve(route) { call in
       do {

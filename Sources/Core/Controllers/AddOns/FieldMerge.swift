@@ -40,14 +40,14 @@ struct FieldMerge {
       guard let old = written[id] else { return current }
       if case .array = current { return applyToList([], current.elements, at: path) }
       return old.isEmpty || old == Self.hash(current) ? .null : current
-    case .object(let fields):
+    case .object:
       next[id] = ""
       var result = current.fields
-      for key in Set(fields.keys).union(result.keys).sorted() {
+      for key in Set(own.fields.keys).union(result.keys).sorted() {
         let value = apply(own[key], to: current[key], at: path + [key])
         result[key] = value == .null && current.fields[key] != .null ? nil : value
       }
-      return current == .null && written[id] != nil ? .null : .object(result)
+      return current == .null && written[id] != nil ? .null : JSONValue(fields: result)
     case .array(let elements):
       next[id] = ""
       return applyToList(elements, current.elements, at: path)

@@ -68,7 +68,7 @@ package struct MetricsServerController: Controller {
       Kinds.ConfigMap.self, named: objects.name, in: AddOnObjects.namespace, version: version,
       ["data": ["ca.crt": .string(certificates)]], &pass)
     let spec: JSONValue = [
-      "nodeSelector": .object([NodeController.controlPlaneLabel: ""]),
+      "nodeSelector": JSONValue(fields: [NodeController.controlPlaneLabel: ""]),
       // With every taint tolerated, a node that shuts down would get and reject pod after pod.
       "tolerations": AddOnObjects.serverTolerations,
       "volumes": [

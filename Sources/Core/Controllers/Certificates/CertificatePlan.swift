@@ -149,7 +149,7 @@ struct CertificatePlan {
       JSONValue.string($0.value)
     }
     let circumstances = JSONValue.array([
-      .object(settings), .string(wish.ingress.metadata.uid + wish.retries),
+      JSONValue(fields: settings), .string(wish.ingress.metadata.uid + wish.retries),
     ]).fingerprint
     let next = pacing.nextTime(
       of: record, circumstances: circumstances, renewing: fitting?.lifetime)

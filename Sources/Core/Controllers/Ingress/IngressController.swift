@@ -73,7 +73,7 @@ package struct IngressController: Controller {
       "requiredDuringSchedulingIgnoredDuringExecution": ["nodeSelectorTerms": .array(terms)]
     ]
     return [
-      "metadata": ["annotations": .object([mark: "ingress.nodes"])],
+      "metadata": ["annotations": JSONValue(fields: [mark: "ingress.nodes"])],
       "spec": ["affinity": ["nodeAffinity": affinity]],
     ]
   }

@@ -20,7 +20,8 @@ package struct Manifest<Kind: ManifestKind>: APIObject {
     let container = try decoder.container(keyedBy: CodingKeys.self)
     metadata = try container.decode(ObjectMetadata.self, forKey: .metadata)
     let fields = try [String: JSONValue](from: decoder)
-    body = .object(fields.filter { !["metadata", "kind", "apiVersion"].contains($0.key) })
+    body = JSONValue(
+      fields: fields.filter { !["metadata", "kind", "apiVersion"].contains($0.key) })
   }
 
   package func encode(to encoder: any Encoder) throws {

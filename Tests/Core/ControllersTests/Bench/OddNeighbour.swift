@@ -77,7 +77,8 @@ struct OddNeighbour {
     try put(
       NetworkPolicy.self, ["spec": ["policyTypes": ["Ingress", "Egress"], "ingress": [rule]]])
     let target: JSONValue = ["namespace": "shop", "name": pod["name"]]
-    let labels = JSONValue.object(EndpointSlice.allOfPods.erased.labels.mapValues(JSONValue.string))
+    let labels = JSONValue(
+      fields: EndpointSlice.allOfPods.erased.labels.mapValues(JSONValue.string))
     try put(
       EndpointSlice.self,
       [

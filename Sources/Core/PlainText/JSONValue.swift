@@ -1,22 +1,30 @@
-/// Any JSON document.
-package enum JSONValue: Equatable, Sendable {
+/// Any JSON document: an object of Kubernetes, or the result of a command.
+package enum JSONValue: Sendable {
   case null
   case bool(Bool)
   case number(Int)
   case fraction(Double)
   case string(String)
   case array([JSONValue])
-  case object([String: JSONValue])
+  /// The fields print in this order, which does not count for equality.
+  case object([(String, JSONValue)])
+
+  /// Creates an object whose fields are sorted by name.
+  package init(fields: [String: JSONValue]) {
+    self = .object(fields.sorted { $0.key < $1.key }.map { ($0.key, $0.value) })
+  }
 
   /// The fields of an object; none for any other value.
-  package var fields: [String: JSONValue] {
-    if case .object(let fields) = self { fields } else { [:] }
+  package var fields: [String: JSONValue] { Dictionary(orderedFields) { _, last in last } }
+
+  private var orderedFields: [(String, JSONValue)] {
+    if case .object(let fields) = self { fields } else { [] }
   }
 
   /// A field of an object. A missing one is `null`.
   package subscript(key: String) -> JSONValue {
-    get { fields[key] ?? .null }
-    set { self = .object(fields.merging([key: newValue]) { _, new in new }) }
+    get { orderedFields.last { $0.0 == key }?.1 ?? .null }
+    set { self = .object(orderedFields.filter { $0.0 != key } + [(key, newValue)]) }
   }
 
   /// The elements of an array; none for any other value.
@@ -41,7 +49,7 @@ package enum JSONValue: Equatable, Sendable {
     case .fraction(let number): "\(number)"
     case .string(let text): "'\(text)'"
     case .array(let elements): "[\(elements.map(\.canonical).joined(separator: ","))]"
-    case .object(let fields): "{\(fields.map { "\($0):\($1.canonical)" }.sorted().joined())}"
+    case .object: "{\(fields.map { "\($0):\($1.canonical)" }.sorted().joined())}"
     }
   }
 
@@ -52,18 +60,33 @@ package enum JSONValue: Equatable, Sendable {
     for (key, value) in changes {
       result[key] = value == .null ? nil : self[key].merged(with: value)
     }
-    return .object(result)
+    return JSONValue(fields: result)
   }
 
   /// Returns the merge patch (RFC 7386) that turns this value into another. It removes an object
   /// field by field and never as a whole, since the server's may have fields that muster ignores.
   package func patch(to new: JSONValue) -> JSONValue {
     guard case .object = self else { return new }
-    var patch = JSONValue.object([:])
+    var patch = JSONValue.object([])
     for key in Set(fields.keys).union(new.fields.keys) where self[key] != new[key] {
       patch[key] = self[key].patch(to: new[key])
     }
     return patch
+  }
+}
+
+extension JSONValue: Equatable {
+  package static func == (a: JSONValue, b: JSONValue) -> Bool {
+    switch (a, b) {
+    case (.null, .null): true
+    case (.bool(let a), .bool(let b)): a == b
+    case (.number(let a), .number(let b)): a == b
+    case (.fraction(let a), .fraction(let b)): a == b
+    case (.string(let a), .string(let b)): a == b
+    case (.array(let a), .array(let b)): a == b
+    case (.object, .object): a.fields == b.fields
+    default: false
+    }
   }
 }
 
@@ -75,7 +98,7 @@ extension JSONValue: Codable {
     } else if let string = try? value.decode(String.self) {
       self = .string(string)
     } else if let fields = try? value.decode([String: JSONValue].self) {
-      self = .object(fields)
+      self.init(fields: fields)
     } else if let elements = try? value.decode([JSONValue].self) {
       self = .array(elements)
     } else if let bool = try? value.decode(Bool.self) {
@@ -96,7 +119,7 @@ extension JSONValue: Codable {
     case .fraction(let number): try value.encode(number)
     case .string(let string): try value.encode(string)
     case .array(let elements): try value.encode(elements)
-    case .object(let fields): try value.encode(fields)
+    case .object: try value.encode(fields)
     }
   }
 }
@@ -110,6 +133,6 @@ extension JSONValue: ExpressibleByStringInterpolation, ExpressibleByIntegerLiter
   package init(arrayLiteral elements: JSONValue...) { self = .array(elements) }
 
   package init(dictionaryLiteral fields: (String, JSONValue)...) {
-    self = .object(Dictionary(fields) { _, last in last })
+    self.init(fields: Dictionary(fields) { _, last in last })
   }
 }

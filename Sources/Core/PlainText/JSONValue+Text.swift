@@ -1,36 +1,6 @@
-// A tool's result as a tree that prints as JSON or YAML, with its keys in the given order. Strings
-// are quoted as in JSON, which YAML accepts.
+// Prints a value as JSON or YAML. Strings are quoted as in JSON, which YAML accepts.
 
-package indirect enum Document: Equatable, Sendable {
-  case object([(String, Document)])
-  case list([Document])
-  case text(String)
-  case integer(Int64)
-  case bool(Bool)
-  case null
-
-  /// Returns a command's answer, with the version of its schema.
-  package static func answer(_ fields: [(String, Document)]) -> Document {
-    .object([("schemaVersion", .number(1))] + fields)
-  }
-
-  package static func number(_ value: some BinaryInteger) -> Document {
-    .integer(Int64(clamping: value))
-  }
-  package static func text(_ value: String?) -> Document {
-    if let value { Document.text(value) } else { .null }
-  }
-  package static func texts(_ values: [String]) -> Document { .list(values.map { .text($0) }) }
-
-  /// Returns a list with one object for each item.
-  package static func objects<Item>(
-    _ items: [Item], _ fields: (Item) -> [(String, Document)]
-  ) -> Document {
-    .list(items.map { .object(fields($0)) })
-  }
-
-  package static func == (a: Document, b: Document) -> Bool { a.json == b.json }
-
+extension JSONValue {
   /// JSON indented by two spaces, with a final newline.
   package var json: String {
     var text = ""
@@ -50,11 +20,11 @@ package indirect enum Document: Equatable, Sendable {
     case .object(let fields):
       text += "{"
       for (i, field) in fields.enumerated() {
-        text += (i == 0 ? "" : ",") + Document.quote(field.0) + ":"
+        text += (i == 0 ? "" : ",") + JSONValue.quote(field.0) + ":"
         field.1.writeLine(to: &text)
       }
       text += "}"
-    case .list(let values):
+    case .array(let values):
       text += "["
       for (i, value) in values.enumerated() {
         if i > 0 { text += "," }
@@ -89,10 +59,10 @@ package indirect enum Document: Equatable, Sendable {
     switch self {
     case .object(let fields):
       items(fields.count, ("{", "}")) { i in
-        text += Document.quote(fields[i].0) + ": "
+        text += JSONValue.quote(fields[i].0) + ": "
         fields[i].1.writeJSON(to: &text, depth: depth + 1)
       }
-    case .list(let values):
+    case .array(let values):
       items(values.count, ("[", "]")) { values[$0].writeJSON(to: &text, depth: depth + 1) }
     default: text += scalar
     }
@@ -106,7 +76,7 @@ package indirect enum Document: Equatable, Sendable {
         text += indent + name + ":"
         value.writeYAMLValue(to: &text, depth: depth)
       }
-    case .list(let values):
+    case .array(let values):
       for value in values {
         var item = ""
         value.writeYAML(to: &item, depth: depth + 1)
@@ -119,8 +89,8 @@ package indirect enum Document: Equatable, Sendable {
   private func writeYAMLValue(to text: inout String, depth: Int) {
     switch self {
     case .object(let fields) where fields.isEmpty: text += " {}\n"
-    case .list(let values) where values.isEmpty: text += " []\n"
-    case .object, .list:
+    case .array(let values) where values.isEmpty: text += " []\n"
+    case .object, .array:
       text += "\n"
       writeYAML(to: &text, depth: depth + 1)
     default: text += " " + scalar + "\n"
@@ -129,17 +99,18 @@ package indirect enum Document: Equatable, Sendable {
 
   private var isScalar: Bool {
     switch self {
-    case .object, .list: false
+    case .object, .array: false
     default: true
     }
   }
 
   private var scalar: String {
     switch self {
-    case .text(let value): Document.quote(value)
-    case .integer(let value): "\(value)"
+    case .string(let value): JSONValue.quote(value)
+    case .number(let value): "\(value)"
+    case .fraction(let value): "\(value)"
     case .bool(let value): value ? "true" : "false"
-    case .null, .object, .list: "null"
+    case .null, .object, .array: "null"
     }
   }
 

@@ -1,0 +1,3 @@
+// Every target that reads objects also needs `JSONValue`.
+
+@_exported import PlainText
