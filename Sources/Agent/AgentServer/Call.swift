@@ -60,14 +60,14 @@ struct Call<Body: Decodable>: Sendable {
     case (.newcomer, _):
       throw APIError(
         "cannot join: the request has no client certificate; join with the command muster join",
-        code: "no-key", .refused)
+        code: .noKey, .refused)
     case (.anyKey, _), (.local, .key): throw APIError.forbidden
     case (_, .local): return
     case (.reader, _):
       if (try? member)?.role == .controlPlane || routes.hasSession(request) { return }
       throw APIError(
         "not allowed: this page opens with a link that works once. On the node, run: muster ui",
-        code: "not-allowed", .refused)
+        code: .notAllowed, .refused)
     case (_, .anonymous): throw APIError.forbidden
     case (.member, .key): _ = try member
     case (.controlPlane, .key):

@@ -51,6 +51,5 @@ struct FeatureServer: RouteServer {
 }
 
 extension Call: RouteCall {
-  func text(_ name: String) -> String? { context.parameters.get(name) ?? query.text(name) }
-  func number(_ name: String) throws -> UInt64 { try query.number(name) ?? 0 }
+  func pathVariable(_ name: String) -> String? { context.parameters.get(name) }
 }

@@ -18,7 +18,7 @@ package struct SiteCertificates: AgentFeature {
   package func keepers(for lifetime: KeeperLifetime) -> [any Keeper] { [] }
 
   package func routes<Server: RouteServer>(on server: Server) -> [Server.Served] {
-    [server.answer(API.challenge) { try await answer(to: $0.text("token") ?? "") }]
+    [server.answer(API.challenge) { try await answer(to: $0.pathVariable("token") ?? "") }]
   }
 
   func answer(to token: String) async throws -> String {

@@ -17,7 +17,7 @@ struct NetworkCalls: FeatureOperation {
 
   /// Waits for a change of the nodes' ranges; nil if none comes for a while.
   func change(after table: RangeTable) async throws -> RangeTable? {
-    try await agent.longPoll(API.ranges.query(table.query)) {
+    try await agent.longPoll(table.requestForChanges) {
       try await ranges(since: table.version)
     }
   }
@@ -69,7 +69,7 @@ struct NetworkCalls: FeatureOperation {
   func nameIfExpected(_ id: NodeID) async -> String? {
     guard let own = file.nodeID else { return nil }
     do {
-      let route = API.probePeer.query("node=\(id)")
+      let route = API.probePeer.with(.nodeID, id)
       let found = try await agent.askControlPlane(route, timeout: .seconds(2)) {
         try await name(ofProbed: id, by: own)
       }
@@ -86,7 +86,7 @@ struct NetworkCalls: FeatureOperation {
     let cluster = try await agent.controlPlane("ask for probes").cluster()
     guard let member = cluster.node(id), member.isActive else { return "" }
     do {
-      let route = API.probesAnswer.query("node=\(caller)")
+      let route = API.probesAnswer.with(.nodeID, caller)
       let answers = try await agent.call(route, at: member, timeout: .milliseconds(1500)) {
         shared.answers(caller)
       }

@@ -70,21 +70,22 @@ package struct Networking: AgentFeature {
   package func routes<Server: RouteServer>(on server: Server) -> [Server.Served] {
     [
       server.answer(API.ranges) { call in
-        let change = try await calls.ranges(since: ["incarnation", "after"].map(call.number))
+        let known = try [.incarnation, .after].map { try call.query.number($0) ?? 0 }
+        let change = try await calls.ranges(since: known)
         _ = try call.member
         return change
       },
       server.answer(API.probePeer) { call in
-        guard let id = call.text("node").flatMap({ NodeID($0) }) else { return "" }
+        guard let id = call.query[.nodeID] else { return "" }
         return try await calls.name(ofProbed: id, by: call.member.id)
       },
       server.answer(API.probesAnswer) { call in
-        call.text("node").flatMap { NodeID($0) }.map(shared.answers) ?? false
+        call.query[.nodeID].map(shared.answers) ?? false
       },
       server.answer(API.policyRules) { call in
-        let known = call.text("version") ?? ""
+        let known = call.query[.version] ?? ""
         let update = try await PolicyCalls(agent).update(
-          of: call.member.name, after: known, hasSets: call.text("sets") != nil)
+          of: call.member.name, after: known, hasSets: call.query.flag(.sets))
         _ = try call.member
         return update
       },
@@ -93,7 +94,8 @@ package struct Networking: AgentFeature {
         return Nothing()
       },
       server.answer(API.policyVerdict) {
-        try await PolicyCalls(agent).verdict(from: $0.text("from") ?? "", to: $0.text("to") ?? "")
+        try await PolicyCalls(agent).verdict(
+          from: $0.query[.source] ?? "", to: $0.query[.destination] ?? "")
       },
     ]
   }

@@ -53,7 +53,7 @@ package struct Admission: NodeOperation {
     guard offer == nil || joinRequest.dryRun else {
       throw APIError(
         "cannot join: the cluster's programs were not fetched; repeat the command",
-        code: "programs", .unreachable)
+        code: .programs, .unreachable)
     }
     // A node that would be refused anyway gets that reason, not that its address is unreachable.
     let isNew = !isMember && joinRequest.follows == nil && refusal == nil
@@ -77,7 +77,7 @@ package struct Admission: NodeOperation {
     guard let member = await node.driver.withReplica({ $0.cluster.activeNode(key: key) }) else {
       _ = try agent.member(key)
       throw APIError(
-        "this node has not received the join from the log yet; try again", code: "starting",
+        "this node has not received the join from the log yet; try again", code: .starting,
         .timedOut)
     }
     guard record.role == .worker || member.isControlPlane else { throw APIError.forbidden }
@@ -94,13 +94,13 @@ package struct Admission: NodeOperation {
     guard !isAbsurd, offset.magnitude <= 3_600_000 else {
       throw APIError(
         "cannot join: the clocks of the two machines differ by \(offset.magnitude / 1000) s, more "
-          + "than an hour; set them right first", code: "clock", .refused)
+          + "than an hour; set them right first", code: .clock, .refused)
     }
     guard joinRequest.eventFormat == Version.eventFormat else {
       throw APIError(
         "cannot join: \(joinRequest.name) understands events of format "
           + "\(joinRequest.eventFormat), this cluster writes \(Version.eventFormat); use the same "
-          + "version of muster", code: "version", .refused)
+          + "version of muster", code: .version, .refused)
     }
   }
 
@@ -110,7 +110,7 @@ package struct Admission: NodeOperation {
     guard let why = await node.cluster().setup.ranges?.overlap(with: networks) else { return }
     throw APIError(
       "cannot join: \(why). Move the machine to another network, or begin a cluster with another "
-        + "--pod-range and --service-range", code: "range", .refused)
+        + "--pod-range and --service-range", code: .range, .refused)
   }
 
   /// Refuses a copy of a member's data directory: the member still answers with the same key
@@ -141,7 +141,7 @@ package struct Admission: NodeOperation {
         return try Address(parsing: text)
       } catch {
         throw APIError(
-          "cannot join: the \(what) address is wrong: \(error)", code: "address-invalid", .refused)
+          "cannot join: the \(what) address is wrong: \(error)", code: .addressInvalid, .refused)
       }
     }
     guard let id = NodeID(joinRequest.node), let role = NodeRole(named: joinRequest.role) else {
@@ -192,7 +192,7 @@ package struct Admission: NodeOperation {
     let found = await node.driver.withReplica { $0.cluster.activeNode(key: key) }
     guard let found, found.isControlPlane else {
       throw APIError(
-        "this node's log does not have that node as a control-plane node", code: "worker",
+        "this node's log does not have that node as a control-plane node", code: .worker,
         .timedOut)
     }
     var answer = try joinAnswer(node, record: found.record, index: found.roleIndex)
@@ -204,7 +204,7 @@ package struct Admission: NodeOperation {
   /// Returns the membership of a key. A worker, which has no log, asks the control plane.
   package func membershipStatus(of key: Digest) async throws -> SelfAnswer {
     if case .worker(let worker) = mode {
-      return try await worker.ask(API.standing.query("of=\(key)"))
+      return try await worker.ask(API.standing.with(.ofKey, key))
     }
     let directory = try agent.controlPlane("look up members").appliedState.directory
     let cluster = directory.cluster.description
@@ -246,7 +246,7 @@ package struct Admission: NodeOperation {
     throw APIError(
       "cannot \(action): \(name) runs a version of muster before "
         + "\(EventType.releases[needed - 1]), which cannot read this cluster's log. Install a "
-        + "newer one there and try again", code: "version", .refused)
+        + "newer one there and try again", code: .version, .refused)
   }
 
   /// Returns a warning for a new member that will be no Node of the Kubernetes that muster runs.
@@ -270,14 +270,14 @@ package struct Admission: NodeOperation {
     {
       throw APIError(
         "cannot \(action): \(other.name) has a Kubernetes that muster does not run. Start the "
-          + "agent of \(record.name) without --kubernetes", code: "other-kubernetes", .refused)
+          + "agent of \(record.name) without --kubernetes", code: .otherKubernetes, .refused)
     }
     guard let violation = cluster.skewViolation(of: release, on: record.id, as: role) else {
       return
     }
     throw APIError(
       "cannot \(action): \(record.name) has Kubernetes \(release), but \(violation). Give it a "
-        + "release that fits: muster kubernetes upgrade --from FOLDER", code: "version", .refused
+        + "release that fits: muster kubernetes upgrade --from FOLDER", code: .version, .refused
     )
   }
 }

@@ -18,8 +18,8 @@ package struct ComponentCluster: NodeOperation, ComponentHost {
 
   package func certificate(_ kind: CertificateKind, addresses: [Host]) async throws -> String {
     guard case .worker(let worker) = mode else { throw CancellationError() }
-    let list = percentEncoded(addresses.map(\.description).joined(separator: ","))
-    return try await worker.ask(API.certificate.of(kind.rawValue).query("addresses=\(list)"))
+    let list = addresses.map(\.description).joined(separator: ",")
+    return try await worker.ask(API.certificate.of(kind.rawValue).with(.addresses, list))
   }
 
   package func skewViolation(of release: KubernetesRelease) async throws -> String? {
@@ -33,7 +33,7 @@ package struct ComponentCluster: NodeOperation, ComponentHost {
       // If the datastore cannot be checked, the violation stands.
       return (try? await DatastoreQueries(agent).requireEmptyDatastore()) == nil ? violation : nil
     }
-    let text = try await worker.ask(API.skew.query("release=\(release)"))
+    let text = try await worker.ask(API.skew.with(.release, "\(release)"))
     return text.isEmpty ? nil : text
   }
 
@@ -117,13 +117,13 @@ package struct ComponentCluster: NodeOperation, ComponentHost {
     if let supervisor = agent.supervisor.value { return supervisor }
     if case .departed(let departure) = mode { throw APIError.departed(departure) }
     guard agent.componentNode == nil else {
-      throw APIError("the node is starting; try again", code: "starting", .timedOut)
+      throw APIError("the node is starting; try again", code: .starting, .timedOut)
     }
     throw APIError(
       settings.isArbiter
         ? "\(settings.name) is an arbiter and runs no Kubernetes; run the command on another node"
         : "muster runs no Kubernetes on \(settings.name). To run your own programs, write "
           + "`kubernetes: FOLDER` into \(directory.configFile), and restart the agent. To let "
-          + "muster fetch them: muster init\(directory.option)", code: "no-kubernetes", .refused)
+          + "muster fetch them: muster init\(directory.option)", code: .noKubernetes, .refused)
   }
 }

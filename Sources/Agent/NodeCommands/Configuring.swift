@@ -68,7 +68,7 @@ package struct Configuring: NodeOperation {
       own = try await worker.ask(API.nodeSettings)
     } catch {
       // Release 0.2.0 has no such route, and then no node has settings.
-      let nodes = try await worker.ask(API.nodes.query("format=json"), as: NodeVersions.self)
+      let nodes = try await worker.ask(API.nodes.with(.format, "json"), as: NodeVersions.self)
       guard nodes.hasEarlierControlPlane else { throw error }
       return NodeSettings()
     }

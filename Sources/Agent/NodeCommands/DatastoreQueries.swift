@@ -75,7 +75,7 @@ package struct DatastoreQueries: NodeOperation {
     return await TimeLimit.run(limit) {
       // The caller gets nil for a failure, as for a late answer.
       try? await client.call(
-        API.datastore.query("own=1"), at: NodeAddress(peer), timeout: max(limit, .seconds(1)))
+        API.datastore.with(.own), at: NodeAddress(peer), timeout: max(limit, .seconds(1)))
     } ?? nil
   }
 
@@ -134,7 +134,7 @@ package struct DatastoreQueries: NodeOperation {
     throw APIError(
       "cannot join: the datastore of this node \(state), and clients would find those of the other "
         + "cluster instead. To keep them in a file: muster datastore export FILE. Then join with "
-        + "--force", code: "datastore-not-empty", .dangerous)
+        + "--force", code: .datastoreNotEmpty, .dangerous)
   }
 
   /// Refuses a change of cluster while a client would find another datastore at its address.
@@ -154,7 +154,7 @@ package struct DatastoreQueries: NodeOperation {
     throw APIError(
       "cannot \(change): an API server or another client on this machine uses the datastore here, "
         + "and would find other objects or none. Stop it first, or add --force",
-      code: "datastore-in-use", .dangerous)
+      code: .datastoreInUse, .dangerous)
   }
 
   /// Returns whether clients on the machine of a control-plane node know no other datastore than

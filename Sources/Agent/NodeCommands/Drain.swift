@@ -79,7 +79,7 @@ package struct Drain: NodeOperation {
 
   private func setWithdrawn(_ isWithdrawn: Bool, on member: Member) async {
     do {
-      let route = API.withdraw.query("on=\(isWithdrawn)")
+      let route = API.withdraw.with(.on, isWithdrawn)
       _ = try await access.call(route, at: member, timeout: .seconds(12)) {
         await setWithdrawn(isWithdrawn)
         return Nothing()

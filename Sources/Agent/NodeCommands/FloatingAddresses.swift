@@ -122,7 +122,7 @@ package struct FloatingAddresses: NodeOperation {
 
   /// Returns nil if the node does not answer.
   package func fitness(of member: Member, for host: Host, probes: Bool) async -> AddressFitness? {
-    let route = API.fitness.query("address=\(percentEncoded("\(host)"))&probe=\(probes)")
+    let route = API.fitness.with(.address, "\(host)").with(.probe, probes)
     return try? await access.call(route, at: member, timeout: .seconds(probes ? 4 : 1)) {
       try await fitness(for: host, probes: probes)
     }

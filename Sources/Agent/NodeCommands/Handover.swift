@@ -93,7 +93,7 @@ package struct Handover: NodeOperation {
       ($0.isSuspected ? 1 : 0, $0.joinIndex) < ($1.isSuspected ? 1 : 0, $1.joinIndex)
     }) where common?.isEmpty != true {
       do {
-        let route = API.takeOver.query("node=\(member.id)&fetch=\(fetches)")
+        let route = API.takeOver.with(.nodeID, member.id).with(.fetch, fetches)
         let lacks = try await access.call(route, at: other, timeout: .seconds(8)) {
           try await takeOver(from: member.id, fetches: fetches)
         }

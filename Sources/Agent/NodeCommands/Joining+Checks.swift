@@ -23,7 +23,7 @@ extension Joining {
     case .worker:
       throw APIError(
         "cannot join: this node is a worker of a cluster; run `muster leave` first",
-        code: "member", .dangerous)
+        code: .member, .dangerous)
     case .controlPlane(let node):
       let others = await node.driver.withReplica { replica in
         replica.cluster.nodes.filter { $0.isActive && $0.id != replica.options.node }.map(\.name)
@@ -32,7 +32,7 @@ extension Joining {
         throw APIError(
           "cannot join: this node's own cluster has other members ("
             + "\(others.joined(separator: ", "))); "
-            + "run `muster leave` first", code: "member", .dangerous)
+            + "run `muster leave` first", code: .member, .dangerous)
       }
     }
   }
@@ -51,24 +51,24 @@ extension Joining {
         throw APIError(
           "Joining cluster failed. Could not verify the identity of \(connection.host): it "
             + "presents another certificate than CHECK says; nothing was sent to it. Take a fresh "
-            + "string from add-node, and make sure that the address is right", code: "identity",
+            + "string from add-node, and make sure that the address is right", code: .identity,
           .identity)
       }
       throw APIError(
         "cannot join: \(transport). Make sure that its agent runs and can be reached, or take a "
           + "string from another node of that cluster: muster add-node",
-        code: "connect", .unreachable)
+        code: .connect, .unreachable)
     }
     guard NodeIdentity.fingerprint(ofCertificate: certificate) != identity.certificateFingerprint
     else {
       guard isOwn(connection) else {
         throw APIError(
           "cannot join: \(connection.address) has the identity of this node, which is a copy of it",
-          code: "copy", .refused)
+          code: .copy, .refused)
       }
       throw APIError(
         "cannot join: \(connection.address) is this node itself; run the command on the node that "
-          + "is to join", code: "itself", .dangerous)
+          + "is to join", code: .itself, .dangerous)
     }
     if let earlier = try JoinIntent.load(directory), earlier.connection == localJoin.connection,
       earlier.worker == localJoin.worker, earlier.replaces == localJoin.replaces,
@@ -128,7 +128,7 @@ extension Joining {
   }
 
   /// The codes of refusals that only a copy of another node's data directory receives.
-  static let copied: Set<String> = ["copy", "identity-taken", "key-departed"]
+  static let copied: Set<ErrorCode> = [.copy, .identityTaken, .keyDeparted]
 
   /// Gives a node that is alone a new identity and a new cluster of its own.
   func renewIdentity() async throws {
@@ -168,6 +168,6 @@ extension Joining {
         + "machine that is to join this cluster. If this machine is a copy of \(settings.name), "
         + "stop its agent, move \(directory.path) aside and start it again: it is a new node then"
         + ". To change its role, run on a server: muster role \(settings.name) \(other)",
-      code: "member", .dangerous)
+      code: .member, .dangerous)
   }
 }

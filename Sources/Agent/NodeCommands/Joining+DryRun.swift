@@ -47,7 +47,7 @@ extension Joining {
   /// Returns whether a request to join has neither been granted nor refused.
   static func isUnanswered(_ error: any Error) -> Bool {
     guard let error = error as? APIError else { return true }
-    return error.exitCode == .timedOut || error.code == "starting"
+    return error.exitCode == .timedOut || error.code == .starting
   }
 
   /// Repeats an attempt after errors that may pass. At the deadline, throws the last of them.

@@ -192,7 +192,7 @@ package struct Joining: NodeOperation {
         if !dryRun { try directory.remove(directory.joinIntent) }
         throw error
       } catch {
-        let isUndecided = ["timed-out", "no-leader"].contains((error as? APIError)?.code)
+        let isUndecided = [.timedOut, .noLeader].contains((error as? APIError)?.code)
         let reason = isUndecided ? "\(connection.host) found no leader to decide it" : "\(error)"
         if changes.isCancelled {
           try directory.remove(directory.joinIntent)

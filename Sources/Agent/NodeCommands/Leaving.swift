@@ -174,15 +174,15 @@ package struct Leaving: NodeOperation {
       return
     case .refused(let code, let exitCode, let message):
       try directory.remove(directory.leaveIntent)
-      throw APIError(message, code: code, exitCode)
+      throw APIError(message, code: ErrorCode(rawValue: code), exitCode)
     case .unknown where isStopping:
       throw APIError(
         "the agent stops. The leave goes on once it runs again; `muster leave --cancel` drops it",
-        code: "timed-out", .timedOut)
+        code: .timedOut, .timedOut)
     case .unknown(let reason):
       throw APIError.timedOut("\(reason). \(next)")
     case .notLeader:
-      throw APIError("timed out: no leader is known. \(next)", code: "no-leader", .timedOut)
+      throw APIError("timed out: no leader is known. \(next)", code: .noLeader, .timedOut)
     }
   }
 
@@ -201,7 +201,7 @@ package struct Leaving: NodeOperation {
         case .committed, .refused: return outcome
         case .unknown, .notLeader: if deadline.hasPassed || Task.isCancelled { return outcome }
         }
-      } catch let error as APIError where error.code == "departed" {
+      } catch let error as APIError where error.code == .departed {
         return nil
       } catch let error as Failure where error.exitCode.mayPass {
         if deadline.hasPassed || Task.isCancelled { return .unknown(reason: "\(error)") }
@@ -234,6 +234,6 @@ package struct Leaving: NodeOperation {
     }
     guard changes.isCancelled else { return .unknown(reason: "the agent is stopping") }
     let error = APIError.cancelled
-    return .refused(code: error.code, exitCode: error.exitCode, message: error.error)
+    return .refused(code: error.code.rawValue, exitCode: error.exitCode, message: error.error)
   }
 }

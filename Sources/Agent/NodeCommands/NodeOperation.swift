@@ -1,4 +1,4 @@
-package import AgentAPI
+import AgentAPI
 import Certificates
 import Hooks
 import Logging
@@ -9,7 +9,7 @@ import NodeFiles
 import NodeKit
 import NodeOptions
 import NodeRuntime
-package import Platform
+import Platform
 
 /// A command or a question that a running node carries out. It holds no state: it reads the node,
 /// asks the cluster, and passes a `NodeChange` to `RunningNode.apply`.
@@ -38,18 +38,4 @@ extension NodeOperation {
   {
     try await access.call(route, at: NodeAddress(member), timeout: timeout)
   }
-}
-
-extension APIError {
-  static let cancelled = APIError("cancelled with --cancel", code: "cancelled", .timedOut)
-  static let busyRecovering = APIError(
-    "it is starting, or recovers the cluster itself. Look at muster status in a moment",
-    code: "starting", .timedOut)
-  package static func timedOut(_ reason: String) -> APIError {
-    APIError("timed out: \(reason)", code: "timed-out", .timedOut)
-  }
-}
-
-extension Failure {
-  package static let missingCommandID = Failure("a command needs an id of 32 hex digits", .usage)
 }

@@ -27,8 +27,8 @@ package struct Previewing: NodeOperation {
   ///   - verb: a verb of `muster what-if`: `leave`, `remove`, `promote`, `demote` or `fail`.
   ///     Or `drain`, for a maintenance with a drain.
   ///   - target: a name, an id or an address; nil for this node.
-  ///   - force: for `leave` and `remove-node`: 1 with `--force`, 0 without.
-  package func preview(_ verb: String, of target: String?, force: String? = nil) async throws
+  ///   - force: for `leave` and `remove-node`: whether the command has `--force`.
+  package func preview(_ verb: String, of target: String?, force: Bool? = nil) async throws
     -> Preview
   {
     let target = target ?? settings.name
@@ -47,7 +47,7 @@ package struct Previewing: NodeOperation {
       }),
       !member.isSuspected, await DatastoreQueries(agent).hasDatastoreClients(member, node)
     else { return preview }
-    let isRefused = ["leave", "fail"].contains(verb) && force != "1"
+    let isRefused = ["leave", "fail"].contains(verb) && force != true
     preview.text +=
       (isRefused ? "  REFUSED without --force: " : "  WARNING: ")
       + "an API server on \(member.name) uses the datastore there. Stop it first\n"
@@ -131,14 +131,13 @@ package struct Previewing: NodeOperation {
     return preview
   }
 
-  private func simulate(_ verb: String, of target: String, force: String?) async throws -> Preview {
+  private func simulate(_ verb: String, of target: String, force: Bool?) async throws -> Preview {
     if case .worker(let worker) = mode {
-      let forceQuery = force.map { "&force=\(percentEncoded($0))" } ?? ""
       if verb == "fail" { return localPreview(ofWorker: target) }
-      let query = "suppose=\(percentEncoded(verb))&node=\(percentEncoded(target))\(forceQuery)"
+      let route = API.whatIf.with(.suppose, verb).with(.node, target).with(.force, force)
       // While its API server hangs, a control-plane node needs just over five seconds.
       let answer = try await worker.ask(
-        API.whatIf.query(query + "&format=json"), as: [UInt8].self, timeout: .seconds(8))
+        route.with(.format, "json"), as: [UInt8].self, timeout: .seconds(8))
       var preview = try Preview(answer: answer, subject: target)
       // Scripts rely on a worker's dry run to exit with 0.
       preview.exitCode = .success
@@ -150,7 +149,7 @@ package struct Previewing: NodeOperation {
     do {
       change =
         if verb == "remove", let force {
-          .removeNode(target, forced: force == "1", by: observed.observedHealth.observer)
+          .removeNode(target, forced: force, by: observed.observedHealth.observer)
         } else {
           try WhatIfChange([verb, target])
         }

@@ -73,7 +73,7 @@ package struct Reachability: NodeOperation {
     let problems = await ownProblems.problems.values + others.problems
     guard let problem = problems.first else {
       if others.unknown.isEmpty { return nil }
-      throw APIError(others.unknown.joined(separator: "; "), code: "unchecked", .timedOut)
+      throw APIError(others.unknown.joined(separator: "; "), code: .unchecked, .timedOut)
     }
     guard isControlPlane else {
       logger.warning("a joining node is unreachable: \(problem)")
@@ -92,7 +92,7 @@ package struct Reachability: NodeOperation {
           ? "A worker must reach the control plane" : "Control-plane nodes must reach one another")
         + ": open the ports, or give the agent that cannot be reached an address that the others"
         + " can reach (--address, with --listen where that is not its own), and try again; nothing"
-        + " was changed, and the token still counts", code: "unreachable", .unreachable)
+        + " was changed, and the token still counts", code: .unreachable, .unreachable)
   }
 
   /// Why commands wait, with a check of the other voters; nil while a leader is known.

@@ -1,8 +1,8 @@
 // Before a recovery, a node asks the other members what they have.
 
 import AgentAPI
-import EventLog
 import EventHistory
+import EventLog
 import Hooks
 package import Membership
 import NIOPosix
@@ -67,7 +67,7 @@ extension Recovering {
 
   private static func response(for error: any Error) -> RecoveryPlan.Response {
     switch error {
-    case let refusal as APIError where refusal.code == "not-allowed": .silent
+    case let refusal as APIError where refusal.code == .notAllowed: .silent
     case let refusal as APIError: .refuses("says: \(refusal.error)")
     case let failure as Failure
     where failure.exitCode.mayPass || failure.exitCode == .identity: .silent

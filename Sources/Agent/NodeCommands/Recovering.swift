@@ -90,7 +90,7 @@ package struct Recovering: NodeOperation {
     do {
       guard member.id != file.nodeID else { return try await promise(incarnation) }
       try await call(
-        API.promise.query("incarnation=\(incarnation)"), at: member, timeout: .seconds(10))
+        API.promise.with(.incarnation, incarnation), at: member, timeout: .seconds(10))
     } catch {
       throw Failure(
         "cannot recover, and nothing was changed: \(member.name) does not agree: "

@@ -1,6 +1,6 @@
 package import AgentAPI
-import EventLog
 import EventHistory
+import EventLog
 package import Membership
 import NodeChanges
 import NodeFiles
@@ -54,7 +54,7 @@ package struct Rejoining: NodeOperation {
       let isCheck = file.departed == nil && !force
       let answer: String
       do {
-        let route = isCheck ? API.inviteLostNode.query("check=1") : API.inviteLostNode
+        let route = API.inviteLostNode.with(.onlyCheck, if: isCheck)
         answer = try await call(route, at: peer, timeout: .seconds(15))
       } catch {
         problems.append("\(peer.name): \(APIError(describing: error).error)")
@@ -114,18 +114,18 @@ package struct Rejoining: NodeOperation {
   /// Returns a connection string for the lost node with this key; an empty one for a check.
   package func inviteLostNode(_ key: Digest, isCheck: Bool) async throws -> String {
     guard case .controlPlane(let node) = mode else {
-      throw APIError("it runs no control plane", code: "not-allowed", .refused)
+      throw APIError("it runs no control plane", code: .notAllowed, .refused)
     }
     guard node.appliedState.directory.departed(key) != nil else {
-      throw APIError("it has no record of that loss", code: "not-allowed", .refused)
+      throw APIError("it has no record of that loss", code: .notAllowed, .refused)
     }
     // The node may have been removed a moment ago.
     guard await node.driver.confirm(timeout: .seconds(5)) else {
-      throw APIError("it has no leader", code: "no-leader", .timedOut)
+      throw APIError("it has no leader", code: .noLeader, .timedOut)
     }
     let lost = await node.driver.withReplica { $0.cluster.lostNodes }
     guard let member = lost.first(where: { $0.record.key == key }) else {
-      throw APIError("this node was removed or replaced", code: "not-allowed", .refused)
+      throw APIError("this node was removed or replaced", code: .notAllowed, .refused)
     }
     guard !isCheck else { return "" }
     return try await Inviting(agent).connectionString(

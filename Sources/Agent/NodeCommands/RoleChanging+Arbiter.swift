@@ -30,10 +30,10 @@ extension RoleChanging {
       guard isArbiter else { return }
       throw APIError(
         "\(member.name) runs muster 0.1.0, which knows no arbiters. Install a newer one there and "
-          + "try again", code: "version", .refused)
+          + "try again", code: .version, .refused)
     }
     try await client.call(
-      API.arbiter.query("on=\(isArbiter)"), at: NodeAddress(member), timeout: .seconds(45))
+      API.arbiter.with(.on, isArbiter), at: NodeAddress(member), timeout: .seconds(45))
   }
 
   /// Refuses a change after which the control plane would have only arbiters.
@@ -46,7 +46,7 @@ extension RoleChanging {
     else { return }
     throw APIError(
       "cannot \(action): \(cluster.name(of: id)) has the only API server. Add another "
-        + "control-plane node first: muster add-node", code: "last-apiserver", .dangerous)
+        + "control-plane node first: muster add-node", code: .lastApiserver, .dangerous)
   }
 
   /// Returns the effects of `changeArbiter`; nil if the change is another one.
@@ -74,7 +74,7 @@ extension RoleChanging {
     guard !isArbiter || view.state.servingAPIServers.contains(where: { $0.id != member.id }) else {
       throw APIError(
         "cannot make \(member.name) an arbiter: it has the only API server that serves. Add "
-          + "another control-plane node first: muster add-node", code: "last-apiserver", .dangerous
+          + "another control-plane node first: muster add-node", code: .lastApiserver, .dangerous
       )
     }
     if isArbiter {

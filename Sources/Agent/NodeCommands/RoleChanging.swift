@@ -102,18 +102,18 @@ package struct RoleChanging: NodeOperation {
     do {
       answer = try await firstAnswer(of: member)
     } catch let failure as Failure where failure.exitCode == .identity {
-      throw APIError("cannot promote \(member.name): \(failure)", code: "identity", .identity)
+      throw APIError("cannot promote \(member.name): \(failure)", code: .identity, .identity)
     } catch {
       throw APIError(
         "cannot promote \(member.name): \(APIError(describing: error).error). Nothing was changed;"
           + " make sure that its agent runs and can be reached at \(address), and try again",
-        code: "node-unreachable", .unreachable)
+        code: .nodeUnreachable, .unreachable)
     }
     guard answer.eventFormat == Version.eventFormat else {
       throw APIError(
         "cannot promote \(member.name): it understands events of format \(answer.eventFormat), "
           + "this cluster writes \(Version.eventFormat); use the same version of muster",
-        code: "version", .refused)
+        code: .version, .refused)
     }
     try await Admission(agent).requireReadableLog(
       answer.newestEventFormat, by: member.name, to: "promote \(member.name)", on: node)
@@ -133,7 +133,7 @@ package struct RoleChanging: NodeOperation {
       throw APIError(
         "cannot promote \(member.name): \(problems.joined(separator: "; ")). Control-plane nodes"
           + " must reach one another: open the ports and try again; nothing was changed",
-        code: "node-unreachable", .unreachable)
+        code: .nodeUnreachable, .unreachable)
     }
   }
 
@@ -191,7 +191,7 @@ package struct RoleChanging: NodeOperation {
         return last
       case nil: return file.roleIndex
       case .refused(let code, let exitCode, let message):
-        throw APIError(message, code: code, exitCode)
+        throw APIError(message, code: ErrorCode(rawValue: code), exitCode)
       case .unknown, .notLeader:
         guard !deadline.hasPassed, !Task.isCancelled else {
           _ = try outcome.map(Submitting.appended)

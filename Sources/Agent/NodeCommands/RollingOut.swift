@@ -183,7 +183,7 @@ package struct RollingOut: NodeOperation {
       switch result {
       case .success(let release): if !release.isEmpty { releases[release] = member.name }
       case .failure(let error):
-        let isAway = [.unreachable, .timedOut].contains(error.exitCode) || error.code == "version"
+        let isAway = [.unreachable, .timedOut].contains(error.exitCode) || error.code == .version
         guard isAway, plan.isForced, !member.isControlPlane else {
           let advice = member.isControlPlane ? "Start or remove it" : "To leave it out, add --force"
           throw Failure(
@@ -246,7 +246,7 @@ package struct RollingOut: NodeOperation {
         calls.addTask {
           guard member.record.reported.hasSettings else {
             let text = "it runs muster \(member.record.reported.release), and needs 0.3.0 or later"
-            return (member, .failure(APIError(text, code: "version", .refused)))
+            return (member, .failure(APIError(text, code: .version, .refused)))
           }
           do {
             return (member, .success(try await ask(member, about: plan, withFiles: withFiles)))
@@ -265,7 +265,7 @@ package struct RollingOut: NodeOperation {
   private func ask(_ member: Member, about plan: RolloutPlan, withFiles: Bool) async throws
     -> String
   {
-    let route = API.checkRollout(plan).query("files=\(withFiles)")
+    let route = API.checkRollout(plan).with(.withFiles, withFiles)
     // The check includes fetching programs and archives.
     let timeout =
       plan.programs == nil && plan.tarballs.isEmpty ? Self.checkTimeout : Self.fetchTimeout
@@ -306,7 +306,7 @@ package struct RollingOut: NodeOperation {
       do {
         return try await configuring.append(
           .rolloutAdvanced(position), actor: actor, reason: request.reason)
-      } catch let error as APIError where error.code == "setup-refused" && attempt < 10 {}
+      } catch let error as APIError where error.code == .setupRefused && attempt < 10 {}
     }
   }
 

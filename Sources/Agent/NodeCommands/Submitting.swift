@@ -33,13 +33,13 @@ package struct Submitting: NodeOperation {
     switch outcome {
     case .committed(let first, let last): return Appended(first: first, last: last)
     case .refused(let code, let exitCode, let message):
-      throw APIError(message, code: code, exitCode)
+      throw APIError(message, code: ErrorCode(rawValue: code), exitCode)
     case .unknown(let reason):
       throw APIError.timedOut(
         "\(reason); whether it happened is unknown, the same command again is safe")
     case .notLeader:
       throw APIError(
-        "timed out: no leader is known; nothing was changed, try again", code: "no-leader",
+        "timed out: no leader is known; nothing was changed, try again", code: .noLeader,
         .timedOut)
     }
   }

@@ -37,10 +37,10 @@ package protocol RouteCall<Body>: Sendable {
   var body: Body { get async throws }
   /// Returns a body that may be larger than usual.
   func body(upTo limit: Int) async throws -> Body
-  /// Returns a variable of the path, or a parameter of the query.
-  func text(_ name: String) -> String?
-  /// Returns a parameter of the query; 0 if there is none.
-  func number(_ name: String) throws -> UInt64
+  /// Returns a variable of the path.
+  func pathVariable(_ name: String) -> String?
+  /// The parameters after the path.
+  var query: Query { get }
   /// The key that the connection's handshake proved.
   var key: Digest { get throws }
   /// The member with that key. A handler that has waited asks again, since it may have left.

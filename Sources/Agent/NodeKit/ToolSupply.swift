@@ -43,7 +43,7 @@ package struct ToolSupply: FeatureOperation {
     for server in agent.otherServers {
       do {
         return try await store.fetch(tool) { offset in
-          let route = API.tool.query("name=\(tool.name)&offset=\(offset)")
+          let route = API.tool.with(.name, tool.name).with(.offset, UInt64(offset))
           return try await agent.call(route, at: server, timeout: .seconds(60))
         }
       } catch {

@@ -3,7 +3,7 @@
 package import AgentAPI
 package import Components
 import ControllerLoop
-package import EventHistory
+import EventHistory
 package import Hooks
 package import Membership
 import NodeChanges
@@ -24,10 +24,10 @@ extension RunningNode {
     case .worker:
       throw APIError(
         "cannot \(verb) here: \(settings.name) is a worker of its cluster; run the command on a "
-          + "control-plane node", code: "worker", .refused)
+          + "control-plane node", code: .worker, .refused)
     case .departed(let departure): throw APIError.departed(departure)
     case .starting:
-      throw APIError("cannot \(verb) yet: the agent is starting", code: "starting", .timedOut)
+      throw APIError("cannot \(verb) yet: the agent is starting", code: .starting, .timedOut)
     }
   }
 
@@ -77,7 +77,7 @@ extension RunningNode {
   /// - Throws: `APIError` if it does not.
   package func requirePeer(_ key: Digest) throws {
     if case .starting = mode {
-      throw APIError("it is starting", code: "starting", .timedOut)
+      throw APIError("it is starting", code: .starting, .timedOut)
     }
     if case .worker(let worker) = mode {
       guard worker.endpoints.servers.contains(where: { $0.key == key.description }) else {
@@ -169,6 +169,6 @@ extension APIError {
           + " To bring it back, run `muster rejoin` here. Changes that only this node has then"
           + " stay in archive/; `muster recover` names them"
         : "this node is no member of its cluster any more: \(departure.summary). To make it a "
-          + "cluster of its own, run `muster leave` here", code: "departed", .failed)
+          + "cluster of its own, run `muster leave` here", code: .departed, .failed)
   }
 }

@@ -43,7 +43,7 @@ struct Archiving: FeatureOperation {
   func files(of peer: Member, after: Revision) async throws -> Catalog {
     Catalog(
       try await agent.call(
-        API.archiveFiles.query("after=\(after)"), at: NodeAddress(peer), timeout: .seconds(2)))
+        API.archiveFiles.with(.after, after), at: NodeAddress(peer), timeout: .seconds(2)))
   }
 
   func blocks(_ request: BlockRequest, from peer: Member) async throws -> [UInt8] {

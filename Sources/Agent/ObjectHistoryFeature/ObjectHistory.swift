@@ -72,9 +72,11 @@ package struct ObjectHistory: AgentFeature {
 
   package func routes<Server: RouteServer>(on server: Server) -> [Server.Served] {
     [
-      server.answer(API.updateArchive) { try await archiving.update(damaged: $0.text("damaged")) },
+      server.answer(API.updateArchive) {
+        try await archiving.update(damaged: $0.query[.damagedFile])
+      },
       server.answer(API.archiveFiles) { call in
-        let after = try call.number("after")
+        let after = try call.query.number(.after) ?? 0
         // A peer that has a gap needs this archive to reach its end, at the next call.
         if after == 0 { shared.requests.raise() }
         return shared.reader.value?.catalog.segments.filter { $0.extent.through > after } ?? []
@@ -82,7 +84,7 @@ package struct ObjectHistory: AgentFeature {
       server.answer(API.archiveBlocks) { try await archiving.blocks($0.body) },
       server.answer(API.testify) { try await archiving.testify($0.body(upTo: Inquiry.sizeLimit)) },
       server.answer(API.volumeTrace) {
-        try await undoing.node(of: $0.text("volume") ?? "", annotated: $0.text("node") ?? "")
+        try await undoing.node(of: $0.query[.volume] ?? "", annotated: $0.query[.node] ?? "")
       },
       server.progress(API.undo) { try await undoing.run($0, actor: $1, $2) },
       server.progress(API.forget) { try await archiving.forget($0, actor: $1, $2) },

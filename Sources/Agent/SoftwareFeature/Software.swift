@@ -81,14 +81,14 @@ package struct Software: AgentFeature {
       server.answer(API.program, ProgramSupply(agent).chunk),
       server.answer(API.tool) { call in
         try await ToolSupply(agent).chunk(
-          of: call.text("name") ?? "", at: Int64(clamping: call.number("offset")))
+          of: call.query[.name] ?? "", at: Int64(clamping: call.query.number(.offset) ?? 0))
       },
       server.answer(API.tarball) { call in
-        guard let digest = call.text("digest").flatMap({ Digest($0) }) else {
+        guard let digest = call.pathVariable("digest").flatMap({ Digest($0) }) else {
           throw Failure("the path has no digest", .usage)
         }
         return try await TarballSupply(agent).chunk(
-          of: digest, at: Int64(clamping: call.number("offset")))
+          of: digest, at: Int64(clamping: call.query.number(.offset) ?? 0))
       },
     ]
   }

@@ -47,7 +47,7 @@ package struct TarballSupply: FeatureOperation, TarballSource {
   func fetch(_ tarball: Tarball) async throws {
     let readers = agent.otherServers.map { server -> TarballStore.Reader in
       { offset in
-        let route = API.tarball.of("\(tarball.digest)").query("offset=\(offset)")
+        let route = API.tarball.of("\(tarball.digest)").with(.offset, UInt64(offset))
         return try await agent.call(route, at: server, timeout: .seconds(60))
       }
     }

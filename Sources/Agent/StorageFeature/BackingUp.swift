@@ -79,7 +79,7 @@ struct BackingUp: FeatureOperation {
       do {
         try await agent.append(
           .volume(.backupBegun(RoundStart(after: state.roundIndex, regular: .now))), actor: actor)
-      } catch let error as APIError where error.code == "setup-refused" {
+      } catch let error as APIError where error.code == .setupRefused {
         // The leader has begun one in the same moment.
       }
       return nil

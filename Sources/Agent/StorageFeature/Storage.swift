@@ -45,14 +45,14 @@ package struct Storage: AgentFeature {
     [
       server.answer(API.claims) { call in
         let node = try agent.controlPlane("list volumes")
-        return node.observation?.claims(on: call.text("node") ?? "", in: await node.cluster()) ?? []
+        return node.observation?.claims(on: call.query[.node] ?? "", in: await node.cluster()) ?? []
       },
       server.answer(API.volumeStake) { call in
         let list = await VolumeQueries(agent).known
-        let sentences = [list?.stake(on: call.text("node") ?? ""), list?.unknownStake]
+        let sentences = [list?.stake(on: call.query[.node] ?? ""), list?.unknownStake]
         return sentences.compactMap(\.self).joined(separator: "; ")
       },
-      server.answer(API.volumeList) { try await VolumeQueries(agent).list($0.text("claim")) },
+      server.answer(API.volumeList) { try await VolumeQueries(agent).list($0.query[.claim]) },
       server.progress(API.changeVolumes) {
         try await VolumeMoving(agent).run($0, actor: $1, report: $2)
       },
@@ -65,13 +65,13 @@ package struct Storage: AgentFeature {
     [
       server.answer(API.volume) { try await folders.perform($0.body, at: .now) },
       server.answer(API.volumeInventory) {
-        try await folders.inventory(of: $0.text("volume"), at: .now)
+        try await folders.inventory(of: $0.query[.volume], at: .now)
       },
       server.answer(API.volumeJob) {
         try await VolumeWork(agent).take($0.body(upTo: JobRequest.sizeLimit))
       },
       server.answer(API.volumePlace) {
-        try await agent.place(of: $0.text("volume") ?? "")
+        try await agent.place(of: $0.query[.volume] ?? "")
       },
       server.answer(API.volumeDigest) { try await VolumeSending(agent).digest($0) },
       server.stream(API.volumeContent) { try await VolumeSending(agent).archive($0) },

@@ -61,7 +61,7 @@ struct TransferCancelling: FeatureOperation {
       guard let step = state.failure(of: group.id, because: "\(actor) cancelled it") else { return }
       do {
         return try await agent.append(.volume(.advanced(step)), actor: actor, reason: change.reason)
-      } catch let error as APIError where error.code == "setup-refused" {
+      } catch let error as APIError where error.code == .setupRefused {
         // The leader has taken a step in the same moment.
       }
     }

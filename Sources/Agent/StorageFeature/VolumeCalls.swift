@@ -42,7 +42,7 @@ package struct VolumeCalls: FeatureOperation {
 
   /// - Parameter volume: the only one to measure; nil for all, and the trash.
   func inventory(of volume: String?, on member: Member) async throws -> VolumeInventory {
-    let route = volume.map { API.volumeInventory.query("volume=\(percentEncoded($0))") }
+    let route = volume.map { API.volumeInventory.with(.volume, $0) }
     let timeout = Duration.seconds([nil, VolumeInventory.onlyNames].contains(volume) ? 8 : 620)
     let inventory = try await agent.call(route ?? API.volumeInventory, at: member, timeout: timeout)
     {

@@ -53,16 +53,18 @@ struct VolumeReceiving: FeatureOperation {
           way.snapshot ?? "", from: existingRepository(of: way.original ?? folder.volume))
         continue
       }
-      let query = "volume=\(percentEncoded(folder.volume))"
       try await folder.receive { since, pass, pipe in
-        let route = API.volumeChanges.query("\(query)&since=\(since)&pass=\(pass)")
+        let route = API.volumeChanges.with(.volume, folder.volume).with(.since, since).with(
+          .pass, pass)
         do { try await pull(route, from: source, into: pipe) } catch
           where error.exitStatus == .unreachable
         {
           throw await senderError(of: route, at: source) ?? error
         }
       }
-      if isLast { try await folder.verify { try await digest(query + "&aliases=no", at: source) } }
+      guard isLast else { continue }
+      let route = API.volumeDigest.with(.volume, folder.volume).with(.countsAliases, false)
+      try await folder.verify { try await digest(route, at: source) }
     }
   }
 
@@ -80,11 +82,12 @@ struct VolumeReceiving: FeatureOperation {
         try await folders.restore(
           volume, from: existingRepository(of: volume), snapshot: snapshot, confirm: confirm)
       } else if let source = way.source?.node?.preferring(settings.peers) {
-        let query = "volume=\(percentEncoded(volume))"
+        let content = API.volumeContent.with(.volume, volume)
         try await folders.receive(
           volume,
-          archive: { try await pull(API.volumeContent.query(query), from: source, into: $0) },
-          digest: { try await digest(query, at: source) }, confirm: confirm)
+          archive: { try await pull(content, from: source, into: $0) },
+          digest: { try await digest(API.volumeDigest.with(.volume, volume), at: source) },
+          confirm: confirm)
       } else if try await !folders.has(volume) {
         throw Failure("it lacks the folder")
       }
@@ -160,14 +163,14 @@ struct VolumeReceiving: FeatureOperation {
       }
       return nil
     } catch {
-      return (error as? APIError)?.code == VolumeSending.unsent ? error : nil
+      return (error as? APIError)?.code == .volumeUnsent ? error : nil
     }
   }
 
-  private func digest(_ query: String, at source: NodeAddress) async throws -> String {
+  private func digest(_ route: API.Get<String>, at source: NodeAddress) async throws -> String {
     try await whileBusy {
       try await agent.call(
-        API.volumeDigest.query(query), at: source, timeout: ProgramOptions.longest)
+        route, at: source, timeout: ProgramOptions.longest)
     }
   }
 
@@ -184,7 +187,7 @@ struct VolumeReceiving: FeatureOperation {
   private func whileBusy<Value>(_ work: () async throws -> Value) async throws -> Value {
     while true {
       do { return try await work() } catch let error as APIError
-        where error.code == VolumeSending.busy
+        where error.code == .volumeBusy
       {
         try await Task.sleep(for: .milliseconds(100))
       }

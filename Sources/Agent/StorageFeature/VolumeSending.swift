@@ -8,11 +8,6 @@ import Volumes
 
 /// The part of the node that has a volume in a move. It answers only the node that gets it.
 struct VolumeSending: FeatureOperation {
-  /// The code of the answer that pods still have the volume mounted.
-  static let busy = "volume-busy"
-
-  /// The code of the answer that says why a pass has broken off.
-  static let unsent = "volume-unsent"
   /// The last pass of each volume that has failed. A stream has no place for its error, so the
   /// receiver asks for the same pass again, and gets this.
   private static let failures = Shared<[String: (pass: UInt64, reason: String)]>([:])
@@ -26,11 +21,11 @@ struct VolumeSending: FeatureOperation {
   func changes(_ call: any RouteCall<Nothing>) async throws -> StreamedAnswer {
     let (volume, way) = try await sendable(call)
     let folder = try TransferFolder(of: volume, in: way.group ?? 0, folders)
-    let since = try call.number("since")
-    let pass = try call.number("pass")
+    let since = try call.query.number(.since) ?? 0
+    let pass = try call.query.number(.pass) ?? 0
     if let failure = Self.failures.value[volume], failure.pass == pass {
       throw APIError(
-        "\(settings.name) cannot send it: \(failure.reason)", code: Self.unsent, .failed)
+        "\(settings.name) cannot send it: \(failure.reason)", code: .volumeUnsent, .failed)
     }
     return answer(about: volume) { body in
       do {
@@ -50,7 +45,7 @@ struct VolumeSending: FeatureOperation {
   func digest(_ call: any RouteCall<Nothing>) async throws -> String {
     let (volume, way) = try await sendable(call)
     let digest = try await folders.digest(
-      of: volume, readsContent: way.group == nil, countsAliases: call.text("aliases") != "no")
+      of: volume, readsContent: way.group == nil, countsAliases: call.query[.countsAliases] ?? true)
     // No pod may have mounted it meanwhile.
     _ = try await sendable(call)
     return digest
@@ -77,11 +72,11 @@ struct VolumeSending: FeatureOperation {
   private func sendable(_ call: any RouteCall<Nothing>) async throws -> (
     volume: String, way: VolumePlace.Way
   ) {
-    let volume = call.text("volume") ?? ""
+    let volume = call.query[.volume] ?? ""
     _ = try folders.path(of: volume)
     let place: VolumePlace
     do { place = try await agent.place(of: volume) } catch  where error.exitStatus.mayPass {
-      throw APIError("no leader answers", code: Self.busy, .timedOut)
+      throw APIError("no leader answers", code: .volumeBusy, .timedOut)
     }
     guard let way = place.way, try way.receiver == call.key.description,
       let source = way.source?.node, source.key == agent.key
@@ -95,7 +90,8 @@ struct VolumeSending: FeatureOperation {
     let deadline = Deadline(after: .seconds(5))
     while try await !PodPause().users(of: [volume]).isEmpty {
       guard !deadline.hasPassed else {
-        throw APIError("a pod on \(settings.name) still has it mounted", code: Self.busy, .timedOut)
+        throw APIError(
+          "a pod on \(settings.name) still has it mounted", code: .volumeBusy, .timedOut)
       }
       try await Task.sleep(for: .milliseconds(50))
     }

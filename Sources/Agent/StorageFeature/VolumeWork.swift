@@ -110,7 +110,7 @@ struct VolumeWork: FeatureOperation {
 extension NodeAccess {
   /// Returns what a confirmed log says about a volume.
   func place(of volume: String) async throws -> VolumePlace {
-    try await askControlPlane(API.volumePlace.query("volume=\(percentEncoded(volume))")) {
+    try await askControlPlane(API.volumePlace.with(.volume, volume)) {
       var place = VolumePlace(of: volume, in: try await confirmed(to: "look a volume up").cluster)
       let rows = await VolumeQueries(self).known?.volumes
       place.isOptedOut = rows?.first { $0.volume == volume }?.isOptedOut

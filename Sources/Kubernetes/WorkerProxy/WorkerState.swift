@@ -38,7 +38,7 @@ package struct WorkerState: Equatable {
   /// Returns whether an error should be ignored because it comes from a former server, which may
   /// have left the cluster and not know this node.
   package func canIgnore(_ server: Server, _ error: APIError) -> Bool {
-    error.code != "departed" && !list.servers.contains { $0.key == server.key }
+    error.code != .departed && !list.servers.contains { $0.key == server.key }
   }
 
   /// Returns whether the key is or was that of a control-plane node.

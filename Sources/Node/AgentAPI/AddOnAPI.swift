@@ -35,7 +35,9 @@ package struct RangeTable: Equatable, Sendable {
   }
 
   /// Asks for what has changed since this table.
-  package var query: String { "incarnation=\(version.first ?? 0)&after=\(version.last ?? 0)" }
+  package var requestForChanges: API.Get<RangeTable?> {
+    API.ranges.with(.incarnation, version.first ?? 0).with(.after, version.last ?? 0)
+  }
 }
 
 extension RangeTable: Codable {

@@ -11,11 +11,11 @@ package struct APIError: Codable, Error, Sendable, CustomStringConvertible {
   /// What was requested, why it failed and what to do next.
   package var error: String
   /// A stable identifier for scripts.
-  package var code: String
+  package var code: ErrorCode
   /// The exit code of the command line.
   package var exitCode: ExitStatus
 
-  package init(_ error: String, code: String, _ exitCode: ExitStatus) {
+  package init(_ error: String, code: ErrorCode, _ exitCode: ExitStatus) {
     self.error = error
     self.code = code
     self.exitCode = exitCode
@@ -25,9 +25,10 @@ package struct APIError: Codable, Error, Sendable, CustomStringConvertible {
   package init(describing error: any Error) {
     switch error {
     case let error as APIError: self = error
-    case let refusal as Refusal: self.init(refusal.message, code: refusal.code, refusal.exitCode)
-    case let failure as Failure: self.init(failure.message, code: "failed", failure.exitCode)
-    default: self.init("\(error)", code: "failed", .failed)
+    case let refusal as Refusal:
+      self.init(refusal.message, code: ErrorCode(rawValue: refusal.code), refusal.exitCode)
+    case let failure as Failure: self.init(failure.message, code: .failed, failure.exitCode)
+    default: self.init("\(error)", code: .failed, .failed)
     }
   }
 

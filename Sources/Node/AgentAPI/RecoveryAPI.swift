@@ -106,7 +106,7 @@ extension LocalClient {
       var next: String?
     }
     let answer = try await call(
-      API.status.query("format=json"), as: Answer.self, timeout: .seconds(10))
+      API.status.with(.format, "json"), as: Answer.self, timeout: .seconds(10))
     return answer.standstill.map { ($0, answer.next ?? "") }
   }
 
@@ -121,7 +121,7 @@ extension LocalClient {
   package func hasLeader() async -> Bool? {
     struct Answer: Decodable { var leader: String? }
     let status = try? await call(
-      API.status.query("format=json"), as: Answer.self, timeout: .seconds(10))
+      API.status.with(.format, "json"), as: Answer.self, timeout: .seconds(10))
     return status.map { $0.leader != nil }
   }
 }

@@ -1,6 +1,6 @@
 package import NIOHTTP1
 import Platform
-import Projections
+package import Projections
 
 /// Who may call a route. Whoever can open the admin socket, root and the agent's owner, may call
 /// all routes there that need no key.
@@ -52,11 +52,23 @@ package struct Route<Body: Codable & Sendable, Answer: Codable & Sendable>: Send
     return request
   }
 
-  /// Returns the request with more of a query, like `format=json&own=1`.
-  package func query(_ text: String) -> Self {
+  /// Returns the request with a parameter in its query, unless the value is nil.
+  package func with<Value>(_ parameter: Parameter<Value>, _ value: Value?) -> Self {
+    guard let value else { return self }
     var request = self
-    request.parameters.append(text)
+    request.parameters.append("\(parameter.name)=\(percentEncoded(parameter.write(value)))")
     return request
+  }
+
+  /// Returns the request with a flag in its query, if the condition holds.
+  package func with(_ flag: Parameter<Bool>, if condition: Bool = true) -> Self {
+    with(flag, condition ? true : nil)
+  }
+
+  /// Returns a request for text that fits a screen. Older agents ignore that.
+  package func fitting(_ screen: Screen) -> Self {
+    guard let width = screen.width else { return self }
+    return with(.columns, UInt64(clamping: width)).with(.colour, if: screen.isColoured)
   }
 
   /// Returns the request with a value for the variable in its path.
@@ -83,12 +95,5 @@ package struct Route<Body: Codable & Sendable, Answer: Codable & Sendable>: Send
       if type == String.self { String(decoding: bytes, as: UTF8.self) } else if type == [UInt8].self
       { bytes } else if type == Nothing.self { Nothing() } else { nil }
     return try plain.flatMap { $0 as? Value } ?? JSON.decode(type, bytes)
-  }
-}
-
-extension Screen {
-  /// The parameters that ask an agent for text for this screen. Older agents ignore them.
-  package var query: String {
-    width.map { "&columns=\($0)" + (isColoured ? "&colour=1" : "") } ?? ""
   }
 }

@@ -245,11 +245,11 @@ extension HookRunner {
       guard isRunning else {
         throw APIError(
           "\(standing), but its agent is stopping; its hooks run when it is back",
-          code: "stopping", .timedOut)
+          code: .stopping, .timedOut)
       }
       if let unreadable = state.withLock({ $0.unreadable }) {
         throw APIError(
-          "\(standing), but its hooks wait: \(unreadable)", code: "hook-failed", .failed)
+          "\(standing), but its hooks wait: \(unreadable)", code: .hookFailed, .failed)
       }
       guard let ledger else { return }
       let isStored = ledger.beside.contains { $0.hook == hook && $0.isAboutSelf }
@@ -265,7 +265,7 @@ extension HookRunner {
         if failure.index == index, failure.hook != hook, !isStored { return }
         throw APIError(
           "\(standing), but \(failure.sentence(now: .now)). What it printed is in the agent's log; "
-            + "`muster status` and `muster doctor` show when it has succeeded", code: "hook-failed",
+            + "`muster status` and `muster doctor` show when it has succeeded", code: .hookFailed,
           .failed)
       }
       try await Task.sleep(for: .milliseconds(30))

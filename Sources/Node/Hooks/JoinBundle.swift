@@ -122,7 +122,7 @@ package struct JoinBundle: Sendable {
   private static func octal(_ mode: UInt32) -> String { String(mode & 0o777, radix: 8) }
 
   private static func refusal(_ path: String, _ why: String) -> APIError {
-    APIError("\(path), which joiners are to be given, \(why)", code: "bundle", .failed)
+    APIError("\(path), which joiners are to be given, \(why)", code: .bundle, .failed)
   }
 
   /// Returns why the text is not a safe relative path; nil if it is one.

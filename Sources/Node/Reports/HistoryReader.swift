@@ -2,9 +2,9 @@
 // agent, or an exported file. A running agent is only asked how far its log is applied.
 
 package import AgentAPI
+package import EventHistory
 package import EventLog
 import FoundationEssentials
-package import EventHistory
 package import Membership
 package import NodeFiles
 package import Platform
@@ -88,7 +88,8 @@ package struct HistoryReader: Sendable {
     guard let damage = found.damage else { return nil }
     LogReading.reportDamage(of: path)
     return HistoryReader(
-      history: EventHistory(try DamagedSource(path, through: found.intactThrough, name: name)), log: nil,
+      history: EventHistory(try DamagedSource(path, through: found.intactThrough, name: name)),
+      log: nil,
       directory: directory, position: nil, damage: damage)
   }
 
@@ -216,7 +217,7 @@ package struct HistoryReader: Sendable {
     guard let directory, position != nil else { return nil }
     // An agent that fails or is late gives no status either.
     return try? await LocalClient(directory).call(
-      API.status.query("format=json"), as: AgentStatus.self, timeout: .seconds(3))
+      API.status.with(.format, "json"), as: AgentStatus.self, timeout: .seconds(3))
   }
 
   /// Returns the reachable and the unreachable nodes, the voters that do not count, and the name
@@ -236,14 +237,14 @@ package struct HistoryReader: Sendable {
   /// Returns the claims whose data is on a node; none if no agent runs.
   package func claims(on node: String) async throws -> [String] {
     guard let directory, position != nil else { return [] }
-    let route = API.claims.query("node=\(percentEncoded(node))")
+    let route = API.claims.with(.node, node)
     return try await LocalClient(directory).call(route, timeout: .seconds(3))
   }
 
   /// Returns what the loss of a node costs of its volumes; nil if it has none, or no agent runs.
   package func stake(on node: String) async -> String? {
     guard let directory, position != nil else { return nil }
-    let route = API.volumeStake.query("node=\(percentEncoded(node))")
+    let route = API.volumeStake.with(.node, node)
     do {
       let sentence = try await LocalClient(directory).call(route, timeout: .seconds(3))
       return sentence.isEmpty ? nil : sentence
@@ -256,7 +257,7 @@ package struct HistoryReader: Sendable {
   /// - Parameter verb: `leave`, `remove` or `reboot`.
   package func drainWarnings(_ verb: String, of node: String) async -> [String] {
     guard let directory, position != nil else { return [] }
-    let route = API.drainPlan.query("suppose=\(verb)&node=\(percentEncoded(node))")
+    let route = API.drainPlan.with(.suppose, verb).with(.node, node)
     do { return try await LocalClient(directory).call(route, timeout: .seconds(5)) } catch {
       return ["the agent does not say what becomes of the pods on \(node): \(error)"]
     }
@@ -287,7 +288,7 @@ package struct HistoryReader: Sendable {
     let client = LocalClient(directory)
     var reports: [SupportBundle.AgentAnswer] = []
     // A bundle is most needed when the agent fails, so it takes the reports that it can get.
-    if let status = try? await client.call(API.status.query("format=pretty"), timeout: .seconds(3))
+    if let status = try? await client.call(API.status.with(.format, "pretty"), timeout: .seconds(3))
     {
       reports.append(report("status", "muster status", status))
     }

@@ -3,8 +3,8 @@
 
 package import AgentAPI
 package import DatastoreCopy
-import EventLog
 import EventHistory
+import EventLog
 import Membership
 package import NodeFiles
 import Platform
@@ -82,7 +82,7 @@ package struct ClusterBackup {
 
   /// Waits until this node has all committed events. Returns false if no leader confirms that.
   private static func confirmEvents(_ directory: DataDirectory) async -> Bool {
-    let route = API.status.query("format=short&consistent=1&timeout=10")
+    let route = API.status.with(.format, "short").with(.consistent).with(.timeout, .seconds(10))
     return (try? await LocalClient(directory).call(route)) != nil
   }
 

@@ -5,9 +5,9 @@
 
 import AgentAPI
 import Certificates
+import EventHistory
 import EventLog
 import Glibc
-import EventHistory
 import Hooks
 import Membership
 import NIOCore
@@ -199,7 +199,7 @@ struct DoctorFactCollector: Sendable {
     do {
       return (
         try await LocalClient(directory).call(
-          API.status.query("format=json"), as: DoctorFacts.ReportedStatus.self,
+          API.status.with(.format, "json"), as: DoctorFacts.ReportedStatus.self,
           timeout: .milliseconds(2500)), true
       )
     } catch is APIError {
@@ -337,7 +337,7 @@ struct DoctorFactCollector: Sendable {
       let bytes = try await client.send(route, to: target.address, timeout: .milliseconds(1500))
       return .answer(
         bytes, pending: own?.pending, asked: asked, answered: Timestamp.now.milliseconds)
-    } catch let error as APIError where error.code == "departed" {
+    } catch let error as APIError where error.code == .departed {
       return .departed(error.error)
     } catch {
       return .problem("\(error)")

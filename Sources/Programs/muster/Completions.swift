@@ -58,6 +58,6 @@ private struct TypedLine {
     let client = LocalClient(DataDirectory(typed ?? LocalAgent.defaultPath))
     // A completion must not print errors. Without an answer, it offers nothing.
     return try? await client.call(
-      route.query("format=json"), as: Listing.self, timeout: .seconds(3))
+      route.with(.format, "json"), as: Listing.self, timeout: .seconds(3))
   }
 }

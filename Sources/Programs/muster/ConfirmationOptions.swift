@@ -89,11 +89,9 @@ struct ConfirmationOptions: ParsableArguments {
   private static func preview(
     _ verb: String, _ target: String?, _ force: Bool?, _ agent: LocalAgent, timeout: Duration
   ) async throws -> Preview {
-    let query =
-      (target.map { "&node=\(percentEncoded($0))" } ?? "")
-      + (force.map { "&force=\($0 ? 1 : 0)" } ?? "")
+    let route = API.whatIf.with(.suppose, verb).with(.node, target).with(.force, force)
     let answer = try await agent.client.call(
-      API.whatIf.query("suppose=\(verb)\(query)&format=json"), as: [UInt8].self, timeout: timeout)
+      route.with(.format, "json"), as: [UInt8].self, timeout: timeout)
     return try Preview(answer: answer, subject: target ?? "this node")
   }
 

@@ -36,7 +36,9 @@ struct DatastoreCommand: AsyncParsableCommand {
     @OptionGroup var output: OutputOptions
 
     func run() async throws {
-      Terminal.out(try await agent.client.call(API.datastore.query(output.query), as: String.self))
+      Terminal.out(
+        try await agent.client.call(
+          API.datastore.with(.format, output.format.rawValue), as: String.self))
     }
   }
 
@@ -97,7 +99,7 @@ struct DatastoreCommand: AsyncParsableCommand {
     private func servedURLs() async throws -> [String] {
       let deadline = Deadline(after: .seconds(10))
       while true {
-        do { return try await agent.client.call(API.datastore.query("own=1")).urls } catch {
+        do { return try await agent.client.call(API.datastore.with(.own)).urls } catch {
           let isStarting =
             error is NotRunning && ProcFiles.process(holding: agent.directory.lock) != nil
           guard isStarting, !deadline.hasPassed else { return [] }

@@ -4,8 +4,8 @@ import AgentAPI
 import ArgumentParser
 import Components
 import DatastoreCopy
-import Glibc
 import EventHistory
+import Glibc
 import Membership
 import NodeChanges
 import NodeFiles
@@ -179,7 +179,7 @@ struct CopyDatastore: AsyncParsableCommand {
     let address = ServerAddress(from, authority: cacert, certificate: cert, key: key)
     let source = try await RemoteDatastore.connect(to: address)
     let target = try await agent.datastore(taking: 0, replacing: force)
-    let own = try await agent.client.call(API.datastore.query("own=1"))
+    let own = try await agent.client.call(API.datastore.with(.own))
     Terminal.note("reading \(from)")
     let copied = try await DatastoreMigration.run(
       from: source, to: target, keepingIn: agent.directory, limit: own.limitBytes ?? .max,
@@ -238,7 +238,7 @@ extension LocalAgent {
       if attempt > 0 { try await Task.sleep(for: .milliseconds(500)) }
       let answer: DatastoreAnswer
       do {
-        answer = try await client.call(API.datastore.query("own=1"))
+        answer = try await client.call(API.datastore.with(.own))
       } catch let error as NotRunning {
         guard directory.hasContent(directory.datastore) else { throw error }
         return .files(.noAgent)
@@ -268,7 +268,7 @@ extension LocalAgent {
   fileprivate func datastore(
     taking size: Int? = nil, replacing replacesKeys: Bool = false
   ) async throws -> RemoteDatastore {
-    var answer = try await client.call(API.datastore.query("own=1"))
+    var answer = try await client.call(API.datastore.with(.own))
     if let excess = SizeExcess(size: size ?? 0, limit: answer.limitBytes ?? .max) {
       throw excess.failure
     }

@@ -139,7 +139,7 @@ struct Events: AsyncParsableCommand {
       var applied: UInt64?
       do {
         let position = try await client.call(
-          API.log.query("after=\(last)&wait=30"), timeout: .seconds(40))
+          API.log.with(.after, last).with(.wait, 30), timeout: .seconds(40))
         guard position.cluster == reader.history.source.cluster.description else {
           Terminal.note(
             "this node is in another cluster now (\(position.cluster)); the history of "

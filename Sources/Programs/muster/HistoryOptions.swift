@@ -63,9 +63,6 @@ struct OutputOptions: ParsableArguments {
   @Option(name: formatNames(), help: "How to print it.")
   var format = Format.pretty
 
-  /// The query that asks the agent for this format.
-  var query: String { "format=\(format.rawValue)" }
-
   func print(_ text: @autoclosure () -> String, _ document: @autoclosure () -> JSONValue) {
     switch format {
     case .pretty: Terminal.out(text())

@@ -2,8 +2,8 @@ import AgentAPI
 import ArgumentParser
 import Components
 import Distribution
-import Glibc
 import EventHistory
+import Glibc
 import Membership
 import NodeFiles
 import NodeOptions
@@ -158,7 +158,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
     var patience: Deadline?
     var state = ""
     while !deadline.hasPassed {
-      let answer = try await agent.client.call(API.components.query("brief=1"))
+      let answer = try await agent.client.call(API.components.with(.brief))
       if answer.components.contains(where: { $0.state == .stopped }) {
         try await KubernetesCommand.request(.start, of: agent)
         continue
@@ -175,7 +175,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       }
       state = answer.components.first { $0.state != .ready }.map { "\($0.name) is not ready" } ?? ""
       if state.isEmpty, answer.version != nil {
-        let list = try await agent.client.call(API.nodes.query("format=json"), as: NodeList.self)
+        let list = try await agent.client.call(API.nodes.with(.format, "json"), as: NodeList.self)
         let own = list.nodes.first { $0.name == name }
         if own?.status != "Ready" {
           state = own?.reason ?? "the Node is not Ready"

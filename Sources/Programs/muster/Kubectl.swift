@@ -46,7 +46,7 @@ struct Kubectl: AsyncParsableCommand {
         "kubectl is not installed (it is not in PATH); without it only this is answered: "
           + "muster kubectl get nodes [-o wide]")
     }
-    Terminal.out(try await LocalClient(directory).call(API.nodes.query("format=\(format)")))
+    Terminal.out(try await LocalClient(directory).call(API.nodes.with(.format, format)))
   }
 
   private static func runInPast(_ program: ClientProgram, at moment: ObjectMoment) async throws {

@@ -190,7 +190,7 @@ struct KubernetesCommand: AsyncParsableCommand {
     var component: Component
 
     func run() async throws {
-      let list = try await agent.client.call(API.flags.query("component=\(component.rawValue)"))
+      let list = try await agent.client.call(API.flags.with(.component, component.rawValue))
       let rows = list.flags.map { [$0.origin, escapedForDisplay($0.flag)] }
       let table = TextTable(header: ["ORIGIN", "FLAG"], rows: rows)
       Terminal.out(try Rendering.text(list, pretty: table.render(), format: output.format.rawValue))

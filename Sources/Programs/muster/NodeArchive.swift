@@ -44,7 +44,7 @@ struct NodeArchive {
     var report = ArchiveReport()
     do {
       var route = API.updateArchive
-      if let damaged { route = route.query("damaged=\(percentEncoded(damaged.name))") }
+      if let damaged { route = route.with(.damagedFile, damaged.name) }
       report = try await LocalClient(directory).call(route)
     } catch is NotRunning {
       report.problem = "the agent does not run"

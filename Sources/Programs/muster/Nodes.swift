@@ -56,7 +56,7 @@ struct Nodes: AsyncParsableCommand {
     let name = format == .pretty ? "table" : format.rawValue
     // Rows that come later must match the header, so no column is fitted.
     let screen = watch ? Screen.pipe : Terminal.screen
-    return try await origin.agent.client.call(API.nodes.query("format=\(name)\(screen.query)"))
+    return try await origin.agent.client.call(API.nodes.with(.format, name).fitting(screen))
   }
 
   /// Returns each row, with the cells that do not change with time alone: name, status, roles,

@@ -29,7 +29,9 @@ struct PolicyCommand: AsyncParsableCommand {
     @OptionGroup var output: OutputOptions
 
     func run() async throws {
-      Terminal.out(try await agent.client.call(API.policy.query(output.query), as: String.self))
+      Terminal.out(
+        try await agent.client.call(
+          API.policy.with(.format, output.format.rawValue), as: String.self))
     }
   }
 
@@ -99,7 +101,7 @@ struct PolicyCommand: AsyncParsableCommand {
     private func warning(about limit: UInt32?) async -> String? {
       // The warning is only advice, so an unknown size does not fail the command.
       guard let limit,
-        let own = try? await agent.client.call(API.datastore.query("own=1")),
+        let own = try? await agent.client.call(API.datastore.with(.own)),
         let used = own.usedBytes, used > Int(limit) << 20
       else { return nil }
       return "the datastore has \(used >> 20) MiB, so with this limit it takes no writes"
@@ -107,7 +109,7 @@ struct PolicyCommand: AsyncParsableCommand {
 
     /// An agent or a leader of release 0.2.0 drops the setting, and reports success.
     private func requireLimit(_ size: UInt32) async throws {
-      let policy = try await agent.client.call(API.policy.query("format=json"))
+      let policy = try await agent.client.call(API.policy.with(.format, "json"))
       guard policy.datastoreLimitMebibytes != size else { return }
       throw Failure(
         "the limit is not \(value) on this node. The agents of all control-plane nodes must run "

@@ -18,11 +18,11 @@ struct ProbeWait {
     var hasSpoken = false
     while !deadline.hasPassed {
       let answer: ComponentsAnswer
-      do { answer = try await agent.client.call(API.components.query("brief=1")) } catch let error
+      do { answer = try await agent.client.call(API.components.with(.brief)) } catch let error
         as APIError
       {
         // Any other refusal says that muster runs no Kubernetes here.
-        guard error.code == "starting" else { return nil }
+        guard error.code == .starting else { return nil }
         try await Task.sleep(for: .milliseconds(250))
         continue
       }

@@ -1,7 +1,7 @@
 import AgentAPI
 import DatastoreCopy
-import FoundationEssentials
 import EventHistory
+import FoundationEssentials
 import Membership
 import NodeFiles
 import Platform
@@ -57,7 +57,7 @@ struct SharedToken {
     if node?.joinedBy == string.digest { return string }
     let proof = InvitationProof(Digest(secret: secret))
     let answer = try await ServerWait.answer(
-      API.invitationProof.query("id=\(proof.id)"), of: string.address, until: deadline)
+      API.invitationProof.with(.id, proof.id), of: string.address, until: deadline)
     guard let check = proof.check(in: answer) else {
       throw Failure(
         "cannot join: \(address) does not know the token; nothing was sent to it", .identity)

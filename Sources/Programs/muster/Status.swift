@@ -67,7 +67,7 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
     }
     if waitAvailable { try await waitUntilAvailable() }
     do {
-      show(waitReady ? try await answerWhenReady() : try await answer("", timeout: .seconds(30)))
+      show(waitReady ? try await answerWhenReady() : try await answer(timeout: .seconds(30)))
     } catch let error as NotRunning {
       show(notRunning(error))
       throw ExitCode.failure
@@ -87,13 +87,13 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
     isatty(STDOUT_FILENO) == 1 && (format == .pretty || format == .short)
   }
 
-  private func answer(_ more: String, timeout: Duration) async throws -> String {
+  private func answer(waitSeconds: UInt64? = nil, timeout: Duration) async throws -> String {
     let limit = self.timeout.flatMap { $0 == 0 ? nil : $0 } ?? 10
-    let query =
-      "format=\(format.rawValue)\(consistent ? "&consistent=1&timeout=\(limit)" : "")"
-      + (isInteractive ? "&outage=1" + Terminal.screen.query : "")
+    var route = API.status.with(.format, format.rawValue)
+    if consistent { route = route.with(.consistent).with(.timeout, .seconds(limit)) }
+    if isInteractive { route = route.with(.outage).fitting(Terminal.screen) }
     return try await agent.client.call(
-      API.status.query(query + more), timeout: timeout + .seconds(consistent ? limit : 0))
+      route.with(.wait, waitSeconds), timeout: timeout + .seconds(consistent ? limit : 0))
   }
 
   /// Retries until an agent is ready to answer or the time is over.
@@ -109,7 +109,7 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
       let left = end.map { max($0.remaining, .seconds(1)) } ?? .seconds(60)
       do {
         let wait = left.components.seconds
-        return try await answer("&wait=\(wait)", timeout: .seconds(wait + 10))
+        return try await answer(waitSeconds: UInt64(clamping: wait), timeout: .seconds(wait + 10))
       } catch {
         let mayPass = error is NotRunning || (error as? APIError)?.exitCode == .timedOut
         guard mayPass, end?.hasPassed != true else {
@@ -142,11 +142,11 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
   private func availabilityObstacle() async throws -> String? {
     do {
       let answer = try await agent.client.call(
-        API.status.query("format=json"), as: AvailabilityAnswer.self, timeout: .seconds(10))
+        API.status.with(.format, "json"), as: AvailabilityAnswer.self, timeout: .seconds(10))
       if let obstacle = answer.obstacle { return obstacle }
       do {
         let components = try await agent.client.call(
-          API.components.query("brief=1"), timeout: .seconds(10))
+          API.components.with(.brief), timeout: .seconds(10))
         return components.apiserverObstacle
       } catch let error as APIError where error.exitCode != .timedOut {
         // The agent runs no Kubernetes.

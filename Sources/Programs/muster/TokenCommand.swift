@@ -28,7 +28,7 @@ struct TokenCommand: AsyncParsableCommand {
         return Terminal.out(try reader.tokens(moment.state(reader), format: format.rawValue))
       }
       Terminal.out(
-        try await origin.agent.client.call(API.tokens.query("format=\(format.rawValue)")))
+        try await origin.agent.client.call(API.tokens.with(.format, format.rawValue)))
     }
   }
 
@@ -50,7 +50,7 @@ struct TokenCommand: AsyncParsableCommand {
 
     func run() async throws {
       let appended = try await agent.client.append(
-        API.revoke.of(id).query("command=\(CommandID.generate())"), timeout: patience.duration)
+        API.revoke.of(id).with(.command, CommandID.generate()), timeout: patience.duration)
       Terminal.out("token \(id) was revoked at index \(appended.last).\n")
     }
   }

@@ -58,8 +58,8 @@ struct UndoSurvey {
     var plan = try UndoPlan(for: target.key, facts, onlyClaims: onlyClaims)
     var places: [String: String] = [:]
     for (volume, node) in plan.volumes {
-      let query = "volume=\(percentEncoded(volume))&node=\(percentEncoded(node))"
-      places[volume] = try await agent.client.call(API.volumeTrace.query(query))
+      let route = API.volumeTrace.with(.volume, volume).with(.node, node)
+      places[volume] = try await agent.client.call(route)
       guard places[volume] == "" else { continue }
       let home = cluster.setup.volumes.placements[volume]?.value.node ?? node
       facts.lostVolumes[volume] =

@@ -115,8 +115,8 @@ struct UserCommand: AsyncParsableCommand {
     var reason = ""
 
     func run() async throws {
-      let query = "name=\(percentEncoded(name))&reason=\(percentEncoded(reason))"
-      Terminal.out(try await agent.client.call(API.revokeUser.query(query), timeout: .seconds(30)))
+      let route = API.revokeUser.with(.name, name).with(.reason, reason)
+      Terminal.out(try await agent.client.call(route, timeout: .seconds(30)))
     }
   }
 }

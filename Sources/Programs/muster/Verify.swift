@@ -55,7 +55,7 @@ struct Verify: AsyncParsableCommand {
     }
     if cluster {
       let answer = try await origin.agent.client.call(
-        API.replicas.query("verify=true"), timeout: .seconds(140))
+        API.replicas.with(.verify, true), timeout: .seconds(140))
       examination.add(answer.comparison.historyCheck)
       if let check = answer.comparison.viewsCheck { examination.add(check) }
       if let check = answer.comparison.chainsCheck { examination.add(check) }

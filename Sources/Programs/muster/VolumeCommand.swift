@@ -47,7 +47,7 @@ struct VolumeCommand: AsyncParsableCommand {
 
     func run() async throws {
       var route = API.volumeList
-      if let claim { route = route.query("claim=\(percentEncoded(fullName(claim)))") }
+      if let claim { route = route.with(.claim, fullName(claim)) }
       let list = try await agent.client.call(route, timeout: .seconds(120))
       Terminal.out(try Rendering.text(list, pretty: list.pretty, format: output.format.rawValue))
     }

@@ -47,8 +47,8 @@ struct WhyCommand: AsyncParsableCommand {
   }
 
   private func explainConnection(to target: String) async throws {
-    let query = "from=\(percentEncoded(question))&to=\(percentEncoded(target))"
-    let verdict = try await origin.agent.client.call(API.policyVerdict.query(query))
+    let route = API.policyVerdict.with(.source, question).with(.destination, target)
+    let verdict = try await origin.agent.client.call(route)
     Terminal.out(try Rendering.text(verdict, pretty: verdict.text, format: output.format.rawValue))
   }
 

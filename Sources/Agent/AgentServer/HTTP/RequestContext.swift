@@ -85,11 +85,11 @@ enum AgentResponse {
     let described: APIError =
       switch error {
       case let error as HTTPError:
-        APIError(error.body ?? "\(error.status)", code: "http", .usage)
+        APIError(error.body ?? "\(error.status)", code: .http, .usage)
       case let error as NIOTooManyBytesError:
         APIError(
           "the request is larger than \(error.maxBytes.map(String.init) ?? "that") bytes",
-          code: "http", .usage)
+          code: .http, .usage)
       default: APIError(describing: error)
       }
     let status: HTTPResponse.Status =
@@ -97,7 +97,7 @@ enum AgentResponse {
       case .usage: .badRequest
       case .dangerous: .conflict
       case .unreachable, .timedOut: .serviceUnavailable
-      case .refused: described.code == "node-unknown" ? .notFound : .forbidden
+      case .refused: described.code == .nodeUnknown ? .notFound : .forbidden
       default: .internalServerError
       }
     let body = (try? JSON.encode(described)) ?? []

@@ -68,7 +68,7 @@ extension Routes {
         let question = try Membership.Request(decoding: try await call.bytes)
         let node = try agent.controlPlane("decide")
         guard let result = await node.driver.withReplica({ $0.forecast(question) }) else {
-          throw APIError("this node does not lead", code: "no-leader", .timedOut)
+          throw APIError("this node does not lead", code: .noLeader, .timedOut)
         }
         return Forecast(result)
       },
@@ -94,7 +94,7 @@ extension Routes {
     [
       answer(API.backup) { _ in
         guard let status = await agent.backupStatus(try agent.controlPlane("tell of backups"))
-        else { throw APIError("the log has not arrived yet", code: "no-log", .timedOut) }
+        else { throw APIError("the log has not arrived yet", code: .noLog, .timedOut) }
         return status
       },
       answer(API.recordBackup) {

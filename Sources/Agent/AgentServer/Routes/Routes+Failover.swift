@@ -22,10 +22,11 @@ extension Routes {
       answer(API.grants) { try await FloatingAddresses(agent).grants(of: $0.member.id) },
       answer(API.renew) { try await FloatingAddresses(agent).renew($0.body) },
       answer(API.fitness) { call in
-        guard let host = call.query.text("address").flatMap(AddressPool.host) else {
+        guard let host = call.query[.address].flatMap(AddressPool.host) else {
           throw Failure("the parameter address is no IP address", .usage)
         }
-        return try await FloatingAddresses(agent).fitness(for: host, probes: call.query.flag("probe"))
+        return try await FloatingAddresses(agent).fitness(
+          for: host, probes: call.query.flag(.probe))
       },
       answer(API.ports) { _ in await FloatingAddresses(agent).ownPorts() },
     ]

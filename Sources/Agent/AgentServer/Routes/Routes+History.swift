@@ -2,8 +2,8 @@
 // all replicas have the same history. The commands read the events themselves from the disk.
 
 import AgentAPI
-import EventLog
 import EventHistory
+import EventLog
 import Hooks
 import Membership
 import NIOPosix
@@ -23,9 +23,9 @@ extension Routes {
       },
       answer(API.log) { call in
         let node = try agent.controlPlane("read the log")
-        if let after = try call.query.number("after") {
+        if let after = try call.query.number(.after) {
           await node.applied.wait(
-            above: after, timeout: .seconds(min(try call.query.number("wait") ?? 0, 60)))
+            above: after, timeout: .seconds(min(try call.query.number(.wait) ?? 0, 60)))
           try call.check()
         }
         return LogPosition(
@@ -34,9 +34,9 @@ extension Routes {
       },
       answer(API.digests) { _ in try await digests() },
       answer(API.replica) {
-        try await replica(at: $0.query.number("index"), verifies: $0.query.flag("verify"))
+        try await replica(at: $0.query.number(.index), verifies: $0.query.flag(.verify))
       },
-      answer(API.replicas) { try await replicas(verify: $0.query.flag("verify")) },
+      answer(API.replicas) { try await replicas(verify: $0.query.flag(.verify)) },
     ]
   }
 
@@ -117,7 +117,7 @@ extension Routes {
     _ members: [MemberDirectory.Entry], at index: UInt64?, verify: Bool = false
   ) async -> [ReplicaReply] {
     let own = agent.file.nodeID
-    let route = API.replica.query("verify=\(verify)" + (index.map { "&index=\($0)" } ?? ""))
+    let route = API.replica.with(.verify, verify).with(.index, index)
     @Sendable func reply(of member: MemberDirectory.Entry) async throws -> ReplicaReply {
       if member.id == own {
         let answer = try await replica(at: index, verifies: verify)

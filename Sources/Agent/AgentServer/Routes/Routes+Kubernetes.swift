@@ -28,13 +28,13 @@ extension Routes {
           throw Failure("no control-plane node runs with --kubernetes; set it there", .refused)
         }
         let authority = try KubernetesFiles(agent.directory).authority()
-        let addresses = try furtherAddresses(call.query.text("addresses"), of: member.id, cluster)
+        let addresses = try furtherAddresses(call.query[.addresses], of: member.id, cluster)
         let text = try kind.issue(by: authority, forWorker: record, addresses: addresses, now: .now)
         agent.logger.info("signed the certificate \(kind.rawValue) for \(member.name)")
         return text
       },
       answer(API.skew) { call in
-        guard let release = KubernetesRelease(call.query.text("release") ?? "") else {
+        guard let release = KubernetesRelease(call.query[.release] ?? "") else {
           throw Failure("a release like 1.34.3 is expected", .usage)
         }
         return try await ComponentCluster(agent).skewViolation(
@@ -50,7 +50,7 @@ extension Routes {
           sender.isControlPlane ? alerts : alerts.map { $0.reported(by: sender, podRanges: ranges) }
         agent.board.note(stated, from: id)
       },
-      perform(API.withdraw) { await Drain(agent).setWithdrawn($0.query.flag("on")) },
+      perform(API.withdraw) { await Drain(agent).setWithdrawn($0.query.flag(.on)) },
       answer(API.authority) { call in
         let authority = try KubernetesFiles(agent.directory).authority()
         let key = try call.member.role == .controlPlane ? authority.privateKeyPEM : nil
@@ -86,7 +86,7 @@ extension Routes {
         var answer = await supervisor.answer
         if await supervisor.mayHaveProbes { answer.probes = agent.board.probes }
         agent.board.addFailures(to: &answer, on: agent.settings.name)
-        if call.query.flag("brief") {
+        if call.query.flag(.brief) {
           if case .controlPlane(let node) = agent.mode, let own = agent.file.nodeID {
             answer.isListed = await node.driver.withReplica { $0.cluster.node(own)?.apiserverReady }
           }

@@ -20,7 +20,7 @@ extension Routes {
         }
       },
       answer(API.standing) { call in
-        if let other = call.query.text("of").flatMap({ Digest($0) }) {
+        if let other = call.query[.ofKey] {
           try call.check(.member)
           return try await Admission(agent).membershipStatus(of: other)
         }
@@ -34,14 +34,14 @@ extension Routes {
       answer(API.succession) {
         try ClusterSuccession(agent).handleSuccession(await $0.body, from: $0.key)
       },
-      answer(API.invitationProof) { try await Inviting(agent).proof($0.query.text("id") ?? "") },
+      answer(API.invitationProof) { try await Inviting(agent).proof($0.query[.id] ?? "") },
       perform(API.serverNotice) { call in
         guard case .worker(let worker) = agent.mode else { throw APIError.forbidden }
         try worker.follow(try await call.body, from: call.key)
       },
       answer(API.takeOver) { call in
         try await Handover(agent).takeOver(
-          from: call.query.text("node").flatMap { NodeID($0) }, fetches: call.query.flag("fetch"))
+          from: call.query[.nodeID], fetches: call.query.flag(.fetch))
       },
       answer(API.settingFiles) { _ in try await Handover(agent).settingFiles() },
       answer(API.role) { _ in RoleChanging(agent).roleAnswer() },
@@ -51,7 +51,7 @@ extension Routes {
       },
       // The change is finished also if the caller goes away.
       perform(API.arbiter) { call in
-        try await uncancelled { try await RoleChanging(agent).setArbiter(call.query.flag("on")) }
+        try await uncancelled { try await RoleChanging(agent).setArbiter(call.query.flag(.on)) }
       },
     ]
   }
@@ -66,10 +66,10 @@ extension Routes {
       answer(API.acceptLoss) { _ in try await Recovering(agent).acceptLoss() },
       answer(API.holdings) { try await Recovering(agent).holdings(for: $0.key) },
       perform(API.promise) {
-        try await Recovering(agent).promise($0.query.number("incarnation") ?? 0)
+        try await Recovering(agent).promise($0.query.number(.incarnation) ?? 0)
       },
       answer(API.inviteLostNode) {
-        try await Rejoining(agent).inviteLostNode($0.key, isCheck: $0.query.flag("check"))
+        try await Rejoining(agent).inviteLostNode($0.key, isCheck: $0.query.flag(.onlyCheck))
       },
     ]
   }

@@ -3,9 +3,8 @@
 
 import AgentAPI
 import Certificates
-import HTTPTypes
 import EventHistory
-import ObjectHistoryFeature
+import HTTPTypes
 import Hooks
 import Hummingbird
 import Membership
@@ -14,6 +13,7 @@ import NodeCommands
 import NodeFiles
 import NodeOptions
 import NodeRuntime
+import ObjectHistoryFeature
 import Platform
 import Projections
 
@@ -26,8 +26,8 @@ extension Routes {
       serve(API.pageEvents) { call in
         let node = try agent.controlPlane("show history")
         let after =
-          try call.request.headers[.lastEventID].flatMap { UInt64($0) } ?? call.query.number(
-            "after") ?? 0
+          try call.request.headers[.lastEventID].flatMap { UInt64($0) } ?? call.query.number(.after)
+          ?? 0
         let history = features.lazy.compactMap { $0 as? ObjectHistory }.first
         return PageStream(agent: agent, history: history, node: node, after: after) {
           try call.check()
@@ -50,7 +50,7 @@ extension Routes {
 
   /// Returns the page or a redirect to it.
   private func page(_ call: Call<Nothing>) async throws -> Response {
-    if !isLocal, let key = call.query.text("key") { return try openSession(key, call) }
+    if !isLocal, let key = call.query[.pageKey] { return try openSession(key, call) }
     try call.check(.reader)
     guard call.request.uri.path.hasSuffix("/") else { return PageResponse.redirect() }
     let node = try agent.controlPlane("show history")

@@ -25,7 +25,7 @@ extension Routes {
         return try Configuring(agent).store(Array(buffer: body))
       },
       answer(API.checkRollout) {
-        try await StepTaking(agent).check($0.body, withFiles: $0.query.flag("files"))
+        try await StepTaking(agent).check($0.body, withFiles: $0.query.flag(.withFiles))
       },
       answer(API.takeStep) { try await StepTaking(agent).take($0.body) },
       progress(API.rollOut) { try await RollingOut(agent).run($0, actor: $1, report: $2) },
@@ -38,14 +38,14 @@ extension Routes {
       answer(API.addTeamUser) { try await Administering(agent).add($0.body, actor: $0.actor) },
       answer(API.revokeUser) {
         try await Administering(agent).revoke(
-          user: $0.query.text("name") ?? "", actor: $0.actor, reason: $0.query.text("reason") ?? "")
+          user: $0.query[.name] ?? "", actor: $0.actor, reason: $0.query[.reason] ?? "")
       },
       answer(API.drainPlan) { call in
-        let verb = call.query.text("suppose") ?? ""
-        return await Previewing(agent).drainWarnings(verb, of: call.query.text("node") ?? "")
+        let verb = call.query[.suppose] ?? ""
+        return await Previewing(agent).drainWarnings(verb, of: call.query[.node] ?? "")
       },
       answer(API.flags) { call in
-        guard let component = call.query.text("component").flatMap(Component.init) else {
+        guard let component = call.query[.component].flatMap(Component.init) else {
           throw HTTPError(.notFound)
         }
         return try await ComponentCluster(agent).requireSupervisor().flags(of: component)

@@ -77,7 +77,7 @@ extension Routes {
           case .controlPlane(let node) = agent.mode
         {
           node.driver.post(.workerContact(member.id))
-          if let index = try call.query.number("after") {
+          if let index = try call.query.number(.after) {
             node.appliedState.notePoll(member.id, index: index)
           }
         }
@@ -88,8 +88,8 @@ extension Routes {
       serve(API.whatIf) { call in
         let query = call.query
         let preview = try await Previewing(agent).preview(
-          query.text("suppose") ?? "", of: query.text("node"), force: query.text("force"))
-        return query.text("format") == "json"
+          query[.suppose] ?? "", of: query[.node], force: query[.force])
+        return query[.format] == "json"
           ? try AgentResponse.json(preview) : AgentResponse.text(preview.text)
       },
       serve(API.policy) { call in
@@ -98,21 +98,21 @@ extension Routes {
           PolicySettings($0.cluster.policy, damping: $0.options.damping)
         }
         return AgentResponse.text(
-          try Rendering.policy(settings, format: call.query.text("format") ?? "json"))
+          try Rendering.policy(settings, format: call.query[.format] ?? "json"))
       },
       answer(API.tokens) { call in
         let node = try agent.controlPlane("list tokens")
         let list = await node.driver.withReplica { TokenList($0.cluster, now: $0.time) }
         return try await withTaskExecutorPreference(globalConcurrentExecutor) {
-          try Rendering.tokens(list, format: call.query.text("format") ?? "pretty")
+          try Rendering.tokens(list, format: call.query[.format] ?? "pretty")
         }
       },
       serve(API.datastore) { call in
         let (node, queries) = (
           try agent.controlPlane("tell about the datastore"), DatastoreQueries(agent)
         )
-        let answer = try await queries.datastoreAnswer(node, asksLeader: !call.query.flag("own"))
-        let format = call.query.text("format") ?? "json"
+        let answer = try await queries.datastoreAnswer(node, asksLeader: !call.query.flag(.own))
+        let format = call.query[.format] ?? "json"
         let pretty = format == "pretty" ? answer.text(await queries.datastoreCondition(node)) : ""
         return AgentResponse.text(try Rendering.text(answer, pretty: pretty, format: format))
       },
@@ -130,16 +130,16 @@ extension Routes {
   }
 
   private func status(_ query: Query) async throws -> String {
-    let format = query.text("format") ?? "pretty"
+    let format = query[.format] ?? "pretty"
     if case .worker(let worker) = agent.mode {
-      let outage = query.flag("outage") ? "&outage=1" : ""
-      let text = try await worker.ask(
-        API.status.query("format=\(format)&here=\(agent.file.node)\(outage)\(query.screen.query)"))
+      let route = API.status.with(.format, format).with(.here, agent.file.nodeID)
+        .with(.outage, if: query.flag(.outage)).fitting(query.screen)
+      let text = try await worker.ask(route)
       guard format == "pretty" else { return text }
       return text + ownProblems.map { query.screen.wrapped($0.sentence) + "\n" }.joined()
     }
     let node = try agent.controlPlane("tell the state")
-    if let seconds = try query.number("wait") {
+    if let seconds = try query.number(.wait) {
       let deadline = Deadline(after: .seconds(min(seconds, 86400)))
       while await !node.driver.confirm(timeout: .milliseconds(500)) {
         guard !deadline.hasPassed, !node.appliedState.isClosed else {
@@ -147,7 +147,7 @@ extension Routes {
         }
       }
     }
-    var view = try await clusterView(node, consistent: query.flag("consistent"), query)
+    var view = try await clusterView(node, consistent: query.flag(.consistent), query)
     async let remoteProblems = PendingIntents(agent).remoteIntentProblems
     let condition = await DatastoreQueries(agent).datastoreCondition(node)
     view.discountFaults(of: condition)
@@ -158,8 +158,8 @@ extension Routes {
     // On a terminal, the outage comes before the lines that programs read.
     let isVoter = report.nodes.rows.contains { $0.isHere && $0.datastoreRole == .voter }
     let linked = node.appliedState.links.peers(respondingOnly: isVoter)
-    let outage = query.flag("outage") ? report.outage(linked: linked, now: .now) : nil
-    if let callerID = query.text("here").flatMap({ NodeID($0) }) {
+    let outage = query.flag(.outage) ? report.outage(linked: linked, now: .now) : nil
+    if let callerID = query[.here] {
       report.address(toWorker: callerID)
     }
     report.backup = await agent.backupStatus(node)?.report
@@ -169,12 +169,12 @@ extension Routes {
   }
 
   private func nodes(_ query: Query) async throws -> String {
-    let format = query.text("format") ?? "table"
+    let format = query[.format] ?? "table"
     if case .worker(let worker) = agent.mode {
-      return try await worker.ask(API.nodes.query("format=\(format)\(query.screen.query)"))
+      return try await worker.ask(API.nodes.with(.format, format).fitting(query.screen))
     }
     let node = try agent.controlPlane("list nodes")
-    let view = try await clusterView(node, consistent: query.flag("consistent"), query)
+    let view = try await clusterView(node, consistent: query.flag(.consistent), query)
     return try Rendering.nodes(view.report(realAPIServers: false), format: format, on: query.screen)
   }
 
@@ -197,11 +197,11 @@ extension Routes {
   /// Returns the endpoints, at once or when they change (`after`, `wait`).
   private func endpoints(_ query: Query) async throws -> Response {
     let node = try agent.controlPlane("tell endpoints")
-    let after = try query.number("after") ?? 0
-    let wait = min(try query.number("wait") ?? 0, 60)
+    let after = try query.number(.after) ?? 0
+    let wait = min(try query.number(.wait) ?? 0, 60)
     guard node.appliedState.timeWithoutLeader < .seconds(5) else {
       throw APIError(
-        "this node has had no contact to a leader for 5 s; ask another", code: "no-leader",
+        "this node has had no contact to a leader for 5 s; ask another", code: .noLeader,
         .timedOut)
     }
     if after > node.appliedState.endpoints.version,

@@ -1,6 +1,7 @@
 // Streams the applied events of a running node's log as lines. A client that follows the log
 // resumes by index, so that it neither misses nor repeats events.
 
+import AgentAPI
 import EventHistory
 import Hooks
 import Hummingbird
@@ -26,21 +27,21 @@ struct EventStream: Sendable {
     self.node = node
     self.checkPermission = checkPermission
     filter = EventFilter(
-      from: try query.number("from") ?? (try query.number("after")).map { $0 &+ 1 } ?? 1,
-      to: try query.number("to") ?? .max, type: try query.text("type").map(Self.type),
-      node: query.text("node"),
-      actor: query.text("actor"),
-      since: try query.number("since").map { Timestamp(milliseconds: Int64(clamping: $0)) },
-      until: try query.number("until").map { Timestamp(milliseconds: Int64(clamping: $0)) })
-    switch query.text("format") ?? "pretty" {
+      from: try query.number(.from) ?? (try query.number(.after)).map { $0 &+ 1 } ?? 1,
+      to: try query.number(.to) ?? .max, type: try query[.eventType].map(Self.type),
+      node: query[.node],
+      actor: query[.actor],
+      since: try query.number(.since).map { Timestamp(milliseconds: Int64(clamping: $0)) },
+      until: try query.number(.until).map { Timestamp(milliseconds: Int64(clamping: $0)) })
+    switch query[.format] ?? "pretty" {
     case "json": isJSON = true
     case "pretty": isJSON = false
     case let other:
       throw Failure("unknown format \"\(other)\": it is one of pretty or json", .usage)
     }
-    isReversed = query.flag("reverse")
-    follows = query.flag("follow")
-    limit = Int(clamping: try query.number("limit") ?? .max)
+    isReversed = query.flag(.reverse)
+    follows = query.flag(.follow)
+    limit = Int(clamping: try query.number(.limit) ?? .max)
   }
 
   private static func type(_ text: String) throws(Failure) -> String {

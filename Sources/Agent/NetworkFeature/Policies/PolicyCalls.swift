@@ -23,7 +23,7 @@ struct PolicyCalls: FeatureOperation {
 
   /// Waits until this node's rules differ from a version; nil if they do not for a while.
   func update(after version: String) async throws -> PolicyUpdate? {
-    try await agent.longPoll(API.policyRules.query("version=\(version)&sets=1")) {
+    try await agent.longPoll(API.policyRules.with(.version, version).with(.sets)) {
       try await update(of: file.name, after: version)
     }
   }

@@ -46,7 +46,7 @@ package enum StoredObjects {
   /// Returns whether the datastore has no objects, and waits for a copy.
   package static func areAwaited(in directory: DataDirectory) async -> Bool {
     // If no agent answers, the files decide. Unreadable files await no copy.
-    let answer = try? await LocalClient(directory).call(API.datastore.query("own=1"))
+    let answer = try? await LocalClient(directory).call(API.datastore.with(.own))
     return answer.map { $0.state == .empty } ?? (try? read(directory))?.awaitsCopy ?? false
   }
 

@@ -20,7 +20,7 @@ extension WorkerNode: WorkerAccess {
 
   /// Submits a request to the control plane.
   package func submit(_ request: Request, timeout: Duration) async throws -> RequestOutcome {
-    let route = API.commands(request.encoded()).query("timeout=\(timeout.components.seconds)")
+    let route = API.commands(request.encoded()).with(.timeout, timeout)
     guard
       case .answer(_, let outcome) = try Frame(
         decoding: try await ask(route, timeout: timeout + .seconds(2)))
@@ -66,7 +66,7 @@ extension WorkerNode: WorkerAccess {
         let node = NodeAddress(server.name, at: address, key: key)
         return try route.decode(try await client.send(route, to: node, timeout: timeout), as: type)
       } catch let error as APIError
-        where error.exitCode != .timedOut && error.code != "worker"
+        where error.exitCode != .timedOut && error.code != .worker
         && !workerState.canIgnore(server, error)
       {
         throw error
@@ -85,7 +85,7 @@ extension WorkerNode: WorkerAccess {
 
   /// Returns whether a leader confirms the state of any server that this worker reaches.
   package func reachesLeader() async -> Bool {
-    let route = API.status.query("consistent=1&timeout=2")
+    let route = API.status.with(.consistent).with(.timeout, .seconds(2))
     return await withTaskGroup(of: Bool.self) { group in
       for server in endpoints.servers.compactMap(NodeAddress.init) {
         group.addTask {

@@ -181,7 +181,7 @@ package final class WorkerNode: HookEndpointsSource {
           try? await Task.sleep(for: .seconds(1))
         }
         wait = pollTime
-      } catch let error as APIError where error.code == "departed" {
+      } catch let error as APIError where error.code == .departed {
         if await departed() { return }
         try? await Task.sleep(for: .seconds(1))
       } catch {
@@ -230,7 +230,7 @@ package final class WorkerNode: HookEndpointsSource {
 
   /// Polls for a newer list. The poll is cancelled if the polled machine becomes unhealthy.
   private func longPoll(_ wait: Int64) async throws -> EndpointsAnswer {
-    let route = API.endpoints.query("after=\(endpoints.index)&wait=\(wait)")
+    let route = API.endpoints.with(.after, endpoints.index).with(.wait, UInt64(wait))
     defer { polledHost.replace(by: nil) }
     return try await pollEnds.interrupting {
       try await self.ask(route, as: EndpointsAnswer.self, timeout: .seconds(wait + 5)) { host in

@@ -1,0 +1,13 @@
+import AgentAPI
+import Hummingbird
+import HummingbirdCore
+
+extension Query {
+  init(_ request: Request) {
+    guard let path = request.head.path, path.utf8.contains(UInt8(ascii: "?")) else {
+      self.init([])
+      return
+    }
+    self.init(URI(path).queryParameters.map { (String($0.key), String($0.value)) })
+  }
+}
