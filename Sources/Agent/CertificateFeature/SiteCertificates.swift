@@ -1,6 +1,6 @@
 import AgentAPI
 import Certificates
-import Controllers
+package import Controllers
 import FoundationEssentials
 import KubernetesClient
 import KubernetesObjects
@@ -21,6 +21,21 @@ package struct SiteCertificates: AgentFeature {
     [server.answer(API.challenge) { try await answer(to: $0.pathVariable("token") ?? "") }]
   }
 
+  package func run(_ errand: Errand, on log: any ClusterLog) async throws -> ErrandResult? {
+    guard case .site(let errand) = errand else { return nil }
+    switch errand {
+    case .orderCertificate(let order):
+      return .ordered(await Ordering(agent).run(order, in: log.cluster().setup))
+    case .listKeys(let name, let namespace, _):
+      let secret = try await agent.kubernetes.get(KeySecret.self, named: name, in: namespace)
+      return .keys(secret?.data.keys.sorted() ?? [])
+    case .readCertificate(let name, let namespace, _):
+      return .validity(try await validity(ofSecret: name, in: namespace))
+    case .findRedirectLoop(let host):
+      return .redirectLoop(try await Self.hasRedirectLoop(at: host))
+    }
+  }
+
   func answer(to token: String) async throws -> String {
     guard (1...128).contains(token.utf8.count),
       token.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_".contains($0)) }),
@@ -30,7 +45,7 @@ package struct SiteCertificates: AgentFeature {
   }
 
   /// Returns when the certificate in a Secret is valid; nil if it has none that can be read.
-  package func validity(ofSecret name: String, in namespace: String) async throws
+  func validity(ofSecret name: String, in namespace: String) async throws
     -> ClosedRange<Int64>?
   {
     let secret = try await agent.kubernetes.get(KeySecret.self, named: name, in: namespace)
@@ -42,7 +57,7 @@ package struct SiteCertificates: AgentFeature {
 
   /// Returns whether a site answers a request by HTTPS with a redirect to the same address; nil if
   /// it does not answer.
-  package static func hasRedirectLoop(at host: String) async throws -> Bool? {
+  private static func hasRedirectLoop(at host: String) async throws -> Bool? {
     let address = "https://\(host)\(Redirects.checkPath)"
     // The request has no secret, and a proxy may have a certificate of a private authority.
     let answer = try await LocalMachine.attempt([

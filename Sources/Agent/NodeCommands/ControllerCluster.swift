@@ -1,5 +1,4 @@
 import AgentAPI
-import CertificateFeature
 import Components
 import ControllerLoop
 package import Controllers
@@ -9,12 +8,12 @@ import KubernetesObjects
 import Logging
 package import Membership
 import NodeFiles
+import NodeKit
 import NodeOptions
 package import NodeRuntime
 package import Platform
 import Projections
 package import Replication
-import StorageFeature
 
 /// Gives the controllers of a control-plane node its log, and runs their errands.
 package struct ControllerCluster: NodeOperation, ControllerHost {
@@ -46,11 +45,11 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
 
   package func run(_ errand: Errand) async throws -> ErrandResult {
     switch errand {
-    case .makeFolder(let volume, let id): return try await folder(.make, volume, on: id)
-    case .findFolder(let volume, let id): return try await folder(.find, volume, on: id)
-    case .trashFolder(let volume, let id): return try await folder(.trash, volume, on: id)
-    case .volumeJob(let job, let id):
-      return .jobEnded(try await VolumeCalls(access).finish(job, on: member(id), in: cluster()))
+    case .volume, .site:
+      for feature in agent.features.value {
+        if let result = try await feature.run(errand, on: node) { return result }
+      }
+      throw Failure("the agent is starting", .timedOut)
     case .switchOff(let id, _): return try await switchOff(member(id))
     case .listPorts(let id): return .ports(try await FloatingAddresses(agent).ports(of: member(id)))
     case .probe(let host):
@@ -63,15 +62,6 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
       guard let address else { throw Failure("no name server answers", .timedOut) }
       return .resolved(address)
     case .connect(let host, let port): return .accepts(await Fencing(agent).accepts(host, port))
-    case .orderCertificate(let order):
-      return .ordered(await Ordering(access).run(order, in: cluster().setup))
-    case .listKeys(let name, let namespace, _):
-      let secret = try await access.kubernetes.get(KeySecret.self, named: name, in: namespace)
-      return .keys(secret?.data.keys.sorted() ?? [])
-    case .readCertificate(let name, let namespace, _):
-      return .validity(try await SiteCertificates(access).validity(ofSecret: name, in: namespace))
-    case .findRedirectLoop(let host):
-      return .redirectLoop(try await SiteCertificates.hasRedirectLoop(at: host))
     case .readKubeletAuthority:
       let (certificates, root) = try directory.kubeletAuthority()
       return .authority(certificates: certificates, root: root)
@@ -81,13 +71,6 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
   private func member(_ id: NodeID) async throws -> Member {
     guard let member = await cluster().node(id) else { throw Failure("it is no member any more") }
     return member
-  }
-
-  private func folder(_ action: VolumeRequest.Action, _ volume: String, on id: NodeID) async throws
-    -> ErrandResult
-  {
-    let path = try await VolumeCalls(access).perform(VolumeRequest(action, volume), on: member(id))
-    return path.isEmpty ? .noFolder : .folder(path: path)
   }
 
   private func switchOff(_ member: Member) async -> ErrandResult {

@@ -1,3 +1,4 @@
+package import Controllers
 package import Logging
 package import Membership
 package import NodeFiles
@@ -12,10 +13,13 @@ package protocol AgentFeature: Sendable {
   func keepers(for lifetime: KeeperLifetime) -> [any Keeper]
   /// Returns what this control-plane node would lack if another one went away.
   func lacks(comparedWith member: Member, in cluster: Cluster) async throws -> [Lack]
+  /// Runs an errand of its own controllers; returns nil for any other.
+  func run(_ errand: Errand, on log: any ClusterLog) async throws -> ErrandResult?
 }
 
 extension AgentFeature {
   package func lacks(comparedWith member: Member, in cluster: Cluster) async throws -> [Lack] { [] }
+  package func run(_ errand: Errand, on log: any ClusterLog) async throws -> ErrandResult? { nil }
 }
 
 /// Something that the cluster needs, and that this node does not have.

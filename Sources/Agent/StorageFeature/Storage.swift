@@ -7,7 +7,7 @@ import Volumes
 
 /// Volumes, their trash, their way between nodes, and their backups.
 package struct Storage: AgentFeature {
-  private let agent: any NodeAccess
+  let agent: any NodeAccess
 
   package init(_ agent: any NodeAccess) { self.agent = agent }
 

@@ -48,7 +48,7 @@ extension ControllerCase {
 
   private func job(_ round: UInt64, _ name: String, on node: UInt64) -> Errand {
     let volume = VolumeToSave(name: "pvc-" + name, claim: "shop/" + name)
-    return .volumeJob(.saveVolumes(round: round, [volume]), on: NodeID(node))
+    return .volume(.volumeJob(.saveVolumes(round: round, [volume]), on: NodeID(node)))
   }
 
   @Test("A round saves the volumes and then the cluster, and comes again after the interval")
@@ -127,8 +127,9 @@ extension ControllerCase {
     bench.api.remove(Pod.self, "shop/db")
     let pair = ["a", "c"].map { VolumeToSave(name: "pvc-" + $0, claim: "shop/" + $0) }
     let half = VolumeJobResult(saved: [SavedData("pvc-a", at: .now)], problem: "c is unreadable")
-    bench.host.state.results[.volumeJob(.saveVolumes(round: 15, pair), on: NodeID(2))] = .success(
-      .jobEnded(half))
+    bench.host.state.results[.volume(.volumeJob(.saveVolumes(round: 15, pair), on: NodeID(2)))] =
+      .success(
+        .jobEnded(half))
     try await bench.settle()
     try await nextRound(after: .seconds(7200))
     #expect(saved == ["cluster", "pvc-b"] && bench.host.state.setup.savedRound(of: "pvc-a") == 13)

@@ -36,7 +36,9 @@ extension ControllerBench {
   }
 
   var jobs: [VolumeJob] {
-    host.errands.value.compactMap { if case .volumeJob(let job, _) = $0 { job } else { nil } }
+    host.errands.value.compactMap {
+      if case .volume(.volumeJob(let job, _)) = $0 { job } else { nil }
+    }
   }
 
   fileprivate func placement(of name: String) -> VolumePlacement? {
@@ -109,19 +111,20 @@ extension ControllerCase {
     arguments: [.success(.jobEnded(.init(problem: "no room"))), .failure(Failure("no room"))]
       as [Result<ErrandResult, Failure>])
   func failure(result: Result<ErrandResult, Failure>) async throws {
-    bench.host.state.results[.volumeJob(receive, on: NodeID(3))] = result
+    bench.host.state.results[.volume(.volumeJob(receive, on: NodeID(3)))] = result
     try bench.beginMove(of: "c")
     try await bench.settle()
     #expect(
       bench.placement(of: "c")?.node == "n2" && bench.placement(of: "c")?.problem == "no room")
     #expect(
       bench.host.errands.value.last
-        == .volumeJob(.retire(volume: "pvc-c", placement: 16), on: NodeID(3)))
+        == .volume(.volumeJob(.retire(volume: "pvc-c", placement: 16), on: NodeID(3))))
   }
 
   @Test("The old folder stays while the new node lacks the volume")
   func onlyCopy() async throws {
-    bench.host.state.results[.findFolder(volume: "pvc-c", on: NodeID(3))] = .success(.noFolder)
+    bench.host.state.results[.volume(.findFolder(volume: "pvc-c", on: NodeID(3)))] = .success(
+      .noFolder)
     try bench.beginMove(of: "c")
     try await bench.settle()
     #expect(bench.placement(of: "c")?.node == "n3" && bench.jobs.last == receive)

@@ -92,7 +92,8 @@ struct BackupJob {
     let job: VolumeJob =
       volumes.isEmpty ? .saveCluster(round: round) : .saveVolumes(round: round, volumes)
     let subject = volumes.first?.claim ?? "the cluster"
-    let reply = pass.ask("save \(subject) in round \(round)", .volumeJob(job, on: member.id))
+    let reply = pass.ask(
+      "save \(subject) in round \(round)", .volume(.volumeJob(job, on: member.id)))
     if case .jobEnded(let result) = reply?.result { return result }
     return reply?.failure.map { VolumeJobResult(problem: "\($0)") }
   }

@@ -64,7 +64,8 @@ package struct Redirects {
   private func isProxied(_ host: String, earlier: Bool, _ pass: inout ControllerPass) -> Bool? {
     guard !host.hasPrefix("*") else { return false }
     let reply = pass.ask(
-      "look for a proxy in front of \(host)", .findRedirectLoop(host: host), every: .seconds(120))
+      "look for a proxy in front of \(host)", .site(.findRedirectLoop(host: host)),
+      every: .seconds(120))
     guard let reply else { return nil }
     guard case .redirectLoop(let isLoop?) = reply.result else { return earlier }
     return isLoop

@@ -49,8 +49,9 @@ struct ServedSecrets {
   /// - Parameter isWished: whether an Ingress would have muster fill it.
   static func announceEnd(of secret: Secret, isWished: Bool, _ pass: inout ControllerPass) {
     let metadata = secret.metadata
-    let errand = Errand.readCertificate(
-      ofSecret: metadata.name, namespace: metadata.namespace, version: metadata.resourceVersion)
+    let errand = Errand.site(
+      .readCertificate(
+        ofSecret: metadata.name, namespace: metadata.namespace, version: metadata.resourceVersion))
     let reply = pass.ask("read the certificate in \(secret.fullName)", errand)
     guard case .validity(let valid?) = reply?.result else { return }
     let warning = min((valid.upperBound - valid.lowerBound) / 6, longestWarning)

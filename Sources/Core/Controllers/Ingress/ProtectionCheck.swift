@@ -125,8 +125,9 @@ struct ProtectionCheck {
         "its namespace lacks the \(annotation) \(quoted(name)) with the key \(key ?? "of a user")",
       fix: "create that Secret in \(namespace)")
     guard let secret = secrets["\(namespace)/\(name)"] else { return gap }
-    let errand = Errand.listKeys(
-      ofSecret: name, namespace: namespace, version: secret.metadata.resourceVersion)
+    let errand = Errand.site(
+      .listKeys(
+        ofSecret: name, namespace: namespace, version: secret.metadata.resourceVersion))
     guard case .keys(let keys) = pass.ask("read the Secret \(secret.fullName)", errand)?.result
     else {
       return denied.contains(ingress.fullName) ? gap : nil

@@ -28,7 +28,7 @@ struct Attempts: Sendable {
     isQuestion = change.isQuestion
     isJob =
       switch change.errand {
-      case .volumeJob, .orderCertificate: true
+      case .volume(.volumeJob), .site(.orderCertificate): true
       default: false
       }
   }

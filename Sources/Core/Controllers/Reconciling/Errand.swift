@@ -3,11 +3,9 @@ package import Projections
 
 /// What a controller needs from a machine rather than from Kubernetes.
 package enum Errand: Hashable, Sendable {
-  case makeFolder(volume: String, on: NodeID)
-  case findFolder(volume: String, on: NodeID)
-  case trashFolder(volume: String, on: NodeID)
-  /// Ends when the job has.
-  case volumeJob(VolumeJob, on: NodeID)
+  /// The feature that owns one of these two kinds runs it.
+  case volume(VolumeErrand)
+  case site(SiteErrand)
   /// Runs the operator's program that switches a machine off.
   case switchOff(NodeID, outage: UInt64)
   /// Asks for the ports that the programs of a machine use.
@@ -18,21 +16,14 @@ package enum Errand: Hashable, Sendable {
   /// Opens a TCP connection, and closes it.
   case connect(Host, port: UInt16)
   case readKubeletAuthority
-  /// Asks which keys a Secret has. The cache has no content of users' Secrets.
-  case listKeys(ofSecret: String, namespace: String, version: String)
-  /// Asks when the certificate in such a Secret is valid.
-  case readCertificate(ofSecret: String, namespace: String, version: String)
-  /// Asks a site for `Redirects.checkPath` by HTTPS, at the address that its name has in DNS.
-  case findRedirectLoop(host: String)
-  /// Ends when the Secret has the certificate, or the order has failed.
-  case orderCertificate(CertificateOrder)
 
   /// Whether it changes nothing, and so needs neither leadership nor a majority.
   var isQuestion: Bool {
     switch self {
-    case .makeFolder, .trashFolder, .volumeJob, .switchOff, .orderCertificate: false
-    case .findFolder, .listPorts, .probe, .resolve, .connect, .readKubeletAuthority, .listKeys: true
-    case .readCertificate, .findRedirectLoop: true
+    case .volume(let errand): errand.isQuestion
+    case .site(let errand): errand.isQuestion
+    case .switchOff: false
+    case .listPorts, .probe, .resolve, .connect, .readKubeletAuthority: true
     }
   }
 }

@@ -137,7 +137,9 @@ struct TransferController: Controller {
     else { return }
     let reply = pass.ask(
       "bring the data of \(claim.fullName) to \(pass.cluster.name(of: transfer.value.to))",
-      .volumeJob(.receive(volume: volume.fullName, transfer: transfer.index), on: transfer.value.to)
+      .volume(
+        .volumeJob(
+          .receive(volume: volume.fullName, transfer: transfer.index), on: transfer.value.to))
     )
     if case .jobEnded(let result) = reply?.result {
       end(transfer, because: result.problem, &pass)
@@ -241,12 +243,13 @@ struct TransferController: Controller {
     else { return }
     // A restored log may name a node that lacks the volume. Then the old folder is the only one.
     let search = pass.ask(
-      "look for the volume \(volume) on \(home.name)", .findFolder(volume: volume, on: home.id))
+      "look for the volume \(volume) on \(home.name)",
+      .volume(.findFolder(volume: volume, on: home.id)))
     guard case .folder = search?.result else { return }
     for member in former {
       _ = pass.ask(
         "move the old folder of the volume \(volume) on \(member.name) to the trash",
-        .volumeJob(.retire(volume: volume, placement: placement.index), on: member.id))
+        .volume(.volumeJob(.retire(volume: volume, placement: placement.index), on: member.id)))
     }
   }
 }

@@ -51,10 +51,10 @@ extension VolumeWorld {
 
   /// Returns nil while a job runs.
   func answer(_ errand: Errand) -> ChangeOutcome? {
-    if case .findFolder(let volume, let id) = errand, let machine = machine(id) {
+    if case .volume(.findFolder(let volume, let id)) = errand, let machine = machine(id) {
       return .answered(machine.folders[volume] == nil ? .noFolder : .folder(path: "/" + volume))
     }
-    guard case .volumeJob(let job, let id) = errand, let machine = machine(id) else {
+    guard case .volume(.volumeJob(let job, let id)) = errand, let machine = machine(id) else {
       return .failed(.other("it does not answer"))
     }
     guard let work = machine.jobs.last(where: { $0.job == job }) else {

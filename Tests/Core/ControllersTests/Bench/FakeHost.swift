@@ -110,18 +110,19 @@ final class FakeHost: ControllerHost {
     errands.withLock { $0.append(errand) }
     if let result = state.results[errand] { return try result.get() }
     return switch errand {
-    case .makeFolder(let volume, _), .findFolder(let volume, _): .folder(path: "/volumes/" + volume)
-    case .trashFolder: .noFolder
-    case .volumeJob(let job, _): .jobEnded(VolumeJobResult(saved: saved(by: job)))
+    case .volume(.makeFolder(let volume, _)), .volume(.findFolder(let volume, _)):
+      .folder(path: "/volumes/" + volume)
+    case .volume(.trashFolder): .noFolder
+    case .volume(.volumeJob(let job, _)): .jobEnded(VolumeJobResult(saved: saved(by: job)))
     case .switchOff: .notSwitchedOff(problem: nil)
-    case .listKeys(let name, _, _): .keys([name])
-    case .readCertificate: .validity(nil)
-    case .findRedirectLoop: .redirectLoop(false)
+    case .site(.listKeys(let name, _, _)): .keys([name])
+    case .site(.readCertificate): .validity(nil)
+    case .site(.findRedirectLoop): .redirectLoop(false)
     case .listPorts: .ports([])
     case .probe: .addressIsFree(true)
     case .resolve(let host): .resolved(host)
     case .connect: .accepts(true)
-    case .orderCertificate(let order): .ordered(try state.authority(order))
+    case .site(.orderCertificate(let order)): .ordered(try state.authority(order))
     case .readKubeletAuthority: .authority(certificates: "CA \(errands.value.count)", root: "root")
     }
   }

@@ -1,0 +1,31 @@
+import AgentAPI
+package import Controllers
+import Membership
+package import NodeKit
+import Platform
+import Projections
+
+extension Storage {
+  package func run(_ errand: Errand, on log: any ClusterLog) async throws -> ErrandResult? {
+    guard case .volume(let errand) = errand else { return nil }
+    let cluster = await log.cluster()
+    let calls = VolumeCalls(agent)
+
+    func member(_ id: NodeID) throws -> Member {
+      guard let member = cluster.node(id) else { throw Failure("it is no member any more") }
+      return member
+    }
+    func perform(_ request: VolumeRequest, on id: NodeID) async throws -> ErrandResult {
+      let path = try await calls.perform(request, on: member(id))
+      return path.isEmpty ? .noFolder : .folder(path: path)
+    }
+
+    return switch errand {
+    case .makeFolder(let volume, let id): try await perform(VolumeRequest(.make, volume), on: id)
+    case .findFolder(let volume, let id): try await perform(VolumeRequest(.find, volume), on: id)
+    case .trashFolder(let volume, let id): try await perform(VolumeRequest(.trash, volume), on: id)
+    case .volumeJob(let job, let id):
+      .jobEnded(try await calls.finish(job, on: member(id), in: cluster))
+    }
+  }
+}

@@ -1,0 +1,13 @@
+/// What the controllers of the ingress and its certificates need from their machine.
+package enum SiteErrand: Hashable, Sendable {
+  /// Asks which keys a Secret has. The cache has no content of users' Secrets.
+  case listKeys(ofSecret: String, namespace: String, version: String)
+  /// Asks when the certificate in such a Secret is valid.
+  case readCertificate(ofSecret: String, namespace: String, version: String)
+  /// Asks a site for `Redirects.checkPath` by HTTPS, at the address that its name has in DNS.
+  case findRedirectLoop(host: String)
+  /// Ends when the Secret has the certificate, or the order has failed.
+  case orderCertificate(CertificateOrder)
+
+  var isQuestion: Bool { if case .orderCertificate = self { false } else { true } }
+}
