@@ -180,7 +180,8 @@ let layers: [Target] = [
   library(
     "Sources/Node/Reports",
     [
-      "AgentAPI", "EventLog", "EventHistory", "Membership", "NodeFiles", "ObjectArchive", "Platform",
+      "AgentAPI", "EventLog", "EventHistory", "Membership", "NodeFiles", "ObjectArchive",
+      "Platform",
       "Projections", "Schema",
     ]),
   // Runs a `DatastoreReplica` with its threads and files. Never knows the membership, only a
@@ -290,7 +291,8 @@ let layers: [Target] = [
   library(
     "Sources/Agent/CertificateFeature",
     [
-      "AgentAPI", "Certificates", "Controllers", "EventHistory", "KubernetesClient", "KubernetesObjects",
+      "AgentAPI", "Certificates", "Controllers", "EventHistory", "KubernetesClient",
+      "KubernetesObjects",
       "Membership", "NodeFiles", "NodeKit", "NodeOptions", "Platform", "Projections", "YAML",
       "Crypto", "Logging",
     ]),
@@ -314,6 +316,13 @@ let layers: [Target] = [
       "NodeKit", "NodeOptions", "ObjectArchive", "Platform", "Projections", "Reports", "Volumes",
       "Logging",
     ]),
+  // The acts of a node's life, each with its rules, steps and messages. Never knows `RunningNode`.
+  library(
+    "Sources/Agent/Lifecycle",
+    [
+      "AgentAPI", "Hooks", "Membership", "NodeChanges", "NodeFiles", "NodeKit", "NodeOptions",
+      "Platform", "Projections", "Schema",
+    ]),
   // A running `ControlPlane` or `WorkerNode`, and `RunningNode`, which says which it is.
   library(
     "Sources/Agent/NodeRuntime",
@@ -330,7 +339,7 @@ let layers: [Target] = [
     [
       "AgentAPI", "CertificateFeature", "Certificates", "Components", "ControllerLoop",
       "Controllers", "DatastoreNode", "Distribution", "EventLog", "EventHistory", "Hooks",
-      "KubernetesClient", "KubernetesObjects", "Membership", "MicroK8s", "Monitoring",
+      "KubernetesClient", "KubernetesObjects", "Lifecycle", "Membership", "MicroK8s", "Monitoring",
       "NodeChanges", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "Platform", "PodNetwork",
       "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema", "SoftwareFeature",
       "StorageFeature", "Transport", "WorkerProxy", "Logging", "NIOCore", "NIOPosix",
@@ -340,7 +349,8 @@ let layers: [Target] = [
     "Sources/Agent/AgentServer",
     [
       "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "DatastoreNode",
-      "EventLog", "EventHistory", "ObjectHistoryFeature", "Hooks", "KubernetesAPI", "Membership", "MicroK8s",
+      "EventLog", "EventHistory", "ObjectHistoryFeature", "Hooks", "KubernetesAPI", "Lifecycle",
+      "Membership", "MicroK8s",
       "Monitoring", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime",
       "ObjectArchive", "Platform", "Projections", "Proxy", "Replication", "Reports", "Schema",
       "StorageFeature", "Transport", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore",
@@ -353,7 +363,8 @@ let layers: [Target] = [
     [
       "AgentAPI", "CertificateFeature", "Certificates", "Components", "ControllerLoop",
       "Controllers", "Datastore", "Distribution", "EtcdAPI", "ObjectHistoryFeature", "Hooks",
-      "KubernetesClient", "KubernetesObjects", "Membership", "NetworkFeature", "NodeCommands",
+      "KubernetesClient", "KubernetesObjects", "Lifecycle", "Membership", "NetworkFeature",
+      "NodeCommands",
       "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "Platform", "PodNetwork", "Projections",
       "Proxy", "Replication", "Schema", "SoftwareFeature", "StorageFeature", "Transport", "Volumes",
       "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1", "NIOSSL",
@@ -363,7 +374,8 @@ let layers: [Target] = [
     "Sources/Agent/Agent",
     [
       "AgentAPI", "AgentServer", "Certificates", "Components", "EventLog", "EventHistory", "Hooks",
-      "Membership", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
+      "Lifecycle", "Membership", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit",
+      "NodeOptions",
       "NodeRuntime", "NodeServices", "Platform", "WorkerProxy", "Logging", "UnixSignals",
     ]),
 
@@ -525,12 +537,19 @@ let laws: [Target] = [
     "Tests/Agent/AgentTests",
     [
       "AgentAPI", "AgentServer", "CertificateFeature", "Certificates", "Components", "Controllers",
-      "Datastore", "Distribution", "EventLog", "FakeKubernetes", "EventHistory", "ObjectHistoryFeature",
+      "Datastore", "Distribution", "EventLog", "FakeKubernetes", "EventHistory",
+      "ObjectHistoryFeature",
       "Hooks", "KubernetesClient", "KubernetesObjects", "Membership", "NetworkFeature",
       "NetworkPolicies", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
       "NodeRuntime", "NodeServices", "Platform", "PodNetwork", "Probes", "Projections", "Raft",
       "Replication", "Reports", "Schema", "SoftwareFeature", "StorageFeature", "Volumes",
       "WorkerProxy", "Logging", "NIOCore",
+    ]),
+  tests(
+    "Tests/Agent/LifecycleTests",
+    [
+      "AgentAPI", "Hooks", "Lifecycle", "Membership", "NodeChanges", "NodeFiles", "NodeKit",
+      "NodeOptions", "Platform", "Projections", "Schema",
     ]),
   tests(
     "Tests/Operations/BackupTests",
@@ -542,7 +561,8 @@ let laws: [Target] = [
   tests(
     "Tests/Operations/PastObjectsTests",
     [
-      "Datastore", "EventHistory", "KubernetesObjects", "Membership", "ObjectArchive", "PastObjects",
+      "Datastore", "EventHistory", "KubernetesObjects", "Membership", "ObjectArchive",
+      "PastObjects",
       "Platform", "Raft",
     ]),
   tests(

@@ -1,6 +1,7 @@
 package import AgentAPI
 import Components
 import Controllers
+import Lifecycle
 import Membership
 import NodeFiles
 import NodeKit

@@ -2,6 +2,7 @@ package import AgentAPI
 import Certificates
 import Components
 import KubernetesClient
+import Lifecycle
 import Membership
 import NodeFiles
 import NodeKit

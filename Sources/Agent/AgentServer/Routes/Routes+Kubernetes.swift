@@ -4,6 +4,7 @@ import AgentAPI
 import Certificates
 import Components
 import Hummingbird
+import Lifecycle
 import Logging
 import Membership
 import NodeCommands

@@ -1,5 +1,5 @@
 package import AgentAPI
-import Membership
+package import Membership
 
 /// What an operator should know before a kubelet starts again beside running pods.
 package enum KubeletRestart {
@@ -7,7 +7,7 @@ package enum KubeletRestart {
   private static let mendedMinor = 35
 
   /// Returns a note for the restart of kubelets with these releases; nil if it harms nothing.
-  static func note(for releases: [KubernetesRelease?]) -> String? {
+  package static func note(for releases: [KubernetesRelease?]) -> String? {
     guard releases.contains(where: { $0?.minor ?? mendedMinor < mendedMinor }) else { return nil }
     return "note: when a kubelet before 1.\(mendedMinor) starts again, its pods may be unready "
       + "until their next probe, and get no requests. Soon after a restart of an API server or an "
