@@ -204,13 +204,14 @@ struct ComponentPlan: Sendable {
     }
     // Another configuration lacks the certificates for calls from API servers.
     let certificate = chosen.has("config") ? use(.certificate(.kubelet)) : nil
+    let addresses = [node.address, machine.secondAddress].compactMap { $0?.description }
     return [
       "tls-cert-file": certificate, "tls-private-key-file": certificate,
       "client-ca-file": certificate.map { _ in use(.authority(.kubernetes)) },
       "kubeconfig": kubeconfig(),
       "config": use(.kubeletConfiguration),
       "hostname-override": node.name,
-      "node-ip": node.address.isLoopback ? nil : "\(node.address)",
+      "node-ip": node.address.isLoopback ? nil : addresses.joined(separator: ","),
       // Without it, the metrics of containers lack their names.
       Self.metricsFlag: machine.ownRuntime != nil && minor < UsualSocket.firstMinor
         ? OwnRuntime.socket : nil,

@@ -5,6 +5,7 @@ import NIOCore
 import NIOHTTP1
 import NIOSSL
 import NodeFiles
+import NodeOptions
 import Platform
 import Probes
 import Proxy
@@ -22,6 +23,8 @@ protocol ComponentProbe: Sendable {
   func askRuntime() async throws -> RuntimeFacts
   /// Returns whether a DNS server has an address for a name that nobody has entered in a domain.
   func hasWildcard(_ domain: String, at server: Host) async throws -> Bool
+  /// The addresses of the machine's interfaces.
+  var addresses: [MachineAddress] { get }
   /// Why the kernel can run no container; nil if nothing is known to be missing.
   var kernelObstacle: String? { get }
   /// Closes the probe's connections.
@@ -74,6 +77,7 @@ struct SystemProbe: ComponentProbe {
     return try await SystemProbeSender(in: nil, clock: SystemClock()).hasAddress(name, at: server)
   }
 
+  var addresses: [MachineAddress] { ThisMachine.addresses() }
   var kernelObstacle: String? { MemoryCgroup.obstacle }
 
   func close() async throws { try await http.shutdown() }

@@ -38,6 +38,8 @@ struct ComponentRecords: Codable, Equatable, Sendable {
   /// The machine's search domains in which every name resolves. After a power cut, pods may start
   /// before the name server does.
   var wildcards: [String]?
+  /// Nil without dual stack.
+  var secondAddress: SecondAddress?
   /// The last flags of the operator with which each component came up.
   var provenFlags: [Component: ComponentFlags] = [:]
   var rejections: [Component: Rejection] = [:]

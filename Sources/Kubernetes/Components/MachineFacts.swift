@@ -8,6 +8,8 @@ struct MachineFacts: Equatable, Sendable {
   var usesSystemdCgroups = false
   /// The node's address among the pods; nil without muster's network.
   var podAddress: Host?
+  /// With dual stack, the Node's address of the other family.
+  var secondAddress: Host?
   /// The name servers in /etc/resolv.conf.
   var resolvers: [Host] = []
   /// The file with the servers behind systemd's resolver, if the machine has one.

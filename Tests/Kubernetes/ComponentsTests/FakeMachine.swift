@@ -1,4 +1,5 @@
 import Membership
+import NodeOptions
 import Platform
 import Transport
 
@@ -28,6 +29,7 @@ final class FakeMachine: ComponentLauncher, ComponentProbe {
   let takenPorts = Shared<[UInt16]>([])
   /// Whether each domain has a wildcard. The name server is silent about the others.
   let wildcards = Shared<[String: Bool]>([:])
+  let ownAddresses = Shared<[MachineAddress]>([])
   private let clock: SteppedClock
 
   init(clock: SteppedClock) { self.clock = clock }
@@ -98,6 +100,7 @@ final class FakeMachine: ComponentLauncher, ComponentProbe {
     guard let answer = wildcards.value[domain] else { throw Failure("no answer") }
     return answer
   }
+  var addresses: [MachineAddress] { ownAddresses.value }
   var kernelObstacle: String? { nil }
 
   func close() {}

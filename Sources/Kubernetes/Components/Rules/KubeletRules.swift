@@ -106,6 +106,7 @@ final class KubeletRules: ComponentRules {
       $0 ? .worker : .controlPlane
     }
     await surveySearchDomains(on: supervisor)
+    followSecondAddress(on: supervisor)
     guard supervisor.machine.ownRuntime == nil else { return }
     guard state.process == nil || runtime == nil else { return }
     if supervisor.probe.hasRuntime(at: ComponentPlan.defaultRuntime) {
@@ -136,6 +137,22 @@ final class KubeletRules: ComponentRules {
     do { try supervisor.launcher.linkRuntime() } catch {
       supervisor.logger.warning("the metrics of containers will lack their names: \(error)")
     }
+  }
+
+  // MARK: Its addresses
+
+  private func followSecondAddress(on supervisor: isolated Supervisor) {
+    let pods = PodRanges(supervisor.records.settings(of: .kubelet)[SettingKey.podRange])
+    let isIPv6 = !supervisor.node.isIPv6
+    var second: SecondAddress?
+    if pods?.whole.count == 2 {
+      let own = supervisor.probe.addresses
+      let known = supervisor.records.secondAddress
+      second = known?.host?.isIPv6 == isIPv6 ? known : SecondAddress(isIPv6: isIPv6, among: own)
+      second?.follow(own)
+    }
+    supervisor.records.secondAddress = second
+    supervisor.machine.secondAddress = second?.host
   }
 
   // MARK: Its search domains
