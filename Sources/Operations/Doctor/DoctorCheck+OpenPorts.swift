@@ -7,23 +7,36 @@ import Membership
 extension DoctorCheck {
   static let openPorts = [
     DoctorCheck("NET-08", "ports that are open past a firewall") { facts in
-      guard facts.components != nil, let rules = facts.firewall else {
+      guard facts.components != nil, !facts.firewalls.isEmpty else {
         return .skip("no pod can have a port here")
       }
-      if let problem = rules.problem { return .skip("the firewall cannot be read: \(problem)") }
-      let firewalls = rules.guardsOfInput.map(\.name)
-      guard !firewalls.isEmpty else { return .skip("this machine has no firewall") }
-      guard let forwarded = rules.forwardedPorts else {
-        return .skip("kube-proxy has no rules in iptables, so the ports of Services are not known")
+      let readable = facts.firewalls.filter { $0.problem == nil }
+      let firewalls = Set(readable.flatMap(\.guardsOfInput).map(\.name)).sorted()
+      let open = readable.flatMap { rules in
+        (rules.forwardedPorts ?? []).filter { !rules.admitsAll(to: $0) }.map(\.text)
       }
-      let open = forwarded.filter { !rules.admitsAll(to: $0) }.map(\.text)
-      guard !open.isEmpty else { return .pass("the firewall admits all that lead to pods") }
+      guard !firewalls.isEmpty, !open.isEmpty else {
+        return facts.verdictWithoutOpenPorts(hasFirewall: !firewalls.isEmpty)
+      }
       return .warn(
         "these lead to pods past \(joinedList(firewalls, "and")), whatever it denies: "
           + "\(open.joined(separator: ", ")). The manual's page Security says what closes them",
         next: facts.muster("kubectl get services --all-namespaces"))
     }
   ]
+}
+
+extension DoctorFacts {
+  fileprivate func verdictWithoutOpenPorts(hasFirewall: Bool) -> DoctorCheck.Verdict {
+    if let problem = firewalls.compactMap(\.problem).first {
+      return .skip("the firewall cannot be read: \(problem)")
+    }
+    guard hasFirewall else { return .skip("this machine has no firewall") }
+    guard firewalls.contains(where: { $0.forwardedPorts != nil }) else {
+      return .skip("kube-proxy has no rules in iptables, so the ports of Services are not known")
+    }
+    return .pass("the firewall admits all that lead to pods")
+  }
 }
 
 /// A port of this machine that the kernel translates to a pod's.
@@ -33,8 +46,11 @@ struct ForwardedPort: Hashable, Sendable {
   let number: Int
   /// Like `NodePort of shop/db`.
   let purpose: String
+  let isIPv6: Bool
 
-  var text: String { "\(number)/\(transport) (\(escapedForDisplay(purpose)))" }
+  var text: String {
+    "\(number)/\(transport)\(isIPv6 ? " with IPv6" : "") (\(escapedForDisplay(purpose)))"
+  }
 }
 
 extension FirewallFacts {
@@ -58,7 +74,8 @@ extension FirewallFacts {
     let ports = found.flatMap { rule, purpose in
       (rule.ports ?? []).map {
         ForwardedPort(
-          transport: rule.value(of: "-p") ?? "", number: $0.lowerBound, purpose: purpose)
+          transport: rule.value(of: "-p") ?? "", number: $0.lowerBound, purpose: purpose,
+          isIPv6: isIPv6)
       }
     }
     return Set(ports).sorted { ($0.number, $0.text) < ($1.number, $1.text) }

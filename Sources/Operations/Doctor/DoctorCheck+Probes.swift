@@ -21,6 +21,10 @@ extension DoctorCheck {
   ]
 }
 
+extension FailedProbe {
+  fileprivate var isIPv6: Bool { source?.contains(":") == true }
+}
+
 extension DoctorFacts {
   /// The alerts of the probes of which this node is one end.
   var failedProbes: [Alert] {
@@ -31,9 +35,14 @@ extension DoctorFacts {
     }
   }
 
+  /// Whether a firewall of this machine may be what fails a probe.
+  var suspectsFirewall: Bool { !failedProbes.compactMap(\.probe).flatMap(cures).isEmpty }
+
   fileprivate func verdict(on failures: [Alert]) -> DoctorCheck.Verdict {
     var finding = failures.map(\.text).joined(separator: "\n  ")
-    if let problem = firewall?.problem { finding += "\n  The firewall cannot be read: \(problem)" }
+    if let problem = failures.compactMap({ $0.probe.flatMap(firewall)?.problem }).first {
+      finding += "\n  The firewall cannot be read: \(problem)"
+    }
     let cures = failures.compactMap(\.probe).flatMap(cures)
     guard !cures.isEmpty else {
       let (hint, next) = failures[0].probe.map(nextStep) ?? ("", muster("status"))
@@ -47,28 +56,44 @@ extension DoctorFacts {
     if !isLasting {
       finding += ". Add the rules below to its own files too, or they end at a reboot"
     }
-    if let rule = cures.flatMap(\.rules).max(by: { $0.packets < $1.packets }), rule.packets > 0 {
-      finding += "\n  This rule has refused \(counted(rule.packets, "packet")): \(rule.text)"
-    }
+    finding += evidence(in: cures.flatMap(\.rules))
     return .fail(finding, fix: commands.joined(separator: " && "))
+  }
+
+  /// Returns a line with the rule that has refused the most packets, or with one that cannot tell.
+  private func evidence(in rules: [RefusingRule]) -> String {
+    let busiest = rules.max { $0.packets ?? 0 < $1.packets ?? 0 }
+    if let busiest, let packets = busiest.packets, packets > 0 {
+      let isWatched = firewalls.contains { $0.earlier != nil }
+      let time = isWatched ? " in \(FirewallFacts.watchTime.components.seconds) s" : ""
+      return "\n  This rule has refused \(counted(packets, "packet"))\(time): "
+        + escapedForDisplay(busiest.text)
+    }
+    guard let uncounted = rules.first(where: { $0.packets == nil }) else { return "" }
+    return "\n  This rule may be the cause, but has no counter: "
+      + escapedForDisplay(uncounted.text)
+  }
+
+  /// Returns the rules for the family of a probe.
+  private func firewall(of probe: FailedProbe) -> FirewallFacts? {
+    firewalls.first { $0.isIPv6 == probe.isIPv6 }
   }
 
   private struct Cure {
     let firewall: Firewall
     let commands: [String]
-    /// The rules of iptables that may be in the way.
-    let rules: [IptablesListing.Rule]
+    /// Its rules that may be in the way.
+    let rules: [RefusingRule]
   }
 
   private func cures(of probe: FailedProbe) -> [Cure] {
-    guard let source = probe.source, let firewall else { return [] }
+    guard let source = probe.source, let firewall = firewall(of: probe) else { return [] }
     func cures(
       at hook: Firewall.Hook, isOfPods: Bool = true, port: Int? = nil,
       _ commands: (Firewall) -> [String]
     ) -> [Cure] {
-      let rules = firewall.refusals(at: hook, isOfPods: isOfPods, port: port)
-      return firewall.firewalls(at: hook, isOfPods: isOfPods, port: port)
-        .map { Cure(firewall: $0, commands: commands($0), rules: rules) }
+      firewall.suspects(at: hook, isOfPods: isOfPods, port: port)
+        .map { Cure(firewall: $0.firewall, commands: commands($0.firewall), rules: $0.rules) }
         .filter { !$0.commands.isEmpty }
     }
     let forwarding = cures(at: .forward) { $0.commands(forwarding: source) }
@@ -112,7 +137,10 @@ extension DoctorFacts {
     case .visitor:
       let hint = "The Service answers inside the cluster. Look for a rule that takes or drops this"
       return (hint + " address, or for one that is missing", "iptables-save -c; nft list ruleset")
-    case .fullSize: return ("The path takes only smaller ones", muster("set pod-mtu=1200"))
+    case .fullSize:
+      // IPv6 needs 1280 bytes.
+      let size = probe.isIPv6 ? 1280 : 1200
+      return ("The path takes only smaller ones", muster("set pod-mtu=\(size)"))
     case .machineToPods: return (elsewhere, muster("set network=tunnel"))
     case .pods:
       let hint = "\(elsewhere). The network between the two has to pass UDP port 8473"

@@ -51,7 +51,7 @@ struct DoctorFactCollector: Sendable {
     async let options = hasSocket ? askAgent(API.options) : nil
     async let backup = askAgent(API.backup)
     let hasPods = hasSocket && facts.ownHost?.isLoopback == false
-    async let firewall = hasPods ? FirewallFacts.ofMachine() : nil
+    async let firewalls = hasPods ? FirewallFacts.ofMachine() : []
     if facts.isControlPlane {
       (facts.log, facts.state) =
         await TimeLimit.runBlocking(.milliseconds(1500), for: "the log") { readLog() }
@@ -75,7 +75,10 @@ struct DoctorFactCollector: Sendable {
     if let proxy = await version?["proxy"] { facts.hasProxy = proxy == "on" }
     checkOptions(&facts, running: await options)
     facts.backup = await backup
-    facts.firewall = await firewall
+    facts.firewalls = await firewalls
+    if facts.suspectsFirewall {
+      facts.firewalls = await FirewallFacts.watched(since: facts.firewalls)
+    }
     return facts
   }
 

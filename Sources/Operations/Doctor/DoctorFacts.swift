@@ -230,8 +230,8 @@ struct DoctorFacts: Sendable {
   /// Whether no node was ever started in the data dir.
   var isFresh = false
 
-  /// Nil without an agent, and for a node on loopback, which has no network for pods.
-  var firewall: FirewallFacts?
+  /// One for each family. None without an agent, and on loopback, where pods have no network.
+  var firewalls: [FirewallFacts] = []
 
   /// The alerts of all running nodes. They are not in the log.
   var alerts: [Alert] { ((agentStatus?.alerts ?? []) + peers.flatMap(\.alerts)).distinct }

@@ -1,12 +1,12 @@
 /// One table of iptables, as `iptables -S` prints it, with or without the counters of `-v`.
 struct IptablesListing: Sendable {
-  /// A line `-A`.
+  /// A line `-A`, or a line `-P`, whose one word is the policy.
   struct Rule: Sendable {
     let chain: Substring
     /// The words behind the chain, without the counters.
     let words: [Substring]
     /// How many packets it has matched; 0 without counters.
-    let packets: Int
+    fileprivate(set) var packets: Int
 
     fileprivate init(_ line: [Substring]) {
       var words = Array(line.dropFirst(2))
@@ -48,17 +48,26 @@ struct IptablesListing: Sendable {
     }
   }
 
-  private var policies: [Substring: Substring] = [:]
+  private var policies: [Substring: Rule] = [:]
   private var rules: [Substring: [Rule]] = [:]
   private var chains: Set<Substring> = []
 
-  init(_ text: String) {
+  /// - Parameter earlier: a listing whose counters are taken off.
+  init(_ text: String, since earlier: String? = nil) {
+    var growth = CounterGrowth()
+    if let before = earlier.map({ IptablesListing($0) }) {
+      for rule in Array(before.policies.values) + before.rules.values.joined() {
+        growth.note(rule.packets, of: rule.text)
+      }
+    }
     for line in text.split(separator: "\n") {
       let words = line.split(separator: " ")
       guard words.count > 1 else { continue }
       chains.insert(words[1])
-      if words[0] == "-P", words.count > 2 { policies[words[1]] = words[2] }
-      if words[0] == "-A" { rules[words[1], default: []].append(Rule(words)) }
+      var rule = Rule(words)
+      rule.packets = growth.next(of: rule.text, to: rule.packets)
+      if words[0] == "-P" { policies[rule.chain] = rule }
+      if words[0] == "-A" { rules[rule.chain, default: []].append(rule) }
     }
   }
 
@@ -66,7 +75,11 @@ struct IptablesListing: Sendable {
 
   func has(chain: Substring) -> Bool { chains.contains(chain) }
 
-  func dropsByDefault(in chain: Substring) -> Bool { policies[chain] == "DROP" }
+  /// Returns the policy of a chain if that drops what is left.
+  func refusingPolicy(of chain: Substring) -> RefusingRule? {
+    guard let policy = policies[chain], policy.words == ["DROP"] else { return nil }
+    return RefusingRule(text: "-P \(chain) DROP", packets: policy.packets)
+  }
 
   /// Returns some rules with all those to which they lead, except the chains of kube-proxy.
   func following(_ first: [Rule]) -> [Rule] {

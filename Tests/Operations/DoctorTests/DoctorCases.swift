@@ -186,7 +186,7 @@ extension DoctorTests {
     DoctorCase("NET-04", .fail) { for i in 0...1 { $0.peers[i].problem = "refused" } },
     DoctorCase("NET-05", .warn) { $0.peers[1].datastoreProblem = "another key" },
     DoctorCase("NET-07", .fail) { $0.peers[0].returnPathProblem = "n1 is not reachable from n2" },
-    DoctorCase("NET-08", .warn) { $0.firewall = FirewallTests.openPorts },
+    DoctorCase("NET-08", .warn) { $0.firewalls = [FirewallTests.openPorts] },
     DoctorCase("CLK-01", .fail) { $0.now = Timestamp(milliseconds: 0) },
     DoctorCase("CLK-01", .warn) { $0.now = now.adding(seconds: -11) },
     DoctorCase("CLK-02", .warn) { $0.peers[0].clockOffset = -1010 },

@@ -2,6 +2,12 @@ import Testing
 
 @testable import Doctor
 
+extension FirewallFacts {
+  fileprivate func firewalls(at hook: Firewall.Hook, isOfPods: Bool) -> [Firewall] {
+    suspects(at: hook, isOfPods: isOfPods).map(\.firewall)
+  }
+}
+
 @Suite("The doctor's search for a firewall")
 struct FirewallTests {
   private static let ruleset = """
@@ -56,12 +62,75 @@ struct FirewallTests {
       -A last -c 5 500 -j REJECT
       """
     func rules(isOfPods: Bool, port: Int) -> [Int] {
-      FirewallFacts(iptables: listing).refusals(at: .input, isOfPods: isOfPods, port: port)
-        .map(\.packets)
+      FirewallFacts(iptables: listing).suspects(at: .input, isOfPods: isOfPods, port: port)
+        .flatMap(\.rules).compactMap(\.packets)
     }
     #expect(rules(isOfPods: true, port: 1053) == [])
     #expect(rules(isOfPods: true, port: 6443) == [2])
     #expect(rules(isOfPods: false, port: 10250) == [5])
+  }
+
+  @Test("Of two readings, only a counter that has grown counts, however large the others are")
+  func growth() {
+    func listing(_ packets: Int) -> String {
+      """
+      -P INPUT DROP -c 500 0
+      -A INPUT -s 192.0.2.0/24 -c 9000 0 -j DROP
+      -A INPUT -c \(packets) 0 -j REJECT
+      """
+    }
+    func refused(before: Int, after: Int) -> [RefusingRule] {
+      FirewallFacts(iptables: listing(after), earlier: (listing(before), ""))
+        .suspects(at: .input, isOfPods: false).flatMap(\.rules)
+    }
+    let three = [RefusingRule(text: "-A INPUT -j REJECT", packets: 3)]
+    #expect(refused(before: 7, after: 10) == three)
+    #expect(refused(before: 7, after: 7).isEmpty)
+    // The firewall was loaded anew.
+    #expect(refused(before: 7, after: 3) == three)
+  }
+
+  @Test("In nftables it follows jumps and maps, and a rule without a counter is never cleared")
+  func nftablesJumps() {
+    func listing(_ table: String, _ rule: String) -> String {
+      """
+      table \(table) {
+        chain forward {
+          type filter hook forward priority filter; policy accept;
+          ct state invalid drop
+          tcp dport 22 accept comment "never drop this"
+          iifname vmap { "eth0" : jump outer, "lo" : accept }
+        }
+        chain outer {
+          goto last
+        }
+        chain last {
+          \(rule)
+        }
+      }
+      """
+    }
+    func refused(_ rule: String, after earlier: String, in table: String = "ip own") -> [Int?] {
+      FirewallFacts(nftables: listing(table, rule), earlier: ("", listing(table, earlier)))
+        .suspects(at: .forward, isOfPods: true).flatMap(\.rules).map(\.packets)
+    }
+    let seven = "counter packets 7 bytes 70 reject"
+    #expect(refused("counter packets 9 bytes 90 reject", after: seven) == [2])
+    #expect(refused(seven, after: seven).isEmpty)
+    #expect(refused("reject", after: "reject") == [nil])
+    #expect(refused("reject", after: "reject", in: "ip6 own").isEmpty)
+  }
+
+  @Test("The cure for pods with IPv6 is of that family")
+  func cureOfIPv6() {
+    let cures = [Firewall.ufw, .nftables("inet own forward")].compactMap {
+      $0.commands(forwarding: "fd00::/56").first
+    }
+    #expect(
+      cures == [
+        "ip6tables -I FORWARD -s fd00::/56 -j ACCEPT",
+        "nft insert rule inet own forward ip6 saddr fd00::/56 accept",
+      ])
   }
 
   static let openPorts = FirewallFacts(
@@ -83,21 +152,22 @@ struct FirewallTests {
   @Test("Each port that leads to a pod is listed, unless the firewall admits everybody to it")
   func pastTheFirewall() throws {
     var facts = DoctorTests.healthyFacts()
-    facts.firewall = Self.openPorts
+    let nodePort = #"-A KUBE-NODEPORTS -p tcp --comment "shop/six" --dport 30006 -j KUBE-EXT-1"#
+    facts.firewalls = [Self.openPorts, FirewallFacts(translations: nodePort, isIPv6: true)]
     let text = try #require(Diagnosis(facts, only: "NET-08").findings.first).finding
     let ports =
       "53/udp (hostPort), 80/tcp (Service shop/web), 443/udp (hostPort), "
-      + "30432/tcp (NodePort of shop/db)."
+      + "30432/tcp (NodePort of shop/db), 30006/tcp with IPv6 (NodePort of shop/six)."
     #expect(text.contains("past ufw") && text.contains(": " + ports), "\(text)")
   }
 
   @Test("Rules that cannot be read never pass")
   func unknown() {
     var facts = DoctorTests.healthyFacts()
-    facts.firewall = Self.openPorts
-    facts.firewall?.translations = ""
+    facts.firewalls = [Self.openPorts]
+    facts.firewalls[0].translations = ""
     #expect(Diagnosis(facts, only: "NET-08").findings.first?.level == .skip)
-    facts.firewall = FirewallFacts(problem: "no answer")
+    facts.firewalls = [FirewallFacts(problem: "no answer")]
     #expect(Diagnosis(facts, only: "NET-08").findings.first?.finding.contains("no answer") == true)
   }
 }
