@@ -66,29 +66,29 @@ struct NetworkCalls: FeatureOperation {
   }
 
   /// Returns the name of a node if its probes should answer those of this one; else nil.
-  func nameIfExpected(_ id: NodeID) async -> String? {
+  func nameIfExpected(_ node: ProbingNode) async -> String? {
     guard let own = file.nodeID else { return nil }
     do {
-      let route = API.probePeer.with(.nodeID, id)
+      let route = API.probePeer.with(node.parameter, node.id)
       let found = try await agent.askControlPlane(route, timeout: .seconds(2)) {
-        try await name(ofProbed: id, by: own)
+        try await name(ofProbed: node, by: own)
       }
       return found.isEmpty ? nil : found
     } catch {
       // `RangeFollower` reports a control plane that does not answer.
-      logger.debug("it is not known whether the node \(id) should answer probes: \(error)")
+      logger.debug("it is not known whether the node \(node.id) should answer probes: \(error)")
       return nil
     }
   }
 
   /// Does the same for any caller, on the control plane, with an empty name in place of nil.
-  func name(ofProbed id: NodeID, by caller: NodeID) async throws -> String {
+  func name(ofProbed node: ProbingNode, by caller: NodeID) async throws -> String {
     let cluster = try await agent.controlPlane("ask for probes").cluster()
-    guard let member = cluster.node(id), member.isActive else { return "" }
+    guard let member = cluster.node(node.id), member.isActive else { return "" }
     do {
-      let route = API.probesAnswer.with(.nodeID, caller)
+      let route = API.probesAnswer.with(node.parameter, caller)
       let answers = try await agent.call(route, at: member, timeout: .milliseconds(1500)) {
-        shared.answers(caller)
+        shared.answers(ProbingNode(id: caller, isIPv6: node.isIPv6))
       }
       return answers ? member.name : ""
     } catch {

@@ -31,18 +31,20 @@ final class NetworkExchange: Sendable {
   let newFeeds = VersionSignal()
   let arrivals = VersionSignal()
 
-  /// Nil while the probes have no places.
-  let network = Shared<ProbedNetwork?>(nil)
+  /// One for each family; none while the probes have no places.
+  let networks = Shared<[ProbedNetwork]>([])
   let orders = Shared(Orders())
-  /// The same network, while the probes' port is open.
-  let answering = Shared<ProbedNetwork?>(nil)
+  /// The same networks, while the probes' port is open.
+  let answering = Shared<[ProbedNetwork]>([])
 
   /// Returns whether the probes of a node should get through to this one.
-  func answers(_ node: NodeID) -> Bool { answering.value?.peers[node] != nil }
+  func answers(_ node: ProbingNode) -> Bool {
+    answering.value.contains { $0.isIPv6 == node.isIPv6 && $0.peers[node.id] != nil }
+  }
 
   /// Begins or ends a network.
   func replaceFeed(by new: Feed?) {
-    network.replace(by: nil)
+    networks.replace(by: [])
     feed.replace(by: new)
     newFeeds.raise()
   }

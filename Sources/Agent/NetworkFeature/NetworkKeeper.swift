@@ -107,13 +107,13 @@ struct NetworkKeeper: Keeper {
     while let change = shared.feed.value?.pending.withLock({ $0.isEmpty ? nil : $0.removeFirst() })
     {
       try await network?.apply(change)
-      shared.network.replace(by: network?.probed)
+      shared.networks.replace(by: network?.probed ?? [])
       // The routes that this change has deleted need no repair.
       _ = takeNotices()
     }
     if pass.clock.time >= nextRepair {
       try await network?.repair()
-      shared.network.replace(by: network?.probed)
+      shared.networks.replace(by: network?.probed ?? [])
       nextRepair =
         pass.clock.time + (network?.conflict == nil ? Self.repairInterval : Self.obstacleInterval)
     }

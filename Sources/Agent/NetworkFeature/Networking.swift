@@ -76,11 +76,11 @@ package struct Networking: AgentFeature {
         return change
       },
       server.answer(API.probePeer) { call in
-        guard let id = call.query[.nodeID] else { return "" }
-        return try await calls.name(ofProbed: id, by: call.member.id)
+        guard let node = ProbingNode(call.query) else { return "" }
+        return try await calls.name(ofProbed: node, by: call.member.id)
       },
       server.answer(API.probesAnswer) { call in
-        call.query[.nodeID].map(shared.answers) ?? false
+        ProbingNode(call.query).map(shared.answers) ?? false
       },
       server.answer(API.policyRules) { call in
         let known = call.query[.version] ?? ""

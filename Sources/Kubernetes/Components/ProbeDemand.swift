@@ -15,7 +15,7 @@ package struct ProbeDemand: Sendable {
   }
 
   package var runtime: Target<any PodStarter> = .absent
-  /// Whether the pods have muster's network, with IPv4.
+  /// Whether the pods have muster's network.
   package var hasNetwork: Bool = false
   /// The addresses of the Services `kube-dns` and `kubernetes`.
   package var dns: Target<Host> = .absent
@@ -42,10 +42,9 @@ extension Supervisor {
       let settings = records.settings(of: .kubelet)
       var demand = ProbeDemand()
       demand.runtime = runtimeTarget
-      let pods = PodRanges(settings[SettingKey.podRange])?.whole.first
-      demand.hasNetwork = records.has(.network) && pods?.isIPv6 == false
+      demand.hasNetwork = records.has(.network) && PodRanges(settings[SettingKey.podRange]) != nil
       let services = settings[SettingKey.serviceRange].flatMap(AddressRange.list)?.first
-      guard let services, !services.isIPv6, runs(.proxy) else { return demand }
+      guard let services, runs(.proxy) else { return demand }
       let hasServices = await host.reachesAPIServer() && forwardsServices
       demand.service = hasServices ? .ready(services[1]) : .starting
       guard runs(.dns) else { return demand }

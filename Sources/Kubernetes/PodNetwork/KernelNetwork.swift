@@ -118,7 +118,8 @@ enum KernelNetwork {
   }
 
   static func hasRoute(to host: Host, over device: String) async throws -> Bool {
-    let lines: [Line] = try await read("ip -json route show \(host)/32")
+    let question = host.isIPv6 ? "-6 route show \(host)/128" : "route show \(host)/32"
+    let lines: [Line] = try await read("ip -json \(question)")
     return lines.contains { $0.dev == device }
   }
 

@@ -214,7 +214,11 @@ package struct NetworkLayout: Equatable, Sendable {
   /// Returns the plugins that the container runtime calls for each pod.
   /// - Parameter prefix: what their names begin with.
   func plugins(mtu: Int, prefix: String) -> [JSONValue] {
-    let subnets = ranges[number].map { range -> JSONValue in [["subnet": "\(range)"]] }
+    let subnets = ranges[number].map { range -> JSONValue in
+      // The last address is the probes'. With IPv4, host-local leaves it out by itself.
+      guard case .ipv6(let high, let low) = range.last else { return [["subnet": "\(range)"]] }
+      return [["subnet": "\(range)", "rangeEnd": "\(Host.ipv6(high: high, low: low - 1))"]]
+    }
     let routes = ranges.whole.map { range -> JSONValue in
       ["dst": range.isIPv6 ? "::/0" : "0.0.0.0/0"]
     }

@@ -70,10 +70,13 @@ package struct NodeNetwork: Sendable {
     }
   }
 
-  /// Nil until the probes have their places.
-  package var probed: ProbedNetwork? {
-    guard wish.hasProbes, let layout, let sizes else { return nil }
-    return ProbedNetwork(layout, of: table.ranges, mtu: sizes.pods, isMTUFixed: wish.mtu != nil)
+  /// One for each family; none until the probes have their places.
+  package var probed: [ProbedNetwork] {
+    guard wish.hasProbes, let layout, let sizes else { return [] }
+    return wish.ranges.whole.indices.compactMap {
+      ProbedNetwork(
+        layout, family: $0, of: table.ranges, mtu: sizes.pods, isMTUFixed: wish.mtu != nil)
+    }
   }
 
   /// Has the next repair keep the pods' packets to a size.
@@ -151,24 +154,24 @@ package struct NodeNetwork: Sendable {
       NetworkCommands(
         adding: missing, removing: Set(found).subtracting(wanted), mtu: newSizes.routes))
     for range in wish.services { try await KernelNetwork.routeServices(range) }
-    let range = wish.ranges[new.number][0]
+    let ranges = wish.ranges[new.number]
     // The other repairs do not wait for the probes.
     var probeFailure: (any Error)?
     do {
-      try await repairProbePlaces(in: range, mtu: newSizes.pods, isNew: isNew || isResized)
+      try await repairProbePlaces(in: ranges, mtu: newSizes.pods, isNew: isNew || isResized)
       sizes = newSizes
     } catch {
       probeFailure = error
     }
     try await openFirewalld(link: link?.ifname)
-    if !range.isIPv6 { try await checkRoutes(as: new.number) }
+    if !ranges[0].isIPv6 { try await checkRoutes(as: new.number) }
     try await HostPorts.restore(with: wish.plugins)
     if let probeFailure { throw probeFailure }
   }
 
-  private func repairProbePlaces(in range: AddressRange, mtu: Int, isNew: Bool) async throws {
-    guard wish.hasProbes, !range.isIPv6 else { return try await ProbePlaces.remove() }
-    try await ProbePlaces.repair(in: range, mtu: mtu, isNew: isNew, directory)
+  private func repairProbePlaces(in ranges: [AddressRange], mtu: Int, isNew: Bool) async throws {
+    guard wish.hasProbes else { return try await ProbePlaces.remove() }
+    try await ProbePlaces.repair(in: ranges, mtu: mtu, isNew: isNew, directory)
   }
 
   private mutating func checkRoutes(as number: Int) async throws {

@@ -3,7 +3,7 @@ import Platform
 
 /// The pods that run on this machine, as its network knows them.
 package protocol OwnPods: Sendable {
-  /// Their IPv4 addresses, sorted.
+  /// Their addresses, sorted.
   var addresses: [Host] { get async throws }
   /// Has the kernel ask anew for a pod's hardware address, with the next packet to it.
   func forget(_ address: Host) async throws
@@ -18,7 +18,7 @@ package struct LeasedPods: OwnPods {
   package var addresses: [Host] {
     get async throws {
       try await LocalMachine.names(in: NetworkLayout.leases + "/muster")
-        .compactMap { AddressRange($0 + "/32")?[0] }.filter { !$0.isIPv6 }
+        .compactMap { AddressRange.host(in: $0) }.filter { AddressRange(only: $0) != nil }
     }
   }
 

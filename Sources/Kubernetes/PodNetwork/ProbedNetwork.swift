@@ -1,6 +1,6 @@
 package import Membership
 
-/// A node's network as its probes need to know it.
+/// One family of a node's network, as its probes need to know it.
 package struct ProbedNetwork: Sendable {
   /// Another node.
   package struct Peer: Sendable {
@@ -11,6 +11,7 @@ package struct ProbedNetwork: Sendable {
 
   /// The range of all pods.
   package let pods: AddressRange
+  package var isIPv6: Bool { pods.isIPv6 }
   package let own: NodeRange
   /// The largest packet of a pod.
   package let mtu: Int
@@ -20,22 +21,26 @@ package struct ProbedNetwork: Sendable {
   package let order: [NodeID]
   package let peers: [NodeID: Peer]
 
-  /// Returns nil without IPv4.
-  init?(_ layout: NetworkLayout, of ranges: [Int: NodeRange], mtu: Int, isMTUFixed: Bool) {
-    guard let own = ranges[layout.number], !layout.ranges.whole[0].isIPv6 else { return nil }
-    pods = layout.ranges.whole[0]
+  /// Returns nil if `ranges` lack the node.
+  /// - Parameter family: its place among the pods' ranges.
+  init?(
+    _ layout: NetworkLayout, family: Int, of ranges: [Int: NodeRange], mtu: Int, isMTUFixed: Bool
+  ) {
+    guard let own = ranges[layout.number] else { return nil }
+    pods = layout.ranges.whole[family]
     self.own = own
     self.mtu = mtu
     // IPv6 needs 1280 bytes.
-    let least = layout.ranges.whole.count > 1 ? 1280 : 1000
+    let least = layout.ranges.whole.contains(where: \.isIPv6) ? 1280 : 1000
     smallerMTUs = (isMTUFixed ? mtu : min(least, mtu))..<mtu
     let sorted = ranges.sorted { $0.key < $1.key }
     let others = sorted.filter { $0.key > layout.number } + sorted.filter { $0.key < layout.number }
     order = others.map(\.value.node)
     peers = others.reduce(into: [:]) { peers, other in
+      let range = layout.ranges[other.key][family]
       peers[other.value.node] = Peer(
-        address: ProbePlaces.address(in: layout.ranges[other.key][0]),
-        isDirect: layout.isDirect(to: other.value))
+        address: ProbePlaces.address(in: range),
+        isDirect: layout.isDirect(to: other.value) && range.isIPv6 == layout.host.isIPv6)
     }
   }
 }

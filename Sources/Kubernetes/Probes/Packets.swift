@@ -35,25 +35,28 @@ package struct DNSQuestion: Sendable {
 
 /// An echo request of ICMP, as ping(8) sends it.
 struct EchoRequest: Sendable {
-  private static let ipHeader = 20
   private let id = Random.bytes(4)
+  private let isIPv6: Bool
   private(set) var bytes: [UInt8]
 
   /// - Parameter size: that of the whole packet.
-  init(size: Int) {
-    bytes = [8, 0, 0, 0] + id
-    // The zeros that fill it add nothing to the checksum.
+  init(size: Int, isIPv6: Bool) {
+    self.isIPv6 = isIPv6
+    bytes = [isIPv6 ? 128 : 8, 0, 0, 0] + id
+    // The zeros that fill it add nothing to the checksum. With IPv6, the kernel replaces that.
     var sum = stride(from: 0, to: bytes.count, by: 2).reduce(0) { [bytes] sum, place in
       sum + Int(bytes[place]) << 8 + Int(bytes[place + 1])
     }
     while sum > 0xffff { sum = sum & 0xffff + sum >> 16 }
     bytes[2] = ~UInt8(sum >> 8)
     bytes[3] = ~UInt8(sum & 0xff)
-    bytes += repeatElement(0, count: max(0, size - Self.ipHeader - bytes.count))
+    let ipHeader = isIPv6 ? 40 : 20
+    bytes += repeatElement(0, count: max(0, size - ipHeader - bytes.count))
   }
 
-  /// - Parameter packet: with its IP header.
+  /// - Parameter packet: as a raw socket returns it, which has the IP header only with IPv4.
   func isAnswered(by packet: [UInt8]) -> Bool {
+    if isIPv6 { return packet.first == 129 && packet.dropFirst(4).starts(with: id) }
     let message = packet.dropFirst(Int((packet.first ?? 0) & 0x0f) * 4)
     return message.first == 0 && message.dropFirst(4).starts(with: id)
   }

@@ -20,10 +20,13 @@ package struct ProbeLedger: Sendable {
   package struct Subject: Hashable, Sendable {
     package let step: ProbeStep
     package let node: NodeID?
+    /// With dual stack, some steps are tried in both families.
+    package let isIPv6: Bool
 
-    package init(_ step: ProbeStep, of node: NodeID? = nil) {
+    package init(_ step: ProbeStep, of node: NodeID? = nil, isIPv6: Bool = false) {
       self.step = step
       self.node = node
+      self.isIPv6 = isIPv6
     }
   }
 

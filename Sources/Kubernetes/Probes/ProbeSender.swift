@@ -34,9 +34,9 @@ package struct SystemProbeSender: ProbeSender {
   }
 
   package func resolve(at host: Host, domain: String) async throws(Failure) {
-    let socket = try ProbeSocket(.udp, in: namespace)
+    let socket = try ProbeSocket(.udp, isIPv6: host.isIPv6, in: namespace)
     try socket.connect(to: host, port: 53)
-    let question = DNSQuestion(domain: domain, isIPv6: false)
+    let question = DNSQuestion(domain: domain, isIPv6: host.isIPv6)
     try await exchange(question.bytes, over: socket, limit: Self.limit) { answer throws(Failure) in
       guard question.isAnswered(by: answer) else {
         throw Failure("it does not know kubernetes.default.svc.\(domain)")
@@ -64,9 +64,9 @@ package struct SystemProbeSender: ProbeSender {
   }
 
   package func ping(_ host: Host, size: Int, limit: Duration) async throws(Failure) {
-    let socket = try ProbeSocket(.icmp, in: namespace)
+    let socket = try ProbeSocket(.icmp, isIPv6: host.isIPv6, in: namespace)
     try socket.connect(to: host, port: 0)
-    let request = EchoRequest(size: size)
+    let request = EchoRequest(size: size, isIPv6: host.isIPv6)
     try await exchange(request.bytes, over: socket, limit: limit) { request.isAnswered(by: $0) }
   }
 

@@ -89,6 +89,9 @@ extension Parameter where Value == NodeID {
   /// The worker that passes a question on.
   package static let here = Self("here")
   package static let nodeID = Self("node")
+  /// Takes the place of `nodeID` in a question about probes over IPv6. Release 0.5.0 has none, and
+  /// denies a question without `nodeID`.
+  package static let ipv6NodeID = Self("ipv6-node")
 }
 
 extension Parameter where Value == Digest {

@@ -15,7 +15,7 @@ package final class ProbeSocket: Sendable {
       switch kind {
       case .tcp: (SOCK_STREAM, IPPROTO_TCP)
       case .udp: (SOCK_DGRAM, IPPROTO_UDP)
-      case .icmp: (SOCK_RAW, IPPROTO_ICMP)
+      case .icmp: (SOCK_RAW, isIPv6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP)
       }
     let family = isIPv6 ? AF_INET6 : AF_INET
     let flags = Int32(type.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue)
@@ -88,7 +88,12 @@ package final class ProbeSocket: Sendable {
   package func listen(port: UInt16) throws(Failure) {
     var on: Int32 = 1
     setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &on, 4)
-    let code = try Self.socketAddress(.ipv4(0), port).withSockAddr {
+    var family: Int32 = 0
+    var size: socklen_t = 4
+    getsockopt(descriptor, SOL_SOCKET, SO_DOMAIN, &family, &size)
+    // A socket of IPv6 takes the connections of both families.
+    let any: Host = family == AF_INET6 ? .ipv6(high: 0, low: 0) : .ipv4(0)
+    let code = try Self.socketAddress(any, port).withSockAddr {
       bind(descriptor, $0, socklen_t($1)) == 0 && Glibc.listen(descriptor, Self.backlog) == 0
         ? 0 : errno
     }

@@ -94,6 +94,24 @@ struct ProbeRuleTests {
     #expect([wide.pods, wide.tunnel, wide.routes] == [1500, 1450, nil])
   }
 
+  @Test("With dual stack, each family has its own probes, and the second takes the tunnel")
+  func families() throws {
+    let nodes = [0, 1].map {
+      NodeRange(node: NodeID($0), number: Int($0), address: "10.0.0.1\($0)/24")
+    }
+    let ranges = try #require(PodRanges("10.244.0.0/16,fd00::/112"))
+    let layout = try #require(NetworkLayout(nodes[0], in: ranges, alwaysTunnels: false))
+    let peers = [0, 1].compactMap {
+      ProbedNetwork(
+        layout, family: $0, of: [0: nodes[0], 1: nodes[1]], mtu: 1450, isMTUFixed: false)?
+        .peers[NodeID(1)]
+    }
+    #expect(peers.map { "\($0.address)" } == ["10.244.1.255", "fd00::1ff"])
+    #expect(peers.map(\.isDirect) == [true, false])
+    // No pod gets the address of the probes.
+    #expect("\(layout.plugins(mtu: 1450, prefix: ""))".contains("fd00::fe"))
+  }
+
   @Test("firewalld is asked only for what it lacks")
   func firewalld() throws {
     let pods = try #require(AddressRange.list("10.244.0.0/16"))

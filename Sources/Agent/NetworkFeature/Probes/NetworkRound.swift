@@ -5,7 +5,7 @@ import PodNetwork
 import Probes
 import Projections
 
-/// The attempts of one round of the pods' network, all at once.
+/// The attempts of one round in one family of the pods' network, all at once.
 struct NetworkRound: Sendable {
   let name: String
   let network: ProbedNetwork
@@ -13,17 +13,21 @@ struct NetworkRound: Sendable {
   let pod: any ProbeSender
   let machine: any ProbeSender
   /// Returns the name of a node if its probes should answer.
-  let nameIfExpected: @Sendable (NodeID) async -> String?
+  let nameIfExpected: @Sendable (ProbingNode) async -> String?
 
   private static let smallPacket = 64
+
+  /// The end of a reason that has no address in it.
+  private var family: String { network.isIPv6 ? ", with IPv6" : "" }
 
   func outcomes(with peers: Set<NodeID>) async -> [ProbeLedger.Subject: ProbeOutcome] {
     await withTaskGroup(of: (ProbeLedger.Subject, ProbeOutcome).self) { attempts in
       for step in [ProbeStep.outside, .dns, .service] {
-        attempts.addTask { (.init(step), await outcome(of: step)) }
+        attempts.addTask { (.init(step, isIPv6: network.isIPv6), await outcome(of: step)) }
       }
       for peer in peers {
-        attempts.addTask { (.init(.pods, of: peer), await outcome(with: peer)) }
+        let subject = ProbeLedger.Subject(.pods, of: peer, isIPv6: network.isIPv6)
+        attempts.addTask { (subject, await outcome(with: peer)) }
       }
       return await attempts.reduce(into: [:]) { $0[$1.0] = $1.1 }
     }
@@ -34,12 +38,14 @@ struct NetworkRound: Sendable {
     do throws(Failure) {
       switch (step, demand.dns, demand.service) {
       case (.outside, _, _):
-        try await pod.knock(at: ProbePlaces.outsideAddress, port: ProbePlaces.outsidePort)
-      case (.dns, .ready(let server), _):
+        place = family
+        let outside = ProbePlaces.outsideAddress(isIPv6: network.isIPv6)
+        try await pod.knock(at: outside, port: ProbePlaces.outsidePort)
+      case (.dns, .ready(let server), _) where server.isIPv6 == network.isIPv6:
         place = " at \(server)"
         try await pod.resolve(at: server, domain: demand.domain)
-      case (.service, _, .ready(let service)):
-        place = " at \(service):443"
+      case (.service, _, .ready(let service)) where service.isIPv6 == network.isIPv6:
+        place = " at \(service.bracketed):443"
         try await pod.knock(at: service, port: 443)
       default: return .skipped
       }
@@ -53,10 +59,11 @@ struct NetworkRound: Sendable {
   private func outcome(with id: NodeID) async -> ProbeOutcome {
     guard let peer = network.peers[id] else { return .skipped }
     guard let (step, reason) = await firstFailure(at: peer.address) else { return .passed }
-    guard let other = await nameIfExpected(id) else { return .skipped }
+    let node = ProbingNode(id: id, isIPv6: network.isIPv6)
+    guard let other = await nameIfExpected(node) else { return .skipped }
     let probe = FailedProbe(step, from: name, to: other, source: "\(network.pods)")
     let way = peer.isDirect ? "over the direct route" : "through the tunnel"
-    return .failed(probe.alert("\(reason) \(way)", about: id))
+    return .failed(probe.alert("\(reason) \(way)\(family)", about: id))
   }
 
   private func firstFailure(at address: Host) async -> (ProbeStep, String)? {

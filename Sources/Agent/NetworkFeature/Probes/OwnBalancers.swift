@@ -6,13 +6,13 @@ import NodeKit
 import NodeOptions
 import Platform
 
-/// A TCP port at which visitors of a LoadBalancer arrive on this machine, with IPv4.
+/// A TCP port at which visitors of a LoadBalancer arrive on this machine.
 struct Entrance: Equatable, Sendable {
   /// The Service's full name.
   let service: String
   let host: Host
   let port: UInt16
-  /// The Service's address inside the cluster.
+  /// The Service's address of the same family inside the cluster.
   let clusterHost: Host
   /// Whether the pod sees the visitor's address.
   let keepsSource: Bool
@@ -21,15 +21,17 @@ struct Entrance: Equatable, Sendable {
   /// - Parameter arrival: returns the address that a packet for one of the Service's has on this
   ///   machine; nil if it goes to another machine.
   static func all(of service: Service, arrival: (Host) -> Host?) -> [Entrance] {
-    guard service.isBalanced, (service.spec.loadBalancerSourceRanges ?? []).isEmpty,
-      let inner = service.spec.clusterIP.flatMap({ AddressRange.host(in: $0) }), !inner.isIPv6
-    else { return [] }
+    guard service.isBalanced, (service.spec.loadBalancerSourceRanges ?? []).isEmpty else {
+      return []
+    }
+    let clusterHosts = service.spec.clusterIPs.compactMap { AddressRange.host(in: $0) }
     let published = service.status.loadBalancer.ingress.compactMap { AddressRange.host(in: $0.ip) }
-    let hosts = Set(published.compactMap(arrival)).filter { !$0.isIPv6 }.sorted()
+    let hosts = Set(published.compactMap(arrival)).sorted()
     let ports = service.spec.ports.filter { $0.protocol ?? "TCP" == "TCP" }
       .compactMap { $0.port.flatMap { UInt16(exactly: $0) } }
-    return hosts.flatMap { host in
-      ports.map {
+    return hosts.flatMap { host -> [Entrance] in
+      guard let inner = clusterHosts.first(where: { $0.isIPv6 == host.isIPv6 }) else { return [] }
+      return ports.map {
         Entrance(
           service: service.fullName, host: host, port: $0, clusterHost: inner,
           keepsSource: service.spec.externalTrafficPolicy == "Local")

@@ -43,7 +43,7 @@ struct PodNetworkProbe: Keeper {
   private var logger: Logger { calls.logger }
 
   func stop() async {
-    shared.answering.replace(by: nil)
+    shared.answering.replace(by: [])
     balancers.stop()
   }
 
@@ -55,17 +55,27 @@ struct PodNetworkProbe: Keeper {
       if demand == nil { pass.skip() }
       pass.again(after: state.ledger.pause(isWaiting: isWaiting))
     }
-    guard let demand, isWaiting, let network = shared.network.value else { return closePorts() }
-    do { try await state.ports.keepOpen() } catch {
+    let networks = shared.networks.value
+    guard let demand, isWaiting, let first = networks.first else { return closePorts() }
+    do { try await state.ports.keepOpen(hasIPv6: networks.contains(where: \.isIPv6)) } catch {
       closePorts()
       shared.orders.withLock { $0.repair = true }
       throw Failure("the probes cannot open their port: \(error)", .unreachable)
     }
-    shared.answering.replace(by: network)
-    await play(
-      NetworkRound(
+    shared.answering.replace(by: networks)
+    let peers = state.turns.choose(among: first.order, failing: state.ledger.failingNodes)
+    for network in networks {
+      let round = NetworkRound(
         name: pass.node, network: network, demand: demand, pod: pod, machine: machine,
-        nameIfExpected: calls.nameIfExpected))
+        nameIfExpected: calls.nameIfExpected)
+      let findings = await play(round, with: peers)
+      // The second family always takes the tunnel.
+      if network.isIPv6 == first.isIPv6,
+        let decision = state.tunnel.decide(findings, at: clock.time)
+      {
+        await carryOut(decision, as: network.own)
+      }
+    }
     note(try await ownPods.attempt(), of: .init(.ownPods))
     isWaiting = demand.isNetworkStarting || state.tunnel.isOpen
     note(await visit(demand, &pass), of: .init(.visitor))
@@ -85,7 +95,7 @@ struct PodNetworkProbe: Keeper {
   }
 
   private mutating func closePorts() {
-    shared.answering.replace(by: nil)
+    shared.answering.replace(by: [])
     balancers.stop()
     state.ledger = ProbeLedger()
     state.ports = ProbePorts()
@@ -97,9 +107,10 @@ struct PodNetworkProbe: Keeper {
     }
   }
 
-  private mutating func play(_ round: NetworkRound) async {
+  private mutating func play(_ round: NetworkRound, with peers: Set<NodeID>) async
+    -> TunnelAttempt.Findings
+  {
     let network = round.network
-    let peers = state.turns.choose(among: network.order, failing: state.ledger.failingNodes)
     var findings = TunnelAttempt.Findings()
     for (subject, outcome) in await round.outcomes(with: peers) {
       note(outcome, of: subject)
@@ -120,10 +131,9 @@ struct PodNetworkProbe: Keeper {
       }
     }
     // If this machine forwards nothing, the tunnel is no better.
-    if state.ledger.streaks[.init(.outside)] != nil { findings.directFails = false }
-    if let decision = state.tunnel.decide(findings, at: clock.time) {
-      await carryOut(decision, as: network.own)
-    }
+    let outside = ProbeLedger.Subject(.outside, isIPv6: network.isIPv6)
+    if state.ledger.streaks[outside] != nil { findings.directFails = false }
+    return findings
   }
 
   private func fitPackets(to peer: ProbedNetwork.Peer, _ round: NetworkRound) async {

@@ -6,7 +6,8 @@ struct ProbePorts {
   private var sockets: [String: (namespace: UInt64, socket: ProbeSocket)] = [:]
 
   /// Opens it again in a place that was made anew.
-  mutating func keepOpen() async throws {
+  /// - Parameter hasIPv6: whether the pods have that family. A kernel may lack it.
+  mutating func keepOpen(hasIPv6: Bool) async throws {
     let ports = [
       ProbePlaces.pod: ProbePlaces.podPort, ProbePlaces.outside: ProbePlaces.outsidePort,
     ]
@@ -18,7 +19,7 @@ struct ProbePorts {
         open.socket.dropConnections()
         continue
       }
-      let socket = try ProbeSocket(.tcp, in: place)
+      let socket = try ProbeSocket(.tcp, isIPv6: hasIPv6, in: place)
       try socket.listen(port: port)
       sockets[place] = (namespace, socket)
     }

@@ -37,7 +37,8 @@ struct VisitorProbe: Sendable {
     guard await self.failure(at: entrance.clusterHost, entrance.port) == nil else {
       return .skipped
     }
-    let reason = "\(failure) at \(entrance.host):\(entrance.port), for \(entrance.service)"
+    let address = "\(entrance.host.bracketed):\(entrance.port)"
+    let reason = "\(failure) at \(address), for \(entrance.service)"
     return .failed(FailedProbe(.visitor, from: name).alert(reason))
   }
 

@@ -3,6 +3,7 @@ package struct Service: APIObject {
   package struct Spec: OmittedIfEmpty, Sendable {
     package var type: String = ""
     package var clusterIP: String?
+    package var clusterIPs: [String] = []
     package var ipFamilies: [String] = []
     package var ipFamilyPolicy: String?
     package var ports: [ServicePort] = []

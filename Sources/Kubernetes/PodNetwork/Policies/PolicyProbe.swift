@@ -23,7 +23,7 @@ enum PolicyProbe {
     try server.listen(port: port)
     let client = try ProbeSocket(.tcp, in: ProbePlaces.pod)
     client.leaveHandshakeOpen()
-    try client.connect(to: ProbePlaces.outsideAddress, port: port)
+    try client.connect(to: ProbePlaces.outsideAddress(isIPv6: false), port: port)
     return (server, client)
   }
 }

@@ -100,7 +100,8 @@ package struct PolicyTable: Sendable {
       return chain("\(side.rawValue)\(number)", allowances.flatMap { rules($0, side) } + ["drop"])
     }
     let probed = "\(side.rawValue)_probe"
-    let probe = "ip daddr \(ProbePlaces.outsideAddress) tcp dport \(side.probedPort) drop"
+    let outside = ProbePlaces.outsideAddress(isIPv6: false)
+    let probe = "ip daddr \(outside) tcp dport \(side.probedPort) drop"
     let verdicts =
       ProbePlaces.deviceNames.map { "\"\($0)\" : goto \(probed)" }
       + guarded.map { device, rights in

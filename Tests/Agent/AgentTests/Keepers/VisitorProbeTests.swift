@@ -27,7 +27,7 @@ struct VisitorProbeTests {
   private func entrances(_ edit: (inout Service) -> Void = { _ in }) -> [Entrance] {
     var service = Service(named: "web", in: "shop")
     service.spec.type = "LoadBalancer"
-    service.spec.clusterIP = "10.96.0.7"
+    service.spec.clusterIPs = ["10.96.0.7"]
     service.spec.ports = (80...88).map { ServicePort(name: "", protocol: "TCP", port: $0) }
     service.status.loadBalancer.ingress = [.init(ip: "203.0.113.1"), .init(ip: "203.0.113.2")]
     edit(&service)
@@ -63,6 +63,20 @@ struct VisitorProbeTests {
     #expect(await !fails(local, with: ["10.0.0.1:80": Self.silence]).contains(true))
     #expect(await fails(local, with: ["10.0.0.1:80": Self.refused]).last == true)
     #expect(entrances { $0.spec.loadBalancerSourceRanges = ["10.0.0.0/24"] }.isEmpty)
+  }
+
+  @Test("An address of IPv6 fails only while the Service answers in that family")
+  func dualStack() async {
+    var service = Service(named: "web", in: "shop")
+    service.spec.type = "LoadBalancer"
+    service.spec.clusterIPs = ["10.96.0.7", "fd00:10:96::7"]
+    service.spec.ports = [ServicePort(name: "", protocol: "TCP", port: 80)]
+    service.status.loadBalancer.ingress = [.init(ip: "10.0.0.200"), .init(ip: "fd00::200")]
+    let both = Entrance.all(of: service) { $0 }
+    var failures = ["fd00::200:80": Self.refused]
+    #expect(await fails(both, with: failures).last == true)
+    failures["fd00:10:96::7:80"] = Self.refused
+    #expect(await !fails(both, with: failures).contains(true))
   }
 
   @Test("No probe goes to another machine")
