@@ -514,7 +514,7 @@ let laws: [Target] = [
     "Tests/Kubernetes/ComponentsTests",
     [
       "AgentAPI", "Certificates", "Components", "Distribution", "KubernetesObjects", "Membership",
-      "NodeFiles", "NodeServices", "Platform", "PodNetwork", "Probes", "Projections",
+      "NodeFiles", "NodeOptions", "NodeServices", "Platform", "PodNetwork", "Probes", "Projections",
       "SettingInput", "Transport", "Volumes", "Logging",
     ]),
   tests(
