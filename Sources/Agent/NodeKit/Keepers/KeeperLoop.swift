@@ -15,12 +15,15 @@ package struct KeeperLoop: NodeService {
     package let latest: Duration?
   }
 
+  private static let shortestPause = Duration.milliseconds(250)
+
   package private(set) var keeper: any Keeper
   /// A join can give the node another name.
   private let name: @Sendable () -> String
   private let board: ConditionBoard
   private let logger: Logger
-  private var retries: Retries?
+  /// The passes in a row that have thrown.
+  private var retries = Retries()
   /// What the last pass has found, and what follows from its error.
   private var findings: [Condition] = []
   private var failure: Condition?
@@ -60,7 +63,7 @@ package struct KeeperLoop: NodeService {
   package mutating func makePass() async -> Wakeup {
     let signals = keeper.signals.map { ($0, $0.version) }
     var pass = KeeperPass(
-      node: node, clock: clock, logger: logger, isRetry: retries != nil,
+      node: node, clock: clock, logger: logger, isRetry: retries.count > 0,
       hasLastingFailure: failure?.failure(at: clock.time) != nil)
     let limit = keeper.longestPass
     let late = keeper.alert(
@@ -70,7 +73,7 @@ package struct KeeperLoop: NodeService {
     do {
       try await keeper.pass(&pass)
       findings = pass.findings.map { $0.following(findings) }
-      retries = nil
+      retries = Retries()
       failure = nil
     } catch {
       // A pass that ended early says nothing about the problems that it has not reached.
@@ -79,17 +82,21 @@ package struct KeeperLoop: NodeService {
     }
     if !Task.isCancelled { post(isSkipped: pass.isSkipped) }
 
-    let earliest = max(keeper.spacing, retries == nil ? .zero : Retries.shortestPause)
-    let pause = retries?.pause(at: clock.time, atMost: keeper.longestPause) ?? pass.pause
+    let hasThrown = retries.count > 0
+    let backOff = retries.pause(.tenthOfOutage, from: Self.shortestPause, upTo: keeper.longestPause)
+    let earliest = max(keeper.spacing, hasThrown ? Self.shortestPause : .zero)
+    let pause = hasThrown ? backOff : pass.pause
     return Wakeup(signals: signals, earliest: earliest, latest: pause.map { max($0, earliest) })
   }
 
   private mutating func note(_ error: any Error) {
     let alert = keeper.alert(about: "\(error)", on: node)
     logger.debug("\(alert.text)")
-    retries = retries ?? Retries(since: clock.time)
     let now = clock.time
-    failure = retries?.note(alert, isSilence: error.exitStatus.mayPass, at: now)
+    retries.note(error.exitStatus.mayPass ? .inconclusive : .error, at: now)
+    failure =
+      retries.hasLastingError
+      ? Condition(failing: alert) : Condition(unknown: alert, since: retries.since ?? now)
   }
 
   private mutating func post(isSkipped: Bool) {

@@ -1,4 +1,5 @@
 import KubernetesObjects
+import Projections
 
 /// The attempts at one change, since passes began to ask for it.
 struct Attempts: Sendable {
@@ -6,8 +7,6 @@ struct Attempts: Sendable {
   private static let longestPause = Duration.seconds(10)
   /// The time for the cache to show a write. It also slows a fight with another controller.
   private static let pauseAfterWrite = Duration.seconds(1)
-  /// A failure lasts if it happens again this long after the first one.
-  private static let patience = Duration.seconds(5)
   /// After this many attempts, which take some 25 s, one without an effect counts as a failure.
   private static let limitWithoutEffect = 10
 
@@ -16,12 +15,12 @@ struct Attempts: Sendable {
   /// A job of a node may take hours, and costs the API server nothing.
   let isJob: Bool
   var isRunning = false
-  private var count = 0
-  private var failingSince: Duration?
+  private var retries = Retries()
   private(set) var notBefore = Duration.zero
   /// Why the last attempt failed; nil if it has not.
   private(set) var failure: ChangeFailure?
-  private(set) var isLasting = false
+
+  var isLasting: Bool { retries.hasLastingError }
 
   init(at change: PlannedChange) {
     action = change.action
@@ -34,10 +33,8 @@ struct Attempts: Sendable {
   }
 
   mutating func end(with outcome: ChangeOutcome, at now: Duration) {
-    let backOff = min(Self.firstPause * (1 << min(count, 10)), Self.longestPause)
     isRunning = false
-    count += 1
-    let isInVain = count >= Self.limitWithoutEffect
+    let isInVain = retries.count + 1 >= Self.limitWithoutEffect
     switch outcome {
     case .answered:
       reset()
@@ -58,8 +55,8 @@ struct Attempts: Sendable {
 
   /// Forgets the attempts, once the change is not needed any more.
   mutating func reset() {
-    count = 0
-    note(nil, at: .zero)
+    retries = Retries()
+    failure = nil
   }
 
   /// Returns whether a new attempt should still wait, although the change was not needed meanwhile.
@@ -67,10 +64,12 @@ struct Attempts: Sendable {
     isRunning || (now...now + Self.pauseAfterWrite).contains(notBefore)
   }
 
+  private var backOff: Duration {
+    retries.pause(.doubling, from: Self.firstPause, upTo: Self.longestPause)
+  }
+
   private mutating func note(_ new: ChangeFailure?, at now: Duration) {
-    let since = failingSince ?? now
     failure = new
-    failingSince = new == nil ? nil : since
-    isLasting = new != nil && now - since >= Self.patience
+    retries.note(new == nil ? .inconclusive : .error, at: now)
   }
 }
