@@ -56,9 +56,4 @@ package struct FaultTolerance: Hashable, Sendable {
     }
     return fatal.sorted()
   }
-
-  /// Returns whether the quorum survives the loss of any single failure domain.
-  package func survivesAnyDomainFailure(_ domain: (NodeID) -> String) -> Bool {
-    hasQuorum && fatalDomains(domain).isEmpty
-  }
 }

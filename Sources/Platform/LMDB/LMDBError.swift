@@ -15,10 +15,6 @@ package struct LMDBError: Error, Equatable, Sendable, CustomStringConvertible {
   package var isMapFull: Bool { code == MDB_MAP_FULL }
   /// Writing a meta page failed. The environment returns only this error until it is reopened.
   package var isPanic: Bool { code == MDB_PANIC }
-  /// Every reader slot is taken.
-  package var isReadersFull: Bool { code == MDB_READERS_FULL }
-  /// The key exists, or the key given to `append` is not above the last.
-  package var isKeyExists: Bool { code == MDB_KEYEXIST }
   /// The table is missing.
   package var isNotFound: Bool { code == MDB_NOTFOUND }
   /// A process in another container reads the same files and has the same process id, by which LMDB

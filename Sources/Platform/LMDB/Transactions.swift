@@ -68,7 +68,7 @@ package struct WriteTransaction: ~Copyable {
   }
 
   /// Adds a key above all others. Unlike `put`, this fills pages completely.
-  /// - Throws: `LMDBError`; `isKeyExists` if the key is not above the last.
+  /// - Throws: `LMDBError`; its code is `MDB_KEYEXIST` if the key is not above the last.
   package func append(_ value: [UInt8], for key: [UInt8], to table: Table) throws(LMDBError) {
     try store(value, key, table, UInt32(MDB_APPEND), "mdb_put(MDB_APPEND)")
   }

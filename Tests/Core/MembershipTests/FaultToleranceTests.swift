@@ -63,14 +63,8 @@ import Testing
         Int.random(in: 0..<128, using: &random) | Int.random(in: 0..<128, using: &random)
       let domain = (0..<7).map { _ in Int.random(in: 0..<3, using: &random) }
       let brute = BruteForceQuorum(halves: outgoing == 0 ? [voters] : [voters, outgoing])
-      let safe =
-        brute.held(healthy)
-        && (0..<3).allSatisfy { zone in
-          brute.held(healthy & ~(0..<7).reduce(0) { domain[$1] == zone ? $0 | 1 << $1 : $0 })
-        }
       let tolerance = FaultTolerance(
         voters: ids(voters), outgoing: ids(outgoing), healthy: Set(ids(healthy)))
-      #expect(tolerance.survivesAnyDomainFailure { "\(domain[Int($0.rawValue) - 1])" } == safe)
       let fatal = (0..<3).filter { zone in
         brute.held(healthy)
           && !brute.held(healthy & ~(0..<7).reduce(0) { domain[$1] == zone ? $0 | 1 << $1 : $0 })

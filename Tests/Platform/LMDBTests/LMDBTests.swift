@@ -134,7 +134,7 @@ private struct Abort: Error {}
       let error = #expect(throws: LMDBError.self) {
         try environment.write { try $0.append([], for: key, to: table) }
       }
-      #expect(error?.isKeyExists == true)
+      #expect(error?.text.hasPrefix("MDB_KEYEXIST") == true)
     }
     #expect(try contents().map(\.key) == [[2]])
   }
@@ -266,7 +266,7 @@ private struct Abort: Error {}
     func nest(_ depth: Int) throws -> Int {
       do {
         return try environment.read { _ in depth < 200 ? try nest(depth + 1) : depth }
-      } catch let error as LMDBError where error.isReadersFull {
+      } catch let error as LMDBError where error.text.hasPrefix("MDB_READERS_FULL") {
         return depth
       }
     }
