@@ -140,7 +140,7 @@ struct Enabling: NodeOperation {
     let members = LoadBalancerController.servingMembers(of: cluster)
     for member in members {
       let ports = try await FloatingAddresses(agent).ports(of: member)
-      if !ports.contains(where: IngressController.ports.contains) { return nil }
+      if ports.used.isDisjoint(with: IngressController.ports) { return nil }
     }
     return members.isEmpty ? nil : "programs on \(shortList(members.map(\.name))) have"
   }

@@ -1,6 +1,5 @@
 package import AgentAPI
 import Components
-import Controllers
 import Hooks
 import Logging
 package import Membership
@@ -10,6 +9,7 @@ import NodeOptions
 package import NodeRuntime
 import Platform
 import PodNetwork
+package import Projections
 import Replication
 
 /// What the leader asks of nodes about floating addresses, and their answers.
@@ -137,19 +137,16 @@ package struct FloatingAddresses: NodeOperation {
     return .otherLink
   }
 
-  /// Returns the ports that this machine's programs use, and the marks for load balancers.
-  package func ownPorts() async -> [String] {
-    let hasNoRules = await agent.supervisor.value?.hasNoPods == true
-    let arrival = settings.arrivalAddress(among: ThisMachine.addresses())
-    let marks = [
-      hasNoRules ? LoadBalancerController.stoppedMark : nil,
-      arrival.map { LoadBalancerController.arrivalMark + $0.description },
-    ]
-    return ProcFiles.openPorts().sorted() + marks.compactMap(\.self)
+  /// Returns what load balancers have to know about this machine.
+  package func ownPorts() async -> MachinePorts {
+    let isStopped = await agent.supervisor.value?.hasNoPods == true
+    return MachinePorts(
+      used: ProcFiles.openPorts(), isStopped: isStopped,
+      arrival: settings.arrivalAddress(among: ThisMachine.addresses()))
   }
 
-  /// Returns the ports that a node's programs use.
-  func ports(of member: Member) async throws -> [String] {
+  /// Returns the same about any node's machine.
+  func ports(of member: Member) async throws -> MachinePorts {
     try await access.call(API.ports, at: member, timeout: .seconds(2)) {
       await ownPorts()
     }

@@ -234,7 +234,7 @@ package enum API {
     .POST, "/v1/addresses", .peer, on: .cluster)
   /// With the parameters `address`, and `probe` to ask the link.
   package static let fitness = Get<AddressFitness>(.GET, "/v1/addresses/fit", .peer, on: .cluster)
-  package static let ports = Get<[String]>(.GET, "/v1/ports", .peer, on: .cluster)
+  package static let ports = Get<MachinePorts>(.GET, "/v1/ports", .peer, on: .cluster)
 
   // MARK: MicroK8s's client, which has no key: the secret of an invitation admits it
 

@@ -3,6 +3,7 @@ import FakeKubernetes
 import KubernetesObjects
 import Membership
 import Platform
+import Projections
 import Testing
 
 @testable import Controllers
@@ -150,7 +151,7 @@ extension ControllerCase {
 
   @Test("Without a pool, no Service gets a port that a program, a pod or an older Service uses")
   func ports() async throws {
-    bench.host.state.results[.listPorts(of: NodeID(1))] = .success(.ports(["TCP/80"]))
+    bench.host.state.results[.listPorts(of: NodeID(1))] = .success(.ports(.init(used: ["TCP/80"])))
     try bench.api.put(
       Pod(named: "web", in: "shop"),
       with: #"{"spec": {"nodeName": "n2", "containers": [{"ports": [{"hostPort": 80}]}]}}"#)
@@ -166,10 +167,28 @@ extension ControllerCase {
     #expect(bench.alerts.count == 2)
   }
 
+  @Test("A machine's ports travel as the list of words that every release reads")
+  func portsOnTheWire() throws {
+    let full = MachinePorts(
+      used: ["UDP/53", "TCP/22"], isStopped: true, arrival: AddressPool.host("10.0.0.5"))
+    let samples: [(MachinePorts, [String])] = [
+      (MachinePorts(), []), (full, ["TCP/22", "UDP/53", "stopped", "arrival/10.0.0.5"]),
+    ]
+    for (ports, words) in samples {
+      let bytes = try JSON.encode(words)
+      #expect(try JSON.encode(ports) == bytes)
+      #expect(try JSON.decode(MachinePorts.self, bytes) == ports)
+    }
+  }
+
   @Test("Behind NAT, a Service also gets the inner address, unless a machine there needs the port")
   func behindNAT() async throws {
-    let mark = LoadBalancerController.arrivalMark
-    let replies = [[mark + "10.0.0.51"], [mark + "10.0.0.52"], [mark + "10.0.0.52", "TCP/81"]]
+    let first = AddressPool.host("10.0.0.51")
+    let second = AddressPool.host("10.0.0.52")
+    let replies = [
+      MachinePorts(arrival: first), MachinePorts(arrival: second),
+      MachinePorts(used: ["TCP/81"], arrival: second),
+    ]
     for (id, ports) in zip(1...3 as ClosedRange<UInt64>, replies) {
       bench.host.state.results[.listPorts(of: NodeID(id))] = .success(.ports(ports))
     }
@@ -182,7 +201,7 @@ extension ControllerCase {
   func newService() async throws {
     bench.start()
     try await bench.settle()
-    bench.host.state.results[.listPorts(of: NodeID(1))] = .success(.ports(["TCP/90"]))
+    bench.host.state.results[.listPorts(of: NodeID(1))] = .success(.ports(.init(used: ["TCP/90"])))
     bench.host.state.results[.listPorts(of: NodeID(3))] = .failure(Failure("no answer"))
     try await bench.nextPass()
     bench.clock.advance(by: .seconds(1))

@@ -15,10 +15,6 @@ package struct LoadBalancerController: Controller {
   private static let probeInterval = Duration.seconds(60)
   /// A program that restarts within this time finds its port as it left it.
   private static let portMemory = Duration.seconds(600)
-  /// Stands among the ports of a machine after `muster stop`, which forwards nothing.
-  package static let stoppedMark: String = "stopped"
-  /// Stands there before the address at which packets arrive on a machine behind NAT.
-  package static let arrivalMark: String = "arrival/"
 
   package let name: String = "load-balancers"
   /// The nodes that could hold each address of the pool that is in use; nil while that is not
@@ -180,13 +176,11 @@ package struct LoadBalancerController: Controller {
       hostPorts[pod.spec.nodeName, default: []] += pod.hostPorts
     }
     return zip(members, replies).compactMap { member, reply in
-      guard case .ports(let ports) = reply.result, !ports.contains(Self.stoppedMark) else {
-        return nil
-      }
+      guard case .ports(let ports) = reply.result, !ports.isStopped else { return nil }
       var uses = (portUses[member.id] ?? [:]).filter {
         $0.value >= max(lastArrival, reply.time - Self.portMemory)
       }
-      for port in ports { uses[port] = reply.time }
+      for port in ports.used { uses[port] = reply.time }
       portUses[member.id] = uses
       var machine = ServiceAddresses.Machine(member, ports: ports)
       machine.recentPorts = Set(uses.keys)

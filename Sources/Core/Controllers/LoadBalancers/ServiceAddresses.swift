@@ -3,6 +3,7 @@
 
 package import KubernetesObjects
 import Membership
+import Projections
 
 /// The addresses that each Service of the type LoadBalancer is to have, by its full name.
 struct ServiceAddresses: Sendable {
@@ -22,18 +23,15 @@ struct ServiceAddresses: Sendable {
     /// Those that its programs had a short while ago.
     var recentPorts: Set<String> = []
 
-    /// - Parameter ports: those that its programs use, like `TCP/22`.
-    init(_ member: Member, ports: [String]) {
+    init(_ member: Member, ports: MachinePorts) {
       let endpoints = member.record.endpoints
       let tcp = Self.reservedPorts + endpoints.all.map { Int($0.port) }
       let udp = [Self.tunnelPort, Int(endpoints.cluster.port)]
       name = member.name
       host = endpoints.cluster.host
-      let mark = LoadBalancerController.arrivalMark
-      let inner = ports.first { $0.hasPrefix(mark) }.map { String($0.dropFirst(mark.count)) }
-      arrival = inner.flatMap { AddressPool.host($0) }
+      arrival = ports.arrival.flatMap { AddressPool.host($0.description) }
       if arrival?.isIPv6 != host.isIPv6 { arrival = nil }
-      self.ports = Set(ports).union(tcp.map { "TCP/\($0)" }).union(udp.map { "UDP/\($0)" })
+      self.ports = ports.used.union(tcp.map { "TCP/\($0)" }).union(udp.map { "UDP/\($0)" })
     }
   }
 

@@ -36,8 +36,7 @@ package enum ErrandResult: Equatable, Sendable {
   case switchedOff
   /// The problem is nil if the operator has no such program.
   case notSwitchedOff(problem: String?)
-  /// Like `TCP/22`.
-  case ports([String])
+  case ports(MachinePorts)
   case keys([String])
   /// In seconds since 1970; nil if there is no certificate.
   case validity(ClosedRange<Int64>?)

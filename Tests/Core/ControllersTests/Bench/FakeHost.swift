@@ -118,7 +118,7 @@ final class FakeHost: ControllerHost {
     case .site(.listKeys(let name, _, _)): .keys([name])
     case .site(.readCertificate): .validity(nil)
     case .site(.findRedirectLoop): .redirectLoop(false)
-    case .listPorts: .ports([])
+    case .listPorts: .ports(MachinePorts())
     case .probe: .addressIsFree(true)
     case .resolve(let host): .resolved(host)
     case .connect: .accepts(true)
