@@ -6,8 +6,7 @@ struct ComponentProcess: Sendable {
   let pid: Int32
   /// As in `ComponentNode`.
   let scope: String
-  /// Stands for its program, flags and files.
-  let inputs: String
+  let inputs: ComponentInputs
   /// Tells it from a later process with the same id.
   let startTime: UInt64?
 }
@@ -24,7 +23,7 @@ protocol ComponentLauncher: Sendable {
   /// Returns the components that run, also those that an earlier agent started.
   func running() -> [ComponentProcess]
   /// Starts a component; returns nil if it has ended already.
-  func start(_ plan: ComponentPlan, program: String, inputs: String) async throws
+  func start(_ plan: ComponentPlan, program: String, inputs: ComponentInputs) async throws
     -> ComponentProcess?
   /// Returns how a process ended; nil while it runs.
   func ending(of process: ComponentProcess) -> String?
@@ -54,11 +53,4 @@ extension ComponentLauncher {
       }
     }
   }
-}
-
-extension ComponentProcess {
-  /// Ends the inputs of a process that reaches no API server, so that the next agent knows it too.
-  static let detachedMark = ",detached"
-
-  var isDetached: Bool { inputs.hasSuffix(Self.detachedMark) }
 }

@@ -34,7 +34,7 @@ final class ComponentState {
   var overrides: ComponentFlags?
   /// What should run, and when its files are looked at again.
   var plan: ComponentPlan?
-  var inputs: String?
+  var inputs: ComponentInputs?
   var nextCheck = Duration.zero
 
   /// Why it last ended, or is not ready.

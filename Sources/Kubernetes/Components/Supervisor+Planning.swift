@@ -34,8 +34,8 @@ extension Supervisor {
       plan: plan, server: server, now: clock.wall,
       fetch: { [host] in try await host.certificate($0, addresses: plan.nodeAddresses) })
     let digest = try await files.update()
-    let mark = isDetached ? ComponentProcess.detachedMark : ""
-    let inputs = "\(folder.release),\(percentEncoded(folder.path)),\(digest)\(mark)"
+    let inputs = ComponentInputs(
+      release: folder.release, folder: folder.path, digest: "\(digest)", isDetached: isDetached)
     if inputs != state.inputs {
       rules[component].inputsWillChange(on: self)
       // The next process is judged afresh: the change may be the cure.

@@ -65,18 +65,18 @@ struct SystemLauncher: ComponentLauncher {
       parts[4] == directory.path, let component = Component(rawValue: parts[1])
     else { return nil }
     return ComponentProcess(
-      component: component, pid: pid, scope: parts[2], inputs: parts[3],
+      component: component, pid: pid, scope: parts[2], inputs: ComponentInputs(word: parts[3]),
       startTime: ProcFiles.startTime(of: pid))
   }
 
-  func start(_ plan: ComponentPlan, program: String, inputs: String) async throws
+  func start(_ plan: ComponentPlan, program: String, inputs: ComponentInputs) async throws
     -> ComponentProcess?
   {
     let component = plan.component
     let scope = plan.node.scope
     // With the agent's umask, the users of a pod could not read what the kubelet makes for it.
     let script = #"umask 022; export \#(Self.variable)="$$ $1"; shift; exec "$@""#
-    let mark = "\(component.rawValue) \(scope) \(inputs) \(directory.path)"
+    let mark = "\(component.rawValue) \(scope) \(inputs.word) \(directory.path)"
     let command = ["/bin/sh", "-c", script, "sh", mark, program] + plan.flags.arguments
     let pid =
       try await usesSystemd ? ComponentUnit(component).start(command) : spawn(component, command)

@@ -123,6 +123,18 @@ struct SupervisorTests {
     }
   }
 
+  @Test("The inputs of a process keep the form in which earlier releases wrote them")
+  func inputWords() throws {
+    let release = try #require(KubernetesRelease("1.34.3"))
+    let words = [false: "1.34.3,a%20b,12ab", true: "1.34.3,a%20b,12ab,detached"]
+    for (isDetached, word) in words {
+      let inputs = ComponentInputs(
+        release: release, folder: "a b", digest: "12ab", isDetached: isDetached)
+      #expect(inputs.word == word)
+      #expect(ComponentInputs(word: word) == inputs)
+    }
+  }
+
   @Test("A stop ends the API server last, and outlasts the agent")
   func stop() async throws {
     try await SupervisorBench.run { bench in
