@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import EventHistory
 import Membership
 import Platform
 
@@ -71,12 +72,12 @@ struct PolicyCommand: AsyncParsableCommand {
     @OptionGroup var confirmation: ConfirmationOptions
 
     func run() async throws {
-      let name = setting.row.definition.name
-      let syntax = setting.row.definition.syntax
-      let value = syntax.normalized(self.value)
-      guard let parsed = setting.row.change(to: value) else {
-        throw ValidationError("\(name) is \(syntax.summary), not \(quoted(value))")
+      guard let proposal = PolicyProposal(setting.row, typed: value) else {
+        let definition = setting.row.definition
+        let typed = quoted(definition.syntax.normalized(value))
+        throw ValidationError("\(definition.name) is \(definition.syntax.summary), not \(typed)")
       }
+      let parsed = proposal.change
       var change = PolicySettings(command: CommandID.generate().description, reason: reason)
       change.voters = parsed.voters
       change.standbys = parsed.standbys
@@ -84,17 +85,15 @@ struct PolicyCommand: AsyncParsableCommand {
       change.suspectAfterMilliseconds = parsed.suspectAfter
       change.recoverAfterMilliseconds = parsed.recoverAfter
       change.datastoreLimitMebibytes = parsed.datastoreLimit
-      let time = change.suspectAfterMilliseconds ?? change.recoverAfterMilliseconds
-      let target = "\(name),\(time.map(String.init) ?? value)"
       let warning = await warning(about: change.datastoreLimitMebibytes)
       guard
         try await confirmation.shouldProceed(
-          "policy", target, keeping: "the policy", warning: warning, agent)
+          "policy", proposal.previewTarget, keeping: "the policy", warning: warning, agent)
       else { return }
       let appended = try await agent.client.append(
         API.changePolicy(change), timeout: patience.duration)
       if let size = change.datastoreLimitMebibytes { try await requireLimit(size) }
-      Terminal.out("\(name) is \(value) since index \(appended.last).\n")
+      Terminal.out("\(proposal.name) is \(proposal.value) since index \(appended.last).\n")
     }
 
     /// Returns nil unless the datastore is larger than a new limit.

@@ -269,16 +269,6 @@ extension WhatIfChange {
 }
 
 extension PolicyChanged {
-  /// Creates a change of one setting; nil if the name or the value is invalid. A time without a
-  /// unit is in milliseconds, as `muster policy` sends it for its preview.
-  fileprivate init?(_ setting: String, _ value: String) {
-    guard let change = PolicyRow(named: setting)?.change(to: value) else { return nil }
-    self = change
-    guard let milliseconds = UInt32(value) else { return }
-    if suspectAfter != nil { suspectAfter = milliseconds }
-    if recoverAfter != nil { recoverAfter = milliseconds }
-  }
-
   fileprivate var words: String {
     [
       voters.map { "voters \($0)" }, standbys.map { "standbys \($0)" },

@@ -19,6 +19,19 @@ struct CautionTests {
     try WhatIf(change, on: story.cluster, unreachable: lost, basis: "").costsAvailability
   }
 
+  @Test(
+    "A preview gets a proposed policy in the released form, and reads the same change from it",
+    arguments: [
+      ["voters", "5", "voters,5"], ["suspect-after", "20s", "suspect-after,20000"],
+      ["recover-after", "30", "recover-after,30000"],
+    ])
+  func proposals(words: [String]) throws {
+    let row = try #require(PolicyRow(named: words[0]))
+    let proposal = try #require(PolicyProposal(row, typed: words[1]))
+    #expect(proposal.previewTarget == words[2])
+    #expect(try WhatIfChange(["policy", words[2]]) == .policy(proposal.change))
+  }
+
   @Test("Losing the third voter costs availability, whether or not all voters are in contact")
   func thirdVoter() throws {
     let three = try story(3)
