@@ -8,7 +8,6 @@ import NodeOptions
 import Platform
 import Proxy
 package import Schema
-import Synchronization
 import Transport
 import WorkerProxy
 
@@ -42,7 +41,7 @@ extension WorkerNode: WorkerAccess {
     _ route: Route<some Any, some Any>, as type: Form.Type, timeout: Duration = .seconds(5),
     asking: @Sendable (String) -> Void = { _ in }
   ) async throws -> Form {
-    let workerState = state.withLock { $0 }
+    let workerState = state
     let unhealthyHosts = Set(proxy.backends.filter { $0.failureReason != nil }.map(\.address.host))
     let current = Random.shuffled(workerState.list.servers.filter { !isItself($0) }).map {
       ($0, Address($0.cluster))

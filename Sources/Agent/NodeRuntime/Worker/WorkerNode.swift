@@ -17,33 +17,23 @@ import NodeFiles
 import NodeOptions
 package import Platform
 package import Proxy
-package import Synchronization
+import Synchronization
 import Transport
-package import WorkerProxy
+import WorkerProxy
 
 package final class WorkerNode: HookEndpointsSource {
   package let context: NodeContext
   let client: ClusterClient
   package let proxy: TCPProxy
   private let notify: NoticeHandler
-  package let state: Mutex<WorkerState>
+  private let memory: Mutex<WorkerMemory>
   /// Grows with each list that the worker accepts.
   package let listChanges = VersionSignal()
   private let tasks = OwnedTasks()
-  private let lastContact = Shared<UInt64?>(nil)
-  private let began = MonotonicClock.now()
+  private let clock = SystemClock()
   private let arguments: ProxyArguments
-  /// The host that the long poll in progress waits for, and the signal that ends the poll.
-  private let polledHost = Shared<String?>(nil)
+  /// Ends the long poll in progress.
   private let pollEnds = VersionSignal()
-  /// Whether the latest list could not be saved.
-  private let isUnsaved = Shared(false)
-  /// Whether the last poll has reached a server.
-  private let isAnswered = Shared(false)
-  /// The list of a `ServerNotice`, until the next poll takes it.
-  private let noticedList = Shared<EndpointsAnswer?>(nil)
-  /// The servers last written to provider.yaml.
-  private let written = Shared<[Address]>([])
 
   /// Whether provider.yaml belongs to the operator, who then chooses the API servers.
   package var isPinned: Bool { arguments.refreshInterval == 0 }
@@ -56,7 +46,7 @@ package final class WorkerNode: HookEndpointsSource {
     self.client = client
     self.proxy = proxy
     self.notify = notify
-    self.state = Mutex(state)
+    memory = Mutex(WorkerMemory(state, at: clock.time))
     self.arguments = arguments
     for flag in arguments.unknownFlags { context.logger.warning("\(flag)") }
   }
@@ -134,23 +124,24 @@ package final class WorkerNode: HookEndpointsSource {
     await proxy.shutdown()
   }
 
-  var unreadiness: String? {
-    guard let contact = lastContact.value else { return "no control-plane node has answered yet" }
-    let silence = (MonotonicClock.now() - contact) / 1_000_000_000
-    return silence > 90 ? "no control-plane node has answered for \(silence) s" : nil
-  }
+  var unreadiness: String? { memory.withLock { $0.unreadiness(at: clock.time) } }
 
   /// The time since a control-plane node last answered.
   package var timeWithoutContact: Duration {
-    let last = lastContact.value ?? began
-    return .nanoseconds(Int64(clamping: MonotonicClock.now() - last))
+    memory.withLock { $0.timeWithoutContact(at: clock.time) }
   }
 
+  /// The control plane as this worker knows it now.
+  var state: WorkerState { memory.withLock { $0.state } }
+
   /// The last accepted list of the control plane.
-  var endpoints: EndpointsAnswer { state.withLock { $0.list } }
+  var endpoints: EndpointsAnswer { state.list }
 
   /// The names of all current and former control-plane nodes that this worker knows.
-  package var knownServers: [String] { state.withLock { $0.seeds.map(\.name) } }
+  package var knownServers: [String] { state.seeds.map(\.name) }
+
+  /// Returns whether a key is or was that of a control-plane node.
+  package func knows(_ key: Digest) -> Bool { state.knows(key.description) }
 
   // MARK: Following
 
@@ -163,10 +154,9 @@ package final class WorkerNode: HookEndpointsSource {
     while !Task.isCancelled {
       let start = MonotonicClock.now()
       do {
-        if let list = noticedList.replace(by: nil) { _ = accept(list) }
+        if let list = memory.withLock({ $0.takeNoticedList() }) { _ = accept(list) }
         let answer = try await longPoll(wait)
-        isAnswered.replace(by: true)
-        lastContact.replace(by: MonotonicClock.now())
+        memory.withLock { $0.noteAnswer(at: clock.time) }
         let isNewer = accept(answer)
         failures = 0
         if endpoints.servers.contains(where: isItself) {
@@ -192,7 +182,7 @@ package final class WorkerNode: HookEndpointsSource {
           try? await Task.sleep(for: .milliseconds(50))
           continue
         }
-        isAnswered.replace(by: false)
+        memory.withLock { $0.noteFailedPoll() }
         failures += 1
         wait = 0
         if failures == 1 { context.logger.warning("endpoints cannot be refreshed: \(error)") }
@@ -208,13 +198,7 @@ package final class WorkerNode: HookEndpointsSource {
   package func follow(_ notice: ServerNotice, from key: Digest) throws {
     let authorities = try KubernetesFiles(context.directory).authorityPEM()?.certificate ?? ""
     guard notice.isProven(for: key, by: authorities) else { throw APIError.forbidden }
-    // The cluster may have been recovered while this worker was off.
-    let offered = notice.list
-    let known = endpoints
-    guard !isAnswered.value, timeWithoutContact > .seconds(30),
-      (offered.incarnation, offered.index) > (known.incarnation, known.index)
-    else { return }
-    noticedList.replace(by: notice.list)
+    guard memory.withLock({ $0.keepNoticed(notice.list, at: clock.time) }) else { return }
     pollEnds.raise()
   }
 
@@ -231,10 +215,10 @@ package final class WorkerNode: HookEndpointsSource {
   /// Polls for a newer list. The poll is cancelled if the polled machine becomes unhealthy.
   private func longPoll(_ wait: Int64) async throws -> EndpointsAnswer {
     let route = API.endpoints.with(.after, endpoints.index).with(.wait, UInt64(wait))
-    defer { polledHost.replace(by: nil) }
+    defer { memory.withLock { $0.polledHost = nil } }
     return try await pollEnds.interrupting {
       try await self.ask(route, as: EndpointsAnswer.self, timeout: .seconds(wait + 5)) { host in
-        self.polledHost.replace(by: host)
+        self.memory.withLock { $0.polledHost = host }
       }
     }
   }
@@ -250,18 +234,18 @@ package final class WorkerNode: HookEndpointsSource {
     default: return
     }
     let isUnwatched = endpoints.servers.contains { $0.unwatched == server.description }
-    if isUnwatched || isDown && polledHost.value == server.host { pollEnds.raise() }
+    let isPolled = memory.withLock { $0.polledHost == server.host }
+    if isUnwatched || isDown && isPolled { pollEnds.raise() }
   }
 
   /// Accepts a list and saves it.
   /// - Returns: whether it is newer than the known one.
   private func accept(_ answer: EndpointsAnswer) -> Bool {
-    guard let newState = state.withLock({ $0.updated(with: answer) }) else {
+    guard memory.withLock({ $0.accept(answer) }) else {
       // Restores the list in case somebody edited provider.yaml.
-      save(listOnly: !isUnsaved.value)
+      save(listOnly: memory.withLock { !$0.isUnsaved })
       return false
     }
-    state.withLock { $0 = newState }
     listChanges.raise()
     if !isPinned {
       // The proxy is updated before the files: a full disk must not keep clients on removed
@@ -289,10 +273,11 @@ package final class WorkerNode: HookEndpointsSource {
   /// Writes worker.json and provider.yaml. Every poll tries again until it succeeds.
   private func save(listOnly: Bool = false) {
     do {
-      if !listOnly { try state.withLock { $0 }.save(context.directory) }
+      if !listOnly { try state.save(context.directory) }
       let servers = usableServers
+      let written = memory.withLock { $0.written }
       if !isPinned, !servers.isEmpty,
-        try ProviderStore(context.directory).write(servers), listOnly, written.value == servers
+        try ProviderStore(context.directory).write(servers), listOnly, written == servers
       {
         context.logger.warning(
           """
@@ -301,17 +286,20 @@ package final class WorkerNode: HookEndpointsSource {
           """)
       }
       if hasLostAllServers { try ProviderStore(context.directory).removeServers() }
-      written.replace(by: servers)
-      isUnsaved.replace(by: false)
+      memory.withLock {
+        $0.written = servers
+        $0.isUnsaved = false
+      }
     } catch {
-      if !isUnsaved.replace(by: true) {
+      let wasUnsaved = memory.withLock { exchange(&$0.isUnsaved, with: true) }
+      if !wasUnsaved {
         context.logger.warning("\(error); the proxy uses the new servers anyway")
       }
     }
   }
 
   /// Whether a recovery left no API server, so that the old ones must not be used.
-  private var hasLostAllServers: Bool { !isPinned && state.withLock { $0.hasLostAllServers } }
+  private var hasLostAllServers: Bool { !isPinned && state.hasLostAllServers }
 
   private func use(_ addresses: [Address]) {
     guard !addresses.isEmpty || hasLostAllServers else { return }
