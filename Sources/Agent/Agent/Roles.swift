@@ -57,7 +57,7 @@ final class Roles: RoleHost {
     case .restartKubernetes:
       guard case .controlPlane(let node) = agent.mode else { return }
       await releaseComponents(withdraws: true)
-      await stopComponents()
+      try await stopComponents()
       await stopServers()
       try await agent.reload()
       agent.setKubernetesRelease(nil)
@@ -81,7 +81,7 @@ final class Roles: RoleHost {
     try await agent.reload()
     agent.reportedDeparture.replace(by: nil)
     // Before the datastore serves: the node may have changed its cluster while no agent ran.
-    await Supervisor.clear(agent.directory, keeping: agent.componentNode, logger: agent.logger)
+    try await Supervisor.clear(agent.directory, keeping: agent.componentNode, logger: agent.logger)
     do {
       if let departure = agent.file.departed {
         agent.enter(.departed(departure))
@@ -96,7 +96,7 @@ final class Roles: RoleHost {
         let node = try await ControlPlane.start(agent.context, notify: notify)
         agent.enter(.controlPlane(node))
         agent.hooks.start(.controlPlane(node), agent.hookContext)
-        await Supervisor.endOrphanedAPIServer(agent.directory, host: ComponentCluster(agent))
+        try await Supervisor.endOrphanedAPIServer(agent.directory, host: ComponentCluster(agent))
         try await startServers(node)
         jobs.start(services.ofControlPlane(node))
       }
@@ -108,7 +108,10 @@ final class Roles: RoleHost {
   }
 
   func stopNode(keepsKubernetes: Bool) async {
-    await keepsKubernetes ? releaseComponents() : stopComponents()
+    do { try await keepsKubernetes ? releaseComponents() : stopComponents() } catch {
+      // `startNode` stops them before a datastore serves, or fails.
+      agent.logger.error("the components are not stopped yet: \(error)")
+    }
     await agent.hooks.stop()
     let mode = agent.enter(.starting)
     await stopJobs()
@@ -231,10 +234,10 @@ final class Roles: RoleHost {
   }
 
   /// Stops the components, before this node changes its cluster, or becomes an arbiter.
-  private func stopComponents() async {
+  private func stopComponents() async throws {
     await releaseComponents()
     await agent.failover.addresses.clear(keepsServices: false)
-    await Supervisor.clear(agent.directory, keeping: nil, logger: agent.logger)
-    agent.board.forgetReports()
+    defer { agent.board.forgetReports() }
+    try await Supervisor.clear(agent.directory, keeping: nil, logger: agent.logger)
   }
 }

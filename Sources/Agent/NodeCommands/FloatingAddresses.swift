@@ -138,17 +138,17 @@ package struct FloatingAddresses: NodeOperation {
   }
 
   /// Returns what load balancers have to know about this machine.
-  package func ownPorts() async -> MachinePorts {
+  package func ownPorts() async throws -> MachinePorts {
     let isStopped = await agent.supervisor.value?.hasNoPods == true
-    return MachinePorts(
+    return try MachinePorts(
       used: ProcFiles.openPorts(), isStopped: isStopped,
-      arrival: settings.arrivalAddress(among: ThisMachine.addresses()))
+      arrival: settings.arrivalAddress(among: ThisMachine.readAddresses()))
   }
 
   /// Returns the same about any node's machine.
   func ports(of member: Member) async throws -> MachinePorts {
     try await access.call(API.ports, at: member, timeout: .seconds(2)) {
-      await ownPorts()
+      try await ownPorts()
     }
   }
 

@@ -21,7 +21,8 @@ protocol ComponentLauncher: Sendable {
   func linkRuntime() throws
 
   /// Returns the components that run, also those that an earlier agent started.
-  func running() -> [ComponentProcess]
+  /// - Throws: if that is not known.
+  func running() throws -> [ComponentProcess]
   /// Starts a component; returns nil if it has ended already.
   func start(_ plan: ComponentPlan, program: String, inputs: ComponentInputs) async throws
     -> ComponentProcess?

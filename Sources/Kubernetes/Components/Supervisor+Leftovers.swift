@@ -7,12 +7,13 @@ import Platform
 
 extension Supervisor {
   /// Stops components and deletes their credentials, unless they are those of `node`.
+  /// - Throws: if it is not known which components run. Nothing is changed then.
   package static func clear(
     _ directory: DataDirectory, keeping node: ComponentNode?, logger: Logger
-  ) async {
+  ) async throws {
     guard node != nil || directory.exists(directory.components) else { return }
     let launcher = SystemLauncher(directory)
-    let foreign = launcher.running().filter { process in
+    let foreign = try launcher.running().filter { process in
       guard let node else { return true }
       return !ComponentNode.isSameMember(process.scope, node.scope)
         || !process.component.belongs(to: node.role)
@@ -71,7 +72,7 @@ extension Supervisor {
     _ directory: DataDirectory, withPods: Bool, warn: @escaping @Sendable (String) -> Void
   ) async throws {
     let launcher = SystemLauncher(directory)
-    await launcher.stopAll(launcher.running(), hasDatastore: false)
+    try await launcher.stopAll(launcher.running(), hasDatastore: false)
     // A full or failing disk does not keep the pods running.
     let saving = Result {
       var records = try ComponentRecords.load(directory)
@@ -89,11 +90,11 @@ extension Supervisor {
   /// connect anew, and it cannot put itself back into the Service before it serves. This must be
   /// called before the datastore accepts clients.
   package static func endOrphanedAPIServer(_ directory: DataDirectory, host: any ComponentHost)
-    async
+    async throws
   {
     guard directory.exists(directory.components) else { return }
     let launcher = SystemLauncher(directory)
-    let orphan = launcher.running().first { $0.component == .apiserver }
+    let orphan = try launcher.running().first { $0.component == .apiserver }
     guard let orphan, await host.hasOtherReadyAPIServer() else { return }
     await launcher.stop(orphan, isOrderly: false)
   }

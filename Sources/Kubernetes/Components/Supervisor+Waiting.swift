@@ -14,6 +14,7 @@ extension Supervisor {
     guard !isChanging else {
       throw Failure("another muster kubernetes command runs on this node; wait for it", .timedOut)
     }
+    try requireProcesses()
     try requireRecords()
     isChanging = true
     defer { isChanging = false }

@@ -37,6 +37,8 @@ package actor Supervisor {
   var records: ComponentRecords
   /// What the file has, or why it is not read yet. Until it is, no component starts or stops.
   private var savedRecords: Result<ComponentRecords, Failure>
+  /// Why the running processes are not known. Until they are, no component starts or stops.
+  private var takeoverFailure: Failure?
   /// The version of the settings in the records, and why none are known yet.
   var settingsVersion: [UInt64] = []
   /// The setting `trash-gives-way`; false until a leader has confirmed it.
@@ -100,14 +102,36 @@ package actor Supervisor {
   /// Takes over the components that run, and begins the rounds.
   package func begin() {
     resetStates()
-    for process in launcher.running() {
-      states[process.component]?.process = process
-      states[process.component]?.policy.started(at: now)
-    }
-    noteStart()
+    takeOverProcesses()
     began = now
     saveRecordsIfPossible()
     task = Task { await runRounds() }
+  }
+
+  private func takeOverProcesses() {
+    do {
+      for process in try launcher.running() {
+        states[process.component]?.process = process
+        states[process.component]?.policy.started(at: now)
+      }
+    } catch {
+      let failure = Failure("it is not known which components run: \(error)")
+      takeoverFailure = failure
+      return suspend(because: failure)
+    }
+    takeoverFailure = nil
+    programs.problem = nil
+    noteStart()
+  }
+
+  /// Throws why the processes are not taken over yet.
+  func requireProcesses() throws { if let takeoverFailure { throw takeoverFailure } }
+
+  /// Reports why the rounds start and stop nothing.
+  private func suspend(because failure: Failure) {
+    let text = escapedForDisplay("\(failure)")
+    if text != programs.problem?.text { logger.error("Kubernetes is not supervised: \(text)") }
+    programs.problem = (text, now)
   }
 
   private func noteStart() {
@@ -143,7 +167,8 @@ package actor Supervisor {
   }
 
   private func round() async {
-    guard readMissingRecords() else { return }
+    if takeoverFailure != nil { takeOverProcesses() }
+    guard takeoverFailure == nil, readMissingRecords() else { return }
     defer { saveRecordsIfPossible() }
     if uptime >= Self.steadyAfter { records.unsteadyStarts = nil }
     guard !records.isStopped else {
@@ -182,9 +207,7 @@ package actor Supervisor {
       try Self.forgetEarlierScope(in: node.directory, keeping: node, logger: logger)
       records = try ComponentRecords.load(node.directory)
     } catch {
-      let text = escapedForDisplay("\(error)")
-      if text != programs.problem?.text { logger.error("Kubernetes is not supervised: \(text)") }
-      programs.problem = (text, now)
+      suspend(because: error)
       savedRecords = .failure(error)
       return false
     }

@@ -45,12 +45,11 @@ struct SystemLauncher: ComponentLauncher {
 
   // MARK: Processes
 
-  func running() -> [ComponentProcess] {
-    guard let own = FileStatus(directory.path) else { return [] }
-    // Without a readable /proc, no process can be found.
-    return ((try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []).compactMap {
-      guard let pid = Int32($0), FileStatus("/proc/\(pid)")?.owner == own.owner else { return nil }
-      return pid > 1 && getpgid(pid) == pid ? marked(pid) : nil
+  func running() throws -> [ComponentProcess] {
+    guard let own = try PathReading.status(of: directory.path) else { return [] }
+    return try ProcFiles.processes().compactMap { pid in
+      if let folder = FileStatus("/proc/\(pid)"), folder.owner != own.owner { return nil }
+      return pid > 1 && getpgid(pid) == pid ? try marked(pid) : nil
     }
   }
 
@@ -58,15 +57,15 @@ struct SystemLauncher: ComponentLauncher {
 
   /// Returns a process if its environment says that it is a component of this directory. Its
   /// children inherit the variable, which therefore begins with the process id.
-  private func marked(_ pid: Int32) -> ComponentProcess? {
-    let environment = (ProcFiles.text("/proc/\(pid)/environ") ?? "").split(separator: "\0")
+  private func marked(_ pid: Int32) throws -> ComponentProcess? {
+    let environment = try (ProcFiles.read("/proc/\(pid)/environ") ?? "").split(separator: "\0")
     let mark = environment.first { $0.hasPrefix("\(Self.variable)=\(pid) ") }
     guard let parts = mark?.split(separator: " ", maxSplits: 4).map(String.init), parts.count == 5,
       parts[4] == directory.path, let component = Component(rawValue: parts[1])
     else { return nil }
     return ComponentProcess(
       component: component, pid: pid, scope: parts[2], inputs: ComponentInputs(word: parts[3]),
-      startTime: ProcFiles.startTime(of: pid))
+      startTime: try ProcFiles.startTime(of: pid))
   }
 
   func start(_ plan: ComponentPlan, program: String, inputs: ComponentInputs) async throws
@@ -83,13 +82,19 @@ struct SystemLauncher: ComponentLauncher {
     guard pid > 1 else { return nil }
     // A task of its own, so that even a cancelled start ends with a process that can be found.
     return try await Task {
-      for _ in 0..<Self.startPolls.count {
-        guard marked(pid) == nil, ProcFiles.startTime(of: pid) != nil else { break }
-        try await Task.sleep(for: Self.startPolls.interval)
+      do {
+        for _ in 0..<Self.startPolls.count {
+          guard try marked(pid) == nil, try ProcFiles.startTime(of: pid) != nil else { break }
+          try await Task.sleep(for: Self.startPolls.interval)
+        }
+        return ComponentProcess(
+          component: component, pid: pid, scope: scope, inputs: inputs,
+          startTime: try ProcFiles.startTime(of: pid))
+      } catch {
+        // The supervisor does not learn of this process, and will start another.
+        kill(-pid, SIGKILL)
+        throw error
       }
-      return ComponentProcess(
-        component: component, pid: pid, scope: scope, inputs: inputs,
-        startTime: ProcFiles.startTime(of: pid))
     }.value
   }
 
@@ -104,12 +109,17 @@ struct SystemLauncher: ComponentLauncher {
 
   func ending(of process: ComponentProcess) -> String? {
     let pid = process.pid
-    if let startTime = process.startTime, ProcFiles.startTime(of: pid) == startTime { return nil }
+    let startTime: UInt64?
+    do { startTime = try ProcFiles.startTime(of: pid) } catch {
+      // It counts as running until /proc says otherwise, so that no second copy starts.
+      return nil
+    }
+    if startTime != nil, startTime == process.startTime { return nil }
     var status: Int32 = 0
     // Only the parent learns the status.
     return switch waitpid(pid, &status, WNOHANG) {
     case pid: ChildProcess.ending(status)
-    case 0 where ProcFiles.startTime(of: pid) == nil: nil  // Its last threads are ending.
+    case 0 where startTime == nil: nil  // Its last threads are ending.
     default: "ended"
     }
   }

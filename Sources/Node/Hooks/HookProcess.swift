@@ -92,16 +92,19 @@ struct HookChild: Codable, Equatable, Sendable {
   var start: UInt64
 
   init?(_ pid: Int32) {
-    guard let start = ProcFiles.startTime(of: pid) else { return nil }
+    guard let start = try? ProcFiles.startTime(of: pid) else { return nil }
     self.pid = pid
     self.start = start
   }
 
+  /// False also if that is not known: its id may be that of another process by now.
+  private var isRunning: Bool { (try? ProcFiles.startTime(of: pid)) == start }
+
   /// Ends the process and its group if it still runs, so that no hook runs twice at a time.
   func terminate() async {
     let begin = MonotonicClock.now()
-    guard ProcFiles.startTime(of: pid) == start, kill(-pid, SIGTERM) == 0 else { return }
-    while ProcFiles.startTime(of: pid) == start, !Task.isCancelled,
+    guard isRunning, kill(-pid, SIGTERM) == 0 else { return }
+    while isRunning, !Task.isCancelled,
       MonotonicClock.now() - begin < 2 * HookProcess.killDelay
     {
       if MonotonicClock.now() - begin > HookProcess.killDelay { kill(-pid, SIGKILL) }

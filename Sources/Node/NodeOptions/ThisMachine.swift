@@ -78,12 +78,17 @@ package enum ThisMachine {
 
   /// Returns the addresses that programs can bind, with loopback but without link-local ones.
   package static func addresses() -> [MachineAddress] {
-    let flags = flagsOfIPv6()
+    // If the interfaces cannot be listed, the machine shows no addresses.
+    (try? readAddresses()) ?? []
+  }
+
+  /// Returns the same, for a caller that must not take a failure for the loss of all addresses.
+  package static func readAddresses() throws -> [MachineAddress] {
+    let flags = try flagsOfIPv6()
     let defaults = [defaultAddress(AF_INET), defaultAddress(AF_INET6)].compactMap { $0 }
     let pointToPoint = pointToPointInterfaces()
     var out: [MachineAddress] = []
-    // If the interfaces cannot be listed, the machine shows no addresses.
-    for device in (try? System.enumerateDevices()) ?? [] {
+    for device in try System.enumerateDevices() {
       guard let text = device.address?.ipAddress, let host = try? Host(parsing: text),
         host.unreachableReason == nil, !out.contains(where: { $0.host == host })
       else { continue }
@@ -160,9 +165,9 @@ package enum ThisMachine {
 
   /// Reads the flags of IPv6 addresses from the kernel's table. Its columns are address, index,
   /// prefix, scope, flags (all in hex) and interface.
-  private static func flagsOfIPv6() -> [Host: Int] {
+  private static func flagsOfIPv6() throws -> [Host: Int] {
     var out: [Host: Int] = [:]
-    for line in (ProcFiles.text("/proc/net/if_inet6") ?? "").split(separator: "\n") {
+    for line in try (ProcFiles.read("/proc/net/if_inet6") ?? "").split(separator: "\n") {
       let words = line.split(separator: " ")
       guard words.count == 6, words[0].utf8.count == 32,
         let high = UInt64(words[0].prefix(16), radix: 16),

@@ -1,9 +1,10 @@
-import FoundationEssentials
 package import Glibc
 
 /// The process's limit of open files. Service managers start programs with 1,024, for the sake of
 /// `select`. A control-plane node needs one for each follower, and a proxy two for each client.
 package enum OpenFiles {
+  private static let highestLimit: rlim_t = 1 << 20
+
   /// The limit that this process was started with, which its child processes get; nil if unknown.
   package static let inherited: rlimit? = {
     var limit = rlimit()
@@ -16,9 +17,14 @@ package enum OpenFiles {
 
   /// Returns the open descriptors of this process.
   package static func descriptors() -> [Int32] {
-    // Only a machine without /proc lacks that list.
-    ((try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")) ?? [])
-      .compactMap { Int32($0) }
+    do {
+      let listed = try PathReading.names(in: "/proc/self/fd").compactMap { Int32($0) }
+      if !listed.isEmpty { return listed }
+    } catch {
+      // The list itself needs a free descriptor, so each number is tried instead.
+    }
+    let end = Int32(min(inherited?.rlim_max ?? highestLimit, highestLimit))
+    return (0..<end).filter { fcntl($0, F_GETFD) >= 0 }
   }
 
   /// Raises the limit as far as the system allows, and returns it.
@@ -27,7 +33,7 @@ package enum OpenFiles {
     guard var limit = inherited else { return 1024 }
     if limit.rlim_cur < limit.rlim_max {
       var raised = limit
-      raised.rlim_cur = min(limit.rlim_max, 1 << 20)
+      raised.rlim_cur = min(limit.rlim_max, highestLimit)
       if setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &raised) == 0 { limit = raised }
     }
     return Int(clamping: limit.rlim_cur)

@@ -1,22 +1,41 @@
 // What /proc tells about processes and their locks.
 
 import Glibc
+import Membership
 
 /// Reads files under /proc.
 package enum ProcFiles {
-  /// Returns the content of a file under /proc. The size of such a file is unknown before reading.
-  package static func text(_ path: String) -> String? {
+  /// Returns the content of a file under /proc; nil if it is not there, or if the kernel hides it
+  /// from this process.
+  /// - Throws: if it could not be read, as without a free descriptor.
+  package static func read(_ path: String) throws(Failure) -> String? {
+    // The size of such a file is unknown before reading.
     let descriptor = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC)
-    guard descriptor >= 0 else { return nil }
-    defer { close(descriptor) }
-    return FileSystem.read(descriptor, limit: 16 << 20).map { String(decoding: $0, as: UTF8.self) }
+    defer { if descriptor >= 0 { close(descriptor) } }
+    if descriptor >= 0, let bytes = FileSystem.read(descriptor, limit: 16 << 20) {
+      return String(decoding: bytes, as: UTF8.self)
+    }
+    let code = errno
+    guard ![ENOENT, ENOTDIR, ESRCH, EACCES, EPERM].contains(code) else { return nil }
+    throw Failure("cannot read \(path): \(String(cString: strerror(code)))")
+  }
+
+  /// Returns nil also for a file that could not be read, which suits only advice and messages.
+  package static func text(_ path: String) -> String? { try? read(path) }
+
+  /// Returns the ids of all processes.
+  package static func processes(in folder: String = "/proc") throws(Failure) -> [Int32] {
+    let ids = try PathReading.names(in: folder).compactMap { Int32($0) }
+    // A mounted /proc has at least this process.
+    guard !ids.isEmpty else { throw Failure("\(folder) is not mounted") }
+    return ids
   }
 
   /// Returns when a process started, in ticks since boot; nil if it has ended. This tells it from a
   /// later process with the same id.
-  package static func startTime(of pid: Int32) -> UInt64? {
+  package static func startTime(of pid: Int32) throws(Failure) -> UInt64? {
     // The format is `41 (name) S ...`. The name may contain any character, including brackets.
-    guard let text = text("/proc/\(pid)/stat"),
+    guard let text = try read("/proc/\(pid)/stat"),
       let fields = text.lastIndex(of: ")").map({
         text[text.index(after: $0)...].split(separator: " ")
       }),
@@ -48,11 +67,11 @@ package enum ProcFiles {
 
 extension ProcFiles {
   /// Returns the ports at which other machines reach programs of this one, like `TCP/22`.
-  package static func openPorts() -> Set<String> {
+  package static func openPorts() throws -> Set<String> {
     var ports: Set<String> = []
     for (table, name, state) in [("tcp", "TCP", "0A"), ("udp", "UDP", "07")] {
-      let lines = ["", "6"].flatMap {
-        (text("/proc/net/\(table)\($0)") ?? "").split(separator: "\n")
+      let lines = try ["", "6"].flatMap {
+        (try read("/proc/net/\(table)\($0)") ?? "").split(separator: "\n")
       }
       for columns in lines.map({ $0.split(separator: " ") }) where columns.count > 3 {
         let local = columns[1].split(separator: ":")

@@ -12,6 +12,14 @@ import Testing
 
 @Suite("Machines that are less kind than the lab")
 struct HostTests {
+  @Test("What /proc lacks is nil, and what cannot be read there is an error")
+  func unreadableProc() throws {
+    #expect(try ProcFiles.processes().contains(getpid()))
+    #expect(try ProcFiles.read("/proc/0/stat") == nil)
+    #expect(throws: Failure.self) { try ProcFiles.read("/proc/sys") }
+    #expect(throws: Failure.self) { try ProcFiles.processes(in: "/proc/0") }
+  }
+
   @Test("The link to muster's runtime never replaces or removes another's socket")
   func usualSocket() throws {
     let directory = ComponentNode.temporary().directory

@@ -123,6 +123,25 @@ struct SupervisorTests {
     }
   }
 
+  @Test("While processes cannot be listed, that is reported, and none is started a second time")
+  func unlistedProcesses() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      await bench.supervisor.end()
+      bench.machine.listsProcesses.replace(by: false)
+      try await bench.begin()
+      try await bench.clock.pass(seconds: 10)
+      let problem = "it is not known which components run: cannot read /proc"
+      #expect(await bench.supervisor.answer.problem == problem)
+      #expect(await failure { try await bench.change(.stop) } == problem)
+
+      bench.machine.listsProcesses.replace(by: true)
+      try await bench.clock.pass(seconds: 10)
+      try await bench.change(.start)
+      #expect(bench.machine.takeEvents().isEmpty)
+    }
+  }
+
   @Test("The inputs of a process keep the form in which earlier releases wrote them")
   func inputWords() throws {
     let release = try #require(KubernetesRelease("1.34.3"))
@@ -143,9 +162,9 @@ struct SupervisorTests {
       #expect(bench.machine.takeEvents().dropFirst(4) == ["stop kube-apiserver"])
       await bench.supervisor.end()
       try await bench.begin()
-      #expect(bench.machine.running().isEmpty)
+      #expect(bench.machine.alive.value.isEmpty)
       try await bench.change(.start)
-      #expect(bench.machine.running().count == 5)
+      #expect(bench.machine.alive.value.count == 5)
     }
   }
 

@@ -64,17 +64,27 @@ enum Architecture {
           "try? FileManager.default.contentsOfDirectory",
         ], within: "Sources/",
         except: [
-          // These list /proc, or use the names only for a message.
-          "/SystemLauncher.swift", "/OpenFiles.swift", "/DoctorProcesses.swift",
-          "/DoctorFiles.swift", "/DataDirectory+Disks.swift", "/DatastoreMember+Damage.swift",
+          // These use the names only for a message.
+          "/DoctorProcesses.swift", "/DoctorFiles.swift", "/DataDirectory+Disks.swift",
+          "/DatastoreMember+Damage.swift",
         ],
         advice: "what cannot be read is not empty: use PathReading, and handle its error"),
+      Confinement(
+        words: ["ProcFiles.text"], within: "Sources/",
+        except: [
+          // These use the text only for a message.
+          "/DoctorProcesses.swift", "/DoctorFiles.swift", "/DoctorFactCollector.swift",
+          "/FirewallFacts+Machine.swift", "/MemoryCgroup.swift", "/PodStarter.swift",
+          // These have a default that loses no data.
+          "/BulkWork.swift", "/ContainerRuntime.swift", "/PastServer.swift", "/PendingIntent.swift",
+        ],
+        advice: "what cannot be read is not missing: use ProcFiles.read, and handle its error"),
     ]
     + (features.map { "Sources/Agent/\($0)/" }
     + ["Volumes", "PodNetwork"].map { "Sources/Kubernetes/\($0)/" }
     + ["Sources/Node/ObjectArchive/"]).map {
       Confinement(
-        words: ["ProcFiles.text", "NIOThreadPool"],
+        words: ["ProcFiles.read", "NIOThreadPool"],
         within: $0, except: [],
         advice: "LocalMachine tells what is not there from what could not be read, in time")
     }

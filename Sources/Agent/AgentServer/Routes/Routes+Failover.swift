@@ -28,7 +28,7 @@ extension Routes {
         return try await FloatingAddresses(agent).fitness(
           for: host, probes: call.query.flag(.probe))
       },
-      answer(API.ports) { _ in await FloatingAddresses(agent).ownPorts() },
+      answer(API.ports) { _ in try await FloatingAddresses(agent).ownPorts() },
     ]
   }
 }
