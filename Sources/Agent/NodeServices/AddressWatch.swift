@@ -10,7 +10,7 @@ struct AddressWatch: Keeper {
   let condition: ConditionID = "own-address"
   let duty = "follow the address of its machine"
   let settings: AgentSettings
-  let addresses: @Sendable () -> [MachineAddress]
+  let addresses: @Sendable () throws -> [MachineAddress]
   /// Returns whether the nodes of the pods' network use IPv6; nil without that network.
   let isClusterIPv6: @Sendable () async -> Bool?
   /// Called once two passes in a row have chosen the same other address.
@@ -24,9 +24,8 @@ struct AddressWatch: Keeper {
     guard settings.followsMachine else { return pass.skip() }
     pass.again(after: Self.interval)
     let current = settings.address
-    let directory = settings.dataDirectory
-    let own = addresses()
-    var history = try self.history ?? AddressHistory.load(at: current, in: directory)
+    let own = try addresses()
+    var history = try await knownHistory()
     history.observe(own)
     if settings.isAddressChosen == false, let isIPv6 = await isClusterIPv6() {
       history.returnToFamily(isIPv6: isIPv6, among: own)
@@ -37,9 +36,24 @@ struct AddressWatch: Keeper {
     let isSteady = exchange(&lastChoice, with: choice) == choice
     let isLost = !own.contains { $0.host == current }
     if isSteady, isLost { follow(choice, &pass) }
-    try history.save(in: directory)
+    try await save(history)
     // The next start leaves an address that is still there only if the file says so.
     if isSteady, !isLost, choice != current { follow(choice, &pass) }
+  }
+
+  private func knownHistory() async throws -> AddressHistory {
+    if let history { return history }
+    let directory = settings.dataDirectory
+    return try await LocalMachine.read(AddressHistory.path(in: directory)) { [settings] _ in
+      try AddressHistory.load(at: settings.address, in: directory)
+    }
+  }
+
+  private func save(_ history: AddressHistory) async throws {
+    let directory = settings.dataDirectory
+    let path = AddressHistory.path(in: directory)
+    if try await LocalMachine.read(path, { _ in try history.isSaved(in: directory) }) { return }
+    try await LocalMachine.change(path) { _ in try history.save(in: directory) }
   }
 
   private func follow(_ choice: Host?, _ pass: inout KeeperPass) {

@@ -57,7 +57,7 @@ package struct Services: Sendable {
         intents: PendingIntents(agent), changed: agent.changed, clock: clock, logger: logger),
       loop(
         AddressWatch(
-          settings: agent.settings, addresses: { ThisMachine.addresses() },
+          settings: agent.settings, addresses: { try ThisMachine.readAddresses() },
           isClusterIPv6: { await agent.supervisor.value?.networkDemand.ranges?.whole[0].isIPv6 },
           moved: moved)),
       agent.settings.backup.map { schedule in

@@ -97,14 +97,20 @@ package struct AddressHistory: Codable, Equatable, Sendable {
     return history
   }
 
-  /// Writes the file, unless it has this content.
-  package func save(in directory: DataDirectory) throws {
-    let path = Self.path(in: directory)
-    if let bytes = try directory.read(path), (try? JSON.decode(Self.self, bytes)) == self { return }
-    try directory.write(try JSON.encode(self), to: path)
+  /// Returns whether the file has this content.
+  package func isSaved(in directory: DataDirectory) throws -> Bool {
+    guard let bytes = try directory.read(Self.path(in: directory)) else { return false }
+    return (try? JSON.decode(Self.self, bytes)) == self
   }
 
-  private static func path(in directory: DataDirectory) -> String {
+  /// Writes the file, unless it has this content.
+  package func save(in directory: DataDirectory) throws {
+    guard try !isSaved(in: directory) else { return }
+    try directory.write(try JSON.encode(self), to: Self.path(in: directory))
+  }
+
+  /// Returns the path of the file.
+  package static func path(in directory: DataDirectory) -> String {
     directory.path + "/addresses.json"
   }
 }
