@@ -68,7 +68,7 @@ struct WorkerAuthorityFollower: Keeper {
   let listChanges: VersionSignal
   /// Returns the certificates that a control-plane node trusts.
   let fetch: @Sendable () async throws -> String
-  let files: KubernetesFiles
+  let directory: DataDirectory
   /// Called after the files have changed.
   let changed: @Sendable () async throws -> Void
   var adopted: RotationNotice?
@@ -86,7 +86,10 @@ struct WorkerAuthorityFollower: Keeper {
   }
 
   private mutating func adopt(_ notice: RotationNotice, _ logger: Logger) async throws {
-    var text = try files.authorityPEM()?.certificate ?? ""
+    let files = KubernetesFiles(directory)
+    var text = try await LocalMachine.read(directory.kubernetes) { _ in
+      try files.authorityPEM()?.certificate ?? ""
+    }
     let known = KubernetesAuthority.certificates(inPEM: text)
     if let new = known[notice.certificate] {
       guard let retired = notice.retired, known[retired] != nil else { return }
@@ -98,8 +101,11 @@ struct WorkerAuthorityFollower: Keeper {
       }
       text = notice.retired == nil ? theirs : new
     }
-    try files.store(certificate: text, key: nil)
-    logger.notice("the Kubernetes CA has changed")
+    // A write that fails or is late may still have taken effect.
     isUnannounced = true
+    try await LocalMachine.change(directory.kubernetes) { [text] _ in
+      try files.store(certificate: text, key: nil)
+    }
+    logger.notice("the Kubernetes CA has changed")
   }
 }

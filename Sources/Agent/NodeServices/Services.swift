@@ -158,7 +158,7 @@ package struct Services: Sendable {
     let authority = WorkerAuthorityFollower(
       notice: { worker.endpoints.rotation }, listChanges: worker.listChanges,
       fetch: { try await worker.ask(API.authority).certificate },
-      files: KubernetesFiles(agent.directory),
+      directory: agent.directory,
       changed: {
         try agent.settings.writeKubeconfig(as: .worker)
         await reloadComponents()

@@ -10,7 +10,7 @@ import NIOCore
 package import Platform
 import Transport
 
-package struct KubernetesFiles {
+package struct KubernetesFiles: Sendable {
   let directory: DataDirectory
 
   package init(_ directory: DataDirectory) { self.directory = directory }

@@ -114,8 +114,8 @@ struct LifeKeeperTests {
           .count
       }
       let follower = WorkerAuthorityFollower(
-        notice: { notice.value }, listChanges: changes, fetch: { theirs.value }, files: files,
-        changed: {})
+        notice: { notice.value }, listChanges: changes, fetch: { theirs.value },
+        directory: settings.dataDirectory, changed: {})
       let bench = KeeperBench([follower])
       await bench.pass(seconds: 40)
       #expect(trusted() == 1 && bench.alerts.count == 1)
