@@ -78,6 +78,9 @@ package final class BackupRecords: Sendable {
     var ledger = BackupLedger()
     /// Whether the file has been read. Until then, it is not replaced.
     var hasReadFile = false
+    /// The number of changes, and how many of them the file has.
+    var version = 0
+    var savedVersion = 0
   }
 
   private let directory: DataDirectory
@@ -103,29 +106,32 @@ package final class BackupRecords: Sendable {
     let stored = try await LocalMachine.read(directory.backupLedger) { [directory] _ in
       try BackupLedger.load(directory)
     }
-    let hasNews = state.withLock { state in
+    state.withLock { state in
       let hasNews = !state.ledger.cluster.isEmpty
-      state = State(ledger: hasNews ? state.ledger.continuing(stored) : stored, hasReadFile: true)
-      return hasNews
+      state.ledger = hasNews ? state.ledger.continuing(stored) : stored
+      state.hasReadFile = true
     }
     changed.raise()
-    if hasNews { await save() }
+  }
+
+  /// Writes the file if it lacks a change.
+  package func requireSaved() async throws {
+    let current = state.withLock { $0 }
+    guard current.hasReadFile, current.savedVersion < current.version else { return }
+    try await LocalMachine.change(directory.backupLedger, within: .seconds(5)) { [directory] in
+      try directory.write(try JSON.encode(current.ledger), to: $0)
+    }
+    state.withLock { $0.savedVersion = current.version }
   }
 
   package func update(of cluster: String, _ change: (inout BackupLedger) -> Void) async {
     state.withLock { state in
       if state.ledger.cluster != cluster { state.ledger = BackupLedger(cluster: cluster) }
       change(&state.ledger)
+      state.version += 1
     }
     changed.raise()
-    await save()
-  }
-
-  private func save() async {
-    guard let ledger = state.withLock({ $0.hasReadFile ? $0.ledger : nil }) else { return }
-    // Without the file, the next start only takes its backup early.
-    try? await LocalMachine.change(directory.backupLedger, within: .seconds(5)) { [directory] in
-      try directory.write(try JSON.encode(ledger), to: $0)
-    }
+    // `LedgerWatch` repeats a write that fails, and reports it.
+    try? await requireSaved()
   }
 }
