@@ -128,11 +128,9 @@ package struct StepTaking: NodeOperation {
   // MARK: On the leader
 
   /// Returns how far a node is with its turn.
-  package func ask(_ member: Member, _ request: StepRequest) async -> StepOutcome {
-    // A node may be silent during its turn, as while it reboots.
-    let outcome = try? await access.call(API.takeStep(request), at: member, timeout: .seconds(8)) {
+  package func ask(_ member: Member, _ request: StepRequest) async throws -> StepOutcome {
+    try await access.call(API.takeStep(request), at: member, timeout: .seconds(8)) {
       try await take(request)
     }
-    return outcome ?? .pending
   }
 }

@@ -9,13 +9,16 @@ import Projections
 /// Takes the steps of a rollout while this node leads. It remembers nothing that matters: the next
 /// leader repeats the step that the log has, which every step allows.
 struct RolloutDriver: Keeper {
+  /// A node that reboots counts as in contact for much less than this.
+  private static let requestPatience = Duration.seconds(120)
+
   let condition: ConditionID = "rollout"
   let duty = "go on with the rollout"
   let spacing = Duration.milliseconds(250)
   let log: any ClusterLog
   /// Returns the state and what this node observes; nil unless it leads.
   let leading: @Sendable () async -> (cluster: Cluster, health: ObservedHealth)?
-  let ask: @Sendable (Member, StepRequest) async -> StepOutcome
+  let ask: @Sendable (Member, StepRequest) async throws -> StepOutcome
   /// Drains a Node for some seconds, and returns what is left to do; nil if nothing is.
   let drain: @Sendable (String) async -> String?
   /// Has a page of Secrets written again, and returns the next; nil after the last.
@@ -35,6 +38,8 @@ struct RolloutDriver: Keeper {
     var mustDelayDrain = false
     var page: String?
     var outcome = StepOutcome.pending
+    /// Why the last request to the node has failed; nil if it was answered.
+    var requestFailure: String?
   }
 
   var signals: [VersionSignal] { [log.applied] }
@@ -57,7 +62,24 @@ struct RolloutDriver: Keeper {
     progress.mustDelayDrain = backoff.mayBeBehind(at: clock.time) && !rollout.plan.isForced
     let next = await position(after: rollout, cluster, health, &progress)
     step = progress
+    if let alert = alertOfFailedRequest(rollout, cluster, health) {
+      pass.suspect(alert, patience: Self.requestPatience)
+    }
     if let next { try await append(next) }
+  }
+
+  /// Returns nil for a node that is out of contact, as while it reboots: `status` says that itself.
+  private func alertOfFailedRequest(
+    _ rollout: Rollout, _ cluster: Cluster, _ health: ObservedHealth
+  ) -> Alert? {
+    let view = RolloutView(rollout, in: cluster, health: health)
+    guard let reason = step.requestFailure, let turn = rollout.position.step, !view.skips(turn),
+      let member = cluster.node(turn.node), view.isInContact(member)
+    else { return nil }
+    return Alert(
+      condition, of: member.name,
+      text: "the rollout waits, since \(member.name) does not take its turn: \(reason)",
+      fix: "on \(member.name): muster doctor")
   }
 
   /// Works on the current step for some seconds. Returns the next position once it is due.
@@ -114,6 +136,11 @@ struct RolloutDriver: Keeper {
       }
       progress.isDrained = true
     }
-    return await ask(member, StepRequest(index: progress.index, isDrained: progress.isDrained))
+    let request = StepRequest(index: progress.index, isDrained: progress.isDrained)
+    progress.requestFailure = nil
+    do { return try await ask(member, request) } catch {
+      progress.requestFailure = "\(error)"
+      return .pending
+    }
   }
 }

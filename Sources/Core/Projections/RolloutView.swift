@@ -13,7 +13,8 @@ package struct RolloutView: Sendable {
     (self.rollout, self.cluster, self.health) = (rollout, cluster, health)
   }
 
-  private func isInContact(_ member: Member) -> Bool {
+  /// Returns whether the observer hears from a member.
+  package func isInContact(_ member: Member) -> Bool {
     guard let health else { return !member.isSuspected }
     return member.id == health.observer || health.observations[member.id]?.ready == true
   }

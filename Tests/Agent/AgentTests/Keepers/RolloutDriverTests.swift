@@ -40,7 +40,7 @@ private struct RolloutBench {
   func driver(
     podsLeft: String? = nil,
     rewriting: @escaping @Sendable (String?) throws -> String? = { _ in nil },
-    _ answer: @escaping @Sendable (String, StepRequest) -> StepOutcome
+    _ answer: @escaping @Sendable (String, StepRequest) throws -> StepOutcome
   ) -> KeeperBench {
     let driver = RolloutDriver(
       log: log,
@@ -56,7 +56,7 @@ private struct RolloutBench {
       },
       ask: { member, request in
         done.withLock { $0.append("ask \(member.name)") }
-        return answer(member.name, request)
+        return try answer(member.name, request)
       },
       drain: { name in
         done.withLock { $0.append("drain \(name)") }
@@ -101,6 +101,22 @@ private struct RolloutBench {
     bench.isLogFull.replace(by: false)
     await driver.pass(seconds: 30)
     #expect(driver.alerts == [] && bench.done.value == ["ask n1", "ask n2", "ask n3"])
+  }
+
+  @Test("A node that fails its requests for two minutes is reported, unless it is out of contact")
+  func failingRequests() async {
+    let bench = RolloutBench(flag)
+    let driver = bench.driver { name, _ in
+      guard name != "n2" else { throw Failure("no") }
+      return .done
+    }
+    await driver.pass(seconds: 115)
+    #expect(driver.alerts == [])
+    await driver.pass(seconds: 10)
+    #expect(driver.alerts == ["the rollout waits, since n2 does not take its turn: no"])
+    bench.down.replace(by: ["n2"])
+    await driver.pass(seconds: 1)
+    #expect(driver.alerts == [])
   }
 
   @Test("A setting that fails is taken back in reverse order, with the reason")
