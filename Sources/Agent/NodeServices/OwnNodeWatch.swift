@@ -5,6 +5,15 @@ import NodeKit
 import Platform
 import Projections
 
+/// The part of an `ObjectCache` that a keeper reads.
+protocol WatchedObjects: Sendable {
+  var current: CachedObjects { get }
+  func failure(of queries: Set<AnyObjectQuery>) -> (any Error)?
+  func subscribe(_ signal: VersionSignal, to queries: Set<AnyObjectQuery>)
+}
+
+extension ObjectCache: WatchedObjects {}
+
 /// Watches this node's own Node, so that its kubelet can register again if that is deleted, and so
 /// that `health` fails while it is under pressure.
 struct OwnNodeWatch: Keeper {
@@ -12,7 +21,7 @@ struct OwnNodeWatch: Keeper {
 
   let condition = id
   let duty = "watch its Node"
-  let cache: ObjectCache
+  let cache: any WatchedObjects
   /// Gets whether the Node exists; nil if that is not known.
   let report: @Sendable (Bool?) -> Void
   private let changes = VersionSignal()

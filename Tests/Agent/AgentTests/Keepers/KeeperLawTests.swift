@@ -38,42 +38,9 @@ struct KeeperLawTests {
     return Storage(node).keepers(for: .components(node.components))
   }
 
-  /// The keepers of a node's life, which get closures in place of the node.
-  private static let life = KeeperLaws(description: "a node's life") { node in
-    @Sendable func work(_ name: String, isChange: Bool = true) throws {
-      try node.machine.request(name, isChange: isChange)
-      node.machine.facts.withLock { $0[name] = "done" }
-    }
-    let log = TestLog()
-    log.admit(2)
-    let digests = [1, 2].map { Digest(words: [$0, 0, 0, 0]) }
-    log.append(
-      .kubernetesCARotated(
-        AuthorityRotation(
-          stage: .trusted, certificate: digests[0], previous: digests[1],
-          expires: Timestamp(milliseconds: 9))))
-    let settings = SettingsFollower(changes: log.applied, index: { nil }) {
-      try work("settings", isChange: false)
-      return true
-    }
-    return [
-      settings,
-      OwnFlagsReporter(changes: log.applied, flags: { [] }, report: { _ in try work("flags") }),
-      PeerRecorder(ownID: NodeID(1), log: log, directory: node.directory),
-      AuthorityFollower(
-        ownID: NodeID(1), log: log, resume: { try work("resume") }, adopt: { try work("adopt") }),
-    ]
-  }
-
-  /// These make no call of their own, or have it fail in a test of their own.
-  private static let others = [
-    "AddressWatch", "BackupScheduler", "ComponentWatch", "LedgerWatch", "OwnNodeWatch",
-    "ProgramFetcher", "RivalWatch", "RolloutDriver", "WorkerAuthorityFollower", "WorkloadWatch",
-  ]
-
   static func all() async throws -> [KeeperLaws] {
     let names = try await FakeNode.with { $0.makeFeatures().map { "\(type(of: $0))" } }
-    return names.flatMap(laws) + [fullDisk, life]
+    return names.flatMap(laws) + [fullDisk] + KeeperLaws.ofLife
   }
 
   @Test(
@@ -88,7 +55,7 @@ struct KeeperLawTests {
 
   @Test("No keeper in the sources stays outside the laws, and no two share a condition")
   func coverage() async throws {
-    var covered = Set(Self.others)
+    var covered: Set<String> = []
     var owners: [ConditionID: Set<String>] = [:]
     for laws in try await Self.all() {
       for keeper in try await FakeNode.with(laws.prepare) {
@@ -100,7 +67,9 @@ struct KeeperLawTests {
     let found = try await LocalMachine.run(
       ["grep", "-rhoP", #"\w+(?=: (\w+, )*Keeper\b)"#, root + "/Sources/Agent"], .patient)
     #expect(Set(found.split(separator: "\n").map(String.init)).symmetricDifference(covered) == [])
-    #expect(owners.values.filter { $0.count > 1 } == [])
+    // No node is a worker and a control-plane node at once.
+    let sharing = owners.values.filter { $0.count > 1 }
+    #expect(sharing == [["AuthorityFollower", "WorkerAuthorityFollower"]])
   }
 
   @Test("The laws find each fault of a careless keeper")

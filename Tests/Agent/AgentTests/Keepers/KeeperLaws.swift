@@ -1,3 +1,5 @@
+import AgentAPI
+import Membership
 import NodeKit
 import Platform
 
@@ -5,41 +7,46 @@ import Platform
 /// they compare the machine with what an undisturbed run leaves.
 struct KeeperLaws: Sendable, CustomStringConvertible {
   let description: String
+  /// The rounds that the work takes. Each is an hour, and gives each keeper at most one pass.
+  var rounds = usualRounds
   /// Prepares a node, and returns the keepers.
   let prepare: @Sendable (FakeNode) async throws -> [any Keeper]
 
-  /// Each round is an hour, and gives each keeper at most one pass.
-  private static let rounds = 3
-  /// The calls that a keeper does without.
+  private static let usualRounds = 3
+  /// The calls that a keeper does without, at any fault or only at the one named last.
   private static let dispensable = [
     // The trial of the device. The real one follows, and fails in the same way if it has to.
     "Networking: ip link set muster0 up", "Networking: ip -force -batch - link del muster0",
     // A full disk may be why the cluster is silent, so the last known `trash-gives-way` counts.
     "a full disk: settings",
+    // A lost node is expected to be silent.
+    "watches: \(API.standing.path)",
+    // If no API server answers a node, its Node turns NotReady, which fails `health`.
+    "watches: watch hangs",
   ]
 
-  private func play<Value>(_ body: (KeeperBench, FakeMachine) async -> Value) async throws -> Value
-  {
+  private func play<Value>(_ body: (KeeperBench, FakeNode) async -> Value) async throws -> Value {
     try await FakeNode.with { node in
       let bench = KeeperBench(try await prepare(node), clock: node.machine.clock)
       node.machine.disturb(nil)
-      let value = await body(bench, node.machine)
+      let value = await body(bench, node)
       await bench.stop()
       return value
     }
   }
 
-  static func settle(_ bench: KeeperBench, rounds: Int = rounds) async {
+  static func settle(_ bench: KeeperBench, rounds: Int = usualRounds) async {
     for _ in 0..<rounds { await bench.leap(by: .seconds(3600)) }
   }
 
   /// Returns the broken laws, and the number of runs.
   func check() async throws -> (violations: [String], runs: Int) {
     var violations: [String] = []
-    let (goal, calls) = try await play { bench, machine in
-      await Self.settle(bench)
+    let (goal, calls) = try await play { bench, node in
+      let machine = node.machine
+      await Self.settle(bench, rounds: rounds)
       let reference = (machine.state, machine.calls.value)
-      violations += bench.alerts.map { "fails undisturbed: \($0)" }
+      violations += await reports(bench, node).map { "fails undisturbed: \($0)" }
       violations += await checkIdle(bench, machine)
       return reference
     }
@@ -52,6 +59,12 @@ struct KeeperLaws: Sendable, CustomStringConvertible {
       }
     }
     return (violations, runs)
+  }
+
+  /// Returns the problems that `status` shows.
+  private func reports(_ bench: KeeperBench, _ node: FakeNode) async -> [String] {
+    guard let rollout = await node.pausedRollout else { return bench.alerts }
+    return bench.alerts + [rollout.position.problem]
   }
 
   private func checkIdle(_ bench: KeeperBench, _ machine: FakeMachine) async -> [String] {
@@ -74,29 +87,33 @@ struct KeeperLaws: Sendable, CustomStringConvertible {
   }
 
   private func disturb(
-    _ number: Int, by fault: FakeMachine.Fault, _ bench: KeeperBench, _ machine: FakeMachine,
+    _ number: Int, by fault: FakeMachine.Fault, _ bench: KeeperBench, _ node: FakeNode,
     goal: [String: String]
   ) async -> [String] {
+    let machine = node.machine
     let kept = Set(machine.state.keys).intersection(goal.keys)
     machine.disturb((number, fault))
-    await Self.settle(bench, rounds: Self.rounds + 1)
+    await Self.settle(bench, rounds: rounds + 1)
+    let reported = await reports(bench, node)
     var violations = kept.subtracting(machine.state.keys).map { "deletes \($0)" }
-    if bench.alerts.isEmpty, let open = machine.differences(to: goal).first {
+    if reported.isEmpty, let open = machine.differences(to: goal).first {
       violations.append("claims success without \(open)")
     }
     let words = fault == .fails ? FakeMachine.words : "in time"
     let name = machine.calls.value.dropFirst(number).first?.name ?? ""
-    if !fault.isNoise, !Self.dispensable.contains("\(self): \(name)"),
-      !bench.alerts.contains(where: { $0.contains(words) })
-    {
-      violations.append("hides the failure behind \(bench.alerts)")
+    let isDispensable = ["", " \(fault)"].contains {
+      Self.dispensable.contains("\(self): \(name)\($0)")
     }
-    if fault == .warns { violations += bench.alerts.map { "fails at a notice: \($0)" } }
+    if !fault.isNoise, !isDispensable, !reported.contains(where: { $0.contains(words) }) {
+      violations.append("hides the failure behind \(reported)")
+    }
+    if fault == .warns { violations += reported.map { "fails at a notice: \($0)" } }
 
     machine.disturb(nil)
-    await Self.settle(bench)
-    return violations
-      + (bench.alerts + machine.differences(to: goal)).prefix(1).map { "does not recover: \($0)" }
+    await node.resumeRollout()
+    await Self.settle(bench, rounds: rounds)
+    let left = await reports(bench, node) + machine.differences(to: goal)
+    return violations + left.prefix(1).map { "does not recover: \($0)" }
   }
 }
 

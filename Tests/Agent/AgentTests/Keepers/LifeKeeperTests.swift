@@ -18,13 +18,7 @@ struct LifeKeeperTests {
   @Test("Pods that cannot be listed are not taken to be fine")
   func workloads() async throws {
     try await FakeNode.with { node in
-      var endpoints = TestLog.record(1).endpoints
-      endpoints.apiserver = Address("10.0.0.1:6443")
-      node.log.append(
-        .endpointRefreshed(
-          .init(
-            node: NodeID(1), endpoints: endpoints, apiserverReady: true,
-            version: "0.3.0+kubernetes.1.34.3")))
+      node.reportAPIServer()
       let check = WorkloadCheck(agent: node) { nil }
       let bench = KeeperBench([WorkloadWatch(log: node, check: check.alert)])
       node.api.set(.delay, for: "list pods")

@@ -69,6 +69,12 @@ final class FakeMachine: MachineAccess {
     }
   }
 
+  /// Makes a request that changes something, and leaves a fact of that name.
+  func work(_ name: String) throws {
+    try request(name, isChange: true)
+    facts.withLock { $0[name] = "done" }
+  }
+
   func run(_ words: [String], _ options: ProgramOptions) async -> ProgramOutput {
     let program = FakePrograms(machine: self, words: words, options: options)
     let name = (words + program.lines.prefix(1)).joined(separator: " ")

@@ -1,0 +1,161 @@
+import AgentAPI
+import Certificates
+import Membership
+import NodeKit
+import Platform
+import Projections
+import Testing
+
+@testable import NodeFiles
+@testable import NodeOptions
+@testable import NodeRuntime
+@testable import NodeServices
+@testable import SoftwareFeature
+
+// The keepers of a node's life, which get closures in place of the node.
+
+extension KeeperLaws {
+  static let ofLife: [KeeperLaws] = [
+    followers, newAddress, scheduledBackups, unreadLedger, watches, missingPrograms, workerCA,
+    upgrade, secretsKey,
+  ]
+
+  private static let followers = KeeperLaws(description: "a node's life") { node in
+    let machine = node.machine
+    let log = TestLog()
+    log.admit(2)
+    let digests = [1, 2].map { Digest(words: [$0, 0, 0, 0]) }
+    log.append(.kubernetesCARotated(rotation(to: digests[0], from: digests[1])))
+    let settings = SettingsFollower(changes: log.applied, index: { nil }) {
+      try machine.request("settings")
+      machine.facts.withLock { $0["settings"] = "done" }
+      return true
+    }
+    return [
+      settings,
+      OwnFlagsReporter(
+        changes: log.applied, flags: { [] }, report: { _ in try machine.work("flags") }),
+      PeerRecorder(ownID: NodeID(1), log: log, directory: node.directory),
+      AuthorityFollower(
+        ownID: NodeID(1), log: log, resume: { try machine.work("resume") },
+        adopt: { try machine.work("adopt") }),
+    ]
+  }
+
+  private static func rotation(to new: Digest, from old: Digest) -> AuthorityRotation {
+    AuthorityRotation(
+      stage: .trusted, certificate: new, previous: old, expires: Timestamp(milliseconds: 9))
+  }
+
+  private static let newAddress = KeeperLaws(description: "a new address") { node in
+    let machine = node.machine
+    let watch = AddressWatch(
+      settings: node.settings,
+      addresses: {
+        try machine.request("addresses")
+        return [MachineAddress(host: .ipv4(0x0a00_0003), interface: "eth0")]
+      }, isClusterIPv6: { nil }, moved: { host in machine.facts.withLock { $0["\(host)"] = "" } })
+    return [watch]
+  }
+
+  private static let scheduledBackups = KeeperLaws(description: "scheduled backups") { node in
+    let changed = VersionSignal()
+    let records = BackupRecords(node.directory, raising: changed)
+    let scheduler = BackupScheduler(
+      schedule: try BackupSchedule(parsing: "every 24h, keep 3, to /backups"), records: records,
+      changed: changed, log: { node.log }, takeBackup: { try node.machine.work("backup") })
+    return [scheduler, LedgerWatch(directory: node.directory, backups: records)]
+  }
+
+  /// The file could not be read at the start, and the ledger has changed since.
+  private static let unreadLedger = KeeperLaws(description: "an unread ledger") { node in
+    let directory = node.directory
+    try directory.write(Array("{".utf8), to: directory.backupLedger)
+    let records = BackupRecords(directory, raising: VersionSignal())
+    await records.update(of: "c") { $0.newest = 9 }
+    try directory.write(try JSON.encode(BackupLedger(cluster: "c")), to: directory.backupLedger)
+    return [LedgerWatch(directory: directory, backups: records)]
+  }
+
+  /// These only look. The lost node n2 has become a cluster of its own.
+  private static let watches = KeeperLaws(description: "watches") { node in
+    let machine = node.machine
+    // The supervisor and the check of workloads word their own failures.
+    @Sendable func look(at id: ConditionID) -> Alert? {
+      do { try machine.request(id.name) } catch { return Alert(id, text: "\(error)", fix: "") }
+      return nil
+    }
+    node.log.admit(2)
+    node.log.append(
+      .clusterRecovered(
+        .init(
+          incarnation: 2, voter: NodeID(1), followers: [], lost: [NodeID(2)],
+          index: node.log.applied.version)))
+    node.reportAPIServer()
+    let standing = try JSON.encode(SelfAnswer(standing: "member", cluster: "another"))
+    node.answers.replace(by: [API.standing.path: standing])
+    // The kubelet is restarted for a Node that is missing.
+    let ownNode = OwnNodeWatch(
+      cache: FakeWatch(on: machine),
+      report: { exists in
+        if exists == false { machine.facts.withLock { $0["restart of the kubelet"] = "" } }
+      })
+    return [
+      ComponentWatch(problems: { [look(at: .components)].compactMap(\.self) }),
+      WorkloadWatch(log: node, check: { _ in look(at: .workloads) }),
+      RivalWatch(log: node.log, client: node, hosts: [:]), ownNode,
+    ]
+  }
+
+  private static let missingPrograms = KeeperLaws(description: "missing programs") { node in
+    let machine = node.machine
+    let set = try #require(ProgramSet("1.34.3 amd64 kubelet=\(Digest(words: [1, 2, 3, 4]))"))
+    let fetcher = ProgramFetcher(
+      signals: [],
+      wanted: {
+        try machine.request("settings")
+        return machine.facts.value["Kubernetes"] == nil ? set : nil
+      }, directoryOption: "",
+      fetch: { _ in
+        try machine.work("fetch")
+        return "/programs"
+      }, begin: { folder in machine.facts.withLock { $0["Kubernetes"] = folder } })
+    return [fetcher]
+  }
+
+  /// An old CA and a new one, the same for all runs.
+  private static let authorities = Result {
+    try (0..<2).map { _ -> (pem: String, digest: Digest) in
+      let authority = try KubernetesAuthority.generate()
+      return (authority.certificatePEM, try #require(Digest(authority.fingerprint)))
+    }
+  }
+
+  private static let workerCA = KeeperLaws(description: "a worker's new CA") { node in
+    let old = try authorities.get()[0]
+    let new = try authorities.get()[1]
+    try KubernetesFiles(node.directory).store(certificate: old.pem, key: nil)
+    let notice = RotationNotice(rotation(to: new.digest, from: old.digest))
+    let follower = WorkerAuthorityFollower(
+      notice: { notice }, listChanges: VersionSignal(),
+      fetch: {
+        try node.machine.request("authority")
+        return old.pem + "\n" + new.pem
+      }, directory: node.directory, changed: { try node.machine.work("announce") })
+    return [follower]
+  }
+
+  private static let upgrade = KeeperLaws(description: "an upgrade", rounds: 6) { node in
+    [node.beginRollout(RolloutPlan(.upgrade, of: [.kubelet]))]
+  }
+
+  /// After any rollout, the leader begins the last one of a new key by itself.
+  private static let secretsKey = KeeperLaws(description: "a key for Secrets", rounds: 10) { node in
+    let keys = [
+      SettingKey.secretsKey: SettingKey.value(ofFile: Digest(words: [1, 2, 3, 4])),
+      SettingKey.previousSecretsKey: "none",
+    ]
+    let plan = RolloutPlan(changing: [Setting("kube-apiserver.v", "2")])
+    return [node.beginRollout(plan, settings: keys)]
+  }
+}
