@@ -82,7 +82,7 @@ extension Recovering {
     case .departed: throw APIError.forbidden
     case .starting: throw APIError.busyRecovering
     case .worker(let worker):
-      guard worker.state.withLock({ $0.knows(key.description) }) else { throw APIError.forbidden }
+      guard worker.knows(key) else { throw APIError.forbidden }
     case .controlPlane:
       try agent.requirePeer(key)
     }
