@@ -26,6 +26,7 @@ final class FakeMachine: ComponentLauncher, ComponentProbe {
   /// Returns whether a process ends right after its start.
   let crashes = Shared<@Sendable (Launch) -> Bool>({ _ in false })
   let sockets = Shared([ComponentPlan.defaultRuntime])
+  let listsProcesses = Shared(true)
   let takenPorts = Shared<[UInt16]>([])
   /// Whether each domain has a wildcard. The name server is silent about the others.
   let wildcards = Shared<[String: Bool]>([:])
@@ -53,9 +54,12 @@ final class FakeMachine: ComponentLauncher, ComponentProbe {
   func claimRuntime() { events.withLock { $0.append("claim the runtime") } }
   func linkRuntime() { events.withLock { $0.append("link the runtime") } }
 
-  func running() -> [ComponentProcess] { alive.value.values.map(\.process) }
+  func running() throws -> [ComponentProcess] {
+    guard listsProcesses.value else { throw Failure("cannot read /proc") }
+    return alive.value.values.map(\.process)
+  }
 
-  func start(_ plan: ComponentPlan, program: String, inputs: String) -> ComponentProcess? {
+  func start(_ plan: ComponentPlan, program: String, inputs: ComponentInputs) -> ComponentProcess? {
     let process = ComponentProcess(
       component: plan.component, pid: Int32(launches.value.count), scope: plan.node.scope,
       inputs: inputs, startTime: nil)

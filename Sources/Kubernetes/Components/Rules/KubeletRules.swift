@@ -84,7 +84,7 @@ final class KubeletRules: ComponentRules {
       guard case .refused = supervisor.prerequisites.comeback, hasStaticPods(on: supervisor) else {
         return false
       }
-    } else if state.inputs?.hasSuffix(ComponentProcess.detachedMark) == true {
+    } else if state.inputs?.isDetached == true {
       state.nextCheck = .zero
     }
     // Before muster's containerd listens, the kubelet would end at once.
@@ -227,5 +227,5 @@ extension Supervisor {
   }
 
   /// Whether a kubelet runs that calls the cluster's API servers.
-  var hasAttachedKubelet: Bool { states[.kubelet]?.process.map { !$0.isDetached } ?? false }
+  var hasAttachedKubelet: Bool { states[.kubelet]?.process?.inputs.isDetached == false }
 }
