@@ -48,7 +48,7 @@ struct Routes: Sendable {
         }
         // The command line warns if the cluster cannot lose another node.
         if isLocal, request.headers[.musterWarn] != nil, case .controlPlane(let node) = agent.mode {
-          response.headers[.musterWarning] = await node.availability()?.warning
+          response.headers[.musterWarning] = await node.settledAvailability()?.warning
         }
         // Otherwise a client could send its next request just as the connection closes, and would
         // not know whether it was handled.

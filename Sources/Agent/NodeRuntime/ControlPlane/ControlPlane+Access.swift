@@ -54,6 +54,18 @@ extension ControlPlane: ControlPlaneAccess, HookLogSource {
     }
   }
 
+  /// Returns the same, but gives a new leader a second to hear from the datastores of its peers.
+  /// Until then it counts none of them.
+  package func settledAvailability() async -> HighAvailability? {
+    let deadline = Deadline(after: .seconds(1))
+    var current = await availability()
+    while hasLeader, current?.quorumHeld == false, !deadline.hasPassed {
+      await applied.wait(above: appliedIndex, timeout: .milliseconds(100))
+      current = await availability()
+    }
+    return current
+  }
+
   /// Returns the state, and all that this node observes now.
   package func observed() async -> (cluster: Cluster, health: ObservedHealth) {
     var (cluster, health) = await driver.withReplica { ($0.cluster, $0.observedHealth) }
