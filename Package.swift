@@ -320,8 +320,8 @@ let layers: [Target] = [
   library(
     "Sources/Agent/Lifecycle",
     [
-      "AgentAPI", "Hooks", "Membership", "NodeChanges", "NodeFiles", "NodeKit", "NodeOptions",
-      "Platform", "Projections", "Schema",
+      "AgentAPI", "Controllers", "Membership", "NodeChanges", "NodeFiles", "NodeOptions",
+      "Platform", "Projections", "Schema", "Logging",
     ]),
   // A running `ControlPlane` or `WorkerNode`, and `RunningNode`, which says which it is.
   library(
@@ -333,7 +333,7 @@ let layers: [Target] = [
       "PodNetwork", "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema", "Transport",
       "Volumes", "WorkerProxy", "Logging", "NIOCore", "NIOPosix", "NIOSSL",
     ]),
-  // The commands of a node's life, like `Leaving`. Never decides who votes: it asks the rules.
+  // Gives the acts their access to a running node, and has its other commands and questions.
   library(
     "Sources/Agent/NodeCommands",
     [
@@ -548,8 +548,8 @@ let laws: [Target] = [
   tests(
     "Tests/Agent/LifecycleTests",
     [
-      "AgentAPI", "Hooks", "Lifecycle", "Membership", "NodeChanges", "NodeFiles", "NodeKit",
-      "NodeOptions", "Platform", "Projections", "Schema",
+      "AgentAPI", "Lifecycle", "Membership", "NodeChanges", "NodeFiles", "NodeOptions", "Platform",
+      "Projections", "Schema", "Logging",
     ]),
   tests(
     "Tests/Operations/BackupTests",
@@ -572,7 +572,7 @@ let laws: [Target] = [
       "NodeOptions", "Platform", "PodNetwork", "Projections", "Replication", "Reports",
       "WorkerProxy",
     ]),
-  tests("Tests/Simulation/ShortSimulationTests", ["FailoverSimulator", "Simulator"]),
+  tests("Tests/Simulation/ShortSimulationTests", ["FailoverSimulator", "Membership", "Simulator"]),
   tests("Tests/Programs/TidyTests"),
 ]
 

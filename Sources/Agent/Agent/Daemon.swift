@@ -3,6 +3,7 @@ import AgentServer
 import Certificates
 import Glibc
 import Hooks
+import Lifecycle
 import Logging
 import NodeChanges
 import NodeCommands
@@ -124,7 +125,7 @@ package final class Daemon: Sendable {
     while let change = try NodeChange.interrupted(agent.file, agent.settings) {
       try await agent.apply(change)
       guard case .join(_, let answer) = change else { continue }
-      try await Joining(agent).waitForLog(answer, until: Deadline(after: .seconds(60)))
+      try await Joining(agent.acting).waitForLog(answer, timeout: .seconds(60))
     }
     if case .starting = agent.mode { try await roles.startNode() }
     agent.changes.end()

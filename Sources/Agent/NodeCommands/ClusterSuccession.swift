@@ -2,6 +2,7 @@ package import AgentAPI
 import Certificates
 import EventLog
 import Hooks
+import Lifecycle
 import Logging
 package import Membership
 import NodeChanges
@@ -76,7 +77,7 @@ package struct ClusterSuccession: NodeOperation {
         connection: connection, worker: true, dryRun: false, replaces: nil, timeoutSeconds: 0)
       var intent = JoinIntent(join, certificate: [])
       intent.node = NodeID(ofKey: identity.keyDigest).description
-      var request = try Joining(agent).joinRequest(intent, token: string.token, dryRun: false)
+      var request = try agent.acting.joinRequest(for: intent, token: string.token, isDryRun: false)
       request.follows = notice.proof.source
       let client = ClusterClient(identity: identity, group: httpGroup)
       let admitted: JoinAnswer

@@ -2,6 +2,7 @@ package import AgentAPI
 import Components
 import Distribution
 import KubernetesClient
+import Lifecycle
 package import Membership
 import NodeFiles
 import NodeKit
@@ -185,7 +186,7 @@ package struct Configuring: NodeOperation {
     let request = Request(id: .generate(), command: .setUp(event), actor: actor, reason: reason)
     do { try request.validate() } catch { throw Failure("cannot record that: \(error)", .usage) }
     if case .worker(let worker) = mode {
-      _ = try Submitting.appended(try await worker.submit(request, timeout: .seconds(5)))
+      _ = try await worker.submit(request, timeout: .seconds(5)).appended()
       return
     }
     if let refusal = try await agent.controlPlane("change the cluster").driver.outdated(request) {

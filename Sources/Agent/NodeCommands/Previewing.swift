@@ -2,6 +2,7 @@ package import AgentAPI
 import Components
 import Controllers
 import EventHistory
+import Lifecycle
 import Membership
 import NodeFiles
 import NodeKit
@@ -15,7 +16,7 @@ import StorageFeature
 /// Previews the effect of a command, on workers too.
 package struct Previewing: NodeOperation {
   /// The changes after which a node runs no pods.
-  private static let endingVerbs = ["leave", "remove", RoleChanging.arbiterRole]
+  private static let endingVerbs = ["leave", "remove", RequestedRole.arbiter.rawValue]
 
   let agent: RunningNode
 
@@ -32,11 +33,11 @@ package struct Previewing: NodeOperation {
     -> Preview
   {
     let target = target ?? settings.name
-    if var preview = await RoleChanging(agent).arbiterPreview(verb, of: target) {
+    if var preview = await arbiterPreview(verb, of: target) {
       await warnOfPods(verb, of: target, in: &preview)
       return preview
     }
-    let simulated = [RoleChanging.arbiterRole: "promote", "drain": "reboot"][verb] ?? verb
+    let simulated = [RequestedRole.arbiter.rawValue: "promote", "drain": "reboot"][verb] ?? verb
     var preview = try await simulate(simulated, of: target, force: force)
     // `leave --local` asks with `fail`. Unlike a mere question, it says whether it is forced.
     await warnOfPods(verb, of: target, isCommand: verb != "fail" || force != nil, in: &preview)
@@ -57,6 +58,19 @@ package struct Previewing: NodeOperation {
     return preview
   }
 
+  /// Returns the effects of a switch to or from an arbiter; nil if the change is another one.
+  private func arbiterPreview(_ verb: String, of target: String) async -> Preview? {
+    guard case .controlPlane(let node) = mode,
+      let member = await node.driver.withReplica({ $0.cluster.node(matching: target) }),
+      member.isActive, member.isControlPlane,
+      verb == (member.record.isArbiter ? "promote" : RequestedRole.arbiter.rawValue)
+    else { return nil }
+    let effect = member.record.isArbiter ? "starts" : "stops"
+    return Preview(
+      text: "\(member.name) \(effect) serving Kubernetes; the votes stay as they are\n",
+      subject: member.name)
+  }
+
   /// Adds what becomes of the node's volumes and pods.
   private func warnOfPods(
     _ verb: String, of target: String, isCommand: Bool = true, in preview: inout Preview
@@ -71,7 +85,8 @@ package struct Previewing: NodeOperation {
     if (Self.endingVerbs + ["demote"]).contains(verb), case .controlPlane(let node) = mode,
       let member = await node.cluster().node(matching: target)
     {
-      for note in await Handover(agent).notes(about: member, on: node) {
+      for note in await Handover(agent.acting, ActingReplica(node, of: agent)).notes(about: member)
+      {
         preview.text += "  note: \(note)\n"
       }
     }

@@ -1,4 +1,5 @@
 package import AgentAPI
+import Lifecycle
 package import Membership
 import NodeFiles
 package import NodeRuntime
@@ -17,31 +18,11 @@ package struct Submitting: NodeOperation {
     _ command: Command, id: CommandID, actor: String, reason: String = "", timeout: Duration
   ) async throws -> Appended {
     let node = try agent.controlPlane("change the cluster")
-    var notes: [String]?
-    let outcome = await Drain(agent).submitAfterDrain(
-      Membership.Request(
-        id: id, command: command, actor: actor, reason: reason, origin: file.nodeID),
-      on: node, timeout: timeout
-    ) { notes = [$0] }
-    var appended = try Self.appended(outcome)
-    appended.notes = notes
+    let request = Membership.Request(
+      id: id, command: command, actor: actor, reason: reason, origin: file.nodeID)
+    let appended = try await node.driver.submit(request, timeout: timeout).appended()
     await node.appliedState.applied.wait(above: appended.last - 1, timeout: .seconds(1))
     return appended
-  }
-
-  static func appended(_ outcome: RequestOutcome) throws -> Appended {
-    switch outcome {
-    case .committed(let first, let last): return Appended(first: first, last: last)
-    case .refused(let code, let exitCode, let message):
-      throw APIError(message, code: ErrorCode(rawValue: code), exitCode)
-    case .unknown(let reason):
-      throw APIError.timedOut(
-        "\(reason); whether it happened is unknown, the same command again is safe")
-    case .notLeader:
-      throw APIError(
-        "timed out: no leader is known; nothing was changed, try again", code: .noLeader,
-        .timedOut)
-    }
   }
 
   /// Returns why the leader would refuse a request now; nil if it would accept it. Changes nothing.
@@ -66,61 +47,6 @@ package struct Submitting: NodeOperation {
       }
     }
     return Forecast(estimate).refusal
-  }
-
-  /// Removes a node, and notes what remains of it.
-  package func remove(_ removal: RemovalRequest, actor: String, timeout: Duration) async throws
-    -> Appended
-  {
-    guard let id = CommandID(removal.command) else { throw Failure.missingCommandID }
-    let remains = try await removalNotes(for: removal.target)
-    let deadline = Deadline(after: timeout)
-    let losses = try await Handover(agent).salvage(
-      removal.target, within: removal.force ? timeout / 3 : .zero)
-    var appended = try await append(
-      .removeNode(.init(target: removal.target, force: removal.force)), id: id, actor: actor,
-      reason: removal.reason, timeout: max(deadline.remaining, timeout / 2))
-    appended.notes = remains.map { (appended.notes ?? []) + losses + $0 }
-    return appended
-  }
-
-  /// Returns notes about what remains after a node's removal; nil if there is no such node. Called
-  /// before the removal.
-  private func removalNotes(for target: String) async throws -> [String]? {
-    let node = try agent.controlPlane("remove nodes")
-    let cluster = await node.cluster()
-    guard let member = cluster.node(matching: target) else { return nil }
-    let containers =
-      cluster.setup.programs == nil
-      ? "Containers may go on there until the machine is stopped, or muster leave is run."
-      : "Its agent ends the containers there once it learns of this."
-    let workloads =
-      member.record.kubernetes == nil
-      ? "Workloads on \(member.name) run until the machine is stopped."
-      : "Its Node is deleted and its kubelet's certificate revoked once an API server is ready. "
-        + containers
-        + " Watches that it has open go on; before you change Secrets, end them: muster restart "
-        + "--all kube-apiserver"
-    return [workloads]
-      + credentials(of: member.name, isControlPlane: member.isControlPlane)
-      + (member.certificate(.kubelet).map {
-        [
-          "The kubelet's certificate of \(member.name) is valid until \($0.expires.rfc3339), and a "
-            + "real API server takes it until then: remove the Node object there as well."
-        ]
-      } ?? [])
-  }
-
-  /// Returns notes about credentials that a former node may have copied.
-  func credentials(of name: String, isControlPlane: Bool) -> [String] {
-    guard isControlPlane, directory.exists(directory.kubernetes + "/ca.key") else { return [] }
-    return [
-      """
-      \(name) held the key of the Kubernetes CA and the secrets of its bundle, and may have kept \
-      copies, which still sign certificates. Renew bundle/, and replace the CA: muster kubernetes \
-      rotate-ca. For a Kubernetes that muster does not run, follow its own manual.
-      """
-    ]
   }
 
   /// Notes a backup on this node, and then in the log.

@@ -7,7 +7,7 @@ import EventHistory
 package import Hooks
 package import Membership
 import NodeChanges
-package import NodeFiles
+import NodeFiles
 import NodeKit
 import NodeOptions
 import Platform
@@ -158,17 +158,5 @@ extension RunningNode {
     case .worker(let worker): hookContext.view(worker.endpoints)
     case .starting, .departed: nil
     }
-  }
-}
-
-extension APIError {
-  package static func departed(_ departure: NodeFile.DepartureRecord) -> APIError {
-    APIError(
-      departure.isByRecovery
-        ? "the cluster was recovered without this node, which is turned away: \(departure.summary)."
-          + " To bring it back, run `muster rejoin` here. Changes that only this node has then"
-          + " stay in archive/; `muster recover` names them"
-        : "this node is no member of its cluster any more: \(departure.summary). To make it a "
-          + "cluster of its own, run `muster leave` here", code: .departed, .failed)
   }
 }

@@ -1,7 +1,7 @@
 import AgentAPI
+import Lifecycle
 import Logging
 import Membership
-import NodeCommands
 import NodeFiles
 import Platform
 

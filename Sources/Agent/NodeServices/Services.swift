@@ -3,6 +3,7 @@ import Components
 import ControllerLoop
 import Controllers
 import Hooks
+import Lifecycle
 import Logging
 package import Membership
 import NodeCommands
@@ -54,7 +55,7 @@ package struct Services: Sendable {
   )?] {
     [
       IntentSettler(
-        intents: PendingIntents(agent), changed: agent.changed, clock: clock, logger: logger),
+        intents: PendingIntents(agent.acting), changed: agent.changed, clock: clock, logger: logger),
       loop(
         AddressWatch(
           settings: agent.settings, addresses: { try ThisMachine.readAddresses() },
@@ -221,7 +222,7 @@ package struct Services: Sendable {
       leading: { await node.driver.withReplica(\.isLeader) ? await node.observed() : nil },
       ask: StepTaking(agent).ask, drain: { await Administering(agent).drain($0, for: .turn) },
       rewriteSecrets: Administering(agent).rewriteSecrets,
-      beginWithSecrets: { try await RollingOut(agent).beginWithSecrets(actor: name) { _ in } },
+      beginWithSecrets: { try await RollingOut(agent.acting).beginWithSecrets(actor: name) },
       append: { try await Configuring(agent).append(.rolloutAdvanced($0), actor: name) },
       clock: clock)
   }

@@ -1,4 +1,5 @@
 import Membership
+package import NodeFiles
 package import Platform
 
 extension APIError {
@@ -17,6 +18,17 @@ extension APIError {
   package static let busyRecovering = APIError(
     "it is starting, or recovers the cluster itself. Look at muster status in a moment",
     code: .starting, .timedOut)
+
+  /// Returns the error of a node that is no member any more.
+  package static func departed(_ departure: NodeFile.DepartureRecord) -> APIError {
+    APIError(
+      departure.isByRecovery
+        ? "the cluster was recovered without this node, which is turned away: \(departure.summary)."
+          + " To bring it back, run `muster rejoin` here. Changes that only this node has then"
+          + " stay in archive/; `muster recover` names them"
+        : "this node is no member of its cluster any more: \(departure.summary). To make it a "
+          + "cluster of its own, run `muster leave` here", code: .departed, .failed)
+  }
 
   /// Returns the error of a command whose time is over.
   package static func timedOut(_ reason: String) -> APIError {

@@ -51,6 +51,10 @@ enum Architecture {
         except: ["/Services.swift", "/Services+Failover.swift"],
         advice: "a service gets what it reads, and a clock"),
       Confinement(
+        words: ["SystemClock", "MonotonicClock", "Task.sleep", "Timestamp.now", "LocalMachine"],
+        within: "Sources/Agent/Lifecycle/", except: [],
+        advice: "an act reaches the time and the machine only through its access to the node"),
+      Confinement(
         words: ["\"/v1/"], within: "Sources/", except: ["/AgentAPI/API.swift"],
         looksIntoStrings: true,
         advice: "routes are declared in API.swift"),

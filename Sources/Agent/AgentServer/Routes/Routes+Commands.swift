@@ -2,6 +2,7 @@
 
 import AgentAPI
 import Hummingbird
+import Lifecycle
 import Membership
 import NIOCore
 import NodeCommands
@@ -27,7 +28,7 @@ extension Routes {
         )
       },
       answer(API.remove) {
-        try await Submitting(agent).remove($0.body, actor: $0.actor, timeout: $0.query.timeout)
+        try await Removing(agent.acting).remove($0.body, actor: $0.actor, timeout: $0.query.timeout)
       },
       answer(API.changePolicy) { call in
         let (body, actor) = (try await call.body, try call.actor)
@@ -56,9 +57,9 @@ extension Routes {
         return appended
       },
       serve(API.commands) { call in
-        let outcome = await Drain(agent).submitAfterDrain(
-          try await allowedRequest(call), on: try agent.controlPlane("decide"),
-          timeout: call.query.timeout)
+        let request = try await allowedRequest(call)
+        let draining = Draining(agent.acting, try agent.acting.replica(to: "decide"))
+        let outcome = await draining.submit(request, timeout: call.query.timeout)
         let bytes = Frame.answer(id: 0, outcome: outcome).encoded()
         return AgentResponse.bytes(bytes, type: "application/x-protobuf")
       },
@@ -77,10 +78,20 @@ extension Routes {
 
   var nodeCommands: [ServedRoute] {
     [
-      progress(API.join) { body, _, report in try await Joining(agent).join(body, report: report) },
-      progress(API.leave) { try await Leaving(agent).leave($0, actor: $1, report: $2) },
+      progress(API.join) { join, _, report in
+        if join.cancel == true {
+          return try await PendingIntents(agent.acting).cancel(.join, report: report)
+        }
+        try await Joining(agent.acting, report: report).join(join)
+      },
+      progress(API.leave) { leave, actor, report in
+        if leave.cancel == true {
+          return try await PendingIntents(agent.acting).cancel(.leave, report: report)
+        }
+        try await Leaving(agent.acting, report: report).leave(leave, actor: actor)
+      },
       progress(API.changeRole) {
-        try await RoleChanging(agent).changeRole($0, actor: $1, report: $2)
+        try await RoleChanging(agent.acting, report: $2).changeRole($0, actor: $1)
       },
       answer(API.replaceDatastore) { _ in
         let node = try agent.controlPlane("replace the datastore's files")

@@ -51,7 +51,7 @@ extension Routes {
           sender.isControlPlane ? alerts : alerts.map { $0.reported(by: sender, podRanges: ranges) }
         agent.board.note(stated, from: id)
       },
-      perform(API.withdraw) { await Drain(agent).setWithdrawn($0.query.flag(.on)) },
+      perform(API.withdraw) { await agent.acting.setAPIServer(isWithdrawn: $0.query.flag(.on)) },
       answer(API.authority) { call in
         let authority = try KubernetesFiles(agent.directory).authority()
         let key = try call.member.role == .controlPlane ? authority.privateKeyPEM : nil

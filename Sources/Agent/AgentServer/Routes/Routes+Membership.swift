@@ -1,7 +1,10 @@
 // What nodes ask each other about their membership, and the routes of a recovery.
 
 import AgentAPI
+import Lifecycle
+import Logging
 import Membership
+import MicroK8s
 import NodeCommands
 import NodeRuntime
 import Platform
@@ -12,9 +15,9 @@ extension Routes {
     [
       answer(API.admit) { call in
         let body = try await call.body
-        do { return try await Admission(agent).admit(body, key: call.key) } catch {
+        do { return try await Admission(agent.acting).admit(body, key: call.key) } catch {
           if !body.dryRun || body.precedesJoin == true {
-            Admission(agent).noteRefusal("admit \(body.name), \(body.clusterAddress)", error)
+            noteRefusal("admit \(body.name), \(body.clusterAddress)", error)
           }
           throw error
         }
@@ -22,15 +25,15 @@ extension Routes {
       answer(API.standing) { call in
         if let other = call.query[.ofKey] {
           try call.check(.member)
-          return try await Admission(agent).membershipStatus(of: other)
+          return try await MemberQueries(agent).membershipStatus(of: other)
         }
-        var answer = try await Admission(agent).membershipStatus(of: call.key)
+        var answer = try await MemberQueries(agent).membershipStatus(of: call.key)
         if answer.standing == "member" {
-          answer.pending = PendingIntents(agent).intentProblems.first?.observed
+          answer.pending = PendingIntents(agent.acting).problems.first?.observed
         }
         return answer
       },
-      answer(API.membership) { try await Admission(agent).membership(of: $0.key) },
+      answer(API.membership) { try await MemberQueries(agent).membership(of: $0.key) },
       answer(API.succession) {
         try ClusterSuccession(agent).handleSuccession(await $0.body, from: $0.key)
       },
@@ -40,36 +43,48 @@ extension Routes {
         try worker.follow(try await call.body, from: call.key)
       },
       answer(API.takeOver) { call in
-        try await Handover(agent).takeOver(
+        try await TakingOver(agent).takeOver(
           from: call.query[.nodeID], fetches: call.query.flag(.fetch))
       },
-      answer(API.settingFiles) { _ in try await Handover(agent).settingFiles() },
-      answer(API.role) { _ in RoleChanging(agent).roleAnswer() },
+      answer(API.settingFiles) { _ in try await TakingOver(agent).settingFiles() },
+      answer(API.role) { _ in agent.acting.roleAnswer() },
       answer(API.reach) { call in
         try call.check(.anyKey)
-        return await Reachability(agent).reach(try await call.body.targets)
+        return await Reachability(agent.acting).reach(try await call.body.targets)
       },
       // The change is finished also if the caller goes away.
       perform(API.arbiter) { call in
-        try await uncancelled { try await RoleChanging(agent).setArbiter(call.query.flag(.on)) }
+        try await uncancelled {
+          try await RoleChanging(agent.acting).setArbiter(call.query.flag(.on))
+        }
       },
     ]
   }
 
+  /// Logs why a machine was not admitted, except for timeouts, after which it asks again.
+  func noteRefusal(_ action: String, _ error: any Error) {
+    let refusal = error as? MicroK8sRefusal
+    let described = APIError(describing: error)
+    guard refusal != nil || described.exitCode != .timedOut else { return }
+    agent.logger.warning("refused to \(action): \(refusal?.text ?? described.error)")
+  }
+
   var recovery: [ServedRoute] {
     [
-      answer(API.recoveryPlan) { _ in try await Recovering(agent).recoveryAnswer() },
-      progress(API.recover) { try await Recovering(agent).recover($0, actor: $1, report: $2) },
-      progress(API.rejoin) { body, _, report in
-        try await Rejoining(agent).rejoin(body, report: report)
+      answer(API.recoveryPlan) { _ in try await RecoveryQueries(agent).recoveryAnswer() },
+      progress(API.recover) {
+        try await Recovering(agent.acting, report: $2).recover($0, actor: $1)
       },
-      answer(API.acceptLoss) { _ in try await Recovering(agent).acceptLoss() },
-      answer(API.holdings) { try await Recovering(agent).holdings(for: $0.key) },
+      progress(API.rejoin) { body, _, report in
+        try await Rejoining(agent.acting, report: report).rejoin(body)
+      },
+      answer(API.acceptLoss) { _ in try await RecoveryQueries(agent).acceptLoss() },
+      answer(API.holdings) { try await RecoveryQueries(agent).holdings(for: $0.key) },
       perform(API.promise) {
-        try await Recovering(agent).promise($0.query.number(.incarnation) ?? 0)
+        try await Recovering(agent.acting).promise($0.query.number(.incarnation) ?? 0)
       },
       answer(API.inviteLostNode) {
-        try await Rejoining(agent).inviteLostNode($0.key, isCheck: $0.query.flag(.onlyCheck))
+        try await RecoveryQueries(agent).inviteLostNode($0.key, isCheck: $0.query.flag(.onlyCheck))
       },
     ]
   }

@@ -13,13 +13,13 @@ import NodeCommands
 
 extension Routes {
   var microK8s: [ServedRoute] {
-    let (admission, log) = (MicroK8sAdmission(agent), Admission(agent))
+    let admission = MicroK8sAdmission(agent)
     return [
       reply(API.microK8sHealth) { _, _ in .object([("status", .string("OK"))]) },
       reply(API.microK8sJoin) { body, source in
         let request = try MicroK8sJoinRequest(body: body)
         do { return try await admission.admit(request, from: source) } catch {
-          log.noteRefusal("admit \(request.name), \(Self.clientAddress(source))", error)
+          noteRefusal("admit \(request.name), \(Self.clientAddress(source))", error)
           throw error
         }
       },
@@ -27,7 +27,7 @@ extension Routes {
         do {
           return try await admission.sign(MicroK8sSigningRequest(body: body), for: source)
         } catch {
-          log.noteRefusal("sign a certificate for \(Self.clientAddress(source))", error)
+          noteRefusal("sign a certificate for \(Self.clientAddress(source))", error)
           throw error
         }
       },

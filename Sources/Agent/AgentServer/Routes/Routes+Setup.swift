@@ -3,6 +3,7 @@
 import AgentAPI
 import Components
 import Hummingbird
+import Lifecycle
 import Membership
 import NIOCore
 import NodeCommands
@@ -28,7 +29,7 @@ extension Routes {
         try await StepTaking(agent).check($0.body, withFiles: $0.query.flag(.withFiles))
       },
       answer(API.takeStep) { try await StepTaking(agent).take($0.body) },
-      progress(API.rollOut) { try await RollingOut(agent).run($0, actor: $1, report: $2) },
+      progress(API.rollOut) { try await RollingOut(agent.acting, report: $2).run($0, actor: $1) },
       progress(API.drain) {
         try await Administering(agent).drainForMaintenance($0.target, report: $2)
       },

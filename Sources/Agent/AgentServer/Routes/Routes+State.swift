@@ -5,6 +5,7 @@ import Crypto
 import EventHistory
 import Hooks
 import Hummingbird
+import Lifecycle
 import Membership
 import NIOCore
 import NIOHTTP1
@@ -39,7 +40,7 @@ extension Routes {
         ]
       },
       serve(API.metrics) { _ in await AgentMetrics(agent: agent).response() },
-      answer(API.waiting) { _ in await Reachability(agent).missingLeaderReason ?? "" },
+      answer(API.waiting) { _ in await MemberQueries(agent).missingLeaderReason ?? "" },
       answer(API.options) { _ in
         // A node without a log, such as a worker, reports its options without the cluster's state.
         let state = try? await agent.controlPlane("read the log").cluster()
@@ -125,7 +126,7 @@ extension Routes {
       NodeProblem(name: agent.settings.name, recorded: nil, observed: text)
     }
     return agent.hooks.failures.map { problem($0.sentence(now: .now)) }
-      + PendingIntents(agent).intentProblems
+      + PendingIntents(agent.acting).problems
       + agent.settings.options.warnings.map(problem)
   }
 
@@ -148,7 +149,7 @@ extension Routes {
       }
     }
     var view = try await clusterView(node, consistent: query.flag(.consistent), query)
-    async let remoteProblems = PendingIntents(agent).remoteIntentProblems
+    async let remoteProblems = MemberQueries(agent).remoteIntentProblems
     let condition = await DatastoreQueries(agent).datastoreCondition(node)
     view.discountFaults(of: condition)
     var report = view.report(realAPIServers: agent.settings.apiserverEndpoint != nil)

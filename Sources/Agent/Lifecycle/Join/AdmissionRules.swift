@@ -1,0 +1,118 @@
+import AgentAPI
+import Membership
+
+/// Decides whether a machine may join, from its request, the cluster and what was observed.
+///
+/// These rules run on the server that the machine has asked, before the token is spent. The leader
+/// then applies those of `Cluster.decide`, which need only the log: the token, the name and the
+/// addresses.
+struct AdmissionRules {
+  /// What the server has found out, apart from its log.
+  struct Observed {
+    var now: Timestamp
+    /// Whether muster runs Kubernetes on this server.
+    var runsKubernetes = false
+    /// Whether a member with the candidate's key still answers at another address.
+    var hasOriginalElsewhere = false
+  }
+
+  /// What the server does next with a candidate that the rules accept.
+  enum Plan: Equatable {
+    /// Answers without a change. The answer offers these programs, if any.
+    case answerDryRun(offering: ProgramSet?)
+    /// Asks the leader to record the candidate.
+    case admit
+    /// The candidate has to fetch the cluster's programs first.
+    case demandPrograms
+  }
+
+  private static let largestClockOffset: UInt64 = 3_600_000
+
+  let candidate: Candidate
+  let cluster: Cluster
+  let observed: Observed
+
+  private var request: JoinRequest { candidate.request }
+  private var record: NodeRecord { candidate.record }
+
+  /// Applies all rules. The first that throws gives the refusal.
+  func plan() throws -> Plan {
+    try requireCloseClock()
+    try VersionRules.requireSameFormat(request.eventFormat, of: request.name, to: "join")
+    // The refusals after this one reveal something about the cluster.
+    try requireInvitation()
+    try requireOriginal()
+    try requireReadableLog()
+    try requireFittingKubernetes()
+    try requireSeparateNetworks()
+    if request.dryRun { return .answerDryRun(offering: offeredPrograms) }
+    return offeredPrograms == nil ? .admit : .demandPrograms
+  }
+
+  /// Whether the candidate repeats a join that the log already has.
+  var isMember: Bool { cluster.activeNode(key: record.key) != nil }
+
+  /// The programs of Kubernetes that the candidate would take, and has not taken yet.
+  var offeredPrograms: ProgramSet? {
+    request.takesPrograms == true && !isMember ? cluster.setup.programs : nil
+  }
+
+  // MARK: The rules
+
+  private func requireCloseClock() throws {
+    let (offset, overflows) = request.clock.subtractingReportingOverflow(observed.now.milliseconds)
+    guard overflows || offset.magnitude > Self.largestClockOffset else { return }
+    throw AdmissionMessages.clocksDiffer(bySeconds: offset.magnitude / 1000)
+  }
+
+  private func requireInvitation() throws {
+    guard cluster.token(secret: candidate.secret) == nil, !isMember else { return }
+    throw Refusal.tokenUnknown
+  }
+
+  /// Refuses a copy of a member's data directory.
+  private func requireOriginal() throws {
+    guard observed.hasOriginalElsewhere, let member = cluster.activeNode(key: record.key) else {
+      return
+    }
+    throw Refusal.identityTaken(record.id, by: member.name)
+  }
+
+  private func requireReadableLog() throws {
+    guard record.role == .controlPlane else { return }
+    try VersionRules.requireReadableLog(
+      of: cluster, by: record.name, reading: request.newestEventFormat, to: "join")
+  }
+
+  private func requireFittingKubernetes() throws {
+    guard !isMember, offeredPrograms == nil else { return }
+    try VersionRules.requireFittingKubernetes(
+      of: record, as: record.role, in: cluster, runsKubernetesHere: observed.runsKubernetes,
+      to: "join")
+  }
+
+  /// Refuses a machine whose neighbours would vanish behind pods or services.
+  private func requireSeparateNetworks() throws {
+    guard !isMember, !candidate.isFollowing else { return }
+    let networks = (request.networks ?? []).compactMap { AddressRange($0) }
+    guard let overlap = cluster.setup.ranges?.overlap(with: networks) else { return }
+    throw AdmissionMessages.networksOverlap(overlap)
+  }
+
+  // MARK: After the servers have tried to reach the candidate
+
+  /// Refuses a control-plane node unless all servers have reached it.
+  /// - Returns: a warning for the candidate's operator, if there is any.
+  func judge(_ findings: Reachability.Findings) throws -> String? {
+    if let problem = findings.problems.first {
+      guard record.role == .worker else {
+        throw JoinMessages.unreachable(findings.problems, isWorker: false)
+      }
+      return AdmissionMessages.unreachableWorker(problem)
+    }
+    guard findings.unknown.isEmpty else { throw AdmissionMessages.unchecked(findings.unknown) }
+    let lacksKubelet = record.kubernetes == nil && !record.isArbiter && offeredPrograms == nil
+    return lacksKubelet && cluster.runsKubernetes
+      ? AdmissionMessages.withoutKubernetes(record.name) : nil
+  }
+}

@@ -1,0 +1,48 @@
+package import AgentAPI
+package import Membership
+package import Schema
+
+/// What a server needs to take a node out, or to end its Kubernetes.
+package protocol DepartureAccess: ActingNode {
+  /// Whether this node has the key of a Kubernetes CA.
+  var hasAuthorityKey: Bool { get }
+
+  /// Cordons a Node and evicts its pods. Returns nil if this server cannot drain.
+  func drain(_ name: String, within limit: Duration) async -> DepartureDrain?
+  /// Has this node's API server send its clients elsewhere and end, or lets it start again.
+  func setAPIServer(isWithdrawn: Bool) async
+  /// Returns what this server lacks of another one's images and keys, each with the reason.
+  func takeOver(from id: NodeID, fetches: Bool) async throws -> [String: String]
+}
+
+/// What became of a drain.
+package struct DepartureDrain: Sendable {
+  /// A sentence for the operator.
+  let summary: String
+  /// Lets pods come to the node again.
+  let undo: @Sendable () async -> Void
+
+  package init(summary: String, undo: @escaping @Sendable () async -> Void) {
+    self.summary = summary
+    self.undo = undo
+  }
+}
+
+/// What a node needs to leave its cluster.
+package protocol LeaveAccess: DepartureAccess {
+  /// Whether the pods of the old cluster have all ended, with their network.
+  var hasRemovedPods: Bool { get }
+  /// Whether this node has a folder for volumes.
+  var hasVolumes: Bool { get }
+
+  /// Throws if a client on this machine knows no other datastore than this node's.
+  func requireNoDatastoreClients(to change: String) async throws
+  /// Returns the cluster as hooks receive it; nil if this node has no view of it.
+  func viewForHooks() async -> JSONValue?
+  /// Waits for the hooks of this node's own departure.
+  func waitForLeaveHooks(report: @escaping ProgressHandler) async throws
+  /// Returns the outcome of a request. Returns nil as soon as a member reports this node's
+  /// departure, the leave is cancelled, or the agent stops.
+  func outcome(unlessOvertaken request: @escaping @Sendable () async throws -> RequestOutcome)
+    async throws -> RequestOutcome?
+}

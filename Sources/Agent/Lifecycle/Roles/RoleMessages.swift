@@ -1,0 +1,88 @@
+import AgentAPI
+import Membership
+
+/// What `muster role` says.
+enum RoleMessages {
+  static func title(of role: RequestedRole) -> String {
+    role == .arbiter ? "an arbiter" : "a \(role.rawValue) node"
+  }
+
+  // MARK: Refusals and timeouts
+
+  static let noLeader = APIError(
+    "timed out: no leader is known; nothing was changed, try again", .timedOut)
+
+  static func unknownRole(_ text: String) -> APIError {
+    APIError("unknown role \"\(text)\": worker, control-plane or arbiter", .usage)
+  }
+
+  static func noAnswer(from member: Member, _ error: any Error) -> APIError {
+    let reason = "cannot promote \(member.name): \(APIError(describing: error).error)"
+    if error.exitStatus == .identity { return APIError(reason, code: .identity, .identity) }
+    return APIError(
+      "\(reason). Nothing was changed; make sure that its agent runs and can be reached at "
+        + "\(member.record.endpoints.cluster), and try again", code: .nodeUnreachable, .unreachable)
+  }
+
+  static func notConnected(_ member: Member, _ problems: [String]) -> APIError {
+    APIError(
+      "cannot promote \(member.name): \(problems.joined(separator: "; ")). Control-plane nodes "
+        + "must reach one another: open the ports and try again; nothing was changed",
+      code: .nodeUnreachable, .unreachable)
+  }
+
+  static func knowsNoArbiters(_ member: Member) -> APIError {
+    APIError(
+      "\(member.name) runs muster 0.1.0, which knows no arbiters. Install a newer one there and "
+        + "try again", code: .version, .refused)
+  }
+
+  static func onlyServingAPIServer(_ member: Member) -> APIError {
+    APIError(
+      "cannot make \(member.name) an arbiter: it has the only API server that serves. Add another "
+        + "control-plane node first: muster add-node", code: .lastApiserver, .dangerous)
+  }
+
+  static func notServingYet(_ member: Member, as role: NodeRole, _ reason: String) -> APIError {
+    .timedOut(
+      "\(member.name) is recorded as a \(role.name) node and does not serve as one yet "
+        + "(\(reason)); it goes on by itself as soon as it can, see muster status")
+  }
+
+  static func notRecordedYet(_ member: Member) -> APIError {
+    APIError(
+      "timed out: \(member.name) has its new role, which the log will record by itself; see: "
+        + "muster status", .timedOut)
+  }
+
+  // MARK: Progress and results
+
+  static func contacting(_ member: Member) -> ProgressLine {
+    ProgressLine(progress: "contact: \(member.name), \(member.record.endpoints.cluster)")
+  }
+
+  static func asking(for member: Member, as role: NodeRole) -> ProgressLine {
+    ProgressLine(progress: "ask the cluster: \(member.name) \(role.name)")
+  }
+
+  static func recorded(_ member: Member, as role: NodeRole, at index: UInt64?) -> ProgressLine {
+    let since = index.map { " since index \($0)" } ?? ""
+    return ProgressLine(progress: "recorded: \(member.name) is a \(role.name) node\(since)")
+  }
+
+  static func takingUp(_ reason: String) -> ProgressLine {
+    ProgressLine(progress: "take up role: \(reason)")
+  }
+
+  static func changed(_ member: Member, to role: RequestedRole) -> ProgressLine {
+    ProgressLine(output: "\(member.name) is \(title(of: role)) now.")
+  }
+
+  static func unchanged(_ member: Member, as role: RequestedRole, pending: String?) -> ProgressLine
+  {
+    let remark = pending.map { "\nIt does not serve yet: \($0)" } ?? ""
+    return ProgressLine(
+      output: "\(member.name) is \(title(of: role)) already (since index \(member.roleIndex)); "
+        + "nothing was changed.\(remark)")
+  }
+}

@@ -1,0 +1,117 @@
+import AgentAPI
+import Membership
+
+/// Decides whether a rollout may begin, and where a command takes one that is under way.
+enum RolloutRules {
+  /// What a node says about a plan: the release that it would run, or why it cannot take part.
+  typealias Answer = (member: Member, result: Result<String, APIError>)
+
+  /// What the answers of all nodes amount to.
+  struct Verdict {
+    /// The release that all nodes would run; nil unless the plan is an upgrade.
+    var release: String?
+    var notes: [String] = []
+  }
+
+  /// Returns a plan with the defaults of what it unsets, and without what the cluster has already.
+  /// - Returns: also the changes for which such a default was taken.
+  static func effective(_ plan: RolloutPlan, in setup: KubernetesSetup) throws
+    -> (plan: RolloutPlan, defaults: [Setting])
+  {
+    var result = plan
+    var defaults: [Setting] = []
+    result.changes = []
+    for requested in plan.changes {
+      if let why = SettingKey.problem(requested) { throw APIError(why, .usage) }
+      let change = setup.resolved(requested)
+      if change != requested { defaults.append(change) }
+      // An open rollout may still change the value.
+      let isInEffect = setup[change.key] == change.value && setup.openRollout == nil
+      if !isInEffect { result.changes.append(change) }
+    }
+    result.components = RolloutPlan(changing: result.changes).components
+    return (result, defaults)
+  }
+
+  /// Returns the nodes that have to agree: those with a turn, and all control-plane nodes, which
+  /// store the plan's files.
+  static func asked(about plan: RolloutPlan, in cluster: Cluster) -> [Member] {
+    let turns = Set(Rollout(plan, at: 0).steps(in: cluster).map(\.node))
+    return cluster.nodes.filter { $0.isActive && $0.isControlPlane || turns.contains($0.id) }
+      .sorted { $0.joinIndex < $1.joinIndex }
+  }
+
+  /// Refuses a plan unless all nodes agree. Only a forced one leaves out workers that are away.
+  static func judge(_ answers: [Answer], about plan: RolloutPlan, in cluster: Cluster) throws
+    -> Verdict
+  {
+    var verdict = Verdict()
+    var releases: [String: String] = [:]
+    for (member, result) in answers {
+      switch result {
+      case .success(let release): if !release.isEmpty { releases[release] = member.name }
+      case .failure(let error):
+        let isAway = error.exitCode.mayPass || error.code == .version
+        guard isAway, plan.isForced, !member.isControlPlane else {
+          throw RolloutMessages.refused(by: member, error, isAway: isAway)
+        }
+        verdict.notes.append(RolloutMessages.leftOut(member, error))
+      }
+    }
+    if plan.task == .upgrade { try requireOneFittingRelease(releases, in: cluster) }
+    verdict.release = releases.keys.first
+    return verdict
+  }
+
+  /// - Parameter releases: for each release, a node that has it.
+  private static func requireOneFittingRelease(_ releases: [String: String], in cluster: Cluster)
+    throws
+  {
+    guard releases.count == 1, let release = releases.keys.first.flatMap({ KubernetesRelease($0) })
+    else { throw RolloutMessages.releasesDiffer(releases) }
+    for server in cluster.controlPlane where server.runs(.apiserver) {
+      if let why = cluster.skewViolation(of: release, on: server.id, as: .controlPlane) {
+        throw RolloutMessages.conflict("the folder has \(release), but \(why)")
+      }
+    }
+  }
+
+  /// Returns the members whose turns begin with a drain.
+  static func drained(by plan: RolloutPlan, upgradingTo release: String?, in cluster: Cluster)
+    -> [Member]
+  {
+    let turns = Set(Rollout(plan, at: 0).steps(in: cluster).map(\.node))
+    return cluster.nodes.filter { turns.contains($0.id) && plan.drains($0, upgradingTo: release) }
+  }
+
+  /// Returns what an operator should know about a plan, as far as the log shows it.
+  static func notes(about plan: RolloutPlan, in cluster: Cluster) -> [String] {
+    let steps = Rollout(plan, at: 0).steps(in: cluster)
+    let kubelets = steps.filter { $0.component == .kubelet }.compactMap { cluster.node($0.node) }
+    let restarted = plan.concernsOnlyNetwork ? [] : kubelets.map(\.record.kubernetes)
+    var notes = [KubeletRestart.note(for: restarted)].compactMap(\.self)
+    let foreign = cluster.nodes.filter { $0.isActive && $0.record.isKeyless }
+    if !foreign.isEmpty { notes.append(RolloutMessages.runByMicroK8s(foreign)) }
+    let changed = Set(plan.changes.map(\.key))
+    for member in cluster.nodes {
+      let own = (cluster.setup.ownFlags[member.id]?.value ?? []).map(\.key)
+      notes += own.filter(changed.contains).map { RolloutMessages.keepsOwn($0, member) }
+    }
+    return notes
+  }
+
+  /// Returns where a command takes an open rollout; nil if it is there already.
+  static func position(of open: Rollout, after action: RolloutRequest.Action, by actor: String)
+    throws -> RolloutPosition?
+  {
+    switch (action, open.position.stage) {
+    case (.pause, .running): open.paused("\(actor) paused it")
+    case (.pause, .reverting): throw RolloutMessages.noPauseWhileReverting
+    case (.resume, .paused): open.resumed
+    case (.abort, .reverting):
+      open.aborted("\(actor) had the rest go back at once. " + open.position.problem)
+    case (.abort, _): open.aborted("\(actor) aborted it")
+    default: nil
+    }
+  }
+}

@@ -1,0 +1,102 @@
+import AgentAPI
+import EventHistory
+import EventLog
+import Hooks
+import Lifecycle
+import Membership
+import NIOPosix
+import NodeChanges
+import NodeFiles
+import NodeRuntime
+import Platform
+import Projections
+import Raft
+import Replication
+
+extension ActingAgent: RecoveryAccess {
+  var hasEnded: Bool { agent.outcome != nil }
+
+  func tail() async throws -> Cluster {
+    guard case .departed = mode else {
+      return try await tail(of: agent.controlPlane("read the log").log)
+    }
+    let log = try LogReading.open(directory.log, allowsNewProcess: false)
+    defer { log.close() }
+    return try await tail(of: log)
+  }
+
+  private func tail(of log: EventLog) async throws -> Cluster {
+    let history = EventHistory(LogSource(log, applied: .max))
+    return try await NIOThreadPool.singleton.runIfActive { try history.state(at: history.head) }
+  }
+
+  func hasEvent(_ event: Holdings.HeldEvent) throws -> Bool {
+    let log = try agent.controlPlane("recover the cluster").log
+    return try log.chainHash(at: event.index).map { hex($0.bytes) } == event.hash
+  }
+
+  func lastRevision() async -> UInt64? {
+    guard case .controlPlane(let node) = mode else {
+      return StoredObjects.examinedRevision(in: directory)
+    }
+    return await node.datastore.storedEnd()?.revision
+  }
+
+  func lackOfRoom() -> String? {
+    let bytes = directory.size(of: directory.log)
+    guard let free = DiskSpace(at: directory.path)?.free, free < bytes else { return nil }
+    return "a recovery needs up to \(bytes >> 20 + 1) MiB in \(directory.path), and only "
+      + "\(free >> 20) MiB are free"
+  }
+
+  func holdings() async throws -> Holdings {
+    if case .worker(let worker) = mode {
+      var holdings = Holdings(incarnation: worker.endpoints.incarnation)
+      holdings.knownIndex = worker.endpoints.index
+      holdings.hasLeader = await worker.reachesLeader()
+      return holdings
+    }
+    let node = try agent.controlPlane("tell what it has")
+    // The highest incarnation that this node is in, or has agreed to.
+    var holdings = Holdings(
+      incarnation: max(node.memberDirectory.incarnation, file.promisedIncarnation ?? 0))
+    holdings.hasLeader = await node.driver.confirm(timeout: .seconds(2))
+    (holdings.isStalled, holdings.knownIndex) = await node.driver.withReplica { replica in
+      (replica.stalledElection.map { !$0.hasDuplicateAgent } ?? false, replica.highestKnownIndex)
+    }
+    let log = node.log
+    holdings.log = .init(term: log.lastTerm, index: log.lastIndex)
+    let isDiskHanging = await node.driver.withReplica { $0.isDiskHanging }
+    holdings.datastore = isDiskHanging ? .broken : await node.datastore.part()
+    // The rest is dear, and counts only in a recovery.
+    guard holdings.mayServeRecovery else { return holdings }
+    if holdings.datastore?.isBroken != true, await node.cluster().datastore != nil,
+      await !DiskTrial.passes(in: [directory.log, directory.datastore])
+    {
+      holdings.datastore = .broken
+    }
+    holdings.events = try await NIOThreadPool.singleton.runIfActive { try Self.newestEvents(log) }
+    if let objects = await node.datastore.storedEnd() {
+      (holdings.objects, holdings.revision) = (objects.log, objects.revision)
+    }
+    return holdings
+  }
+
+  private static func newestEvents(_ log: EventLog) throws -> [Holdings.HeldEvent] {
+    let history = EventHistory(LogSource(log, applied: .max))
+    let before = history.head - min(history.head, Holdings.eventLimit)
+    var state = before == 0 ? Cluster() : try history.state(at: before)
+    var events: [Holdings.HeldEvent] = []
+    try history.source.forEach(from: before + 1, through: history.head) { entry, hash in
+      let (recorded, earlier) = (try EventHistory.event(entry), state)
+      try EventHistory.apply(recorded, to: &state)
+      let effect = recorded.effect(from: earlier, to: state)
+      events.append(
+        .init(
+          index: entry.index, hash: hex(hash.bytes),
+          text: "\(recorded.envelope.event.type.name), \(effect)"))
+      return true
+    }
+    return events
+  }
+}

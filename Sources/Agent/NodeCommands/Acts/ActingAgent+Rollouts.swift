@@ -1,0 +1,59 @@
+import AgentAPI
+import Components
+import Controllers
+import Lifecycle
+import Membership
+import NodeKit
+import NodeRuntime
+import Platform
+import StorageFeature
+
+extension ActingAgent: RolloutAccess {
+  func programFolder() async -> String? { await agent.supervisor.value?.answer.folder }
+
+  func append(_ event: SetupEvent, actor: String, reason: String) async throws {
+    try await Configuring(agent).append(event, actor: actor, reason: reason)
+  }
+
+  func outdated(_ request: Request) async throws -> Refusal? {
+    try await agent.controlPlane("change all nodes").driver.outdated(request)
+  }
+
+  func storeNewSecretsKey() throws -> String { try Configuring(agent).files.storeNewSecretsKey() }
+
+  func checkOwnTurn(in plan: RolloutPlan, withFiles: Bool) async throws -> String {
+    try await StepTaking(agent).check(plan, withFiles: withFiles)
+  }
+
+  func checkFeatures(for plan: RolloutPlan, in cluster: Cluster) async throws -> [String] {
+    try await FloatingAddresses(agent).requireFree(plan.changes, in: cluster)
+    return try await Enabling(agent).check(plan, in: cluster)
+  }
+
+  func prepareFeatures(for plan: RolloutPlan, in cluster: Cluster) async throws -> [String] {
+    let notes = try await TargetCheck(access).check(plan, in: cluster)
+    return notes + (try await Enabling(agent).prepare(plan, in: cluster))
+  }
+
+  func drainWarnings(about members: [Member]) async -> [String] {
+    await DrainPreview(agent).warnings(about: members, for: .turn)
+  }
+
+  func drainObstacles(of member: Member) async -> [String] {
+    guard case .controlPlane(let node) = mode,
+      node.kubernetes.value?.isCordoned(member.name) == true
+    else { return [] }
+    return await DrainPreview(agent).obstacles(toTurnOf: member)
+  }
+
+  func awaitPods(of plan: RolloutPlan, report: ProgressHandler) async throws -> String? {
+    guard case .controlPlane(let node) = mode else { return nil }
+    return try await Enabling(agent).awaitPods(of: plan, on: node, report)
+  }
+
+  func changesToPods(in plan: RolloutPlan) -> [Setting] {
+    [.ingress, .metricsServer].flatMap(plan.changes(toPodsOf:))
+  }
+
+  func awaitAPI(at address: Address) async { await FloatingAddresses(agent).awaitAPI(at: address) }
+}

@@ -1,0 +1,59 @@
+import AgentAPI
+import Hooks
+import Lifecycle
+import Membership
+import NodeRuntime
+import Platform
+import Projections
+import Replication
+import Schema
+
+/// A running control-plane node, as the acts get it.
+struct ActingReplica: ReplicaAccess {
+  private let node: ControlPlane
+  private let agent: RunningNode
+
+  init(_ node: ControlPlane, of agent: RunningNode) {
+    self.node = node
+    self.agent = agent
+  }
+
+  var isRunning: Bool {
+    guard case .controlPlane(let current) = agent.mode else { return false }
+    return current === node && !node.appliedState.isClosed
+  }
+
+  var leader: NodeID? { node.appliedState.leader }
+  var appliedIndex: UInt64 { node.appliedIndex }
+  var memberDirectory: MemberDirectory { node.memberDirectory }
+
+  func cluster() async -> Cluster { await node.cluster() }
+  func observed() async -> (cluster: Cluster, health: ObservedHealth) { await node.observed() }
+  func confirm(within limit: Duration) async -> Bool { await node.confirm(within: limit) }
+  func withdraw(_ id: CommandID) { node.driver.post(.withdraw(id)) }
+
+  func waitForEvent(after index: UInt64, timeout: Duration) async {
+    await node.waitForEvent(after: index, timeout: timeout)
+  }
+
+  func expectedRefusal(of request: Request) async -> APIError? {
+    await Submitting(agent).expectedRefusal(of: request, on: node)
+  }
+
+  func submit(_ request: Request, timeout: Duration) async -> RequestOutcome {
+    await node.driver.submit(request, timeout: timeout)
+  }
+}
+
+/// A running worker, as the acts get it.
+struct ActingWorker: WorkerLink {
+  let worker: WorkerNode
+
+  var endpoints: EndpointsAnswer { worker.endpoints }
+
+  func submit(_ request: Request, timeout: Duration) async throws -> RequestOutcome {
+    try await worker.submit(request, timeout: timeout)
+  }
+
+  func ownStanding() async throws -> SelfAnswer { try await worker.ask(API.standing) }
+}
