@@ -1,0 +1,175 @@
+import AgentAPI
+import Membership
+import NodeFiles
+import Platform
+import Projections
+import Testing
+
+@testable import Lifecycle
+
+@Suite("The laws of a node's life") struct ActLawTests {
+  private static let image = "shop:1"
+  /// A server that has just died counts as in contact for some seconds, so a silent one is not asked.
+  private static let probesOfPeers = ["n1 probes 10.0.0.2", "n1 probes 10.0.0.3"]
+  /// One other server is enough to take over, and an API server that does not withdraw is stopped.
+  private static let partsOfDepartures = ["/v1/handover", "takes over", "/v1/kubernetes/withdraw"]
+
+  private static func join(_ site: FakeSite, asWorker: Bool) -> ActLaws.Command {
+    let join = LocalJoin(
+      connection: site.connectionString(at: site[1]), worker: asWorker, dryRun: false,
+      replaces: nil, timeoutSeconds: 20)
+    return { try await Joining(site.newcomer).join(join) }
+  }
+
+  private static func leave(_ node: FakeNode, isLocal: Bool = false) -> ActLaws.Command {
+    let leave = LocalLeave(local: isLocal, timeoutSeconds: 10)
+    return { try await Leaving(node) { _ in }.leave(leave, actor: "root") }
+  }
+
+  private static func remove(_ name: String, on node: FakeNode) -> ActLaws.Command {
+    {
+      let removal = RemovalRequest(
+        command: CommandID.generate().description, target: name, force: true, reason: "sold")
+      _ = try await Removing(node).remove(removal, actor: "root", timeout: .seconds(10))
+    }
+  }
+
+  private static func make(_ name: String, _ role: RequestedRole, on node: FakeNode)
+    -> ActLaws.Command
+  {
+    {
+      let change = LocalRoleChange(
+        command: CommandID.generate().description, target: name, role: role.rawValue, reason: "",
+        timeoutSeconds: 5)
+      try await RoleChanging(node).changeRole(change, actor: "root")
+    }
+  }
+
+  private static func recover(on node: FakeNode) async throws -> ActLaws.Command {
+    let seen = try await Recovering(node).plan().rows
+    let recovery = LocalRecovery(nodes: seen, acceptsLoss: false, reason: "")
+    return { try await Recovering(node).recover(recovery, actor: "root") }
+  }
+
+  private static func giveOnlyImage(to node: FakeNode) {
+    node.state.withLock { $0.images = [image] }
+  }
+
+  private static func keepsImage(_ site: FakeSite) -> Bool {
+    [1, 2].contains { site[$0].state.value.images.contains(image) }
+  }
+
+  static let joins = [
+    ActLaws(description: "a server joins", dispensable: probesOfPeers) {
+      join($0, asWorker: false)
+    },
+    // One server is enough for a worker, and its operator gets a warning about the others.
+    ActLaws(description: "a worker joins", dispensable: ["probes"]) { join($0, asWorker: true) },
+  ]
+
+  static let departures = [
+    ActLaws(description: "a server leaves", dispensable: partsOfDepartures, isSafe: keepsImage) {
+      giveOnlyImage(to: $0[3])
+      return leave($0[3])
+    },
+    ActLaws(description: "the last but one server leaves", servers: 2) {
+      giveOnlyImage(to: $0[2])
+      return leave($0[2])
+    },
+    ActLaws(description: "a worker leaves", workers: 1) { leave($0[4]) },
+    ActLaws(description: "a server leaves without the others") { leave($0[3], isLocal: true) },
+    ActLaws(description: "a running server is removed", dispensable: partsOfDepartures) {
+      remove("n3", on: $0[1])
+    },
+    ActLaws(description: "a dead server is removed") {
+      $0.switchOff(3)
+      return remove("n3", on: $0[1])
+    },
+  ]
+
+  static let roles = [
+    ActLaws(description: "a worker is promoted", workers: 1, dispensable: probesOfPeers) {
+      make("n4", .controlPlane, on: $0[1])
+    },
+    ActLaws(description: "a server is demoted", dispensable: partsOfDepartures, isSafe: keepsImage)
+    {
+      giveOnlyImage(to: $0[3])
+      return make("n3", .worker, on: $0[1])
+    },
+    ActLaws(description: "a server demotes itself", dispensable: partsOfDepartures) {
+      make("n3", .worker, on: $0[3])
+    },
+    ActLaws(
+      description: "a server becomes an arbiter", dispensable: partsOfDepartures, isSafe: keepsImage
+    ) {
+      giveOnlyImage(to: $0[3])
+      return make("n3", .arbiter, on: $0[1])
+    },
+  ]
+
+  static let recoveries = [
+    ActLaws(description: "a cluster is recovered", servers: 4) {
+      $0.switchOff(1, 2)
+      return try await recover(on: $0[3])
+    },
+    // Its old key is gone before it joins, so only a new invitation lets it go on from there.
+    ActLaws(
+      description: "a lost server rejoins", dispensable: ["invitation to 10.0.0.1"],
+      isHalfway: { $0[2].log.cluster.activeCount == 1 || $0[2].has(.leave) },
+      advised: { site in
+        try await site.settle()
+        guard site[2].log.cluster.activeCount == 1 else { return }
+        let join = LocalJoin(
+          connection: site.connectionString(at: site[3]), worker: false, dryRun: false,
+          replaces: nil, timeoutSeconds: 20)
+        try await Joining(site[2]).join(join)
+      },
+      prepare: { site in
+        site.switchOff(1, 2)
+        try await recover(on: site[3])()
+        let mark = try #require(site[3].log.cluster.recovery)
+        site[2].state.withLock {
+          $0.isOn = true
+          $0.file.departed = NodeFile.DepartureRecord(lostIn: mark)
+        }
+        let rejoin = LocalRejoin(force: false, timeoutSeconds: 20)
+        return { try await Rejoining(site[2]) { _ in }.rejoin(rejoin) }
+      }),
+  ]
+
+  static let rollouts = [
+    ActLaws(description: "a setting is rolled out", workers: 1) { site in
+      let plan = RolloutPlan(changing: [Setting(FakeNode.flag, "200")])
+      let request = RolloutRequest(.begin(plan, isDryRun: false))
+      return { try await RollingOut(site[1]).run(request, actor: "root") }
+    }
+  ]
+
+  @Test(
+    "Each act ends done or undone, can be repeated, and says what to type",
+    arguments: joins + departures + roles + recoveries + rollouts)
+  func keepsLaws(act: ActLaws) async throws {
+    let (violations, disturbances) = try await act.check()
+    #expect(violations.isEmpty, "\(violations.prefix(8).joined(separator: "\n"))")
+    #expect(disturbances >= 5)
+  }
+
+  @Test("A server hands over its images although its leave began without a leader")
+  func handoverAfterElection() async throws {
+    let site = FakeSite(servers: 3)
+    Self.giveOnlyImage(to: site[3])
+    site.log.absent.replace(by: [site[1].id, site[2].id])
+    let leave = LocalLeave(local: false, timeoutSeconds: 10)
+    let leaving = Leaving(site[3]) { line in
+      // The leader comes back just as the request is sent.
+      if line.progress == LeaveMessages.asking.progress { site.log.absent.replace(by: []) }
+    }
+    let error = await #expect(throws: APIError.self) { try await leaving.leave(leave, actor: "") }
+    #expect(error?.code == .noLeader)
+    #expect(site.log.cluster.activeCount == 3)
+
+    site.log.absent.replace(by: [])
+    try await leaving.leave(leave, actor: "")
+    #expect(Self.keepsImage(site))
+  }
+}

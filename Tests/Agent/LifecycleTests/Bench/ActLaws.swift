@@ -1,0 +1,107 @@
+import AgentAPI
+import Membership
+
+/// A command, and the laws that it must keep whichever of its calls goes wrong:
+///
+/// 1. It ends wholly done or wholly undone, and reports success only if it is done.
+/// 2. The same command again finishes it.
+/// 3. A call that keeps failing lets it succeed only if the call is listed as dispensable.
+/// 4. Its error says what to type.
+///
+/// The laws know nothing of the command. They compare with what an undisturbed run leaves.
+struct ActLaws: Sendable, CustomStringConvertible {
+  typealias Command = @Sendable () async throws -> Void
+
+  let description: String
+  var servers = 3
+  var workers = 0
+  /// Parts of the names of calls that the command does without.
+  var dispensable: [String] = []
+  /// Returns whether the command has stopped at a place from which `advised` goes on.
+  var isHalfway: @Sendable (FakeSite) -> Bool = { _ in false }
+  /// What its error tells the operator to type there.
+  var advised: @Sendable (FakeSite) async throws -> Void = { _ in }
+  /// Checks the result beyond what the picture of the site shows.
+  var isSafe: @Sendable (FakeSite) -> Bool = { _ in true }
+  /// Prepares the machines, and returns the command.
+  let prepare: @Sendable (FakeSite) async throws -> Command
+
+  private struct Run {
+    let site: FakeSite
+    let command: Command
+    let before: [String]
+    let error: APIError?
+  }
+
+  private func run(disturbing disturbance: (call: Calls.Call, fault: Calls.Fault)?) async throws
+    -> Run
+  {
+    let site = FakeSite(servers: servers, workers: workers)
+    let command = try await prepare(site)
+    let before = site.picture
+    site.calls.begin(disturbing: disturbance)
+    defer { site.calls.end() }
+    do { try await command() } catch {
+      return Run(site: site, command: command, before: before, error: APIError(describing: error))
+    }
+    return Run(site: site, command: command, before: before, error: nil)
+  }
+
+  /// Returns the broken laws, and the number of disturbances.
+  func check() async throws -> (violations: [String], disturbances: Int) {
+    let reference = try await run(disturbing: nil)
+    let goal = reference.site.picture
+    if let error = reference.error { return (["fails undisturbed: \(error)"], 0) }
+    guard goal != reference.before, isSafe(reference.site) else { return (["has no effect"], 0) }
+
+    var violations: [String] = []
+    var disturbances = 0
+    for call in reference.site.calls.made {
+      for fault in call.faults {
+        let found = try await check(call, fault, goal: goal)
+        violations += found.map { "\($0), if \(call) \(fault)" }
+        disturbances += 1
+      }
+    }
+    return (violations, disturbances)
+  }
+
+  private func check(_ call: Calls.Call, _ fault: Calls.Fault, goal: [String]) async throws
+    -> [String]
+  {
+    let left = try await run(disturbing: (call, fault))
+    guard let error = left.error else {
+      let isNeeded = fault == .keepsFailing && !dispensable.contains { call.name.contains($0) }
+      if isNeeded { return ["succeeds without a call that it needs"] }
+      return isDone(left.site, goal) ? [] : ["claims success with \(left.site.picture)"]
+    }
+
+    var violations: [String] = []
+    let text = error.error.lowercased()
+    if !["muster ", "repeat the command", "again", "--force"].contains(where: text.contains) {
+      violations.append("does not say what to type: \(error)")
+    }
+    try await left.site.settle()
+    if left.site.picture != left.before, !isDone(left.site, goal), !isHalfway(left.site) {
+      violations.append("stops halfway with \(left.site.picture)")
+    }
+
+    // The operator may be quicker than the agents, so this needs a run that has not settled.
+    let repeated = try await run(disturbing: (call, fault))
+    var answer = "success"
+    do {
+      try await isHalfway(repeated.site) ? advised(repeated.site) : repeated.command()
+    } catch {
+      answer = "\(error)"
+    }
+    try await repeated.site.settle()
+    if !isDone(repeated.site, goal) {
+      violations.append("is not finished by a repetition: \(answer)")
+    }
+    return violations
+  }
+
+  private func isDone(_ site: FakeSite, _ goal: [String]) -> Bool {
+    site.picture == goal && isSafe(site)
+  }
+}

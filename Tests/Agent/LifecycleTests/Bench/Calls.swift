@@ -1,0 +1,96 @@
+import Membership
+import Platform
+
+/// Every call that the fake nodes make, and the one that a test disturbs. It is also their clock,
+/// which jumps to the end of each wait.
+final class Calls: ServiceClock {
+  enum Fault: CaseIterable {
+    /// It fails without an effect: once, or each time.
+    case fails, keepsFailing
+    /// It has no effect, and no answer until its timeout.
+    case hangs
+    /// It has its effect, but the caller gets an error.
+    case answersLate
+    /// It arrives twice.
+    case isRepeated
+  }
+
+  /// The nth call of a name. Calls that run side by side have no order among each other.
+  struct Call: Equatable, CustomStringConvertible {
+    let name: String
+    let number: Int
+    /// Nil for a call to the node's own machine, which neither times out nor is repeated.
+    let timeout: Duration?
+
+    var description: String { "call \(number) of \"\(name)\"" }
+
+    var faults: [Fault] {
+      let lasting: [Fault] = number == 1 ? [.keepsFailing] : []
+      return [.fails, .answersLate] + lasting + (timeout == nil ? [] : [.hangs, .isRepeated])
+    }
+  }
+
+  private struct State {
+    var made: [Call] = []
+    var counts: [String: Int] = [:]
+    var disturbance: (call: Call, fault: Fault)?
+    var isRecording = false
+  }
+
+  private let state = Shared(State())
+  private let elapsed = Shared<UInt64>(0)
+  /// The ids of commands have the real time.
+  private let start = Timestamp.now
+
+  var made: [Call] { state.value.made }
+  var now: UInt64 { elapsed.value }
+  var wall: Timestamp { Timestamp(milliseconds: start.milliseconds + Int64(now / 1_000_000)) }
+
+  func sleep(_ duration: Duration) async -> Bool {
+    elapsed.withLock { $0 += duration.nanoseconds }
+    return !Task.isCancelled
+  }
+
+  /// Records the calls from now on, and disturbs one of them.
+  func begin(disturbing disturbance: (call: Call, fault: Fault)?) {
+    state.replace(by: State(disturbance: disturbance, isRecording: true))
+  }
+
+  /// Lets all later calls pass unseen.
+  func end() { state.withLock { $0.isRecording = false } }
+
+  /// Makes a call to the node's own machine.
+  func local<Value>(_ name: String, _ effect: () throws -> Value) throws -> Value {
+    guard let fault = note(name, timeout: nil) else { return try effect() }
+    if fault == .answersLate { _ = try effect() }
+    throw Failure("the disk is on fire")
+  }
+
+  /// Makes a call that crosses the network.
+  func remote<Value>(_ name: String, timeout: Duration, _ effect: () async throws -> Value)
+    async throws -> Value
+  {
+    switch note(name, timeout: timeout) {
+    case nil: return try await effect()
+    case .fails, .keepsFailing: throw Failure("the connection was refused", .unreachable)
+    case .isRepeated:
+      _ = try? await effect()
+      return try await effect()
+    case .answersLate: _ = try? await effect()
+    case .hangs: break
+    }
+    _ = await sleep(timeout)
+    throw Failure("it did not answer in time", .timedOut)
+  }
+
+  private func note(_ name: String, timeout: Duration?) -> Fault? {
+    state.withLock { state in
+      guard state.isRecording else { return nil }
+      let number = state.counts[name, default: 0] + 1
+      state.counts[name] = number
+      state.made.append(Call(name: name, number: number, timeout: timeout))
+      guard let (call, fault) = state.disturbance, call.name == name else { return nil }
+      return call.number == number || fault == .keepsFailing ? fault : nil
+    }
+  }
+}
