@@ -24,7 +24,8 @@ struct AdvisedOperator {
     var restarted: [NodeID] = []
     var said: [String] = []
     var next: SimulatedNode?
-    for _ in 0..<16 {
+    // A broken node takes two pieces of advice: a restart, and then giving up its disk.
+    for _ in 0..<8 + 2 * standstill.members.count {
       if next == nil, standstill.takesWrites() { return }
       guard world.violation == nil, let node = next.take() ?? objects.dice.pick(standstill.members)
       else { return }

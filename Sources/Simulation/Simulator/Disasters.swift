@@ -149,8 +149,8 @@ struct Disasters {
 
   /// Returns the outcome of the write with which a node tries its disk before a recovery.
   private func takesWrites(_ node: SimulatedNode, _ objects: DatastoreWorld) -> Bool {
-    !objects.has(.hangingSyncs, node.index) && !objects.has(.failingSyncs, node.index)
-      && now >= node.diskHangsUntil
+    let troubles: [DatastoreTrouble] = [.slowSyncs, .hangingSyncs, .failingSyncs]
+    return !troubles.contains { objects.has($0, node.index) } && now >= node.diskHangsUntil
   }
 
   func recover(

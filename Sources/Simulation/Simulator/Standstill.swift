@@ -32,8 +32,7 @@ final class Standstill {
   func run() {
     world.writeTrace("standstill")
     beginFaults()
-    isWriting = true
-    writeRegularly()
+    beginWriting()
     defer { isWriting = false }
     world.run(for: 35 * second)
     if objects.dice.chance(percent: 60), let command = drawRiskyCommand() {
@@ -104,6 +103,11 @@ final class Standstill {
   }
 
   // MARK: Writes
+
+  func beginWriting() {
+    isWriting = true
+    writeRegularly()
+  }
 
   /// Writes as Kubernetes does: all the time, and through any node.
   private func writeRegularly() {
