@@ -55,7 +55,8 @@ package struct Services: Sendable {
   )?] {
     [
       IntentSettler(
-        intents: PendingIntents(agent.acting), changed: agent.changed, clock: clock, logger: logger),
+        intents: PendingIntents(agent.acting), changed: agent.changed, clock: clock,
+        logger: logger),
       loop(
         AddressWatch(
           settings: agent.settings, addresses: { try ThisMachine.readAddresses() },

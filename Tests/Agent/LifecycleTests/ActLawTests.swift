@@ -9,7 +9,7 @@ import Testing
 
 @Suite("The laws of a node's life") struct ActLawTests {
   private static let image = "shop:1"
-  /// A server that has just died counts as in contact for some seconds, so a silent one is not asked.
+  /// A peer that fails its probe may have just died, so it is left out of the checks.
   private static let probesOfPeers = ["n1 probes 10.0.0.2", "n1 probes 10.0.0.3"]
   /// One other server is enough to take over, and an API server that does not withdraw is stopped.
   private static let partsOfDepartures = ["/v1/handover", "takes over", "/v1/kubernetes/withdraw"]

@@ -43,7 +43,7 @@ enum RoleRules {
       of: cluster, by: member.name, reading: answer.newestEventFormat, to: action)
   }
 
-  /// Refuses a promotion unless the servers and the worker have all said that they reach each other.
+  /// Refuses a promotion unless the servers and the worker all say that they reach each other.
   static func requireReachable(
     _ member: Member, inward: Reachability.Findings, outward: Reachability.Findings
   ) throws {

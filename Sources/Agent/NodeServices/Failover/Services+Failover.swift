@@ -33,7 +33,8 @@ extension Services {
       AddressAssigner(
         log: node, isLeading: isLeading, memory: memory,
         candidates: { observation.controllers.controller(LoadBalancerController.self)?.candidates },
-        nodes: FloatingAddresses(agent), record: recorder(of: "who holds an address"), clock: clock),
+        nodes: FloatingAddresses(agent), record: recorder(of: "who holds an address"),
+        clock: clock),
     ]
     return DeferredServices(services: all, log: node, clock: clock) { $0.setup.since != nil }
   }
