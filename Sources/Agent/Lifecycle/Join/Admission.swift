@@ -17,11 +17,22 @@ package struct Admission: Sendable {
   package func admit(_ request: JoinRequest, key: Digest) async throws -> JoinAnswer {
     let replica = try node.replica(to: "admit nodes")
     let candidate = try Candidate(request, key: key)
+    return try await addingAdvice { try await admit(candidate, on: replica) }
+  }
+
+  private func admit(_ candidate: Candidate, on replica: any ReplicaAccess) async throws
+    -> JoinAnswer
+  {
     let rules = await rules(for: candidate, in: replica.cluster())
     let plan = try rules.plan()
 
     // A node joins with its whole bundle or not at all, so the bundle is read first.
-    let bundle = try node.bundle(for: candidate.record.role, to: "join")
+    let bundle: OfferedBundle
+    do { bundle = try node.bundle(for: candidate.record.role, to: "join") } catch
+      where rules.isMember && plan == .admit
+    {
+      throw AdmissionMessages.admittedWithoutAnswer(on: node.name, error)
+    }
     let proposal = proposal(for: candidate, with: bundle, in: rules.cluster)
     let refusal = await replica.expectedRefusal(of: proposal)
     if plan != .admit, let refusal { throw refusal }
@@ -116,6 +127,8 @@ package struct Admission: Sendable {
     }
     // The recorded role decides what the node receives, and not the role that it asks for.
     guard record.role == .worker || member.isControlPlane else { throw APIError.forbidden }
-    return try node.joinAnswer(for: record, index: index)
+    do { return try node.joinAnswer(for: record, index: index) } catch {
+      throw AdmissionMessages.admittedWithoutAnswer(on: node.name, error)
+    }
   }
 }

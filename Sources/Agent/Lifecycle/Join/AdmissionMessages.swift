@@ -34,6 +34,11 @@ enum AdmissionMessages {
     APIError(silentServers.joined(separator: "; "), code: .unchecked, .timedOut)
   }
 
+  /// The machine is a member, so it must not take this for a refusal. It asks again by itself.
+  static func admittedWithoutAnswer(on server: String, _ error: any Error) -> APIError {
+    APIError("\(server) cannot prepare its answer: \(error)", code: .failed, .timedOut)
+  }
+
   static func unreachableWorker(_ problem: String) -> String {
     "\(problem). Its pods, kubectl logs, volumes and rollouts need that way in. Open its firewall. "
       + "If it is behind NAT, connect the machines by a VPN such as WireGuard, and give each its "

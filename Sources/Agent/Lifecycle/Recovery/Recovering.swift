@@ -87,6 +87,7 @@ package struct Recovering: Sendable {
     try node.changes.begin(.recovery)
     defer { node.changes.end() }
     let (plan, tail) = try await survey()
+    if case .refused(let reason) = plan.finding { throw RecoveryMessages.ruledOut(reason) }
     try RecoveryAnswer(plan).requireAllowed(acceptsLoss: request.acceptsLoss)
     guard plan.rows == request.nodes else { throw RecoveredLog.changedMeanwhile }
     let event = plan.event

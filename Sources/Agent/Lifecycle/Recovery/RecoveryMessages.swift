@@ -17,12 +17,16 @@ enum RecoveryMessages {
         + "command on another one, or restore a backup", .dangerous)
   }
 
+  static func ruledOut(_ reason: String) -> APIError {
+    APIError(
+      "cannot recover, and nothing was changed: \(reason)\nnext: once that has changed, look again: "
+        + "muster recover",
+      .dangerous)
+  }
+
   static func noPromise(from member: Member, _ error: any Error) -> APIError {
     let reason = APIError(describing: error).error
-    let advice = error is APIError ? "" : ". Look again: muster recover"
-    return APIError(
-      "cannot recover, and nothing was changed: \(member.name) does not agree: \(reason)\(advice)",
-      .dangerous)
+    return ruledOut("\(member.name) does not agree: \(reason)")
   }
 
   static func notRecovered(_ error: any Error, lackOfRoom: String) -> APIError {

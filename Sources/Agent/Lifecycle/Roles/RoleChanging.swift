@@ -158,7 +158,7 @@ package struct RoleChanging: Sendable {
     guard isArbiter != (node.file.isArbiter == true) else { return }
     try node.changes.begin(.arbiter)
     defer { node.changes.end() }
-    try await node.apply(.arbiter(isArbiter)) { _ in }
+    try await addingAdvice { _ = try await node.apply(.arbiter(isArbiter)) { _ in } }
   }
 
   // MARK: The request, and what follows

@@ -30,12 +30,14 @@ enum RolloutMessages {
   }
 
   static func refused(by member: Member, _ error: APIError, isAway: Bool) -> APIError {
+    let reason = "nothing was changed, because of \(member.name): \(error.error)"
     let advice =
-      member.isControlPlane
-      ? "Start or remove it, and repeat the command" : "To leave it out, add --force"
-    return APIError(
-      "nothing was changed, because of \(member.name): \(error.error)"
-        + (isAway ? ". \(advice)" : ""), error.exitCode)
+      switch (isAway, member.isControlPlane) {
+      case (true, true): ". Start or remove it, and repeat the command"
+      case (true, false): ". To leave it out, add --force"
+      case (false, _): error.exitCode == .failed ? adviceToRepeat : ""
+      }
+    return APIError(reason + advice, error.exitCode)
   }
 
   static func releasesDiffer(_ releases: [String: String]) -> APIError {

@@ -1,6 +1,8 @@
 import AgentAPI
 import Membership
 
+let adviceToRepeat = "\nnext: remove that cause or wait, and repeat the command"
+
 /// Runs an act. Its own messages say what to type next. A failure of the machine or of a connection
 /// does not, and gets that advice here.
 func addingAdvice<Value>(to act: () async throws -> Value) async throws -> Value {
@@ -9,7 +11,7 @@ func addingAdvice<Value>(to act: () async throws -> Value) async throws -> Value
   } catch  where !(error is APIError || error is Refusal || error is CancellationError) {
     var described = APIError(describing: error)
     guard described.exitCode == .failed || described.exitCode.mayPass else { throw error }
-    described.error += "\nnext: remove that cause or wait, and repeat the command"
+    described.error += adviceToRepeat
     throw described
   }
 }
