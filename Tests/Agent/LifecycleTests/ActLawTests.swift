@@ -11,6 +11,9 @@ import Testing
   private static let image = "shop:1"
   /// A peer that fails its probe may have just died, so it is left out of the checks.
   private static let probesOfPeers = ["n1 probes 10.0.0.2", "n1 probes 10.0.0.3"]
+  private static let deadServers = [
+    "recovery to 10.0.0.1", "recovery to 10.0.0.2", "invitation to 10.0.0.1",
+  ]
   /// One other server is enough to take over, and an API server that does not withdraw is stopped.
   private static let partsOfDepartures = ["/v1/handover", "takes over", "/v1/kubernetes/withdraw"]
 
@@ -108,13 +111,13 @@ import Testing
   ]
 
   static let recoveries = [
-    ActLaws(description: "a cluster is recovered", servers: 4) {
+    ActLaws(description: "a cluster is recovered", servers: 4, dispensable: deadServers) {
       $0.switchOff(1, 2)
       return try await recover(on: $0[3])
     },
     // Its old key is gone before it joins, so only a new invitation lets it go on from there.
     ActLaws(
-      description: "a lost server rejoins", dispensable: ["invitation to 10.0.0.1"],
+      description: "a lost server rejoins", dispensable: deadServers,
       isHalfway: { $0[2].log.cluster.activeCount == 1 || $0[2].has(.leave) },
       advised: { site in
         try await site.settle()
@@ -150,7 +153,7 @@ import Testing
     arguments: joins + departures + roles + recoveries + rollouts)
   func keepsLaws(act: ActLaws) async throws {
     let (violations, disturbances) = try await act.check()
-    #expect(violations.isEmpty, "\(violations.prefix(8).joined(separator: "\n"))")
+    for violation in violations.prefix(8) { Issue.record("\(violation)") }
     #expect(disturbances >= 5)
   }
 

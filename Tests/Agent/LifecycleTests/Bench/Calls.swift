@@ -15,18 +15,27 @@ final class Calls: ServiceClock {
     case isRepeated
   }
 
+  enum Reach {
+    /// It only reads from the node's own machine, or it changes something there.
+    case reads, writes
+    case crossesNetwork
+  }
+
   /// The nth call of a name. Calls that run side by side have no order among each other.
   struct Call: Equatable, CustomStringConvertible {
     let name: String
     let number: Int
-    /// Nil for a call to the node's own machine, which neither times out nor is repeated.
-    let timeout: Duration?
+    let reach: Reach
 
     var description: String { "call \(number) of \"\(name)\"" }
 
     var faults: [Fault] {
-      let lasting: [Fault] = number == 1 ? [.keepsFailing] : []
-      return [.fails, .answersLate] + lasting + (timeout == nil ? [] : [.hangs, .isRepeated])
+      let failures: [Fault] = number == 1 ? [.fails, .keepsFailing] : [.fails]
+      return switch reach {
+      case .reads: failures
+      case .writes: failures + [.answersLate]
+      case .crossesNetwork: failures + [.answersLate, .hangs, .isRepeated]
+      }
     }
   }
 
@@ -47,7 +56,8 @@ final class Calls: ServiceClock {
   var wall: Timestamp { Timestamp(milliseconds: start.milliseconds + Int64(now / 1_000_000)) }
 
   func sleep(_ duration: Duration) async -> Bool {
-    elapsed.withLock { $0 += duration.nanoseconds }
+    // As on a busy machine, short pauses take longer. That spares the runs most of their polling.
+    elapsed.withLock { $0 += max(duration, .seconds(1.5)).nanoseconds }
     return !Task.isCancelled
   }
 
@@ -60,8 +70,10 @@ final class Calls: ServiceClock {
   func end() { state.withLock { $0.isRecording = false } }
 
   /// Makes a call to the node's own machine.
-  func local<Value>(_ name: String, _ effect: () throws -> Value) throws -> Value {
-    guard let fault = note(name, timeout: nil) else { return try effect() }
+  func local<Value>(_ name: String, _ reach: Reach = .reads, _ effect: () throws -> Value) throws
+    -> Value
+  {
+    guard let fault = note(name, reach) else { return try effect() }
     if fault == .answersLate { _ = try effect() }
     throw Failure("the disk is on fire")
   }
@@ -70,7 +82,7 @@ final class Calls: ServiceClock {
   func remote<Value>(_ name: String, timeout: Duration, _ effect: () async throws -> Value)
     async throws -> Value
   {
-    switch note(name, timeout: timeout) {
+    switch note(name, .crossesNetwork) {
     case nil: return try await effect()
     case .fails, .keepsFailing: throw Failure("the connection was refused", .unreachable)
     case .isRepeated:
@@ -83,12 +95,12 @@ final class Calls: ServiceClock {
     throw Failure("it did not answer in time", .timedOut)
   }
 
-  private func note(_ name: String, timeout: Duration?) -> Fault? {
+  private func note(_ name: String, _ reach: Reach) -> Fault? {
     state.withLock { state in
       guard state.isRecording else { return nil }
       let number = state.counts[name, default: 0] + 1
       state.counts[name] = number
-      state.made.append(Call(name: name, number: number, timeout: timeout))
+      state.made.append(Call(name: name, number: number, reach: reach))
       guard let (call, fault) = state.disturbance, call.name == name else { return nil }
       return call.number == number || fault == .keepsFailing ? fault : nil
     }

@@ -56,7 +56,7 @@ final class FakeLog: Sendable {
       case .append(let envelope, _):
         append(envelope)
         let index = cluster.lastIndex
-        settleRoles()
+        if request.command.canMoveRoles { settleRoles() }
         return .committed(first: index, last: index)
       }
     } catch {
@@ -104,5 +104,14 @@ final class FakeLog: Sendable {
     if cluster.joint != nil || cluster.departure != nil { return .settle }
     return cluster.leader.flatMap { RolePolicy.next(cluster, leader: $0, observation: observation) }
       .map(Command.assignRoles)
+  }
+}
+
+extension Command {
+  fileprivate var canMoveRoles: Bool {
+    switch self {
+    case .join, .leave, .removeNode, .changeRole: true
+    default: false
+    }
   }
 }

@@ -98,7 +98,7 @@ extension FakeNode: LeaveAccess {
   /// An image takes one more question to arrive.
   func takeOver(from id: NodeID, fetches: Bool) async throws -> [String: String] {
     let lacking = site[Int(id.rawValue)].state.value.images.subtracting(state.value.images)
-    return try calls.local("\(name) takes over") {
+    return try calls.local("\(name) takes over", .writes) {
       if fetches { state.withLock { $0.images.formUnion(lacking) } }
       return Dictionary(uniqueKeysWithValues: lacking.map { ($0, "\(name) is fetching it") })
     }

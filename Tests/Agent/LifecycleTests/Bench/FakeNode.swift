@@ -37,6 +37,7 @@ final class FakeNode: ActingNode, IntentStore {
       dataDirectory: DataDirectory("/nowhere"), name: "n\(number)", address: host, listen: host,
       extraAddresses: [], clusterPort: 25000, datastorePort: 19001, apiserverPort: 16443)
     var file = NodeFile(firstNodeWith: settings)
+    file.cluster = ClusterID(UInt64(number)).description
     file.node = NodeID(UInt64(number)).description
     state = Shared(Self.alone(with: file, settings, clock: site.calls))
   }
@@ -90,6 +91,9 @@ final class FakeNode: ActingNode, IntentStore {
       if record.isArbiter { $0.isCordoned = false }
     }
     let isReady = role == .controlPlane && !record.isArbiter
+    guard member.record.version != record.version || member.apiserverReady != isReady else {
+      return
+    }
     log.require(
       .refreshEndpoints(
         .init(
@@ -105,7 +109,7 @@ final class FakeNode: ActingNode, IntentStore {
       return "\(member.name) \(role.rawValue)"
     }
     var facts = ["\(name) is a \(state.file.role) among \(members.sorted())"]
-    facts.append("incarnation \(cluster.incarnation)")
+    if cluster.recovery != nil { facts.append("was recovered") }
     facts += cluster.setup[FakeNode.flag].map { ["flag \($0)"] } ?? []
     facts += state.intents.keys.map { "has \($0.noun) pending" }.sorted()
     if cluster.node(id)?.isActive == true {
@@ -147,7 +151,7 @@ final class FakeNode: ActingNode, IntentStore {
   func requireRoomToArchive() throws { try calls.local("\(name) looks for room") {} }
 
   func apply(_ change: NodeChange, report: @escaping ProgressHandler) async throws -> String? {
-    try calls.local("\(name) changes") { try carryOut(change) }
+    try calls.local("\(name) changes", .writes) { try carryOut(change) }
     // As in the real plans, the intent goes last.
     switch change {
     case .join: try drop(.join)
@@ -202,10 +206,14 @@ final class FakeNode: ActingNode, IntentStore {
   func save(_ intent: some Intent) throws {
     let kind = type(of: intent).kind
     let bytes = try JSON.encode(intent)
-    try calls.local("\(name) saves its \(kind)") { state.withLock { $0.intents[kind] = bytes } }
+    try calls.local("\(name) saves its \(kind)", .writes) {
+      state.withLock { $0.intents[kind] = bytes }
+    }
   }
 
   func drop(_ kind: PendingIntent) throws {
-    try calls.local("\(name) drops its \(kind)") { state.withLock { $0.intents[kind] = nil } }
+    try calls.local("\(name) drops its \(kind)", .writes) {
+      state.withLock { $0.intents[kind] = nil }
+    }
   }
 }

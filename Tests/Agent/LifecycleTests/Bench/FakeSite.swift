@@ -11,18 +11,29 @@ final class FakeSite: Sendable {
   let calls = Calls()
   private let machines = Shared<[FakeNode]>([])
 
+  /// Forming a cluster costs more than most acts do, so each size is formed once.
+  private static let formed = Shared<[[Int]: Cluster]>([:])
+
   /// Adds one more machine, which is a cluster of its own.
   init(servers: Int, workers: Int = 0) {
-    let count = servers + workers + 1
-    machines.replace(by: (1...count).map { FakeNode(number: $0, at: self) })
-    for number in 2..<count {
-      let role: NodeRole = number <= servers ? .controlPlane : .worker
-      let secret = Digest(secret: invite())
-      log.require(.join(.init(node: self[number].record(as: role), secret: secret)))
-      self[number].enter(log, as: role)
+    let roles =
+      Array(repeating: NodeRole.controlPlane, count: servers)
+      + Array(repeating: .worker, count: workers)
+    machines.replace(by: (1...roles.count + 1).map { FakeNode(number: $0, at: self) })
+    let cluster = Self.formed.value[[servers, workers]] ?? form(with: roles)
+    Self.formed.withLock { $0[[servers, workers]] = cluster }
+    let log = FakeLog(cluster, clock: calls)
+    for (machine, role) in zip(machines.value, roles) { machine.enter(log, as: role) }
+  }
+
+  private func form(with roles: [NodeRole]) -> Cluster {
+    for (machine, role) in zip(machines.value, roles).dropFirst() {
+      log.require(.join(.init(node: machine.record(as: role), secret: Digest(secret: invite()))))
+      machine.enter(log, as: role)
     }
     log.require(.setUp(.settingsRecorded(Setting.list(["pod-range": "10.244.0.0/16"]))))
     followLog()
+    return log.cluster
   }
 
   /// The machine with that number, from 1 on.
