@@ -181,6 +181,43 @@ final class ResticTests: Sendable {
     try await shell("../restic --no-cache dump latest pvc-1/table | cmp - pvc-1/table")
   }
 
+  @Test("A full check does not take the files that a round deletes meanwhile for damage")
+  func checkBesideRound() async throws {
+    try await save()
+    try await save()
+    let first = try #require(try await repository.backups().first).id
+    let error = #"{"message_type":"error","message":"pack 1: does not exist"}"#
+    try wrap(
+      """
+      [[ "$*" == *" check "* && ! -e \(base)/thinned ]] || { real "$@"; exit; }
+      real --no-cache forget \(first) >\(base)/thinned
+      echo '\(error)' >&2; echo '{"num_errors":1}'; exit 1
+      """)
+    #expect(try await repository.checkAll(markingAt: .now) == nil)
+    #expect(try stored == 1)
+  }
+
+  @Test("An SFTP server's banner hides no error, and only ssh's errors get the advice about ssh")
+  func sftpErrors() async throws {
+    let target = try #require(BackupTarget("sftp:ann@nas.invalid:/backups"))
+    let remote = try ResticRepository(
+      "pvc-1", with: TargetAccess(target: target, credentials: [:], passwords: ["pvc-1": "x"]),
+      program: "", in: DataDirectory(base))
+    func message(ssh lines: [String], restic verdict: String) async -> String? {
+      let printed =
+        lines.map { "subprocess ssh: " + $0 }
+        + [#"{"message_type":"exit_error","message":"\#(verdict)"}"#]
+      let script = #"printf '%s\n' "$@" >&2; exit 1"#
+      let output = await LocalMachine.outcome(of: ["sh", "-c", script, "sh"] + printed, .patient)
+      return #expect(throws: Failure.self) { try remote.check(output) }?.message
+    }
+    let full = await message(ssh: ["Welcome"], restic: "sftp: no space left on device")
+    #expect(full == "restic: sftp: no space left on device")
+    let denied = await message(
+      ssh: ["Welcome", "Permission denied"], restic: "unable to start the sftp session")
+    #expect(denied?.hasPrefix("restic: ssh: Permission denied. See whether") == true)
+  }
+
   @Test("A backup describes its claim, and tells its group from the pod's other volumes")
   func tags() async throws {
     let backup = try await ProvenBackup(in: repository, of: "c", terms())

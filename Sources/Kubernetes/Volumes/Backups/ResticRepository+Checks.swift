@@ -63,8 +63,15 @@ extension ResticRepository {
   ///   to the next backup, which then reports the loss.
   /// - Returns: the damage that it has found; nil if there is none.
   package func checkAll(markingAt now: Timestamp?) async throws -> String? {
-    guard let backups = try await listing() else { return "its repository has vanished" }
-    let findings = try await findDamage(reading: Array(1...BackupTerms.shareCount))
+    guard let earlier = try await listing() else { return "its repository has vanished" }
+    let shares = Array(1...BackupTerms.shareCount)
+    var findings = try await findDamage(reading: shares)
+    guard !findings.errors.isEmpty else { return nil }
+    let backups = try await backups()
+    // The check takes no lock, so it misses the files that a round has deleted meanwhile.
+    if Set(backups.map(\.id)) != Set(earlier.map(\.id)) {
+      findings = try await findDamage(reading: shares)
+    }
     guard let error = findings.lostFile ?? findings.firstError else { return nil }
     try await repair(findings)
     let damaged = try await damagedSnapshots()

@@ -178,11 +178,18 @@ package struct ResticRepository: Sendable {
         whereSeparator: \.isNewline
       ).first
       let reason = first.map { escapedForDisplay(String($0.trimmingPrefix("Fatal: ").prefix(300))) }
-      // ssh says why it has failed, and restic only that it has.
-      let ofSSH = output.errorLines.first { $0.hasPrefix("subprocess ssh: ") }?.dropFirst(11)
-      let words = ofSSH.map { escapedForDisplay(String($0)) } ?? reason ?? output.summary
-      let hint = usesSSH ? ". See whether root reaches that server with ssh" : ""
-      throw Failure("restic: \(words)\(hint)")
+      throw Failure("restic: \(connectionProblem(in: output) ?? reason ?? output.summary)")
     }
+  }
+
+  /// Returns why ssh has failed, since restic says only that it has; nil if it has not. What ssh
+  /// prints before that may be the server's banner.
+  private func connectionProblem(in output: ProgramOutput) -> String? {
+    let signs = ["unable to start the sftp session", "ssh command exited", "connection lost"]
+    guard usesSSH, let sign = signs.first(where: output.errors.contains) else { return nil }
+    let prefix = "subprocess ssh: "
+    let line = output.errorLines.last { $0.hasPrefix(prefix) }?.trimmingPrefix(prefix)
+    let reason = line.map { TypedValue.trimmed($0.trimmingPrefix("ssh: ")) } ?? sign
+    return "ssh: \(escapedForDisplay(reason)). See whether root reaches that server with ssh"
   }
 }
