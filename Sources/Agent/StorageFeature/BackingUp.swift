@@ -182,7 +182,8 @@ struct BackingUp: FeatureOperation {
       let title = titles(of: [data.name], list)
       if data.kind != .consistent { lines.append("\(title)\(data.kind.mark): \(data.reason)") }
       if let found = data.lossTime {
-        lines.append("at \(found.rfc3339), the target had lost backups of \(title): \(data.loss)")
+        let subject = data.isLossOfOthers ? "" : "the target had lost backups of \(title): "
+        lines.append("at \(found.rfc3339), \(subject)\(data.loss)")
       }
     }
     if case let exposed = saved.filter(\.sharesDisk).map(\.name), !exposed.isEmpty {

@@ -1,48 +1,79 @@
 import AgentAPI
+import Logging
 import Membership
 import NodeKit
 import Platform
 import Projections
 import Volumes
 
-/// The first part of `muster backup --check`: this node reads all data at the target. The round
-/// that follows sends again what is missing.
+/// Reads all data of repositories at the target, on this node. For a volume that gets backups, the
+/// next one sends again what is missing.
 struct FullCheck: FeatureOperation {
   let agent: any NodeAccess
   let cluster: Cluster
 
-  /// - Returns: a line for each repository that is damaged, or cannot be checked.
+  private var setup: KubernetesSetup { cluster.setup }
+
+  /// Checks all repositories, for `muster backup --check`.
+  /// - Returns: a line for each that is damaged, or cannot be checked.
   func run(_ report: ProgressHandler) async throws -> [String] {
-    let rows =
-      cluster.runsKubernetes ? try await VolumeQueries(agent).current(in: cluster).volumes : []
-    let saved = rows.filter { $0.state == .ready && !$0.isOptedOut }.map(\.volume)
+    let rows = try await rows()
+    let state = setup.volumes
+    // The log of a restored cluster lacks the volumes that were first saved in the last round.
+    let names = Set(rows.map(\.volume)).union(state.saved.keys).union(state.deleted.keys)
     var problems: [String] = []
-    for (name, title) in repositories.sorted(by: { $0.key < $1.key }) {
-      report(ProgressLine(progress: "read all backups of \(title)"))
-      let getsBackup = name == SavedData.cluster || saved.contains(name)
-      do {
-        let repository = try await VolumeCalls(agent).repository(of: name, in: cluster.setup)
-        try await repository.requireSharedFolder()
-        // The manual has operators delete the repositories that they need no more.
-        if cluster.setup.volumes.deleted[name] != nil, try await !repository.exists() { continue }
-        if let damage = try await repository.checkAll(markingAt: getsBackup ? nil : .now) {
-          problems.append(escapedForDisplay("\(title): \(damage)"))
-        }
-      } catch  where error.exitStatus != .unreachable && !Task.isCancelled {
-        problems.append("\(title) is not checked: \(error)")
-      }
+    for name in names.sorted() {
+      if let problem = try await check(name, among: rows, report) { problems.append(problem) }
     }
     return problems
   }
 
-  /// The titles of those that the log knows at the present target, by their names.
-  private var repositories: [String: String] {
-    let setup = cluster.setup
-    let known = setup.volumes.saved.merging(setup.volumes.deleted) { saved, _ in saved }
-    return known.filter { $1.index > setup.backupTargetIndex }.mapValues { entry in
-      let data = entry.value
-      if data.name == SavedData.cluster { return "the cluster" }
-      return data.claim.isEmpty ? data.name : "\(data.claim) (\(data.name))"
+  /// Checks the repositories that a restore could not read, and that no backup will check.
+  /// - Returns: a line for each that is damaged, or cannot be checked.
+  func runAfterFailedReads() async throws -> [String] {
+    guard !setup.newFailedReads.isEmpty else { return [] }
+    let rows = try await rows()
+    var problems: [String] = []
+    for name in setup.newFailedReads where !Self.getsBackups(name, among: rows) {
+      let problem = try await check(name, among: rows) { logger.notice("\($0.progress ?? "")") }
+      if let problem { problems.append(problem) }
     }
+    return problems
+  }
+
+  private func rows() async throws -> [VolumeList.Row] {
+    cluster.runsKubernetes ? try await VolumeQueries(agent).current(in: cluster).volumes : []
+  }
+
+  private static func getsBackups(_ name: String, among rows: [VolumeList.Row]) -> Bool {
+    name == SavedData.cluster
+      || rows.contains { $0.volume == name && $0.state == .ready && !$0.isOptedOut }
+  }
+
+  private func check(_ name: String, among rows: [VolumeList.Row], _ report: ProgressHandler)
+    async throws -> String?
+  {
+    let title = title(of: name, among: rows)
+    do {
+      let repository = try await VolumeCalls(agent).repository(of: name, in: setup)
+      try await repository.requireSharedFolder()
+      // The others may have gone to an earlier target, or an operator may have deleted them.
+      let mustExist = setup.newestBackup(of: name) != nil
+      if !mustExist, try await !repository.exists() { return nil }
+      report(ProgressLine(progress: "read all backups of \(title)"))
+      let now: Timestamp? = Self.getsBackups(name, among: rows) ? nil : .now
+      return try await repository.checkAll(markingAt: now).map {
+        escapedForDisplay("\(title): \($0)")
+      }
+    } catch  where error.exitStatus != .unreachable && !Task.isCancelled {
+      return "\(title): the check has failed (\(error))"
+    }
+  }
+
+  private func title(of name: String, among rows: [VolumeList.Row]) -> String {
+    if name == SavedData.cluster { return "the cluster" }
+    let recorded = (setup.volumes.saved[name] ?? setup.volumes.deleted[name])?.value.claim
+    let claim = rows.first { $0.volume == name }?.claim ?? recorded ?? ""
+    return claim.isEmpty ? name : "\(claim) (\(name))"
   }
 }

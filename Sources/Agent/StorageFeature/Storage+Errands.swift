@@ -25,7 +25,19 @@ extension Storage {
     case .findFolder(let volume, let id): try await perform(VolumeRequest(.find, volume), on: id)
     case .trashFolder(let volume, let id): try await perform(VolumeRequest(.trash, volume), on: id)
     case .volumeJob(let job, let id):
-      .jobEnded(try await calls.finish(job, on: member(id), in: cluster))
+      .jobEnded(try await finish(job, on: member(id), in: cluster))
     }
+  }
+
+  /// The cluster's backup counts only after the checks that wait for it. So the log knows that they
+  /// are done, and a new leader repeats those that are not.
+  private func finish(_ job: VolumeJob, on member: Member, in cluster: Cluster) async throws
+    -> VolumeJobResult
+  {
+    var result = try await VolumeCalls(agent).finish(job, on: member, in: cluster)
+    guard case .saveCluster = job, !result.saved.isEmpty else { return result }
+    let findings = try await FullCheck(agent: agent, cluster: cluster).runAfterFailedReads()
+    result.saved[0].addCheck(findings: findings)
+    return result
   }
 }

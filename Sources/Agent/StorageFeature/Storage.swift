@@ -49,7 +49,8 @@ package struct Storage: AgentFeature {
       },
       server.answer(API.volumeStake) { call in
         let list = await VolumeQueries(agent).known
-        let sentences = [list?.stake(on: call.query[.node] ?? ""), list?.unknownStake]
+        let node = call.query[.node] ?? ""
+        let sentences = [list?.stake(on: node), list?.unknownStake, list?.clusterStake]
         return sentences.compactMap(\.self).joined(separator: "; ")
       },
       server.answer(API.volumeList) { try await VolumeQueries(agent).list($0.query[.claim]) },

@@ -11,9 +11,6 @@ import Volumes
 
 /// Answers `muster volume list`, and what `status` and `what-if` say about volumes.
 package struct VolumeQueries: FeatureOperation {
-  /// The list of all volumes has this many deleted ones.
-  private static let deletedLimit = 20
-
   package let agent: any NodeAccess
 
   package init(_ agent: any NodeAccess) { self.agent = agent }
@@ -33,13 +30,7 @@ package struct VolumeQueries: FeatureOperation {
     }
     guard claim == nil else { return list }
     await correctInheritedAges(in: &list, cluster)
-    let state = cluster.setup.volumes
-    let deleted = state.deleted.values.filter { $0.index > cluster.setup.backupTargetIndex }
-    for data in deleted.sorted(by: { $0.index > $1.index }).prefix(Self.deletedLimit).map(\.value) {
-      var row = VolumeList.Row(claim: data.claim, volume: data.name, node: "", state: .deleted)
-      row.backup = .init(at: data.time, data.kind, now: .now)
-      list.deleted.append(row)
-    }
+    list.addDeleted(in: cluster.setup, at: .now)
     list.copies = []
     for (node, inventory) in inventories.sorted(by: { $0.key < $1.key }) {
       add(inventory, of: node, to: &list, cluster)

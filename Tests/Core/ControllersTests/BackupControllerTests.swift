@@ -34,6 +34,14 @@ extension ControllerCase {
   private var state: VolumeState { bench.host.state.setup.volumes }
   private var saved: [String] { state.lastOutcome?.value.saved.map(\.name) ?? [] }
 
+  /// Returns whether a round has saved only one volume, and the next one only the cluster.
+  private func hasRetried(_ name: String) -> Bool {
+    let setup = bench.host.state.setup
+    // A round has two events.
+    let previous = state.saved.keys.filter { setup.savedRound(of: $0) + 3 == state.roundIndex }
+    return saved == ["cluster"] && previous == [name]
+  }
+
   private func pass(_ time: Duration) {
     bench.clock.timeOfDay.withLock { $0 = $0.adding(seconds: time.components.seconds) }
     bench.clock.advance(by: time)
@@ -78,7 +86,7 @@ extension ControllerCase {
     #expect(bench.alerts == [#"the backup of shop/a failed: it is\u000afull"#])
     #expect(saved == ["cluster", "pvc-b"] && state.saved["pvc-b"]?.value.kind == .consistent)
     try await nextRound(after: .seconds(120))
-    #expect(saved == ["pvc-a"] && bench.alerts.isEmpty)
+    #expect(hasRetried("pvc-a") && bench.alerts.isEmpty)
   }
 
   @Test("A node with a lasting fault does not pause its pods every two minutes")
@@ -93,7 +101,7 @@ extension ControllerCase {
     try await bench.settle()
     #expect(state.roundIndex == 16 && bench.alerts.count == 1)
     try await nextRound(after: .seconds(100))
-    #expect(saved == ["pvc-a"] && bench.alerts.isEmpty)
+    #expect(hasRetried("pvc-a") && bench.alerts.isEmpty)
   }
 
   @Test("Only the group that has failed is tried again, and a deleted claim fails no round")
@@ -101,7 +109,7 @@ extension ControllerCase {
     bench.host.state.members[1] = FakeHost.member(2, release: "0.5.0")
     for name in ["c", "d"] { try bench.addVolume(name) }
     try bench.addUser("db", of: "c", "d")
-    for round: UInt64 in [13, 17] {
+    for round: UInt64 in [13, 19] {
       bench.host.state.results[job(round, "a", on: 2)] = .failure(Failure("no dump"))
     }
     try await bench.settle()
@@ -110,7 +118,7 @@ extension ControllerCase {
     #expect(bench.jobs.contains(.saveVolumes(round: 13, pair)))
     #expect(bench.alerts == ["the backup of shop/a failed: no dump"])
     try await nextRound(after: .seconds(120))
-    #expect(saved == ["pvc-a"])
+    #expect(hasRetried("pvc-a"))
     try await nextRound(after: .seconds(7200))
     bench.api.remove(PersistentVolumeClaim.self, "shop/a")
     try await bench.settle()
@@ -147,9 +155,68 @@ extension ControllerCase {
     try await bench.settle()
     #expect(
       bench.alerts.map { $0.hasPrefix("a restore could not read the backups of shop/a") } == [true])
+    bench.host.state.settings["hostpath-storage"] = "on"
+    try await bench.settle()
+    let list = bench.group.cache.current.volumeList(in: bench.host.cluster(), at: bench.clock.wall)
+    #expect(list?.stake(on: "n2")?.hasPrefix("losing n2 loses perhaps all of shop/a") == true)
     bench.host.state.isLeading = true
     try await nextRound(after: .seconds(10))
-    #expect(saved == ["pvc-a"] && bench.alerts.isEmpty)
+    #expect(hasRetried("pvc-a") && bench.alerts.isEmpty)
+  }
+
+  @Test("A failed restore of a deleted volume has it checked with the cluster's backup at once")
+  func failedReadWithoutBackups() async throws {
+    let problem = "n2 did not get it (restic: in the backups of pvc-d: it is damaged)"
+    let placement = VolumePlacement(
+      volume: "pvc-t", node: "n2", after: 1, formerNodes: [], problem: problem)
+    var data = SavedData(SavedData.cluster, at: bench.clock.wall)
+    data.addCheck(findings: ["shop/d: a file is gone"])
+    bench.host.state.results[.volume(.volumeJob(.saveCluster(round: 14), on: NodeID(1)))] =
+      .success(.jobEnded(VolumeJobResult(saved: [data])))
+    try bench.host.record(.volume(.placed(placement)))
+    try await bench.wait(for: "the cluster's backup") { saved == ["cluster"] }
+    try await bench.settle()
+    #expect(state.roundIndex == 15 && bench.host.cluster().setup.newFailedReads.isEmpty)
+    #expect(
+      bench.alerts == [
+        "after a failed restore, muster checked the backups of shop/d: a file is gone"
+      ])
+  }
+
+  @Test("While the cluster's backup may lack a saved claim, the list and status say so")
+  func clusterBehind() async throws {
+    func list() -> VolumeList? {
+      bench.group.cache.current.volumeList(in: bench.host.cluster(), at: bench.clock.wall)
+    }
+    bench.host.state.settings["hostpath-storage"] = "on"
+    try bench.addVolume("c")
+    bench.host.state.results[.volume(.volumeJob(.saveCluster(round: 13), on: NodeID(1)))] =
+      .failure(Failure("the target is full"))
+    try await bench.settle()
+    try await nextRound(after: .seconds(7200))
+    let stake = try #require(list()?.clusterStake)
+    #expect(stake.hasPrefix("losing all nodes loses the claims that were made in the last 2 hours"))
+    #expect(list()?.stakes.last == stake && list()?.pretty.contains(stake) == true)
+    try await nextRound(after: .seconds(120))
+    #expect(saved == ["cluster"] && list()?.clusterStake == nil)
+  }
+
+  @Test("A restored cluster still lists the deleted claims, until it gets another target")
+  func deletedAfterRestore() async throws {
+    bench.api.remove(PersistentVolume.self, "pvc-b")
+    try await bench.settle()
+    try await nextRound(after: .seconds(7200))
+    var setup = bench.host.state.setup
+    func caveats(withTargetAt index: UInt64) -> [String?] {
+      var list = VolumeList([])
+      setup.settings["backup.to"] = .init("/backups", at: index)
+      list.addDeleted(in: setup, at: .now)
+      return list.deleted.map { $0.backup?.caveat }
+    }
+    #expect(caveats(withTargetAt: 1) == [nil])
+    setup.ancestors = [Ancestor(ClusterID(2), upTo: 20, at: .now, goesOn: false)]
+    #expect(caveats(withTargetAt: 22) == ["not looked for at this target"])
+    #expect(caveats(withTargetAt: 30).isEmpty)
   }
 
   @Test("A loss at the target is an alert for a day, and so is a live backup that nobody asked for")
@@ -204,7 +271,7 @@ extension ControllerCase {
     try await bench.settle()
     #expect(state.roundIndex == 14 && bench.alerts.count == 1)
     try bench.host.record(.failover(.up(NodeID(2), fence: 0)))
-    try await bench.wait(for: "its backup") { saved == ["pvc-a"] }
+    try await bench.wait(for: "its backup") { hasRetried("pvc-a") }
   }
 
   @Test("Without rounds, the backups become overdue, and status says what a node's loss costs")

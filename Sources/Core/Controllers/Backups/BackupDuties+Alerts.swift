@@ -53,26 +53,31 @@ extension BackupDuties {
     }
   }
 
-  /// No round checks a volume that gets no backups, so its alert ends with the cluster's next one.
+  /// Each lasts until the check, which is part of the volume's next backup, or else the cluster's.
   private var unreadable: [Alert] {
-    failedReads.sorted { $0.key < $1.key }.compactMap { name, failure in
+    let unchecked = setup.newFailedReads
+    return failedReads.sorted { $0.key < $1.key }.compactMap { name, failure in
       let isSaved = volumes[name] != nil
-      guard isSaved || setup.savedRound(of: SavedData.cluster) < failure.index else { return nil }
+      guard isSaved || unchecked.contains(name) else { return nil }
       return Alert(
         "backup-loss", of: name,
         text: "a restore could not read the backups of \(isSaved ? title(of: name) : name): "
           + failure.value,
-        fix: isSaved
-          ? "wait while muster reads all of them, and repairs what it can" : "muster backup --check"
-      )
+        fix: "wait while muster reads all of them, and repairs what it can")
     }
   }
 
   private var losses: [Alert] {
     alerts {
       recentLoss(of: $0)?.loss
-    } _: { _, titles, loss in
-      Alert(
+    } _: { names, titles, loss in
+      if recentLoss(of: names[0])?.isLossOfOthers == true {
+        return Alert(
+          "backup-loss", text: loss,
+          fix: "check the target's disk or lifecycle rule. A restore passes over the backups that "
+            + "are marked as damaged, and this alert ends after a day")
+      }
+      return Alert(
         "backup-loss", text: "the target has lost backups of \(titles): \(loss)",
         fix:
           "check the target's disk or lifecycle rule. The newest backup is whole, and this alert "

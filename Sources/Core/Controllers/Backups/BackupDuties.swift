@@ -88,7 +88,10 @@ struct BackupDuties {
     guard let saved = setup.newestBackup(of: name) else { return false }
     let round = setup.savedRound(of: name)
     if round <= setup.lastForeignRound { return true }
-    if name == SavedData.cluster, hasVolumeMoved(after: round) { return true }
+    if name == SavedData.cluster {
+      let awaitsCheck = setup.newFailedReads.contains { volumes[$0] == nil }
+      if awaitsCheck || setup.isClusterBackupBehind || hasVolumeMoved(after: round) { return true }
+    }
     // It was slow, or on its way, when the others had their turn.
     return seconds(since: saved.time) >= setup[\.backupInterval] + Self.retryPause
       && seconds(since: setup.lastRound?.time ?? now) >= Self.retryPause

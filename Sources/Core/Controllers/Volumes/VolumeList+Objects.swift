@@ -28,7 +28,7 @@ extension VolumeList {
       })
     let failedReads = cluster.setup.failedReads
     for place in volumes.indices where failedReads[volumes[place].volume] != nil {
-      volumes[place].backup?.caveat = "a restore could not read it"
+      volumes[place].backup?.caveat = "a restore could not read its backups"
     }
     for row in volumes where row.state != .released && cluster.setup[\.backupTarget] != nil {
       if let reason = row.whyUnsaved(in: cluster.setup) {
@@ -43,6 +43,19 @@ extension VolumeList {
       notSaved.append(entry)
     }
     notSaved.sort { $0.claim < $1.claim }
+    clusterStake = Self.clusterStake(in: cluster.setup, at: now)
+  }
+
+  /// A restore takes the claims from the cluster's backup, and only their data from the others.
+  private static func clusterStake(in setup: KubernetesSetup, at now: Timestamp) -> String? {
+    guard setup.isClusterBackupBehind else { return nil }
+    guard let saved = setup.newestBackup(of: SavedData.cluster) else {
+      return "losing all nodes loses all claims, since the cluster has no backup at the target"
+    }
+    let span = Backup(at: saved.time, saved.kind, now: now).span
+    return
+      "losing all nodes loses the claims that were made in the last \(span), since the cluster's "
+      + "backup is that old"
   }
 }
 

@@ -40,6 +40,15 @@ extension KubernetesSetup {
     // With release 0.4.0, that is the round which has recorded it.
     return saved.value.round == 0 ? saved.index : saved.value.round
   }
+
+  /// Whether a volume has a newer backup than the cluster. The cluster's backup may then lack that
+  /// volume's claim.
+  package var isClusterBackupBehind: Bool {
+    let backups = volumes.saved.keys.compactMap(newestBackup)
+    guard let own = newestBackup(of: SavedData.cluster) else { return !backups.isEmpty }
+    let round = savedRound(of: SavedData.cluster)
+    return backups.contains { (savedRound(of: $0.name), $0.time) > (round, own.time) }
+  }
 }
 
 extension RoundOutcome {

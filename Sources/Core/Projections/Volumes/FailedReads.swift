@@ -32,4 +32,25 @@ extension KubernetesSetup {
     }
     return reads
   }
+
+  /// Those repositories whose failure is later than the cluster's newest backup. The cluster's next
+  /// backup checks the ones that get no backup of their own.
+  package var newFailedReads: [String] {
+    failedReads.filter { $0.value.index > savedRound(of: SavedData.cluster) }.keys.sorted()
+  }
+}
+
+extension SavedData {
+  private static let checkMark = "after a failed restore, muster checked the backups of "
+
+  /// Adds to the cluster's backup what the check of other repositories has found.
+  /// - Parameter findings: each begins with the title of a volume.
+  package mutating func addCheck(findings: [String]) {
+    guard !findings.isEmpty else { return }
+    let sentence = Self.checkMark + findings.joined(separator: "; ")
+    loss = loss.isEmpty ? sentence : "\(loss); \(sentence)"
+  }
+
+  /// Whether its `loss` is only such a sentence about other repositories.
+  package var isLossOfOthers: Bool { loss.hasPrefix(Self.checkMark) }
 }

@@ -26,6 +26,7 @@ extension VolumeList {
     tables += others.compactMap(\.self)
     tables += deleted.compactMap { Self.table(ofBackups: $0, title: "BACKUP OF \($0.volume)") }
     tables += [copyTable, trashTable].compactMap(\.self)
+    if let clusterStake { tables.append("warning: \(clusterStake)\n") }
     return tables.joined(separator: "\n")
   }
 

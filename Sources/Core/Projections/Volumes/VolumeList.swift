@@ -134,6 +134,7 @@ package struct VolumeList: Codable, Sendable {
   }
 
   private static let namedLimit = 3
+  private static let deletedLimit = 20
 
   package var schemaVersion: Int = 1
   package var volumes: [Row]
@@ -144,14 +145,37 @@ package struct VolumeList: Codable, Sendable {
   package var strays: [Stray] = []
   /// Nil from an agent before release 0.6.0.
   package var copies: [Copy]?
+  /// What a total loss costs beyond the ages of the rows; nil if it costs nothing more.
+  package var clusterStake: String?
 
   package init(_ volumes: [Row]) { self.volumes = volumes.sorted { $0.claim < $1.claim } }
+
+  /// Adds the volumes that were deleted last. A restored cluster does not know which of its
+  /// ancestor's backups its target has.
+  package mutating func addDeleted(in setup: KubernetesSetup, at now: Timestamp) {
+    for entry in setup.volumes.deleted.values.sorted(by: { $0.index > $1.index }) {
+      let data = entry.value
+      // Release 0.4.0 records no round.
+      let isAtTarget = (data.round == 0 ? entry.index : data.round) > setup.backupTargetIndex
+      guard isAtTarget || setup.hasInheritedTarget else { continue }
+      guard deleted.count < Self.deletedLimit else { return }
+      var row = Row(claim: data.claim, volume: data.name, node: "", state: .deleted)
+      row.backup = Backup(at: data.time, data.kind, now: now)
+      if !isAtTarget { row.backup?.caveat = "not looked for at this target" }
+      deleted.append(row)
+    }
+  }
 
   // MARK: What is at stake
 
   /// Says what the loss of a node costs, the worst first; nil if it has no volumes.
   package func stake(on node: String) -> String? {
-    func age(_ row: Row) -> Int64 { row.sharesDisk == true ? .max : row.backup?.ageSeconds ?? .max }
+    func age(_ row: Row) -> Int64 {
+      guard let backup = row.backup, backup.caveat == nil, row.sharesDisk != true else {
+        return .max
+      }
+      return backup.ageSeconds
+    }
     let rows = volumes.filter { $0.node == node && $0.state != .lost }.sorted { age($0) > age($1) }
     let all =
       notSaved.filter { $0.node == node }.map { "all of \($0.claim) (not saved)" }
@@ -167,15 +191,18 @@ package struct VolumeList: Codable, Sendable {
   private static func loss(of row: Row) -> String {
     let name = row.claim + (row.state == .released ? " (released)" : "")
     if row.sharesDisk == true { return "all of \(name) (its backups are on the same disk)" }
+    if let caveat = row.backup?.caveat { return "perhaps all of \(name) (\(caveat))" }
     return "\(row.backup?.span ?? "all") of \(name)\(row.backup?.kind.mark ?? "")"
   }
 
   /// The same for the first nodes that have volumes.
   package var stakes: [String] {
     let nodes = Set(volumes.filter { $0.state != .lost }.map(\.node) + notSaved.compactMap(\.node))
-    let sentences = nodes.sorted().prefix(Self.namedLimit).compactMap(stake)
+    var sentences = nodes.sorted().prefix(Self.namedLimit).compactMap(stake)
     let rest = nodes.count - sentences.count
-    return sentences + (rest > 0 ? ["\(counted(rest, "more node")) in: muster volume list"] : [])
+    if rest > 0 { sentences.append("\(counted(rest, "more node")) in: muster volume list") }
+    if let clusterStake { sentences.append(clusterStake) }
+    return sentences
   }
 
   /// Names the claims whose data may be on any machine; nil if there are none.
