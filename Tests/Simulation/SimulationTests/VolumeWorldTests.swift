@@ -14,15 +14,16 @@ import Testing
       seen.isSuperset(of: [
         "thinned", "copying to failed", "stopping to failed", "installing to arrived",
         "opted out or in", "joined or left", "made anew", "waited for days", "filled a disk",
-        "moved the target", "a trial met damage", "kept a promise",
+        "moved the target", "a trial met damage", "brought the listed backup",
+        "warned of the cluster's backup",
       ]))
   }
 
   @Test("Each planted bug is found", arguments: VolumeWorld.Bug.allCases)
   func plantedBug(_ bug: VolumeWorld.Bug) {
+    // Few seeds make a claim just while the cluster's backup fails.
+    let seeds: ClosedRange<UInt64> = bug == .clusterBackupIsTrusted ? 12...40 : 1...20
     #expect(
-      (1...20).contains {
-        VolumeWorld(seed: $0, duration: 7200 * second, bug: bug).violation != nil
-      })
+      seeds.contains { VolumeWorld(seed: $0, duration: 7200 * second, bug: bug).violation != nil })
   }
 }

@@ -25,6 +25,8 @@ struct VolumeObjects {
     return objects
   }
 
+  var volumeNames: Set<String> { Set(volumes.names) }
+
   mutating func store(_ object: any APIObject) {
     var object = object
     revision += 1

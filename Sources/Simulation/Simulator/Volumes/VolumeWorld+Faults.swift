@@ -19,6 +19,7 @@ extension VolumeWorld {
       append(.failover(.down(machine.id, since: wallTime)))
     case 4, 5:
       clockError = dice.pick([0, 0, 900, -900, 86_400, -86_400, 400 * 86_400, -1_799_000_000]) ?? 0
+      disturbRounds()
     case 6:
       for place in target[volume, default: []].indices where dice.chance(percent: 40) {
         target[volume]?[place].isIntact = false

@@ -1,5 +1,4 @@
-// What users do with their claims and their target over months, and what a total loss has to bring
-// back at any moment of that.
+// What users do with their claims and their target over months.
 
 import Controllers
 import KubernetesObjects
@@ -26,6 +25,13 @@ struct VolumeLife {
   var failedTrials: [String: UInt64] = [:]
   /// The index up to which each repository may have lost backups through a fault.
   var struck: [String: UInt64] = [:]
+  /// The index at which each volume last left the rounds, for a move or because its claim said so.
+  /// The log does not follow the backups that had begun by then.
+  var suspended: [String: UInt64] = [:]
+  /// The rounds during which the leader or its clock changed. The log may misdate them.
+  var disturbedRounds: Set<UInt64> = []
+  /// The cluster's newest backup at the target, with the volumes whose claims it has.
+  var clusterBackup: (round: UInt64, volumes: Set<String>) = (0, [])
 }
 
 extension VolumeWorld {
@@ -40,6 +46,7 @@ extension VolumeWorld {
     switch dice.below(20 as Int) {
     case 0...3:
       action = "opted out or in"
+      life.suspended[volume] = cluster.lastIndex
       kubernetes.toggleBackups(of: volume)
     case 4, 5:
       action = "joined or left"
@@ -109,6 +116,7 @@ extension VolumeWorld {
       append(.rolloutAdvanced(RolloutPosition(after: cluster.lastIndex, stage: .finished)))
     else { return fail("the log refuses a new target") }
     target = [:]
+    life.clusterBackup = (0, [])
     life.rottenShares = [:]
     life.failedTrials = [:]
   }
@@ -150,39 +158,5 @@ extension VolumeWorld {
     life.struck[name] = cluster.lastIndex
     life.rottenShares[name] = nil
     life.failedTrials[name] = nil
-  }
-
-  // MARK: A total loss
-
-  /// Chooses backups as a restored cluster would now. None may be older than the list says, from
-  /// which `what-if` takes its words too. One may be newer, since the log follows the target.
-  func requirePromisedData() {
-    guard let list = kubernetes.cached.volumeList(in: cluster, at: wallTime) else {
-      return fail("there is no list of volumes")
-    }
-    let setup = cluster.setup
-    let optedOut = list.volumes.filter { $0.isOptedOut && bug != .optedOutHoldsBack }.map(\.volume)
-    for rows in Array(kubernetes.pods).groups(of: list.volumes, by: \.claim) {
-      let names = rows.map(\.volume)
-      // A backup that a fault has taken is a broken promise of the target's.
-      guard names.allSatisfy({ life.struck[$0] ?? 0 < max(1, setup.savedRound(of: $0)) }) else {
-        continue
-      }
-      var all: [String: [StoredBackup]] = [:]
-      for name in names {
-        let own = target[name, default: []].map(\.backup).filter { $0.belongs(to: cluster) }
-        all[name] = own.newestFirst(at: wallTime)
-      }
-      let choice = BackupChoice.together(among: all, upTo: nil, optedOut: Set(optedOut))
-      for row in rows where row.backup != nil {
-        let promised = setup.savedRound(of: row.volume)
-        let brought = target[row.volume]?.first { $0.backup.id == choice[row.volume]?.id }?.round
-        guard let brought, brought >= promised else {
-          return fail(
-            "the list has round \(promised) for \(row.claim), and a restore brings \(brought ?? 0)")
-        }
-        if brought == promised { counts["kept a promise", default: 0] += 1 }
-      }
-    }
   }
 }

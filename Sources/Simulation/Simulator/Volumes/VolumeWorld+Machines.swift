@@ -84,7 +84,9 @@ extension VolumeWorld {
   private func begin(_ job: VolumeJob, on machine: VolumeMachine) -> VolumeMachine.Work {
     let work = VolumeMachine.Work(job)
     switch job {
-    case .saveCluster: work.result.saved = [SavedData(SavedData.cluster, at: wallTime)]
+    case .saveCluster(let round):
+      work.steps = [saveCluster(in: round)]
+      if hasFaults, dice.chance(percent: 10) { work.hangsUntil = now + Int64(dice.spread(5, 600)) }
     case .saveVolumes(let round, let volumes):
       work.steps = save(volumes.map(\.name), in: round, on: machine)
       if volumes[0].name == applications[0].volumes[0] {
@@ -133,6 +135,19 @@ extension VolumeWorld {
     default: break
     }
     return nil
+  }
+
+  private func saveCluster(in round: UInt64) -> Step {
+    let data = SavedData(SavedData.cluster, at: wallTime)
+    let volumes = kubernetes.volumeNames
+    let targetIndex = cluster.setup.backupTargetIndex
+    return { [unowned self] work in
+      if targetIndex == cluster.setup.backupTargetIndex, round >= life.clusterBackup.round {
+        life.clusterBackup = (round, volumes)
+      }
+      work.result.saved = [data]
+      return nil
+    }
   }
 
   private func save(_ names: [String], in round: UInt64, on machine: VolumeMachine) -> [Step] {

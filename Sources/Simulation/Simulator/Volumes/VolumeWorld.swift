@@ -14,7 +14,7 @@ package final class VolumeWorld {
   /// A mistake that the invariants have to find.
   package enum Bug: CaseIterable, Sendable {
     case orderByClock, rehearsalCounts, claimsGoAlone, companionsAreIgnored, thinningIgnoresKind,
-      noLastPass, optedOutHoldsBack, trialNamesNoRepository
+      noLastPass, optedOutHoldsBack, trialNamesNoRepository, clusterBackupIsTrusted
   }
 
   final class Application {
@@ -138,6 +138,7 @@ package final class VolumeWorld {
         application.version = version
       }
     }
+    if case .volume(.moving(let transfer)) = event { suspendBackups(for: transfer) }
     if case .volume(.placed(let placement)) = event { endTrial(with: placement) }
     return true
   }
@@ -148,6 +149,7 @@ package final class VolumeWorld {
     let names = ["volumes", "volume-transfers", "backups"]
     controllers = standingControllers.filter { names.contains($0.name) }.map(Reconciliation.init)
     underWay = underWay.map { (nil, $0.change) }
+    disturbRounds()
   }
 
   private func step() {
