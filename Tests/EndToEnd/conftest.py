@@ -18,6 +18,7 @@ shutil.rmtree(Path(__file__).with_name("__pycache__"), ignore_errors=True)
 import machines  # noqa: E402
 from bucket import BUCKET  # noqa: E402
 from cluster import Cluster, stock_desk  # noqa: E402
+from networks import NETWORKS, PLAIN, Network  # noqa: E402
 from support import packages  # noqa: E402
 from support.walk.all_steps import STEPS  # noqa: E402
 
@@ -27,6 +28,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     add("--keep", action="store_true", help="leave the last machines running; `tools/lab/lab down` ends them")
     add("--reuse", action="store_true", help="use the running cluster if it has the test's machines")
     add("--show", action="store_true", help="print the operator's commands and their output")
+    add("--network", choices=NETWORKS, default="plain", help="where the machines of a test's cluster stand")
     add("--minimal-lab", action="store_true", help="do not install the programs for applications and volumes")
 
     add = parser.getgroup("muster's random walk").addoption
@@ -109,7 +111,17 @@ def lab(lab_session: None) -> Iterator[None]:
 
 
 @pytest.fixture
-def cluster(request: pytest.FixtureRequest, package: Path, lab_session: None) -> Iterator[Cluster]:
+def network(request: pytest.FixtureRequest, install: Callable[..., str]) -> Network:
+    """The network that the test's mark `network` names, or else the option."""
+    mark = request.node.get_closest_marker("network")
+    chosen: Network = mark.args[0] if mark else NETWORKS[request.config.getoption("network")]
+    if chosen is not PLAIN:
+        install("install", "--networks")
+    return chosen
+
+
+@pytest.fixture
+def cluster(request: pytest.FixtureRequest, package: Path, lab_session: None, network: Network) -> Iterator[Cluster]:
     """A healthy cluster that runs tools/lab/web.yaml. The test's mark `shape` names its machines."""
 
     def show(text: str) -> None:
@@ -118,14 +130,14 @@ def cluster(request: pytest.FixtureRequest, package: Path, lab_session: None) ->
 
     shape = request.node.get_closest_marker("shape")
     assert shape, "a test with a cluster needs a mark such as @pytest.mark.shape(PAIR)"
-    cluster, start = Cluster(show, *shape.args), time.monotonic()
+    cluster, start = Cluster(show, shape.args[0], network), time.monotonic()
     names = [machine.name for machine in cluster.machines]
     running = [machine.name for machine in machines.machines() if machine.pid]
     print(f"\n{time.strftime('%T')} {request.node.name}: {request.function.__doc__}")
     if not request.config.getoption("reuse") or running != names:
         machines.reset()
         release = stock_desk()
-        machines.up(names, package, have_own_disks=True)
+        network.up(names, package, have_own_disks=True)
         cluster.form(release)
     cluster.wait_until_whole(cluster.machines[0])
     print(f"the cluster of {' '.join(names)} is ready after {time.monotonic() - start:.0f} s")

@@ -69,10 +69,12 @@ def on_desk(log: Path, *command: str | Path) -> Iterator[subprocess.Popen[bytes]
 
 
 @contextlib.contextmanager
-def authority(cluster: Cluster, lifetime: int, address: str = ADDRESS) -> Iterator[subprocess.Popen[bytes]]:
+def authority(
+    cluster: Cluster, lifetime: int, address: str = ADDRESS, is_pool: bool = True
+) -> Iterator[subprocess.Popen[bytes]]:
     """Makes it the cluster's authority, with certificates for so many seconds. Yields its name server.
 
-    The names of the zone lead to `address`, which becomes the cluster's pool.
+    The names of the zone lead to `address`, which becomes the cluster's pool if `is_pool`.
     """
     desk, server = Machine("desk"), cluster.machines[0]
     acme, dns = LAB / "newer/acme/usr/bin", LAB / "newer/dns/usr"
@@ -103,8 +105,9 @@ def authority(cluster: Cluster, lifetime: int, address: str = ADDRESS) -> Iterat
             machine.shell(f"echo {NAME_SERVER} ns.example.org >>/etc/hosts")
         # As an editor of Windows saves it.
         write(server.path("/root/ca.crt"), "\ufeff" + CERTIFICATE.read_text().replace("\n", "\r\n"))
-        settings = f"acme.directory=https://{DESK}:14000/dir acme.ca=/root/ca.crt load-balancer-pool={address}"
-        cluster.type(server, f"muster set {settings}")
+        settings = f"acme.directory=https://{DESK}:14000/dir acme.ca=/root/ca.crt"
+        pool = f" load-balancer-pool={address}" if is_pool else ""
+        cluster.type(server, f"muster set {settings}{pool}")
         yield name_server
 
 

@@ -5,12 +5,13 @@ import json
 import re
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 import mirror
 from machines import DESK, LAB, TOOLS, LabError, Machine, binaries, wait_until, write
+from networks import PLAIN, Network
 from registry import add_image
 
 # An object of Kubernetes.
@@ -36,14 +37,18 @@ def ready_condition(item: Object) -> Object:
 
 @dataclass(frozen=True)
 class Shape:
-    """The names of a cluster's machines."""
+    """The names of a cluster's machines, and further options of `muster init`."""
 
     servers: tuple[str, ...]
     workers: tuple[str, ...] = ()
+    options: str = ""
 
 
 SINGLE = Shape(servers=("n1",))
 PAIR = Shape(servers=("n1",), workers=("n4",))
+DUAL_STACK = replace(
+    PAIR, options="--pod-range 10.244.0.0/16,fd00:10:244::/56 --service-range 10.96.0.0/16,fd00:10:96::/112"
+)
 TWO_WORKERS = Shape(servers=("n1",), workers=("n2", "n4"))
 SERVERS = Shape(servers=("n1", "n2", "n3"))
 FULL = Shape(servers=("n1", "n2", "n3"), workers=("n4",))
@@ -52,12 +57,14 @@ FULL = Shape(servers=("n1", "n2", "n3"), workers=("n4",))
 class Cluster:
     """The machines of a shape, the control-plane nodes first."""
 
-    def __init__(self, show: Callable[[str], None], shape: Shape = FULL) -> None:
+    def __init__(self, show: Callable[[str], None], shape: Shape = FULL, network: Network = PLAIN) -> None:
         """`show` gets what a person who watches wants to read."""
         self.servers = [Machine(name) for name in shape.servers]
         self.workers = [Machine(name) for name in shape.workers]
         self.machines = self.servers + self.workers
         self.show = show
+        self.shape = shape
+        self.network = network
 
     @property
     def worker(self) -> Machine:
@@ -77,18 +84,25 @@ class Cluster:
 
     def join(self, machine: Machine, options: str = "") -> str:
         invitation = self.witness(machine).shell("muster add-node --format short").splitlines()[0]
-        role = (("" if machine in self.servers else " --worker") + f" {options}").rstrip()
+        words = ["" if machine in self.servers else "--worker", self.network.address_options(machine), options]
+        role = "".join(f" {word}" for word in words if word)
         # The invitation is a secret, so it is no argument.
         self.show(f"{machine.name}$ muster join ...{role}")
         output = machine.shell(f"muster join -{role} 2>&1", stdin=invitation.split()[-1])
         self.show(output)
         return output
 
+    def found(self, release: str) -> None:
+        """Begins the cluster on its first machine."""
+        first = self.machines[0]
+        init = f"muster init --version {release} --from {mirror.ADDRESS}"
+        self.type(first, " ".join(filter(None, [init, self.network.address_options(first), self.shape.options])))
+        self.type(first, f"muster set registry.docker.io=http://{DESK}:5000")
+
     def form(self, release: str, first_pod: Callable[[Machine, Machine, float], float] | None = None) -> None:
         """The steps of "Run Kubernetes", and the application. `first_pod` measures when a machine runs one."""
         first, start = self.machines[0], time.monotonic()
-        self.type(first, f"muster init --version {release} --from {mirror.ADDRESS}")
-        self.type(first, f"muster set registry.docker.io=http://{DESK}:5000")
+        self.found(release)
         if first_pod:
             print(f"from init to a pod that has resolved a name: {first_pod(first, first, start):.0f} s")
         for machine in self.machines[1:]:

@@ -9,7 +9,7 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TypeVar
 
@@ -21,6 +21,9 @@ TOOLS = Path(__file__).resolve().parent
 ROOT = TOOLS.parent.parent
 LAB = Path(os.environ.get("LAB") or ROOT / ".build/lab").resolve()
 DESK = "10.0.0.254"
+ROUTER = "10.0.0.251"
+# These have only a network and mounts of their own.
+APPLIANCES = {"desk": DESK, "router": ROUTER}
 # CI's machines are slow and shared, so no verdict there depends on seconds.
 JUDGES_SECONDS = os.environ.get("CI") != "true"
 # The seconds after which a wait ends, unless it names others. In CI, no wait ends sooner.
@@ -96,17 +99,21 @@ def binaries() -> Path:
 
 
 class Machine:
-    """The machine nK, which has the address 10.0.0.K, or the desk."""
+    """The machine nK, which has the address 10.0.0.K, the desk or the router."""
 
     def __init__(self, name: str) -> None:
-        if not re.fullmatch(r"desk|n[1-9][0-9]?", name):
+        if name not in APPLIANCES and not re.fullmatch(r"n[1-9][0-9]?", name):
             raise LabError(f"machines are called n1 to n99, not {name}")
         self.name = name
         self.folder = LAB / "machines" / name
 
     @property
     def address(self) -> str:
-        return DESK if self.name == "desk" else f"10.0.0.{self.name[1:]}"
+        return APPLIANCES.get(self.name, f"10.0.0.{self.name[1:]}")
+
+    @property
+    def hardware_address(self) -> str:
+        return f"02:00:00:00:00:{int(self.address.rpartition('.')[2]):02x}"
 
     @property
     def pid(self) -> int | None:
@@ -122,7 +129,7 @@ class Machine:
 
     def enter(self) -> list[str]:
         """Returns the words that run a command on the machine."""
-        spaces = ["--net", "--mount", f"--wdns={os.getcwd()}"] if self.name == "desk" else ["--all"]
+        spaces = ["--net", "--mount", f"--wdns={os.getcwd()}"] if self.name in APPLIANCES else ["--all"]
         return ["nsenter", f"--target={self._running()}", *spaces]
 
     def shell(self, script: str, stdin: str = "") -> str:
@@ -176,19 +183,13 @@ class Machine:
         if self.pid or not self.folder.exists():
             raise LabError(f"{self.name} runs already, or was never made")
         self.power_off()  # It may have shut itself down.
-        switch = desk()
+        desk()
         enter_cgroups = "".join(f"echo 0 >'{group}/cgroup.procs'\n" for group in self._make_cgroups())
         spaces = ["unshare", "--net", "--mount", "--uts", "--ipc", "--pid", "--cgroup", "--fork"]
         init: list[str | Path] = [TOOLS / "init", self.address, LAB / "debian", LAB / "shared", binaries()]
         parent = self._spawn(["sh", "-ec", enter_cgroups + 'exec "$@"', "sh", *spaces, *init])
         self._remember(int(wait_until(self.name, lambda: run("pgrep", "--parent", str(parent.pid)))))
-        switch.shell(
-            f"ip link add {self.name} up master switch type veth peer name eth0 "
-            f"address 02:00:00:00:00:{int(self.name[1:]):02x} netns {self.pid}"
-        )
-        assert parent.stdin
-        parent.stdin.write(b"\n")
-        parent.stdin.close()
+        self._connect(parent)
         wait_until(f"systemd; see {self.folder}/console.log", self.path("/run/systemd/private").exists)
 
     def unplug(self) -> None:
@@ -220,6 +221,14 @@ class Machine:
     def scrap(self) -> None:
         self.power_off()
         run("rm", "-rf", "--one-file-system", self.folder)
+
+    def _connect(self, process: subprocess.Popen[bytes]) -> None:
+        """Plugs the cable in, and lets the process go on that waits for it."""
+        peer = f"peer name eth0 address {self.hardware_address} netns {self.pid}"
+        desk().shell(f"ip link add {self.name} up master switch type veth {peer}")
+        assert process.stdin
+        process.stdin.write(b"\n")
+        process.stdin.close()
 
     def _running(self) -> int:
         if pid := self.pid:
@@ -308,6 +317,19 @@ def desk() -> Machine:
     return machine
 
 
+def start_router(script: str) -> None:
+    """Starts the router, which runs until the script ends."""
+    machine = Machine("router")
+    machine.power_off()
+    script = f"read -r _; ip link set eth0 up; ip address add {ROUTER}/24 dev eth0\n{script}"
+    process = machine._spawn(["unshare", "--net", "--mount", "sh", "-ec", script])
+    # Until then, the process may be in this machine's network.
+    words = Path(f"/proc/{process.pid}/cmdline")
+    wait_until(f"the router; see {machine.folder}/console.log", lambda: words.read_text().startswith("sh\0"))
+    machine._remember(process.pid)
+    machine._connect(process)
+
+
 def machines() -> list[Machine]:
     return [Machine(folder.name) for folder in sorted(LAB.glob("machines/n*"))]
 
@@ -326,13 +348,17 @@ def share(package: Path) -> None:
     shutil.rmtree(LAB / "unpacked")
 
 
-def up(names: Sequence[str], package: Path | None, have_own_disks: bool = False) -> None:
-    """Makes and boots machines, and installs the package on them if there is one."""
+def up(
+    names: Sequence[str], package: Path | None, have_own_disks: bool = False, uplinks: Mapping[str, str] | None = None
+) -> None:
+    """Makes and boots machines, and installs the package on them if there is one. `init` reads their uplinks."""
     (LAB / "shared").mkdir(parents=True, exist_ok=True)
     if package:
         share(package)
     for machine in map(Machine, names):
         machine.make(have_own_disks)
+        if uplinks:
+            write(machine.folder / "uplink", uplinks[machine.name] + "\n")
         machine.boot()
         if package:
             machine.install()
@@ -349,7 +375,7 @@ def save_journals(scene: str = "last") -> None:
 def down() -> None:
     if any(LAB.glob("uml/n[1-9]*")):
         run(TOOLS / "uml", "down")
-    for machine in [*machines(), Machine("desk")]:
+    for machine in [*machines(), Machine("router"), Machine("desk")]:
         machine.scrap()
 
 
