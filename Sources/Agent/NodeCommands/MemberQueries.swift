@@ -40,11 +40,11 @@ package struct MemberQueries: NodeOperation {
     let cluster = directory.cluster.description
     if let departed = directory.departed(key) {
       return SelfAnswer(
-        standing: "departed", cluster: cluster, departure: NodeFile.DepartureRecord(departed))
+        standing: .departed, cluster: cluster, departure: NodeFile.DepartureRecord(departed))
     }
     let entry = directory.member(key) == nil ? nil : directory.entry(key)
     return SelfAnswer(
-      standing: entry == nil ? "unknown" : "member", cluster: cluster,
+      standing: entry == nil ? .unknown : .member, cluster: cluster,
       workerSince: entry?.role == .worker ? entry?.since : nil,
       endpoints: entry == nil ? nil : directory.endpoints,
       alerts: entry.map { entry in agent.board.alerts.filter { $0.node == entry.id.description } })

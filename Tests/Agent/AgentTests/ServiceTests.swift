@@ -91,7 +91,7 @@ struct ServiceTests {
     let clock = TestClock(idleAt: changes)
     let nodes = TestNodes {
       SelfAnswer(
-        standing: "member", cluster: $0.name == "n2" ? "other" : "own",
+        standing: .member, cluster: $0.name == "n2" ? "other" : "own",
         workerSince: $0.name == "n2" ? 1 : 9)
     }
     let peers = [2, 3, 4].map {

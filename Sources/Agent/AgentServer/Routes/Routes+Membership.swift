@@ -28,7 +28,7 @@ extension Routes {
           return try await MemberQueries(agent).membershipStatus(of: other)
         }
         var answer = try await MemberQueries(agent).membershipStatus(of: call.key)
-        if answer.standing == "member" {
+        if answer.standing == .member {
           answer.pending = PendingIntents(agent.acting).problems.first?.observed
         }
         return answer

@@ -144,14 +144,14 @@ package struct PendingIntents: Sendable {
     }
     // Without a leader, a server does not know whether this node was admitted.
     guard await get(API.ready) != nil, let answer = await get(API.standing) else { return nil }
-    return try JSON.decode(SelfAnswer.self, answer).standing == "member"
+    return try JSON.decode(SelfAnswer.self, answer).standing == .member
   }
 
   private func hasDeparted() async throws -> Bool? {
     switch node.standing {
     case .starting: return nil
     case .departed: return true
-    case .worker(let worker): return try await worker.ownStanding().standing == "departed"
+    case .worker(let worker): return try await worker.ownStanding().standing == .departed
     case .controlPlane(let replica):
       guard let id = node.file.nodeID, await replica.confirm(within: .seconds(1)) else {
         return nil

@@ -92,7 +92,7 @@ extension KeeperLaws {
           incarnation: 2, voter: NodeID(1), followers: [], lost: [NodeID(2)],
           index: node.log.applied.version)))
     node.reportAPIServer()
-    let standing = try JSON.encode(SelfAnswer(standing: "member", cluster: "another"))
+    let standing = try JSON.encode(SelfAnswer(standing: .member, cluster: "another"))
     node.answers.replace(by: [API.standing.path: standing])
     // The kubelet is restarted for a Node that is missing.
     let ownNode = OwnNodeWatch(

@@ -128,7 +128,7 @@ struct LifeKeeperTests {
   func rivals() async {
     let (log, answers) = (TestLog(), Shared(true))
     let nodes = TestNodes { _ in
-      answers.value ? SelfAnswer(standing: "member", cluster: ClusterID(7).description) : nil
+      answers.value ? SelfAnswer(standing: .member, cluster: ClusterID(7).description) : nil
     }
     log.admit(2)
     let bench = KeeperBench([RivalWatch(log: log, client: nodes, hosts: [:])])

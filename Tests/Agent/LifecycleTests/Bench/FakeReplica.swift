@@ -70,9 +70,10 @@ struct FakeWorker: WorkerLink {
 
 extension FakeLog {
   func standing(of node: FakeNode) -> SelfAnswer {
-    let member = cluster.node(node.id)
-    let standing = member == nil ? "unknown" : member?.isActive == true ? "member" : "departed"
-    return SelfAnswer(standing: standing, cluster: cluster.id.description)
+    let standing: SelfAnswer.Standing? = cluster.node(node.id).map {
+      $0.isActive ? .member : .departed
+    }
+    return SelfAnswer(standing: standing ?? .unknown, cluster: cluster.id.description)
   }
 }
 
