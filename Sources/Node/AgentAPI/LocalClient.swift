@@ -74,8 +74,7 @@ package struct LocalClient: Sendable {
     while true {
       let left = max(clock.now.duration(to: end), .milliseconds(100))
       do {
-        let seconds = Double(left.nanoseconds / 1_000_000) / 1000
-        return try await call(route.with(.timeout, .seconds(seconds)), timeout: left + .seconds(5))
+        return try await call(route.with(.timeout, left), timeout: left + .seconds(5))
       } catch let error as APIError where error.exitCode.mayPass {
         guard clock.now.advanced(by: .milliseconds(200)) < end else { throw error }
         try await clock.sleep(for: .milliseconds(200))

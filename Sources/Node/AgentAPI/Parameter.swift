@@ -1,6 +1,7 @@
 // The parameters of queries. Clients and servers know their names and spellings only from here.
 
 package import Membership
+import Platform
 
 /// A parameter of a query, with the type of its value.
 package struct Parameter<Value>: Sendable {
@@ -104,9 +105,13 @@ extension Parameter where Value == CommandID {
 }
 
 extension Parameter where Value == Duration {
-  /// Sent in whole seconds. The server takes fractions, too, and at most an hour.
+  /// In seconds, with a fraction if there is one. The server takes at most an hour.
   package static let timeout = Self(
-    name: "timeout", write: { "\($0.components.seconds)" },
+    name: "timeout",
+    write: { timeout in
+      let milliseconds = timeout.nanoseconds / 1_000_000
+      return milliseconds % 1000 == 0 ? "\(milliseconds / 1000)" : "\(Double(milliseconds) / 1000)"
+    },
     read: { text in
       guard let seconds = Double(text), seconds > 0 else { return nil }
       return .milliseconds(Int64(min(seconds, 3600) * 1000))
