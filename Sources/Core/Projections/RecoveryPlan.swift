@@ -145,7 +145,13 @@ package struct RecoveryPlan: Equatable, Sendable {
 
   /// Why the recovery would lose what still exists, and what to do; nil if it would not.
   package var avoidableLoss: String? {
-    switch comparison {
+    if own.holdings.datastore?.isBroken == true, own.holdings.objects != nil,
+      case .needs = datastoreQuorum
+    {
+      return "the datastore or its disk does not work on \(own.member.name), and the other nodes "
+        + "would give up their copies for it. Restart its agent first"
+    }
+    return switch comparison {
     case .newerElsewhere(let other, let what):
       "\(other) has newer \(what). Run muster recover there, or give them up with --accept-loss"
     case .newerEventsElsewhere(let other):
