@@ -146,6 +146,16 @@ package struct Previewing: NodeOperation {
     return preview
   }
 
+  /// Returns the unfit nodes without a vote, if the leader has a fit one to give a vote to.
+  private static func passedOverStandbys(in view: ClusterView) -> [String] {
+    let health = view.observedHealth
+    let candidates = view.state.controlPlane.filter {
+      $0.datastoreRole != .voter && health.observations[$0.id]?.ready == true
+    }
+    let unfit = candidates.filter { health.unhealthyReasons[$0.id] != nil }
+    return unfit.count < candidates.count ? unfit.map(\.name) : []
+  }
+
   private func simulate(_ verb: String, of target: String, force: Bool?) async throws -> Preview {
     if case .worker(let worker) = mode {
       if verb == "fail" { return localPreview(ofWorker: target) }
@@ -180,6 +190,7 @@ package struct Previewing: NodeOperation {
       ["leave", "remove", "demote", "fail"].contains(verb)
       ? LastCopyRisk(of: target, in: observed.state, observed.observedHealth) : nil
     var unhealthy = Set(report.highAvailability.uncounted)
+    unhealthy.formUnion(Self.passedOverStandbys(in: observed))
     // The membership decides a removal alone, which may be what the datastore waits for.
     if verb == "remove", let lastCopy, !lastCopy.isInContact {
       unhealthy.subtract(lastCopy.unready)
