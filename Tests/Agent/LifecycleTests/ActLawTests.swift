@@ -157,6 +157,27 @@ import Testing
     #expect(disturbances >= 5)
   }
 
+  @Test("A leave can be cancelled while it waits for its handover")
+  func cancelledHandover() async throws {
+    let site = FakeSite(servers: 3)
+    site.switchOff(1, 2)
+    let node = site[3]
+    let leave = LocalLeave(local: false, timeoutSeconds: 1e9)
+    try await withThrowingTaskGroup(of: Void.self) { tasks in
+      tasks.addTask {
+        let error = await #expect(throws: APIError.self) {
+          try await Leaving(node) { _ in }.leave(leave, actor: "")
+        }
+        #expect(error?.code == .cancelled)
+      }
+      defer { tasks.cancelAll() }
+      while node.changes.current == nil { await Task.yield() }
+      try await PendingIntents(node).cancel(.leave) { _ in }
+      try await tasks.waitForAll()
+    }
+    #expect(!node.has(.leave))
+  }
+
   @Test("A server hands over its images although its leave began without a leader")
   func handoverAfterElection() async throws {
     let site = FakeSite(servers: 3)

@@ -47,7 +47,7 @@ package struct Handover: Sendable {
     guard await !HandoverRules.successors(of: member, in: replica.cluster()).isEmpty else { return }
     while replica.leader == nil {
       if node.changes.isCancelled { throw APIError.cancelled }
-      if time.hasEnded || node.isStopping { throw LeaveMessages.handoverWithoutLeader(member.name) }
+      if time.hasEnded || node.isStopping { throw LeaveMessages.handoverWithoutLeader }
       try await node.pause(.milliseconds(100))
     }
   }

@@ -9,6 +9,10 @@ enum LeaveMessages {
     "the agent stops. The leave goes on once it runs again; `muster leave --cancel` drops it",
     code: .timedOut, .timedOut)
 
+  static let handoverWithoutLeader = APIError(
+    "timed out: no leader is known, and nothing was changed. See: muster status", code: .noLeader,
+    .timedOut)
+
   static let drainInterrupted = APIError("the drain was interrupted; try again", .timedOut)
 
   static func notAlone(_ name: String) -> APIError {
@@ -31,13 +35,6 @@ enum LeaveMessages {
     APIError(
       "nothing was changed, since \(left).\nnext: remove that cause or wait, and repeat the "
         + "command. For an image that no node has any more: muster images remove NAME", .timedOut)
-  }
-
-  static func handoverWithoutLeader(_ name: String) -> APIError {
-    APIError(
-      "timed out: no leader is known, and nothing was changed. See: muster status. To take \(name) "
-        + "out without the others, run there: `muster leave --local`; they must then run "
-        + "`muster remove-node \(name)`", code: .noLeader, .timedOut)
   }
 
   static func outcomeUnknown(_ reason: String, of name: String) -> APIError {

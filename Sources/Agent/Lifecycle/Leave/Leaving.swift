@@ -93,8 +93,12 @@ package struct Leaving: Sendable {
     let cluster = await replica.cluster()
     try LeaveRules.requireOtherAPIServer(than: id, in: cluster, to: "leave")
     guard let member = cluster.node(id) else { return }
-    try await Handover(node, replica).require(
-      of: member, within: node.countdown(seconds: leave.timeoutSeconds / 2), report: report)
+    let time = node.countdown(seconds: leave.timeoutSeconds / 2)
+    do {
+      try await Handover(node, replica).require(of: member, within: time, report: report)
+    } catch let error as APIError where error.code == .noLeader {
+      throw LeaveMessages.noLeader(for: node.name)
+    }
   }
 
   // MARK: The request

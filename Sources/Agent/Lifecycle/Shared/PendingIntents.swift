@@ -68,15 +68,22 @@ package struct PendingIntents: Sendable {
   private func requireUndecided(_ kind: PendingIntent) throws {
     let command = kind.rawValue
     guard node.intents.has(kind) else {
-      // A join has no file while it checks the connection.
-      let joining = node.changes.joinDigest
-      if kind == .join, joining != nil, joining != node.file.joinedBy { return }
+      if isChecking(kind) { return }
       throw APIError("no \(command) waits on \(node.name): there is nothing to take back")
     }
     guard pendingDetails(kind) == nil else { return }
     throw APIError(
       "the cluster has already accepted the \(command) of \(node.name); to finish it, run muster "
         + command)
+  }
+
+  /// Returns whether a command is still making its checks, and so has no file yet.
+  private func isChecking(_ kind: PendingIntent) -> Bool {
+    switch kind {
+    case .join: node.changes.joinDigest.map { $0 != node.file.joinedBy } ?? false
+    case .leave:
+      node.changes.current == .leave && node.runningReplica?.memberDirectory.members.count ?? 0 > 1
+    }
   }
 
   // MARK: After a timeout, a failure or a restart

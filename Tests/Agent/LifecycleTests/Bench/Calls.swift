@@ -58,6 +58,7 @@ final class Calls: ServiceClock {
   func sleep(_ duration: Duration) async -> Bool {
     // As on a busy machine, short pauses take longer. That spares the runs most of their polling.
     elapsed.withLock { $0 += max(duration, .seconds(1.5)).nanoseconds }
+    await Task.yield()
     return !Task.isCancelled
   }
 
