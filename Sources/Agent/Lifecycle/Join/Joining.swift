@@ -22,23 +22,26 @@ package struct Joining: Sendable {
 
   /// Joins, or waits for the same join if it is in progress or over.
   package func join(_ typed: LocalJoin) async throws {
+    try await addingAdvice { try await carryOut(typed) }
+  }
+
+  /// Does the same for another command, which gives its own advice.
+  func carryOut(_ typed: LocalJoin) async throws {
     let connection = try JoinString(parsing: typed.connection)
     let join = try JoinRules.normalised(typed, ownName: node.name)
     let time = node.countdown(seconds: join.timeoutSeconds)
-    try await addingAdvice {
-      if node.file.joinedBy != connection.digest {
-        report(JoinMessages.contacting(connection))
-        try await waitForSameJoin(connection, within: time)
-      }
-      if hasJoined(by: connection) {
-        try await waitForRole(within: time)
-        try await waitForHooks()
-        return reportSuccess(of: join)
-      }
-      try node.changes.begin(.join(digest: join.dryRun ? nil : connection.digest))
-      defer { node.changes.end() }
-      try await askAndSwitch(join, connection, within: time)
+    if node.file.joinedBy != connection.digest {
+      report(JoinMessages.contacting(connection))
+      try await waitForSameJoin(connection, within: time)
     }
+    if hasJoined(by: connection) {
+      try await waitForRole(within: time)
+      try await waitForHooks()
+      return reportSuccess(of: join)
+    }
+    try node.changes.begin(.join(digest: join.dryRun ? nil : connection.digest))
+    defer { node.changes.end() }
+    try await askAndSwitch(join, connection, within: time)
   }
 
   private func askAndSwitch(_ join: LocalJoin, _ connection: JoinString, within time: Countdown)

@@ -34,7 +34,7 @@ package struct Rejoining: Sendable {
       connection: connection, worker: false, dryRun: false, replaces: nil, force: true,
       timeoutSeconds: request.timeoutSeconds)
     join.arbiter = isArbiter ? true : nil
-    do { try await Joining(node, report: report).join(join) } catch {
+    do { try await Joining(node, report: report).carryOut(join) } catch {
       throw RecoveryMessages.notJoined(error)
     }
   }

@@ -17,19 +17,19 @@ struct RolloutFollowing {
   private var introduced: Set<UInt64> = []
   /// What was said at each position.
   private var said: [UInt64: Set<String>] = [:]
-  private var lastNews: Duration
+  private var lastNews = Duration.zero
 
   init(_ node: any RolloutAccess, _ replica: any ReplicaAccess, report: @escaping ProgressHandler) {
     self.node = node
     self.replica = replica
     self.report = report
-    lastNews = node.clock.time
   }
 
   /// - Parameter isStopWanted: whether a pause or an abort is what the operator asked for.
   mutating func follow(isStopWanted: Bool) async throws {
     // Otherwise the previous rollout might be taken for this one.
     try await node.confirmedCluster(to: "follow the rollout, which goes on")
+    lastNews = node.clock.time
     while !Task.isCancelled, replica.isRunning {
       let index = replica.appliedIndex
       let (cluster, health) = await replica.observed()
