@@ -1,5 +1,6 @@
 import AgentAPI
 import Membership
+import NodeChanges
 import NodeFiles
 import Platform
 import Projections
