@@ -94,6 +94,8 @@ import Testing
     cluster.setup.volumes.apply(.placed(placement), at: 4)
     save(inRound: 2)
     #expect(shares() == [28, 0])
+    let in1970 = BackupTerms(for: ["a"], round: 9, in: cluster, at: Timestamp(milliseconds: 9))
+    #expect(in1970.dueShares(of: "a").count == 28)
     save(inRound: 5)
     #expect(shares() == [0, 0])
   }

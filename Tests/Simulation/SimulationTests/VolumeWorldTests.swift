@@ -19,6 +19,11 @@ import Testing
       ]))
   }
 
+  @Test("The seeds that have found faults pass", arguments: [940_078, 940_174] as [UInt64])
+  func knownSeed(_ seed: UInt64) {
+    #expect(VolumeWorld(seed: seed, duration: 900 * second).violation == nil)
+  }
+
   @Test("Each planted bug is found", arguments: VolumeWorld.Bug.allCases)
   func plantedBug(_ bug: VolumeWorld.Bug) {
     // Few seeds make a claim just while the cluster's backup fails.

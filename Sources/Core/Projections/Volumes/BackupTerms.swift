@@ -32,7 +32,9 @@ package struct BackupTerms: Codable, Sendable {
       checkedDays[data.name] = data.checked.map { Self.day(of: $0.milliseconds) }
     }
     // A restore may have met damage in a share that is not due for weeks, so all are read.
-    for name in setup.failedReads.keys where names.contains(name) { checkedDays[name] = 0 }
+    for name in setup.failedReads.keys where names.contains(name) {
+      checkedDays[name] = Self.day(of: time) - Int64(Self.shareCount)
+    }
     let ruleIndex = setup.settings[SettingTable.rows.backupRetention.name]?.index ?? 0
     isThinningDue = names.contains { name in
       checkedDays[name] != Self.day(of: time) || setup.savedRound(of: name) < ruleIndex
@@ -45,6 +47,8 @@ package struct BackupTerms: Codable, Sendable {
   /// Returns the shares of the days since a repository's last check, numbered from 1.
   package func dueShares(of name: String) -> [Int] {
     let today = Self.day(of: time)
+    // A failed read gives such a day under a clock that shows January 1970.
+    if let last = checkedDays[name], last < 0 { return Array(1...Self.shareCount) }
     let last = checkedDays[name].flatMap { (0...today).contains($0) ? $0 : nil } ?? today - 1
     let days = (last + 1..<today + 1).suffix(Self.shareCount)
     return days.map { Int($0) % Self.shareCount + 1 }

@@ -159,10 +159,12 @@ extension VolumeWorld {
       group = life.application.volumes
     }
     let paused = machine.folders
+    // The leader recognizes a group by its time, so the jobs of one tick differ in that.
+    let offset = Int64(machine.id.rawValue) * 100 + Int64(machine.jobs.count % 100)
+    let time = Timestamp(milliseconds: wallTime.milliseconds + offset)
     let targetIndex = cluster.setup.backupTargetIndex
     let saves = names.map { name -> Step in
-      var backup = StoredBackup(
-        "\(dice.next())", of: name, by: cluster.id.description, at: wallTime)
+      var backup = StoredBackup("\(dice.next())", of: name, by: cluster.id.description, at: time)
       backup.order = bug == .orderByClock ? nil : terms.order
       backup.kind = kind
       backup.companions = group.filter { $0 != name }
