@@ -112,7 +112,7 @@ struct VolumeRestorer: Keeper, FeatureOperation {
       var saved: [PersistentVolume] = []
       for volume in lost
       where try await search.backups(of: volume.fullName).contains(where: {
-        $0.belongs(to: cluster)
+        $0.belongs(to: cluster) && $0.damaged == nil
       }) { saved.append(volume) }
       // The others are lost, and status says so.
       guard !saved.isEmpty else { return }
