@@ -19,7 +19,7 @@ import Testing
       ]))
   }
 
-  @Test("The seeds that have found faults pass", arguments: [940_078, 940_174] as [UInt64])
+  @Test("The seeds that have failed once pass", arguments: [940_078, 940_174, 950_185] as [UInt64])
   func knownSeed(_ seed: UInt64) {
     #expect(VolumeWorld(seed: seed, duration: 900 * second).violation == nil)
   }

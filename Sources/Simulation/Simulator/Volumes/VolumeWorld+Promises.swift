@@ -68,9 +68,10 @@ extension VolumeWorld {
 
   /// Returns whether a volume's backup in a round may be whole without the log's knowledge: its
   /// round is open, the list shows it as running or failed, or the volume has left the rounds.
+  /// A round with two leaders may also end without the jobs that one of them began.
   private func isUnrecorded(_ round: UInt64, of volume: String) -> Bool {
     let unfinished = cluster.setup.lastRound?.unfinished[volume]?.round ?? 0
-    return round == cluster.setup.volumes.openRound?.index
+    return round == cluster.setup.volumes.openRound?.index || life.disturbedRounds.contains(round)
       || round <= max(unfinished, life.suspended[volume] ?? 0)
   }
 
