@@ -131,7 +131,7 @@ def test_reflinks(cluster: Cluster) -> None:
 
 @pytest.mark.shape(PAIR)
 def test_claim_life(cluster: Cluster) -> None:
-    """A claim moves between file systems, comes back as it was, and grows."""
+    """A claim moves between file systems, comes back as it was, grows, and turns its backups off."""
     server, worker = cluster.machines[0], cluster.worker
     mount_volumes(worker, "xfs")
     server.shell(f"muster kubectl cordon {worker.name}; muster kubectl create namespace notes")
@@ -155,6 +155,7 @@ def test_claim_life(cluster: Cluster) -> None:
         require(f"an ACL from ext4 is on XFS after: {command}", found == ACL)
     notes.write(server, "late")
     deleted_claim(cluster, server)
+    damage_without_backups(cluster, server)
 
 
 def apply_kept(server: Machine) -> None:
@@ -178,6 +179,17 @@ def deleted_claim(cluster: Cluster, server: Machine) -> None:
     server.shell(f"{delete}; {advice}")
     apply_kept(server)
     notes.require("the advice brings the retained folder back", server, "late")
+
+
+def damage_without_backups(cluster: Cluster, server: Machine) -> None:
+    cluster.type(server, "muster backup")
+    server.shell(f"{notes.KUBECTL} annotate pvc/data muster/backup=off")
+    wait_until("a round without the claim", lambda: "and 0 volumes" in server.shell("muster backup"))
+    lose_data(server, notes.CLAIM)
+    refused("the backup of an opted-out claim is unreadable", server, f"muster volume restore {notes.CLAIM}", "restic")
+    expect("muster checks it", server, "muster health", "after a failed restore", "lacked data", code=1)
+    expect("the backup is marked", server, f"muster volume list {notes.CLAIM}", "(damaged)")
+    expect("status does not promise it", server, "muster status", f"perhaps all of {notes.CLAIM}")
 
 
 @pytest.mark.shape(PAIR)

@@ -82,7 +82,9 @@ def require(server: Machine, number: int) -> None:
 
 def volumes(server: Machine, claim: str = "") -> dict[str, Object]:
     """Returns what `muster volume list` says, by claims."""
-    return {row["claim"]: row for row in json.loads(server.shell(f"muster volume list {claim} -o json"))["volumes"]}
+    rows = json.loads(server.shell(f"muster volume list {claim} -o json"))["volumes"]
+    # A retained volume keeps the name of its claim, which another volume may have by now.
+    return {row["claim"]: row for row in sorted(rows, key=lambda row: row["state"] != "released")}
 
 
 def folder(server: Machine, claim: str) -> tuple[Machine, str]:
