@@ -13,6 +13,11 @@ CLAIMS = " ".join(bank.POSTGRES)
 # Four of these rows fill a page of 8 KiB.
 ROWS_PER_MEGABYTE = 4 * 1_000_000 // 8192
 ROW = "abcdefghij" * 190
+# An account takes about 1 kB.
+ACCOUNTS_PER_MEGABYTE = 1000
+# The seconds of a pause that muster uses for the copy.
+LONGEST_PAUSE = 9.5
+DELETE = "muster kubectl delete statefulset/postgres pvc/data-postgres-0 pvc/wal-postgres-0"
 
 
 def ask(server: Machine, statements: str) -> str:
@@ -23,9 +28,10 @@ def wait_for_transfers(server: Machine) -> None:
     wait_until("PostgreSQL", lambda: server.shell("muster kubectl exec postgres-0 -- ls /tmp/ready"), 600, 1)
 
 
-def deploy(server: Machine) -> None:
-    """The bank's PostgreSQL with accounts of 100 MB. It has few buffers, so their file changes all the time."""
+def deploy(server: Machine, megabytes: int = 100) -> None:
+    """The bank's PostgreSQL with accounts of that size. It has few buffers, so their files change all the time."""
     text = bank.MANIFEST.read_text().partition("\n---\n")[0].replace("repeat('x', 200)", "repeat('x', 950)")
+    text = text.replace("100000)", f"{megabytes * ACCOUNTS_PER_MEGABYTE})")
     small = "-c max_wal_size=32MB -c min_wal_size=32MB"
     bank.add_bank_image()
     server.shell("muster kubectl apply -f -", stdin=text.replace(small, "-c wal_level=minimal -c max_wal_senders=0"))
@@ -108,4 +114,12 @@ def measure(server: Machine, worker: Machine, rounds: int) -> None:
     run(*server.enter(), "sh", "-ec", f"muster volume restore {CLAIMS}", limit=3600)
     require_sum(server)
     print("it has the right sum after that move, and after a restore", flush=True)
-    server.shell("muster kubectl delete statefulset/postgres pvc/data-postgres-0 pvc/wal-postgres-0")
+    server.shell(DELETE)
+
+
+def measure_busy(server: Machine, megabytes: int, rounds: int) -> None:
+    """Transfers touch every file of the accounts, so a pause on ext4 has to read all of them."""
+    deploy(server, megabytes)
+    pause = pauses(server, f"PostgreSQL with {megabytes} MB of busy tables", rounds)
+    print(f"at that rate, a pause is too short from {megabytes / 1000 * LONGEST_PAUSE / pause:.1f} GB on", flush=True)
+    server.shell(DELETE)
