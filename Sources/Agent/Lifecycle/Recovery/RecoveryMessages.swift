@@ -19,9 +19,8 @@ enum RecoveryMessages {
 
   static func ruledOut(_ reason: String) -> APIError {
     APIError(
-      "cannot recover, and nothing was changed: \(reason)\nnext: once that has changed, look again: "
-        + "muster recover",
-      .dangerous)
+      "cannot recover, and nothing was changed: \(reason)\n"
+        + "next: once that has changed, look again: muster recover", .dangerous)
   }
 
   static func noPromise(from member: Member, _ error: any Error) -> APIError {
