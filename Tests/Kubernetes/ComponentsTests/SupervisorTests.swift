@@ -130,7 +130,8 @@ struct SupervisorTests {
       await bench.supervisor.end()
       bench.machine.listsProcesses.replace(by: false)
       try await bench.begin()
-      try await bench.clock.pass(seconds: 10)
+      // After ten seconds without an agent, kube-proxy would be restarted on purpose.
+      try await bench.clock.pass(seconds: 3)
       let problem = "it is not known which components run: cannot read /proc"
       #expect(await bench.supervisor.answer.problem == problem)
       #expect(await failure { try await bench.change(.stop) } == problem)
