@@ -60,6 +60,10 @@ extension ProgramInTrouble {
         #expect(try await nodes[1].stop() == 0)
         nodes[0].kill()
         try FileManager.default.removeItem(atPath: nodes[1].data + "/log/datastore")
+        // If n3 still led, n2 would fetch the objects from it.
+        try await eventually("the datastore of n3 has no leader") {
+          try await nodes[2].run("datastore", "status").out.contains("without a leader")
+        }
         try await nodes[1].start()
         try await nodes[1].waitForPlan(3, "Next, on n3:\n  muster recover\n")
         let plan = try await nodes[2].waitForPlan(3, "cannot elect one without n1")
