@@ -31,13 +31,13 @@ enum RolloutMessages {
 
   static func refused(by member: Member, _ error: APIError, isAway: Bool) -> APIError {
     let reason = "nothing was changed, because of \(member.name): \(error.error)"
-    let advice =
+    let message =
       switch (isAway, member.isControlPlane) {
-      case (true, true): ". Start or remove it, and repeat the command"
-      case (true, false): ". To leave it out, add --force"
-      case (false, _): error.exitCode == .failed ? adviceToRepeat : ""
+      case (true, true): "\(reason). Start or remove it, and repeat the command"
+      case (true, false): "\(reason). To leave it out, add --force"
+      case (false, _): error.exitCode == .failed ? advisingRepetition(reason) : reason
       }
-    return APIError(reason + advice, error.exitCode)
+    return APIError(message, error.exitCode)
   }
 
   static func releasesDiffer(_ releases: [String: String]) -> APIError {

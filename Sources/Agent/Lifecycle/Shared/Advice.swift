@@ -1,7 +1,11 @@
 import AgentAPI
 import Membership
 
-let adviceToRepeat = "\nnext: remove that cause or wait, and repeat the command"
+/// Returns a message with the advice to repeat the command, unless it has a next step of its own.
+func advisingRepetition(_ message: String) -> String {
+  guard !message.contains("\nnext: ") else { return message }
+  return message + "\nnext: remove that cause or wait, and repeat the command"
+}
 
 /// Runs an act. Its own messages say what to type next. A failure of the machine or of a connection
 /// does not, and gets that advice here.
@@ -11,7 +15,7 @@ func addingAdvice<Value>(to act: () async throws -> Value) async throws -> Value
   } catch  where !(error is APIError || error is Refusal || error is CancellationError) {
     var described = APIError(describing: error)
     guard described.exitCode == .failed || described.exitCode.mayPass else { throw error }
-    described.error += adviceToRepeat
+    described.error = advisingRepetition(described.error)
     throw described
   }
 }
