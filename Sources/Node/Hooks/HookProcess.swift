@@ -97,7 +97,7 @@ struct HookChild: Codable, Equatable, Sendable {
     self.start = start
   }
 
-  /// False also if that is not known: its id may be that of another process by now.
+  /// Returns false if that is not known, since another process may have its id.
   private var isRunning: Bool { (try? ProcFiles.startTime(of: pid)) == start }
 
   /// Ends the process and its group if it still runs, so that no hook runs twice at a time.

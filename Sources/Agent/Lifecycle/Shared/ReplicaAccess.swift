@@ -20,7 +20,7 @@ package protocol ReplicaAccess: Sendable {
   func observed() async -> (cluster: Cluster, health: ObservedHealth)
   /// Returns whether the leader confirmed in time that the applied state is current.
   func confirm(within limit: Duration) async -> Bool
-  /// Waits until an event after this index is applied, but no longer than the timeout.
+  /// Returns once an event after this index is applied, or at the timeout.
   func waitForEvent(after index: UInt64, timeout: Duration) async
   /// Returns why the leader would refuse a request now; nil if it would accept it.
   func expectedRefusal(of request: Request) async -> APIError?

@@ -88,7 +88,8 @@ extension ActingAgent: RecoveryAccess {
     var state = before == 0 ? Cluster() : try history.state(at: before)
     var events: [Holdings.HeldEvent] = []
     try history.source.forEach(from: before + 1, through: history.head) { entry, hash in
-      let (recorded, earlier) = (try EventHistory.event(entry), state)
+      let recorded = try EventHistory.event(entry)
+      let earlier = state
       try EventHistory.apply(recorded, to: &state)
       let effect = recorded.effect(from: earlier, to: state)
       events.append(

@@ -10,6 +10,7 @@ extension ActingAgent: RoleAccess {
   func roleAnswer() -> RoleAnswer {
     let endpoints = settings.endpoints(for: .controlPlane)
     guard let datastore = endpoints.datastore, let apiserver = endpoints.apiserver else {
+      // `endpoints(for:)` always fills in both for this role, so no input leads here.
       preconditionFailure("a control-plane node has both")
     }
     return RoleAnswer(
