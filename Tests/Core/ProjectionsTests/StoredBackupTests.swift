@@ -55,6 +55,8 @@ import Testing
     #expect(BackupChoice.together(among: all, upTo: nil).mapValues(\.id) == ["a": "2", "b": "2"])
     all["a"]?[1].damaged = hour(4)
     #expect(BackupChoice.together(among: all, upTo: nil).mapValues(\.id) == ["a": "1", "b": "1"])
+    for place in 0..<2 { all["b"]?[place].damaged = hour(4) }
+    #expect(BackupChoice.together(among: all, upTo: nil).mapValues(\.id) == ["a": "3"])
     all["b"] = nil
     #expect(BackupChoice.together(among: all, upTo: nil)["a"]?.id == "3")
   }

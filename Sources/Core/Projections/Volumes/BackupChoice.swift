@@ -3,7 +3,8 @@ package import Membership
 /// Says which backups a restore takes.
 package enum BackupChoice {
   /// Chooses the newest whole backup of each claim up to a time. It passes over a backup only if
-  /// another claim was to be saved in the same moment, and has nothing but older backups.
+  /// another claim was to be saved in the same moment, and has nothing but older backups. A claim
+  /// without any whole backup holds no other back.
   /// - Parameters:
   ///   - all: the backups of the claims that are restored together, the newest first.
   ///   - optedOut: the volumes that get no backups. Release 0.5.0 names them as companions too.
@@ -12,7 +13,7 @@ package enum BackupChoice {
     among all: [String: [StoredBackup]], upTo latest: Timestamp?, optedOut: Set<String> = []
   ) -> [String: StoredBackup] {
     var owners: [String: Set<String>] = [:]
-    for (claim, backups) in all {
+    for (claim, backups) in all where backups.contains(where: { $0.damaged == nil }) {
       for volume in Set(backups.map(\.volume)).subtracting(optedOut) {
         owners[volume, default: []].insert(claim)
       }
