@@ -89,11 +89,14 @@ let layers: [Target] = [
   library("Sources/Core/KubernetesObjects", ["PlainText", "HashTreeCollections"]),
   // What NetworkPolicies allow each pod, as addresses and ports. Never knows a firewall.
   library("Sources/Core/NetworkPolicies", ["KubernetesObjects", "Membership"]),
+  // What a running Traefik says in its API and in its log. Never knows an Ingress's content.
+  library("Sources/Core/TraefikReports", ["PlainText"]),
   // What Kubernetes should have, given the log, and when a change is retried. Never knows a client.
   library(
     "Sources/Core/Controllers",
     [
       "KubernetesObjects", "Membership", "NetworkPolicies", "Projections", "Replication",
+      "TraefikReports",
     ]),
   // Histograms, and pages for Prometheus. Never knows what is measured.
   library("Sources/Core/Monitoring"),
@@ -289,11 +292,11 @@ let layers: [Target] = [
       "Projections", "Volumes", "Logging", "NIOCore",
     ]),
   library(
-    "Sources/Agent/CertificateFeature",
+    "Sources/Agent/SiteFeature",
     [
       "AgentAPI", "Certificates", "Controllers", "EventHistory", "KubernetesClient",
-      "KubernetesObjects",
-      "Membership", "NodeFiles", "NodeKit", "NodeOptions", "Platform", "Projections", "YAML",
+      "KubernetesObjects", "Membership", "NodeFiles", "NodeKit", "NodeOptions", "Platform",
+      "Projections", "TraefikReports", "YAML",
       "Crypto", "Logging",
     ]),
   library(
@@ -337,7 +340,7 @@ let layers: [Target] = [
   library(
     "Sources/Agent/NodeCommands",
     [
-      "AgentAPI", "CertificateFeature", "Certificates", "Components", "ControllerLoop",
+      "AgentAPI", "SiteFeature", "Certificates", "Components", "ControllerLoop",
       "Controllers", "DatastoreNode", "Distribution", "EventLog", "EventHistory", "Hooks",
       "KubernetesClient", "KubernetesObjects", "Lifecycle", "Membership", "MicroK8s", "Monitoring",
       "NodeChanges", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "Platform", "PodNetwork",
@@ -361,7 +364,7 @@ let layers: [Target] = [
   library(
     "Sources/Agent/NodeServices",
     [
-      "AgentAPI", "CertificateFeature", "Certificates", "Components", "ControllerLoop",
+      "AgentAPI", "SiteFeature", "Certificates", "Components", "ControllerLoop",
       "Controllers", "Datastore", "Distribution", "EtcdAPI", "ObjectHistoryFeature", "Hooks",
       "KubernetesClient", "KubernetesObjects", "Lifecycle", "Membership", "NetworkFeature",
       "NodeCommands",
@@ -462,7 +465,8 @@ let laws: [Target] = [
     "Tests/Core/ControllersTests",
     [
       "ControllerLoop", "Controllers", "FakeKubernetes", "KubernetesClient", "KubernetesObjects",
-      "Membership", "NetworkPolicies", "Platform", "Projections", "Raft", "Replication", "Logging",
+      "Membership", "NetworkPolicies", "Platform", "Projections", "Raft", "Replication",
+      "TraefikReports", "Logging",
     ]),
   tests(
     "Tests/Core/MembershipTests", ["Membership", "Raft"], exclude: ["RolePolicyOracleTests.swift"]),
@@ -536,7 +540,7 @@ let laws: [Target] = [
   tests(
     "Tests/Agent/AgentTests",
     [
-      "AgentAPI", "AgentServer", "CertificateFeature", "Certificates", "Components", "Controllers",
+      "AgentAPI", "AgentServer", "SiteFeature", "Certificates", "Components", "Controllers",
       "Datastore", "Distribution", "EventLog", "FakeKubernetes", "EventHistory",
       "ObjectHistoryFeature",
       "Hooks", "KubernetesClient", "KubernetesObjects", "Membership", "NetworkFeature",

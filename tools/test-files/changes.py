@@ -27,7 +27,7 @@ RULES = [
     (r"tools/release-steps/", r".*/test_release_trial\.py::.*"),
     (f"tools/lab/|{SCENES}", ALL_SCENES),
     (r"tools/package", f"{ALL_SCENES}|package"),
-    (r"tools/build-release", r".*::test_package_upgrade|upgrades/.*"),
+    (r"tools/build-release", r".*::test_(package|site)_upgrade|upgrades/.*"),
     (r"tools/demo", r"demo.*"),
     (r"tools/optimised-tests/", r"simulation"),
     (r"Tests/Integration/", PROGRAM_SUITES),
@@ -35,7 +35,7 @@ RULES = [
     (r"Tests/(Network/EtcdTestClient|Platform/TestProcess|Storage/CrashTests/Shim)/", f"unit|{PROGRAM_SUITES}"),
     (r"Tests/Core/MembershipTests/|Tests/Simulation/", r"unit|simulation"),
     (r"Tests/", r"unit"),
-    (r"Fixtures/releases/", f"unit|{PROGRAM_SUITES}|.*::test_package_upgrade"),
+    (r"Fixtures/releases/", f"unit|{PROGRAM_SUITES}|.*::test_(package|site)_upgrade"),
     (r"Fixtures/|Sources/Simulation/|Sources/Programs/muster-sim/", NO_SCENE),
     (r"Sources/(?!Core/)", r"(?!simulation).*"),
 ]

@@ -1,5 +1,4 @@
 import AgentAPI
-import CertificateFeature
 import ControllerLoop
 import Controllers
 import Distribution
@@ -10,6 +9,7 @@ import NodeKit
 import NodeRuntime
 import Platform
 import Projections
+import SiteFeature
 
 /// Checks that an add-on can be turned on, and waits until it works.
 struct Enabling: NodeOperation {

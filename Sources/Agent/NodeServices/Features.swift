@@ -1,7 +1,7 @@
-import CertificateFeature
 import NetworkFeature
 package import NodeKit
 import ObjectHistoryFeature
+import SiteFeature
 import SoftwareFeature
 import StorageFeature
 
@@ -9,7 +9,7 @@ extension NodeAccess {
   /// Creates all features of an agent.
   package func makeFeatures() -> [any AgentFeature] {
     [
-      Networking(self), Software(self), Storage(self), SiteCertificates(self),
+      Networking(self), Software(self), Storage(self), Sites(self),
       ObjectHistory(self, volumes: VolumeCalls(self).perform),
     ]
   }

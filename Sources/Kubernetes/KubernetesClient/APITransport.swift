@@ -46,7 +46,8 @@ package struct ObjectRequest: Sendable {
   package var path: String {
     let root = kind.apiVersion.contains("/") ? "/apis/" : "/api/"
     let scope = namespace.isEmpty ? [] : ["namespaces", namespace]
-    let parts = (scope + [kind.resource, name, subresource]).filter { !$0.isEmpty }
+    let below = subresource.split(separator: "/").map(String.init)
+    let parts = (scope + [kind.resource, name] + below).filter { !$0.isEmpty }
     return root + kind.apiVersion + parts.map { "/" + percentEncoded($0) }.joined()
   }
 

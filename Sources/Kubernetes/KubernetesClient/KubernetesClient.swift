@@ -36,6 +36,16 @@ package struct KubernetesClient: Sendable {
     }
   }
 
+  /// Returns a subresource of a pod as it is, like `log` or `proxy/PATH`.
+  package func read(
+    _ subresource: String, ofPod name: String, in namespace: String, parameters: [String: String]
+  ) async throws -> [UInt8] {
+    var request = ObjectRequest(kind: Pod.kind, namespace: namespace, name: name)
+    request.subresource = subresource
+    request.parameters = parameters
+    return try await transport.send(request)
+  }
+
   /// Returns the objects that match a query. A list across namespaces leaves out what cannot be
   /// read, so that one namespace stops no command for the others.
   package func list<Object>(_ query: ObjectQuery<Object>) async throws -> [Object] {

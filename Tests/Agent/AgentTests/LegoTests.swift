@@ -1,8 +1,8 @@
 import Platform
 import Testing
 
-@testable import CertificateFeature
 @testable import Controllers
+@testable import SiteFeature
 
 @Suite struct LegoTests {
   /// What lego 4.35.2 prints before it sleeps, after an answer with 429 and Retry-After.

@@ -22,10 +22,10 @@ extension Ingress {
 }
 
 extension Ingress {
-  fileprivate var priority: Int? { self[router: "priority"].flatMap { Int($0) } }
+  var priority: Int? { self[router: "priority"].flatMap { Int($0) } }
 
   /// Returns it with the class `nginx`, and with annotations for that.
-  fileprivate func forNginx(_ annotations: [String: String] = [:]) -> Ingress {
+  func forNginx(_ annotations: [String: String] = [:]) -> Ingress {
     var ingress = self
     ingress.spec.ingressClassName = "nginx"
     for (key, value) in annotations { ingress.metadata.annotations[Self.nginxPrefix + key] = value }
@@ -52,7 +52,7 @@ extension ControllerBench {
     try api.put(Service(named: "web", in: "shop"), with: #"{"spec": {"ports": [{"port": 80}]}}"#)
   }
 
-  fileprivate func ownRoutes(_ kind: String) throws -> [Ingress] {
+  func ownRoutes(_ kind: String) throws -> [Ingress] {
     try api.objects(Ingress.all).filter { $0.metadata.name.hasPrefix("muster-\(kind)") }
   }
 }
@@ -216,7 +216,7 @@ extension ControllerCase {
   }
 
   @Test(
-    "An Ingress that Traefik drops is named, and its requests reach no other rule",
+    "The requests of an Ingress that Traefik drops reach no other rule",
     arguments: [
       ("nginx", ["server-snippet": "deny all;"]),
       ("traefik", ["router.middlewares": "shop-auth@kubernetescrd"]),
@@ -227,14 +227,11 @@ extension ControllerCase {
     #expect(try bench.ownRoutes("guard").isEmpty)
     try bench.api.put(Ingress("shop", hosts: ["shop.example"]))
     try await bench.wait(for: "the denial") { try bench.ownRoutes("guard").count == 1 }
-    try await bench.wait(for: "the alert") {
-      bench.alerts.contains { $0.contains("shop/vault is not served") }
-    }
   }
 
   @Test(
     "What the standard provider passes over is named",
-    arguments: ["rewrite-target", "router.entrypoints", "router.tls.certresolver"])
+    arguments: ["rewrite-target", "router.tls.certresolver"])
   func ignored(annotation: String) async throws {
     let bench = try await bench(with: [annotation: "other"], in: "public", on: "own.example")
     try await bench.wait(for: "the alert") { bench.alerts.contains { $0.contains("shop/vault") } }

@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 from applications import ADDRESS, PROGRAMS, add_traefik
-from cluster import SERVERS, SINGLE, Cluster, Object
+from cluster import SERVERS, SINGLE, Cluster
 from machines import DESK, LAB, ROOT, Machine, run, write
 from support.checks import expect, refused, require
+from support.ingresses import CREATE, DAEMON_SET, KINDS, NGINX, add_definitions, get
 from support.nodes import OWN_OBJECTS
 from support.reader import follow
 
@@ -36,18 +37,10 @@ spec:
 # Answers a request with its headers.
 ECHO = r'while read -r line && [ ${#line} -gt 1 ]; do all="$all $line"; done; printf "HTTP/1.0 200 OK\r\n\r\n$all"'
 desk = Machine("desk")
-NGINX = "--annotation nginx.ingress.kubernetes.io"
 PASSWORD = f"{NGINX}/auth-type=basic {NGINX}/auth-secret=users"
-CREATE = "muster kubectl create ingress"
-DAEMON_SET = "muster kubectl -n kube-system get daemonset muster-ingress -o json"
 # Answers with the size of the request's body.
 COUNT = r"""n=0; while read -r l && [ ${#l} -gt 1 ]; do case $l in Content-Length:*) n=${l//[^0-9]/};; esac; done
     got=`/busybox head -c $n | /busybox wc -c`; printf "HTTP/1.0 200 OK\r\n\r\ngot $got" """
-KINDS = {
-    "traefik.io": "Middleware MiddlewareTCP IngressRoute IngressRouteTCP IngressRouteUDP TraefikService TLSOption "
-    "TLSStore ServersTransport ServersTransportTCP",
-    "gateway.networking.k8s.io": "GatewayClass Gateway HTTPRoute GRPCRoute TLSRoute ReferenceGrant BackendTLSPolicy",
-}
 
 
 @pytest.mark.shape(SERVERS)
@@ -103,30 +96,9 @@ def test_ingress_failover(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
-def get(address: str, options: str = "") -> str:
-    return f"curl --silent --max-time 5 --write-out ' =%{{http_code}}' --connect-to ::10.0.0.1: {options} {address}"
-
-
-def definition(kind: str, group: str) -> Object:
-    """Stands in for a published definition. It has no schema, and so no defaults."""
-    plural = kind.lower().replace("policy", "policie").replace("class", "classe") + "s"
-    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
-    versions = [
-        {"name": name, "served": True, "storage": name != "v1beta1", "schema": schema, "subresources": {"status": {}}}
-        for name in (["v1alpha1"] if group == "traefik.io" else ["v1", "v1beta1"])
-    ]
-    scope = "Cluster" if kind == "GatewayClass" else "Namespaced"
-    return {
-        "apiVersion": "apiextensions.k8s.io/v1",
-        "kind": "CustomResourceDefinition",
-        "metadata": {"name": f"{plural}.{group}", "annotations": {"api-approved.kubernetes.io": "unapproved"}},
-        "spec": {"group": group, "scope": scope, "names": {"kind": kind, "plural": plural}, "versions": versions},
-    }
-
-
 def check_protection(server: Machine) -> None:
     expect("an Ingress whose password has no effect is closed", desk, get("vault.example"), "=403")
-    expect("status names it", server, "muster status", "default/vault gets a rule that denies", "auth-type")
+    expect("status names it", server, "muster status", "default/vault answers with 403", "auth-type")
     expect("so does an Event", server, "muster kubectl describe ingress vault", "NotServedAsWritten", "auth-type")
     refused("a new one is refused", server, f"{CREATE} new --rule '/x=web:80' {PASSWORD}", "ingressClassName: nginx")
     alerts = json.loads(server.shell("muster status -o json"))["alerts"]
@@ -185,12 +157,11 @@ def test_ingress_providers(cluster: Cluster) -> None:
     add_traefik()
     cluster.type(server, "muster enable ingress")
     server.shell("muster kubectl -n kube-system set env daemonset/muster-ingress TZ=Europe/Oslo")
-    items = [definition(kind, group) for group, kinds in KINDS.items() for kind in kinds.split()]
-    text = json.dumps({"apiVersion": "v1", "kind": "List", "items": items})
     if "DEFINITIONS" in os.environ:
-        text = Path(os.environ["DEFINITIONS"]).read_text()
-    server.shell("muster kubectl apply --server-side -f -", text)
-    server.shell("muster kubectl wait --for condition=Established crd --all")
+        server.shell("muster kubectl apply --server-side -f -", Path(os.environ["DEFINITIONS"]).read_text())
+        server.shell("muster kubectl wait --for condition=Established crd --all")
+    else:
+        add_definitions(server, *KINDS)
     follow("Ingress", "How do I use Traefik's middlewares?")
     follow("Ingress", "How do I use Gateway API?")
     cluster.type(server, "muster set traefik.log.level=INFO")
@@ -209,12 +180,14 @@ def test_ingress_laws(cluster: Cluster) -> None:
     """muster's routes harm no site and leave no hole, for generated Ingresses. SITE_SEEDS may name other seeds."""
     server = cluster.machines[0]
     add_traefik()
-    items = [definition(kind, "traefik.io") for kind in KINDS["traefik.io"].split()]
-    server.shell("muster kubectl apply -f -", json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
+    add_definitions(server, "traefik.io")
     server.shell(f"{CREATE} first --class nginx --rule 'first.example/*=web:80'")
     cluster.type(server, "muster set ingress=on traefik.providers.providersthrottleduration=100ms")
     expect("Traefik has all providers", server, DAEMON_SET, "kubernetescrd", "kubernetesingressnginx")
     server.shell("muster kubectl -n kube-system rollout status daemonset muster-ingress --timeout 3m")
+    server.shell(f"{CREATE} office --class nginx --rule 'office.invalid/*=web:80' {NGINX}/allowlist-source-range=none")
+    expect("status has Traefik's words", server, "muster status", "default/office is not served. Traefik says:")
+    server.shell("muster kubectl delete ingress office")
     write(kubeconfig := desk.folder / "sites.json", server.shell("muster kubectl config view --raw --flatten -o json"))
     kubeconfig.write_text(kubeconfig.read_text().replace("127.0.0.1", server.address))
     seeds = os.environ.get("SITE_SEEDS", "1 2 3 4 5 6 7 8").split()

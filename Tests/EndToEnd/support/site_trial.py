@@ -135,7 +135,7 @@ def create_fixtures(api: API, address: str) -> None:
 def start_plain_traefik(api: API, program: str, kubeconfig: str) -> subprocess.Popen[bytes]:
     """It has the arguments of muster's, but sees only the generated Ingresses, and writes no status."""
     pods = api.call("GET", "/apis/apps/v1/namespaces/kube-system/daemonsets/muster-ingress")["spec"]["template"]
-    own = re.compile(r"\.address=|publish|providers\.file")
+    own = re.compile(r"\.address=|publish|providers\.file|--api\.")
     arguments = [word for word in pods["spec"]["containers"][0]["args"] if not own.search(word)]
     ports = {"web": PLAIN_PORTS[0], "websecure": PLAIN_PORTS[1], "ping": PLAIN_API + 1, "traefik": PLAIN_API}
     arguments += [f"--entrypoints.{name}.address=127.0.0.1:{port}" for name, port in ports.items()]

@@ -8,6 +8,8 @@ struct AddOnPods {
   let hasReady: Bool
   /// Whether a pod with the present template is ready.
   let hasCurrent: Bool
+  /// The pods with that template that are ready.
+  let ready: [Manifest<Kinds.Pod>]
   /// Why such a pod does not run; nil unless one has failed.
   let failure: String?
 
@@ -33,6 +35,10 @@ struct AddOnPods {
           == sets.first { _ in true }?.metadata.annotations[
             "deprecated.daemonset.template.generation"]
       }
+    ready = pods.filter { pod in
+      !pod.metadata.isEnding && (isSettled || Self.command(of: pod.body) == wanted)
+        && pod.body["status"]["containerStatuses"].elements.contains { $0["ready"] == true }
+    }
     hasCurrent = states.contains { $0["ready"] == true } || isWritten && hasReady && isSettled
     failure = states.first { Self.failures.contains($0["state"]["waiting"]["reason"].text) }.map {
       state in

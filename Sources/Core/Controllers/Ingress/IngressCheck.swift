@@ -1,7 +1,7 @@
 import KubernetesObjects
 import Membership
 
-/// Finds out why an Ingress is not served as it is written.
+/// Finds the faults of an Ingress about which Traefik says nothing.
 struct IngressCheck {
   let ingress: Ingress
   let providers: IngressProviders
@@ -38,14 +38,10 @@ struct IngressCheck {
       fix: "if that controller is gone: \(pass.kubectl) delete ingressclass nginx")
   }
 
-  /// Returns why Traefik leaves out the Ingress, or one of its paths.
-  func lackOfRoute(_ provider: IngressProviders.Provider, _ pass: inout ControllerPass)
+  /// Returns why a path leads to no pods. The provider for nginx makes a route for it all the same.
+  func lackOfBackend(_ provider: IngressProviders.Provider, _ pass: inout ControllerPass)
     -> IngressProblem?
   {
-    if provider == .standard, let problem = missingMiddleware(&pass) ?? ignoredField(pass) {
-      return problem
-    }
-    if provider == .nginx, let problem = ignoredByNginx(pass) { return problem }
     guard let services = pass.list(Service.all) else { return nil }
     let edit = pass.command("edit", ingress)
     for backend in ingress.spec.rules.flatMap(\.paths).map(\.backend)
@@ -92,46 +88,15 @@ struct IngressCheck {
     }
   }
 
-  private func ignoredByNginx(_ pass: ControllerPass) -> IngressProblem? {
-    let paths = ingress.spec.rules.flatMap(\.paths).map(\.path)
-    if let path = paths.first(where: { path in
-      IngressGuard.lookarounds.contains { path.contains($0) }
-    }) {
-      return unserved(
-        "Traefik knows no lookahead or lookbehind, as in \(quoted(path))",
-        fix: "give the exception a rule of its own: \(pass.command("edit", ingress))")
-    }
+  /// Returns what works on other clusters, and what a provider passes over in silence.
+  func ignoredField(of provider: IngressProviders.Provider, _ pass: ControllerPass)
+    -> IngressProblem?
+  {
+    if provider == .standard { return ignoredByStandard(pass) }
     guard ingress.isOn(nginx: "enable-modsecurity") else { return nil }
     return IngressProblem(
       of: ingress, "is served without ModSecurity, which Traefik lacks",
       fix: "\(pass.command("annotate", ingress)) \(Ingress.nginxPrefix)enable-modsecurity-")
-  }
-
-  private func missingMiddleware(_ pass: inout ControllerPass) -> IngressProblem? {
-    let named = (ingress[router: "middlewares"].map(TypedValue.items) ?? []).filter { !$0.isEmpty }
-    guard let missing = named.first(where: { !exists($0, &pass) }) else { return nil }
-    let fix =
-      providers.hasMiddlewares
-      ? "name it as NAMESPACE-NAME@kubernetescrd. See: \(pass.kubectl) get middlewares -A"
-      : "\(pass.kubectl) apply -f \(IngressProviders.middlewareDefinitions)"
-    return unserved("there is no middleware \(quoted(missing))", fix: fix)
-  }
-
-  private func exists(_ middleware: String, _ pass: inout ControllerPass) -> Bool {
-    guard !middleware.hasSuffix("@file") else {
-      // The operator may have added files to that ConfigMap.
-      let maps = pass.list(
-        ConfigMap.named(IngressController.objectName, in: AddOnObjects.namespace))
-      let name = middleware.prefix { $0 != "@" }
-      let files = maps?.map(\.data.values) ?? []
-      return files.joined().contains { $0.contains("\(name):") || $0.contains(".\(name).") }
-    }
-    guard providers.hasMiddlewares, let all = pass.list(Manifest<Kinds.Middleware>.all) else {
-      return false
-    }
-    // Traefik's options choose what stands between the namespace and the name.
-    func words(_ name: String) -> [Substring] { name.split { "/.-_".contains($0) } }
-    return all.names.contains { words($0 + "@kubernetescrd") == words(middleware) }
   }
 
   /// Returns nil if Traefik's flag has that value already.
@@ -141,21 +106,13 @@ struct IngressCheck {
       ? nil : "muster set \(SettingKey.traefik)\(flag)=\(value)"
   }
 
-  /// Returns what works on other clusters, and what the standard provider passes over.
-  private func ignoredField(_ pass: ControllerPass) -> IngressProblem? {
+  private func ignoredByStandard(_ pass: ControllerPass) -> IngressProblem? {
     func ignored(_ field: String, fix: String) -> IngressProblem {
       IngressProblem(of: ingress, "is served without its \(field)", fix: fix)
     }
-    func hasFlag(_ prefix: String) -> Bool {
-      TraefikPod.chosenFlags(in: pass.cluster.setup).keys.contains {
-        $0.hasPrefix(prefix.lowercased())
-      }
-    }
     let edit = pass.command("edit", ingress)
-    if !ingress.entryPoints.contains(where: {
-      Ingress.usualEntryPoints.contains($0) || hasFlag("entrypoints.\($0).")
-    }) {
-      return unserved("Traefik has none of its entry points", fix: "name web or websecure: \(edit)")
+    let hasResolver = TraefikPod.chosenFlags(in: pass.cluster.setup).keys.contains {
+      $0.hasPrefix("certificatesresolvers.")
     }
     let routing = ["rewrite-target", "use-regex", "backend-protocol", "ssl-passthrough"]
     if let name = routing.first(where: { ![nil, "false", "HTTP"].contains(ingress[nginx: $0]) }) {
@@ -163,7 +120,7 @@ struct IngressCheck {
         "annotation \(Ingress.nginxPrefix + name)",
         fix: changeOfClass(to: IngressProviders.nginxClass, pass))
     }
-    if ingress[router: "tls.certresolver"] != nil, !hasFlag("certificatesresolvers."),
+    if ingress[router: "tls.certresolver"] != nil, !hasResolver,
       ingress.spec.tls.allSatisfy(\.secretName.isEmpty)
     {
       return ignored("certresolver", fix: "set acme.email, and give its tls a secretName: \(edit)")

@@ -43,8 +43,11 @@ package struct IngressController: Controller {
       return condition.note(nil, &pass)
     }
     providers.keepObjects(objects, &pass)
-    OwnRoutes.keepObjects(objects.only(if: providers.isCurrent), &pass)
-    let pod = TraefikPod(cluster: pass.cluster, providers: providers, objects: objects)
+    let api = providers.hasAPI ? TraefikAPI(&pass) : nil
+    // Pods that began without it would be replaced a moment later.
+    if providers.hasAPI, api == nil { return condition.note(nil, &pass) }
+    OwnRoutes.keepObjects(objects.only(if: providers.isCurrent), api: api, &pass)
+    let pod = TraefikPod(cluster: pass.cluster, providers: providers, objects: objects, api: api)
     let existing = sets.first { _ in true }?.body ?? .null
     let placement = Self.placement(in: pass.cluster.setup, replacing: existing)
     let fields = pod.daemonSet(placement, replacing: existing)
@@ -83,8 +86,7 @@ package struct IngressController: Controller {
   )
     -> AddOnCondition.Finding?
   {
-    let query = Manifest<Kinds.Service>.named(objects.name, in: AddOnObjects.namespace)
-    guard let services = pass.list(query) else { return nil }
+    guard let given = Self.givenAddresses(&pass) else { return nil }
     let chosen = pass.cluster.setup[\.ingressNodes]
     if !chosen.isEmpty,
       !chosen.contains(where: { pass.cluster.node(named: $0)?.runs(.kubelet) == true })
@@ -94,7 +96,6 @@ package struct IngressController: Controller {
         Alert("add-on", of: objects.name, text: text, fix: "muster set ingress.nodes=NODE,NODE"))
     }
     if let problem = pods.finding(about: "the ingress", objects, pass) { return problem }
-    let given = services.flatMap { $0.body["status"]["loadBalancer"]["ingress"].elements }
     let hosts = given.compactMap { AddressPool.host($0["ip"].text) }
     guard let first = hosts.first else {
       if !given.isEmpty { return .works("The ingress has an address from your load balancer.") }
@@ -110,6 +111,17 @@ package struct IngressController: Controller {
       return .fails(objects.alert("the ingress does not answer at \(first), port 80", pass))
     }
     return .works("The ingress answers at \(shortList(hosts.map(\.description))).")
+  }
+
+  /// Returns the entries in the status of its Service; nil while that is not known.
+  private static func givenAddresses(_ pass: inout ControllerPass) -> [JSONValue]? {
+    pass.list(Manifest<Kinds.Service>.named(objectName, in: AddOnObjects.namespace))?
+      .flatMap { $0.body["status"]["loadBalancer"]["ingress"].elements }
+  }
+
+  /// Returns an address at which visitors reach it.
+  static func address(_ pass: inout ControllerPass) -> Host? {
+    givenAddresses(&pass)?.compactMap { AddressPool.host($0["ip"].text) }.first
   }
 
   /// Returns a class of another ingress controller that this one would compete with.

@@ -31,8 +31,8 @@ struct IngressPath {
   /// A named host comes before a wildcard, then the longer path, then the exact one, and then the
   /// protected one.
   private(set) var rank: [Int] = []
-  /// The priority that Traefik gives it.
-  private(set) var usualPriority = 0
+  /// The priority that Traefik gives it. It is an estimate until Traefik has listed the route.
+  var usualPriority = 0
   /// Names the path, or the part of it.
   private(set) var identity: String
 

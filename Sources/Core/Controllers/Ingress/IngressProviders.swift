@@ -61,6 +61,9 @@ struct IngressProviders {
         || ingresses.unsorted.contains { $0.className == Self.nginxClass && !$0.isOwnRoute })
   }
 
+  /// Whether Traefik's pods have the API that muster asks.
+  var hasAPI: Bool { isOn && isCurrent && !hasFifthRelease }
+
   func has(_ definition: String) -> Bool { definitions[definition]?.metadata.isEnding == false }
 
   var hasMiddlewares: Bool { Self.traefikKinds.allSatisfy { has("\($0).traefik.io") } }

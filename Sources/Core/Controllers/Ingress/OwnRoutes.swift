@@ -4,6 +4,7 @@ import KubernetesObjects
 /// change of its file would take a minute to reach the pods.
 enum OwnRoutes {
   static let readyPath = "/ready"
+  static let readyName = "\(AddOnObjects.namespace)/muster-ready"
   static let readyHost = "ready.muster.invalid"
   /// Above the length of any rule, which is Traefik's default.
   static let highPriority = 1_000_000_000
@@ -13,20 +14,24 @@ enum OwnRoutes {
   static let noBackend = Ingress.Backend(service: emptyService, port: 80)
 
   /// No client has the allowed address, so `ready` and `deny` always give their status.
-  private static let file = """
+  private static let middlewares = """
     http:
       middlewares:
         https: {redirectScheme: {scheme: https, permanent: true}}
         ready: {ipAllowList: {sourceRange: [0.0.0.0/32], rejectStatusCode: 200}}
         deny: {ipAllowList: {sourceRange: [0.0.0.0/32]}}
+
+    """
+  private static let transports = """
       serversTransports:
         unverified: {insecureSkipVerify: true}
 
     """
 
   /// Keeps what the routes refer to.
-  static func keepObjects(_ objects: AddOnObjects, _ pass: inout ControllerPass) {
+  static func keepObjects(_ objects: AddOnObjects, api: TraefikAPI?, _ pass: inout ControllerPass) {
     let namespace = AddOnObjects.namespace
+    let file = middlewares + (api?.route ?? "") + transports
     objects.keep(
       Kinds.ConfigMap.self, named: objects.name, in: namespace,
       ["data": ["muster.yaml": .string(file)]], &pass)

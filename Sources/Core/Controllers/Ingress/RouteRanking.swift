@@ -207,7 +207,7 @@ extension IngressPath {
 
   /// Returns a route that answers the same requests with 403.
   /// - Parameter isStanding: whether it stands below the path's own route.
-  fileprivate func denial(priority: Int, isStanding: Bool = false) -> Ingress {
+  func denial(priority: Int, isStanding: Bool = false) -> Ingress {
     let isDenied = treatment == .denied
     var place = Ingress.Path(path.path, type: path.pathType, to: OwnRoutes.noBackend)
     if path.path.isEmpty { place = Ingress.Path("/", to: OwnRoutes.noBackend) }

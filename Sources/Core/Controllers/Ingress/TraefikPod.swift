@@ -56,6 +56,7 @@ struct TraefikPod {
   let cluster: Cluster
   let providers: IngressProviders
   let objects: AddOnObjects
+  let api: TraefikAPI?
 
   /// Returns why a setting `traefik.FLAG` cannot be followed; nil if it can, and for other
   /// settings.
@@ -80,6 +81,7 @@ struct TraefikPod {
 
   private var arguments: [String] {
     var flags = Self.furtherFlags.merging(Self.firstFlags.map { ($0, $1) }) { own, _ in own }
+    flags.merge(api?.flags ?? [:]) { own, _ in own }
     if providers.hasNginx {
       for (name, value) in Self.nginxFlags {
         flags["providers.kubernetesingressnginx.\(name)"] = value

@@ -1,5 +1,6 @@
 package import Membership
 package import Projections
+package import TraefikReports
 
 /// What a controller needs from a machine rather than from Kubernetes.
 package enum Errand: Hashable, Sendable {
@@ -42,6 +43,12 @@ package enum ErrandResult: Equatable, Sendable {
   case validity(ClosedRange<Int64>?)
   /// Nil if the site does not answer.
   case redirectLoop(Bool?)
+  /// That of an HTTP request; nil if nothing answers.
+  case status(Int?)
+  case routes([TraefikRoute], pod: String)
+  case log(TraefikLog)
+  /// Why Traefik's routes or its log cannot be read.
+  case noAnswer(String)
   case addressIsFree(Bool)
   /// The IP address of a name; the name itself if it has none.
   case resolved(Host)

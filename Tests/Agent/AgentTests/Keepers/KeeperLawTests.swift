@@ -29,7 +29,7 @@ struct KeeperLawTests {
       return keepers(node, .worker, .components(node.components), .noComponents)
     }
     // That feature has no keeper. If it gets one, the test of all sources fails.
-    return name == "SiteCertificates" ? [] : [first, last]
+    return name == "Sites" ? [] : [first, last]
   }
 
   private static let fullDisk = KeeperLaws(description: "a full disk") { node in

@@ -5,6 +5,7 @@ import Membership
 import Platform
 import Projections
 import Replication
+import TraefikReports
 
 /// The node on which controllers run, with its log and the other machines.
 final class FakeHost: ControllerHost {
@@ -25,6 +26,11 @@ final class FakeHost: ControllerHost {
     var missing: [NodeID] = []
     /// Answers in place of the usual ones.
     var results: [Errand: Result<ErrandResult, Failure>] = [:]
+    /// What Traefik lists; nil while it does not answer.
+    var routes: [TraefikRoute]?
+    var traefikLog = TraefikLog()
+    /// With which the ingress answers every request.
+    var pageStatus: Int?
     /// Carries out the order of a certificate.
     var authority: @Sendable (CertificateOrder) throws -> OrderOutcome = { _ in .init(.nothing) }
   }
@@ -118,6 +124,10 @@ final class FakeHost: ControllerHost {
     case .site(.listKeys(let name, _, _)): .keys([name])
     case .site(.readCertificate): .validity(nil)
     case .site(.findRedirectLoop): .redirectLoop(false)
+    case .site(.request): .status(state.pageStatus)
+    case .site(.listRoutes):
+      state.routes.map { .routes($0, pod: "traefik") } ?? .noAnswer("refused")
+    case .site(.readLog): .log(state.traefikLog)
     case .listPorts: .ports(MachinePorts())
     case .probe: .addressIsFree(true)
     case .resolve(let host): .resolved(host)

@@ -1,6 +1,6 @@
 import AgentAPI
 import Certificates
-package import Controllers
+import Controllers
 import FoundationEssentials
 import KubernetesClient
 import KubernetesObjects
@@ -10,31 +10,10 @@ package import NodeKit
 import Platform
 
 /// The certificates for Ingresses. `CertificateController` decides, and `Ordering` is its job.
-package struct SiteCertificates: AgentFeature {
+package struct SiteCertificates: Sendable {
   private let agent: any NodeAccess
 
   package init(_ agent: any NodeAccess) { self.agent = agent }
-
-  package func keepers(for lifetime: KeeperLifetime) -> [any Keeper] { [] }
-
-  package func routes<Server: RouteServer>(on server: Server) -> [Server.Served] {
-    [server.answer(API.challenge) { try await answer(to: $0.pathVariable("token") ?? "") }]
-  }
-
-  package func run(_ errand: Errand, on log: any ClusterLog) async throws -> ErrandResult? {
-    guard case .site(let errand) = errand else { return nil }
-    switch errand {
-    case .orderCertificate(let order):
-      return .ordered(await Ordering(agent).run(order, in: log.cluster().setup))
-    case .listKeys(let name, let namespace, _):
-      let secret = try await agent.kubernetes.get(KeySecret.self, named: name, in: namespace)
-      return .keys(secret?.data.keys.sorted() ?? [])
-    case .readCertificate(let name, let namespace, _):
-      return .validity(try await validity(ofSecret: name, in: namespace))
-    case .findRedirectLoop(let host):
-      return .redirectLoop(try await Self.hasRedirectLoop(at: host))
-    }
-  }
 
   func answer(to token: String) async throws -> String {
     guard (1...128).contains(token.utf8.count),
@@ -53,19 +32,6 @@ package struct SiteCertificates: AgentFeature {
       return nil
     }
     return try? CertificateDates.validity(ofLeafInPEM: String(decoding: chain, as: UTF8.self))
-  }
-
-  /// Returns whether a site answers a request by HTTPS with a redirect to the same address; nil if
-  /// it does not answer.
-  private static func hasRedirectLoop(at host: String) async throws -> Bool? {
-    let address = "https://\(host)\(Redirects.checkPath)"
-    // The request has no secret, and a proxy may have a certificate of a private authority.
-    let answer = try await LocalMachine.attempt([
-      "curl", "--silent", "--insecure", "--globoff", "--max-time", "4", "--head",
-      "--output", "/dev/null", "--write-out", "%{http_code} %{redirect_url}", "--url", address,
-    ])
-    guard answer.code == 0, !answer.text.hasPrefix("5") else { return nil }
-    return answer.text.hasSuffix(" " + address)
   }
 
   /// Returns a note about the certificates that a change of the authority replaces.

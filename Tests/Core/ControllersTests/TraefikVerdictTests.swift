@@ -1,0 +1,158 @@
+import FakeKubernetes
+import FoundationEssentials
+import KubernetesObjects
+import Membership
+import Platform
+import Testing
+import TraefikReports
+
+@testable import Controllers
+
+/// What a real Traefik has said about the Ingresses of these tests.
+private enum Recording {
+  private static func read(_ name: String) throws -> [UInt8] {
+    let root = #filePath.split(separator: "/").dropLast(4).joined(separator: "/")
+    return Array(try Data(contentsOf: URL(filePath: "/\(root)/Fixtures/traefik/\(name)")))
+  }
+
+  static func routers() throws -> [JSONValue] {
+    try JSON.decode([JSONValue].self, read("routers.json"))
+  }
+
+  static func log() throws -> TraefikLog {
+    var log = TraefikLog()
+    for line in String(decoding: try read("errors.txt"), as: UTF8.self).split(separator: "\n") {
+      log.add(line: line)
+    }
+    return log
+  }
+
+  /// Returns an Ingress with the name, the host and the path that it had there.
+  static func site(_ name: String, path: String = "/", type: String = "Prefix") -> Ingress {
+    Ingress(name, in: "default", hosts: ["\(name).example"], path: path, type: type)
+  }
+
+  static var admin: Ingress {
+    var admin = Ingress("admin", in: "default", hosts: ["shop.example"], path: "/admin")
+    admin[router: "middlewares"] = "default-admins@kubernetescrd"
+    return admin
+  }
+}
+
+extension ControllerBench {
+  /// Gives the ingress an address and a ready pod, whose Traefik answers as in the recording.
+  fileprivate static func withTraefik(_ ingresses: Ingress...) throws -> ControllerBench {
+    let example = ControllerCase(
+      controller: IngressRouteController(), request: "", prepare: { try $0.enableIngress() },
+      isDone: { _ in true })
+    let bench = try ControllerBench(example)
+    bench.host.state.settings["ingress.guard"] = "on"
+    bench.host.state.routes = try Recording.routers().map(TraefikRoute.init)
+    bench.host.state.traefikLog = try Recording.log()
+    let name = IngressController.objectName
+    try bench.api.put(Manifest<Kinds.ServiceAccount>(named: name, in: "kube-system"))
+    try bench.api.put(Manifest<Kinds.DaemonSet>(named: name, in: "kube-system"))
+    var service = Manifest<Kinds.Service>(named: name, in: "kube-system")
+    service.body["status"] = ["loadBalancer": ["ingress": [["ip": "10.0.0.1"]]]]
+    try bench.api.put(service)
+    var pod = Manifest<Kinds.Pod>(named: "traefik", in: "kube-system")
+    pod.metadata.labels["app.kubernetes.io/name"] = name
+    pod.body = ["spec": ["nodeName": "n1"], "status": ["containerStatuses": [["ready": true]]]]
+    try bench.api.put(pod)
+    try bench.api.put(
+      Service(named: "web", in: "default"), with: #"{"spec": {"ports": [{"port": 80}]}}"#)
+    for ingress in ingresses { try bench.api.put(ingress) }
+    bench.start()
+    return bench
+  }
+
+  fileprivate func waitForAlert(with parts: String...) async throws {
+    try await wait(for: "an alert with \(parts)") {
+      alerts.contains { alert in parts.allSatisfy(alert.contains) }
+    }
+  }
+}
+
+@Suite struct TraefikVerdictTests {
+  @Test(
+    "An Ingress that Traefik drops is named in Traefik's words, and one that it serves is not",
+    arguments: [
+      (Recording.admin, "secret 'default/admins' not found"),
+      (Recording.site("port"), #"entryPoint "http" doesn't exist"#),
+      (Recording.site("rank"), "Failed to parse annotations: strconv.ParseInt: parsing"),
+      (Recording.site("snippet").forNginx(), "snippet annotations are not allowed"),
+      (Recording.site("headers").forNginx(), "Cannot resolve custom-headers ConfigMap"),
+      (Recording.site("office").forNginx(), "invalid CIDR address"),
+    ])
+  func words(ingress: Ingress, words: String) async throws {
+    let bench = try ControllerBench.withTraefik(ingress, Recording.site("shop"))
+    try await bench.waitForAlert(with: "\(ingress.fullName) is not served. Traefik says: ", words)
+    #expect(!bench.alerts.contains { $0.contains("default/shop") })
+  }
+
+  @Test("A notice ends with Traefik's error, although the log still has that")
+  func cured() async throws {
+    let bench = try ControllerBench.withTraefik(Recording.site("headers").forNginx())
+    try await bench.waitForAlert(with: "default/headers")
+    bench.host.state.routes = try Recording.routers().map {
+      TraefikRoute($0.merged(with: ["service": "default-web-80"]))
+    }
+    try await bench.wait(for: "its end") { !bench.alerts.contains { $0.contains("headers") } }
+  }
+
+  @Test("A path without a route is named beside the paths that have one")
+  func inPart() async throws {
+    var half = Recording.site("half")
+    half.spec.rules += Recording.site("half", path: "/api").spec.rules
+    let bench = try ControllerBench.withTraefik(half)
+    try await bench.waitForAlert(with: "default/half is served only in part", "service not found")
+  }
+
+  @Test("A dropped route of an IngressRoute is named")
+  func otherRoute() async throws {
+    try await ControllerBench.withTraefik().waitForAlert(with: "board.example", "default-none")
+  }
+
+  @Test("A line of a Secret that Traefik quotes is not passed on")
+  func password() throws {
+    let router = try #require(Recording.routers().first { $0["name"].text.contains("-secret-") })
+    try #require(router["error"].elements.first?.text.contains("sesame") == true)
+    #expect(TraefikRoute(router).errors == ["error parsing BasicUser: (a line of the Secret)"])
+  }
+
+  @Test("A denial follows the priorities that Traefik has given, not muster's estimate")
+  func priorities() async throws {
+    let bench = try ControllerBench.withTraefik(Recording.admin, Recording.site("shop"))
+    func waitForDenial(at priority: Int) async throws {
+      try await bench.wait(for: "the denial at \(priority)") {
+        try bench.ownRoutes("guard").map(\.priority) == [priority]
+      }
+    }
+    try await waitForDenial(at: 40)
+    bench.host.state.routes = try Recording.routers().map { router in
+      let isShop = router["name"] == "default-shop-shop-example@kubernetes"
+      return TraefikRoute(isShop ? router.merged(with: ["priority": 50]) : router)
+    }
+    try await waitForDenial(at: 51)
+  }
+
+  @Test("A site is called closed only while a request shows that")
+  func closed() async throws {
+    var vault = Recording.site("vault")
+    vault.metadata.annotations[Ingress.nginxPrefix + "auth-type"] = "basic"
+    let bench = try ControllerBench.withTraefik(vault)
+    try await bench.waitForAlert(with: "default/vault gets a rule that denies its requests")
+    bench.host.state.pageStatus = 403
+    try await bench.waitForAlert(with: "default/vault answers with 403")
+    bench.host.state.pageStatus = 200
+    try await bench.waitForAlert(with: "may be open", "https://vault.example/muster-check")
+  }
+
+  @Test("A Traefik that cannot be asked is named, and no Ingress is blamed for it")
+  func silence() async throws {
+    let bench = try ControllerBench.withTraefik(Recording.site("shop"))
+    bench.host.state.routes = nil
+    try await bench.waitForAlert(with: "muster cannot ask Traefik")
+    #expect(bench.alerts.count == 1)
+  }
+}

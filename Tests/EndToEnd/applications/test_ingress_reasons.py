@@ -1,0 +1,77 @@
+"""muster says in Traefik's words why a site is not served, and nobody else can read Traefik's API."""
+
+import json
+
+import pytest
+from applications import add_traefik
+from cluster import SINGLE, Cluster
+from machines import Machine, run
+from support.checks import expect, require
+from support.ingresses import CREATE, DAEMON_SET, NGINX, add_definitions, get
+
+ROUTER = "--annotation traefik.ingress.kubernetes.io/router"
+OBJECTS = """
+apiVersion: traefik.io/v1alpha1
+kind: Middleware
+metadata: {name: admins}
+spec: {basicAuth: {secret: admins}}
+---
+apiVersion: traefik.io/v1alpha1
+kind: IngressRoute
+metadata: {name: spy}
+spec:
+  routes: [{kind: Rule, match: Host(`spy.example`), services: [{kind: TraefikService, name: api@internal}]}]
+"""
+desk = Machine("desk")
+
+
+def check_words(server: Machine) -> None:
+    server.shell(
+        f"""{CREATE} shop --rule 'shop.example/*=web:80'
+        {CREATE} admin --rule 'shop.example/hostname*=web:80' {ROUTER}.middlewares=default-admins@kubernetescrd
+        {CREATE} snippet --class nginx --rule 'snippet.example/*=web:80' {NGINX}/server-snippet='server_tokens off;'"""
+    )
+    says = "is not served. Traefik says:"
+    expect("a missing Secret is named", server, "muster status", f"admin {says}", "secret 'default/admins' not found")
+    expect("also in an Event", server, "muster kubectl describe ingress admin", "secret 'default/admins' not found")
+    expect("the path stays closed", desk, get("shop.example/hostname"), "=403")
+    expect("the log gives the provider's reason", server, "muster status", f"snippet {says}", "snippet annotations")
+
+    alerts = json.loads(server.shell("muster status -o json"))["alerts"]
+    advice = next(alert["fix"] for alert in alerts if alert["subject"] == "default/snippet")
+    server.shell(advice.partition("remove it: ")[2])
+    users = "ann:" + run("openssl", "passwd", "-apr1", "-stdin", stdin="sesame")
+    server.shell("muster kubectl create secret generic admins --from-file users=/dev/stdin", stdin=users)
+    expect("the advice cures the site", desk, get("snippet.example"), "=200")
+    expect("the Secret brings the password", desk, get("shop.example/hostname"), "=401")
+    expect("both notices end", server, "muster status | grep --count Traefik", "0", code=1)
+
+
+def check_privacy(server: Machine) -> None:
+    pods = "muster kubectl -n kube-system get pods -l app.kubernetes.io/name=muster-ingress"
+    pod = server.shell(pods + " -o jsonpath={.items[0].status.podIP}").strip()
+    for path in "/api/rawdata", "/api/http/middlewares", "/api/http/routers", "/dashboard/":
+        require(f"an IngressRoute does not get {path}", "=404" in desk.shell(get("spy.example" + path)))
+        answer = server.shell(f"curl --silent --write-out ' =%{{http_code}}' {pod}:8080{path}")
+        require(f"nor does the pod's own port have {path}", "=404" in answer)
+
+
+def check_own_dashboard(cluster: Cluster, server: Machine) -> None:
+    cluster.type(server, "muster set traefik.api.dashboard=true traefik.log.format=json")
+    expect("the operator can turn the API on", desk, get("spy.example/api/version"), "=200")
+    server.shell(f"{CREATE} rank --rule 'rank.example/*=web:80' {ROUTER}.priority=high")
+    expect("muster still asks it, and reads a log in JSON", server, "muster status", "Failed to parse annotations")
+
+
+@pytest.mark.shape(SINGLE)
+def test_ingress_reasons(cluster: Cluster) -> None:
+    """Traefik's own errors reach `status` and the Events, and its API stays private."""
+    server = cluster.machines[0]
+    add_traefik()
+    add_definitions(server, "traefik.io")
+    server.shell("muster kubectl apply -f -", OBJECTS)
+    cluster.type(server, "muster enable ingress")
+    expect("Traefik has the provider", server, DAEMON_SET, "kubernetescrd")
+    check_words(server)
+    check_privacy(server)
+    check_own_dashboard(cluster, server)
