@@ -91,12 +91,14 @@ let layers: [Target] = [
   library("Sources/Core/NetworkPolicies", ["KubernetesObjects", "Membership"]),
   // What a running Traefik says in its API and in its log. Never knows an Ingress's content.
   library("Sources/Core/TraefikReports", ["PlainText"]),
+  // Which path of an Ingress gets a request, and what keeps strangers out. Never knows a cluster.
+  library("Sources/Core/IngressRules", ["KubernetesObjects", "Membership", "TraefikReports"]),
   // What Kubernetes should have, given the log, and when a change is retried. Never knows a client.
   library(
     "Sources/Core/Controllers",
     [
-      "KubernetesObjects", "Membership", "NetworkPolicies", "Projections", "Replication",
-      "TraefikReports",
+      "IngressRules", "KubernetesObjects", "Membership", "NetworkPolicies", "Projections",
+      "Replication", "TraefikReports",
     ]),
   // Histograms, and pages for Prometheus. Never knows what is measured.
   library("Sources/Core/Monitoring"),
@@ -466,7 +468,7 @@ let laws: [Target] = [
     [
       "ControllerLoop", "Controllers", "FakeKubernetes", "KubernetesClient", "KubernetesObjects",
       "Membership", "NetworkPolicies", "Platform", "Projections", "Raft", "Replication",
-      "TraefikReports", "Logging",
+      "IngressRules", "TraefikReports", "Logging",
     ]),
   tests(
     "Tests/Core/MembershipTests", ["Membership", "Raft"], exclude: ["RolePolicyOracleTests.swift"]),

@@ -8,6 +8,7 @@ import Raft
 import Testing
 
 @testable import Controllers
+@testable import IngressRules
 
 private let day: Int64 = 86_400
 

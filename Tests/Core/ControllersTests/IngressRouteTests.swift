@@ -7,6 +7,7 @@ import Raft
 import Testing
 
 @testable import Controllers
+@testable import IngressRules
 
 extension Ingress {
   /// Leads one path on some hosts to the Service `web`.
@@ -41,7 +42,7 @@ extension IngressPath {
     let rule = ingress.spec.rules[0]
     self.init(
       rule.paths[0], on: rule.host, of: ingress, ingress.className == "nginx" ? .nginx : .standard,
-      treatment, nginx: NginxRules(others + [ingress], KubernetesSetup()))
+      treatment, nginx: NginxRules(others + [ingress], flags: [:]))
   }
 }
 

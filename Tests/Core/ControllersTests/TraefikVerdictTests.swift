@@ -7,6 +7,7 @@ import Testing
 import TraefikReports
 
 @testable import Controllers
+@testable import IngressRules
 
 /// What a real Traefik has said about the Ingresses of these tests.
 private enum Recording {

@@ -1,3 +1,4 @@
+import IngressRules
 import KubernetesObjects
 import Membership
 import Projections

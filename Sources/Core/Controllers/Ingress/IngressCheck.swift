@@ -1,3 +1,4 @@
+import IngressRules
 import KubernetesObjects
 import Membership
 
@@ -39,7 +40,7 @@ struct IngressCheck {
   }
 
   /// Returns why a path leads to no pods. The provider for nginx makes a route for it all the same.
-  func lackOfBackend(_ provider: IngressProviders.Provider, _ pass: inout ControllerPass)
+  func lackOfBackend(_ provider: IngressProvider, _ pass: inout ControllerPass)
     -> IngressProblem?
   {
     guard let services = pass.list(Service.all) else { return nil }
@@ -89,7 +90,7 @@ struct IngressCheck {
   }
 
   /// Returns what works on other clusters, and what a provider passes over in silence.
-  func ignoredField(of provider: IngressProviders.Provider, _ pass: ControllerPass)
+  func ignoredField(of provider: IngressProvider, _ pass: ControllerPass)
     -> IngressProblem?
   {
     if provider == .standard { return ignoredByStandard(pass) }

@@ -1,12 +1,10 @@
+import IngressRules
 import KubernetesObjects
 import Membership
 import Projections
 
 /// Which of Traefik's providers the cluster needs, beside the one for Ingresses.
 struct IngressProviders {
-  /// The provider that serves an Ingress.
-  enum Provider { case standard, nginx }
-
   static let nginxClass = "nginx"
   static let nginxController = "traefik.io/ingress-nginx"
   static let middlewareDefinitions =
@@ -86,7 +84,7 @@ struct IngressProviders {
   }
 
   /// Returns nil for an Ingress that is not for muster's Traefik.
-  func provider(of ingress: Ingress) -> Provider? {
+  func provider(of ingress: Ingress) -> IngressProvider? {
     guard isOn else { return nil }
     if ingress.className.isEmpty || standardClasses.contains(ingress.className) { return .standard }
     return hasNginx && ingress.className == Self.nginxClass ? .nginx : nil
@@ -137,31 +135,4 @@ struct IngressProviders {
       Kinds.GatewayClass.self, named: "traefik",
       ["spec": ["controllerName": "traefik.io/gateway-controller"]], &pass)
   }
-}
-
-extension Ingress {
-  static let classAnnotation = "kubernetes.io/ingress.class"
-  static let traefikPrefix = "traefik.ingress.kubernetes.io/"
-  static let nginxPrefix = "nginx.ingress.kubernetes.io/"
-
-  static let usualEntryPoints = ["web", "websecure"]
-
-  /// Where the standard provider serves it.
-  var entryPoints: [String] {
-    self[router: "entrypoints"].map(TypedValue.items) ?? Self.usualEntryPoints
-  }
-
-  /// Empty if it names none.
-  var className: String {
-    spec.ingressClassName ?? metadata.annotations[Self.classAnnotation] ?? ""
-  }
-
-  /// An annotation for Traefik's router, like `priority`.
-  subscript(router option: String) -> String? {
-    get { metadata.annotations["\(Self.traefikPrefix)router.\(option)"] }
-    set { metadata.annotations["\(Self.traefikPrefix)router.\(option)"] = newValue }
-  }
-
-  /// An annotation for ingress-nginx, like `auth-type`.
-  subscript(nginx option: String) -> String? { metadata.annotations[Self.nginxPrefix + option] }
 }

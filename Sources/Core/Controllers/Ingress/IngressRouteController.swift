@@ -1,3 +1,4 @@
+import IngressRules
 import KubernetesObjects
 import Membership
 
@@ -27,10 +28,11 @@ struct IngressRouteController: Controller {
     guard pass.isComplete else { return }
     let ranking = RouteRanking(paths)
     for loser in ranking.losers { survey.note(loser, &pass) }
-    var routes = ranking.copies + ranking.denials
+    let denials = ranking.denials
+    var routes = ranking.copies + denials
     if value == "on" {
       // The first pods get ready only with the denials.
-      let isSafe = ranking.denials.allSatisfy { all[$0.fullName] != nil }
+      let isSafe = denials.allSatisfy { all[$0.fullName] != nil }
       routes += Self.probeRoutes(providers).filter { isSafe || all[$0.fullName] != nil }
     }
     OwnRoutes.keep(routes, for: Self.purpose, among: all, &pass)

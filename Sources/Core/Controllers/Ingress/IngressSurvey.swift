@@ -1,3 +1,4 @@
+import IngressRules
 import KubernetesObjects
 import Membership
 
@@ -20,8 +21,10 @@ struct IngressSurvey {
     self.traefik = traefik
     verdict = TraefikVerdict(of: traefik, providers)
     protection = ProtectionCheck(all, providers)
+    let flags = TraefikPod.chosenFlags(in: pass.cluster.setup)
     nginx = NginxRules(
-      all.filter { !$0.isOwnRoute && providers.provider(of: $0) == .nginx }, pass.cluster.setup)
+      all.filter { !$0.isOwnRoute && providers.provider(of: $0) == .nginx },
+      flags: flags.compactMapValues { TypedValue.truth($0.value) })
     trial = DenialTrial(every: traefik.interval(at: pass.now))
   }
 
@@ -38,7 +41,7 @@ struct IngressSurvey {
       && !["", "traefik"].contains(ingress.className)
     // An older cluster goes on serving what it has served.
     let mayDeny = pass.cluster.setup[\.ingressGuard] || provider == .nginx || lacksClass
-    let isGuarded = mayDeny && !IngressGuard.protection(of: ingress).isEmpty
+    let isGuarded = mayDeny && !IngressProtection.annotations(of: ingress).isEmpty
     let gap = protection.gap(in: ingress, provider, &pass)
     let treatment: IngressPath.Treatment =
       gap != nil && mayDeny ? .denied : isGuarded ? .guarded : .none
@@ -84,7 +87,7 @@ struct IngressSurvey {
 
   /// Traefik's word counts. Until it has been asked, two well-known omissions are named without it.
   private mutating func lackOfRoute(
-    for paths: [IngressPath], _ check: IngressCheck, _ provider: IngressProviders.Provider,
+    for paths: [IngressPath], _ check: IngressCheck, _ provider: IngressProvider,
     _ pass: inout ControllerPass
   ) -> IngressProblem? {
     let omission = provider == .nginx ? nginx.omission(of: check.ingress) : nil
@@ -96,7 +99,7 @@ struct IngressSurvey {
   }
 
   private func paths(
-    of ingress: Ingress, _ provider: IngressProviders.Provider, _ treatment: IngressPath.Treatment
+    of ingress: Ingress, _ provider: IngressProvider, _ treatment: IngressPath.Treatment
   ) -> [IngressPath] {
     // A canary shares the routes of another Ingress.
     if provider == .nginx, ingress.isOn(nginx: "canary"), treatment != .denied { return [] }

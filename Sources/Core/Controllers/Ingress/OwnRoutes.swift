@@ -1,3 +1,4 @@
+import IngressRules
 import KubernetesObjects
 
 /// The Ingresses with which muster adds routes of its own. Traefik follows those at once, where a

@@ -1,3 +1,4 @@
+import IngressRules
 import KubernetesObjects
 import Membership
 
@@ -40,11 +41,11 @@ struct ProtectionCheck {
   }
 
   /// Returns nil if an Ingress has no protection, or that works.
-  func gap(in ingress: Ingress, _ provider: IngressProviders.Provider, _ pass: inout ControllerPass)
+  func gap(in ingress: Ingress, _ provider: IngressProvider, _ pass: inout ControllerPass)
     -> Gap?
   {
     let check = IngressCheck(ingress: ingress, providers: providers)
-    if let annotation = IngressGuard.ignoredAnnotation(of: ingress, by: provider) {
+    if let annotation = IngressProtection.ignoredAnnotation(of: ingress, by: provider) {
       let fix = IngressGuard.className(for: annotation, of: ingress).map {
         check.changeOfClass(to: $0, pass)
       }
@@ -72,7 +73,7 @@ struct ProtectionCheck {
         fix: "name each host in full: \(pass.command("edit", ingress))")
     }
     if ingress.isOn(nginx: "ssl-passthrough"),
-      !IngressGuard.protection(of: ingress).isEmpty
+      !IngressProtection.annotations(of: ingress).isEmpty
     {
       return Gap(
         reason: "with ssl-passthrough, Traefik checks neither passwords nor addresses",

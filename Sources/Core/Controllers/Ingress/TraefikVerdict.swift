@@ -1,3 +1,4 @@
+import IngressRules
 import KubernetesObjects
 import Membership
 import Projections
@@ -93,7 +94,7 @@ struct TraefikVerdict {
       return "\(cure). See: \(pass.kubectl) get middlewares -A"
     }
     if words.contains("entrypoint") { return "name web or websecure: \(edit)" }
-    if words.contains("regexp"), IngressGuard.lookarounds.contains(where: words.contains) {
+    if words.contains("regexp"), IngressProtection.lookarounds.contains(where: words.contains) {
       return "Traefik knows no lookahead, so give the exception a rule of its own: \(edit)"
     }
     return "correct what Traefik names, or: \(edit)"

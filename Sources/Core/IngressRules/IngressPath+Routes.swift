@@ -1,9 +1,9 @@
 import KubernetesObjects
-import TraefikReports
+package import TraefikReports
 
 extension IngressPath {
   /// Returns whether a route of its Ingress has its host and its path.
-  func isMentioned(by route: TraefikRoute) -> Bool {
+  package func isMentioned(by route: TraefikRoute) -> Bool {
     if path.path.isEmpty { return true }
     let named = route.arguments(of: "Host")
     guard host.isEmpty ? named.isEmpty : named.contains(host) else { return false }
@@ -13,7 +13,7 @@ extension IngressPath {
   }
 
   /// Returns it with the priority that Traefik has given it, if that has such a route already.
-  func withPriority(among routes: [TraefikRoute]) -> IngressPath {
+  package func withPriority(among routes: [TraefikRoute]) -> IngressPath {
     guard ownPriority == nil, !path.path.isEmpty else { return self }
     // A route from before the last change has another priority than the path will get.
     let route = routes.first {

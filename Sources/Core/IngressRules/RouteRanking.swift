@@ -9,10 +9,10 @@ import KubernetesObjects
 ///
 /// Traefik drops a route after any error, and the next rule then gets its requests. So a denial
 /// stands between a protected path and that rule. It answers only while the route is missing.
-struct RouteRanking {
+package struct RouteRanking {
   /// A path that stays too low, since the provider for nginx takes no priority.
-  struct Loser {
-    enum Effect {
+  package struct Loser {
+    package enum Effect {
       case losesRequests
       /// A denial keeps its requests from the winner.
       case isDenied
@@ -20,9 +20,17 @@ struct RouteRanking {
       case lacksDenial
     }
 
-    let path: IngressPath
-    let winner: IngressPath
-    let effect: Effect
+    package let path: IngressPath
+    package let winner: IngressPath
+    package let effect: Effect
+  }
+
+  /// A route that muster adds for a path.
+  package struct Addition {
+    package let path: IngressPath
+    package let priority: Int
+    /// Whether it is a denial that stands below the path's own route.
+    package var isStanding: Bool = false
   }
 
   private struct Route {
@@ -38,13 +46,15 @@ struct RouteRanking {
   /// The parts of one path that get routes of their own.
   private static let partLimit = 8
 
-  private(set) var copies: [Ingress] = []
-  private(set) var denials: [Ingress] = []
-  private(set) var losers: [Loser] = []
+  /// The paths that get a copy.
+  package private(set) var raised: [Addition] = []
+  /// The paths that get a denial.
+  package private(set) var closed: [Addition] = []
+  package private(set) var losers: [Loser] = []
   /// By host. Paths are placed in the order of their ranks.
   private var placed: [String: [Route]] = [:]
 
-  init(_ paths: [IngressPath]) {
+  package init(_ paths: [IngressPath]) {
     var counts: [[String]: Int] = [:]
     for path in paths.sorted(by: { $0.rank.lexicographicallyPrecedes($1.rank) }) {
       let namespace = path.ingress.metadata.namespace
@@ -97,20 +107,20 @@ struct RouteRanking {
     let winners = rivals.filter { Self.beats($0, path, at: usual) }
     let above = winners.map { $0.priority + 1 }.max()
     if path.treatment == .denied {
-      denials.append(path.denial(priority: above ?? usual))
+      closed.append(Addition(path: path, priority: above ?? usual))
       return Route(path: path, priority: above ?? usual, isAdded: true)
     }
     var route = Route(path: path, priority: usual, isAdded: false)
     if let above, path.provider == .standard {
       // A guarded path leaves room for its denial.
       route = Route(path: path, priority: above + (path.treatment == .none ? 0 : 1), isAdded: true)
-      copies.append(path.copy(priority: route.priority))
+      raised.append(Addition(path: path, priority: route.priority))
     } else if let above {
       // A selective pattern may match none of its requests.
       let real = winners.filter { !$0.path.shape.isSelective }
       if let stranger = real.last(where: { Self.exposes(path, to: $0) }) {
         note(path, .isDenied, by: stranger)
-        denials.append(path.denial(priority: above))
+        closed.append(Addition(path: path, priority: above))
         return Route(path: path, priority: above, isAdded: true)
       }
       if let winner = real.last { note(path, .losesRequests, by: winner) }
@@ -121,7 +131,7 @@ struct RouteRanking {
       note(path, .lacksDenial, by: next)
     }
     guard let priority = standingPriority(below: route) else { return path.isRouted ? route : nil }
-    denials.append(path.denial(priority: priority, isStanding: true))
+    closed.append(Addition(path: path, priority: priority, isStanding: true))
     return path.isRouted ? route : Route(path: path, priority: priority, isAdded: true)
   }
 
@@ -177,59 +187,5 @@ struct RouteRanking {
   /// Returns whether a rival lacks the protection of a path.
   private static func exposes(_ path: IngressPath, to rival: Route) -> Bool {
     path.treatment != .none && rival.path.protection != path.protection
-  }
-}
-
-extension IngressPath {
-  private func name(_ kind: String) -> String {
-    "muster-\(kind)-\(JSONValue.string(identity).fingerprint)"
-  }
-
-  /// How the standard provider has to read its path, unless the type says that.
-  private var pathMatcher: String? {
-    if shape.isPattern { return "PathRegexp" }
-    return shape.matcher == .exact && path.pathType == Self.freeType ? "Path" : nil
-  }
-
-  fileprivate func copy(priority: Int) -> Ingress {
-    let original = ingress.metadata
-    var copy = OwnRoutes.route(
-      name("rank"), for: IngressRouteController.purpose, hosts: [host], path, priority: priority)
-    copy.metadata.namespace = original.namespace
-    copy.metadata.annotations.merge(
-      original.annotations.filter { $0.key.hasPrefix(Ingress.traefikPrefix + "router.") }
-    ) { _, theirs in theirs }
-    copy[router: "priority"] = "\(priority)"
-    copy[router: "pathmatcher"] = pathMatcher
-    copy.metadata.annotations["muster/for"] = original.name
-    return copy
-  }
-
-  /// Returns a route that answers the same requests with 403.
-  /// - Parameter isStanding: whether it stands below the path's own route.
-  func denial(priority: Int, isStanding: Bool = false) -> Ingress {
-    let isDenied = treatment == .denied
-    var place = Ingress.Path(path.path, type: path.pathType, to: OwnRoutes.noBackend)
-    if path.path.isEmpty { place = Ingress.Path("/", to: OwnRoutes.noBackend) }
-    if shape.isPattern { place.pathType = Self.freeType }
-    // A path must begin with a slash, and `/{0}` matches the empty text.
-    if shape.matcher == .nginxPattern { place.path = "/{0}" + shape.expression }
-    // Traefik takes 0 for no priority.
-    var denial = OwnRoutes.route(
-      name(isDenied ? "deny" : "guard"), for: IngressRouteController.purpose, hosts: hosts, place,
-      priority: priority != 0 ? priority : isStanding ? -1 : 1)
-    denial[router: "middlewares"] = "deny@file"
-    if provider == .standard {
-      for option in ["entrypoints", "tls", "tls.options"] {
-        denial[router: option] = ingress[router: option]
-      }
-      if ingress[router: "tls.certresolver"] != nil { denial[router: "tls"] = "true" }
-    } else if isRouted, !isDenied, ingress[nginx: "auth-tls-secret"] != nil {
-      // A route for HTTPS would cost the host its client certificates.
-      denial[router: "entrypoints"] = "web"
-    }
-    denial[router: "pathmatcher"] = pathMatcher
-    denial.metadata.annotations[isDenied ? "muster/for" : "muster/guards"] = ingress.fullName
-    return denial
   }
 }

@@ -1,10 +1,9 @@
-import KubernetesObjects
-import Membership
+package import KubernetesObjects
 
 /// What Traefik's provider for the class `nginx` makes of all its Ingresses together.
-struct NginxRules {
+package struct NginxRules {
   /// Why the provider leaves out a whole Ingress.
-  enum Omission {
+  package enum Omission {
     case snippet(String)
     /// A path with a pattern has the type `Prefix` or `Exact`.
     case pathType(rule: Int, path: Int)
@@ -16,13 +15,14 @@ struct NginxRules {
   private let allowsSnippets: Bool
   private let checksPathTypes: Bool
   /// No alias can take one of these hosts.
-  private(set) var hosts: Set<String> = []
+  package private(set) var hosts: Set<String> = []
   /// One rewrite turns all prefixes of its host into regular expressions.
-  private(set) var patternHosts: Set<String> = []
+  package private(set) var patternHosts: Set<String> = []
 
-  /// - Parameter ingresses: those of the class.
-  init(_ ingresses: [Ingress], _ setup: KubernetesSetup) {
-    let flags = TraefikPod.chosenFlags(in: setup).compactMapValues { TypedValue.truth($0.value) }
+  /// - Parameters:
+  ///   - ingresses: those of the class.
+  ///   - flags: the switches that the operator has given Traefik, by their names in lower case.
+  package init(_ ingresses: [Ingress], flags: [String: Bool]) {
     allowsSnippets = flags[Self.snippetFlag] == true
     checksPathTypes = flags[Self.strictFlag] != false
     for ingress in ingresses where omission(of: ingress) == nil && !ingress.isOn(nginx: "canary") {
@@ -32,8 +32,10 @@ struct NginxRules {
   }
 
   /// Returns nil if the provider takes the Ingress.
-  func omission(of ingress: Ingress) -> Omission? {
-    let snippet = IngressGuard.snippets.first { ingress.metadata.annotations[$0]?.isEmpty == false }
+  package func omission(of ingress: Ingress) -> Omission? {
+    let snippet = IngressProtection.snippets.first {
+      ingress.metadata.annotations[$0]?.isEmpty == false
+    }
     if let snippet, !allowsSnippets { return .snippet(snippet) }
     guard checksPathTypes else { return nil }
     for (ruleIndex, rule) in ingress.spec.rules.enumerated() {
@@ -49,18 +51,8 @@ struct NginxRules {
   }
 
   /// Returns whether the paths of an Ingress become HTTP routes.
-  func hasRoutes(_ ingress: Ingress) -> Bool {
+  package func hasRoutes(_ ingress: Ingress) -> Bool {
     omission(of: ingress) == nil && !ingress.isOn(nginx: "canary")
       && !ingress.isOn(nginx: "ssl-passthrough")
-  }
-}
-
-extension Ingress {
-  /// Returns whether an annotation for ingress-nginx is `true`.
-  func isOn(nginx option: String) -> Bool { self[nginx: option]?.lowercased() == "true" }
-
-  /// Whether its paths are regular expressions with the class `nginx`.
-  var asksForPatterns: Bool {
-    isOn(nginx: "use-regex") || self[nginx: "rewrite-target"]?.isEmpty == false
   }
 }

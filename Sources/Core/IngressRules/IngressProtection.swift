@@ -1,0 +1,51 @@
+package import KubernetesObjects
+
+/// The annotations that keep strangers out, here or on other clusters.
+package enum IngressProtection {
+  /// The provider for the class `nginx` follows these, and the standard one does not.
+  package static let ofNginx = [
+    "auth-type", "auth-url", "auth-tls-secret", "whitelist-source-range", "allowlist-source-range",
+  ].map { Ingress.nginxPrefix + $0 }
+  /// The standard provider follows these, and that for nginx does not.
+  package static let ofTraefik = ["router.middlewares", "router.tls.options"].map {
+    Ingress.traefikPrefix + $0
+  }
+  private static let ofNeither =
+    ["denylist-source-range", "auth-tls-match-cn"].map { Ingress.nginxPrefix + $0 }
+    + [
+      "ingress.kubernetes.io/auth-type", "ingress.kubernetes.io/auth-url",
+      "ingress.kubernetes.io/whitelist-source-range",
+      Ingress.traefikPrefix + "auth-type", Ingress.traefikPrefix + "whitelist-source-range",
+      "nginx.org/basic-auth-secret",
+      "haproxy.org/auth-type", "haproxy.org/allow-list",
+    ]
+  /// A snippet may have any rule. The provider for nginx serves no Ingress with one.
+  package static let snippets = ["configuration-snippet", "server-snippet", "auth-snippet"].map {
+    Ingress.nginxPrefix + $0
+  }
+
+  /// nginx's patterns can have these, and Traefik drops a route with one.
+  package static let lookarounds = ["(?=", "(?!", "(?<=", "(?<!"]
+
+  /// Returns the annotations that may keep strangers out, and the namespace in which they hold. It
+  /// is empty for an Ingress without any.
+  package static func annotations(of ingress: Ingress) -> [String: String] {
+    let keys = ofNginx + snippets + ofTraefik + ofNeither
+    let given = ingress.metadata.annotations.filter { !$0.value.isEmpty }
+    guard keys.contains(where: given.keys.contains) else { return [:] }
+    return given.filter { keys.contains($0.key) || $0.key.hasPrefix(Ingress.nginxPrefix + "auth-") }
+      .merging(["namespace": ingress.metadata.namespace]) { given, _ in given }
+  }
+
+  /// Returns the protections that have no effect with a provider.
+  package static func ignored(by provider: IngressProvider) -> [String] {
+    (provider == .nginx ? ofTraefik : ofNginx + snippets) + ofNeither
+  }
+
+  /// Returns such an annotation of an Ingress; nil if it has none.
+  package static func ignoredAnnotation(of ingress: Ingress, by provider: IngressProvider)
+    -> String?
+  {
+    ignored(by: provider).first { ingress.metadata.annotations[$0]?.isEmpty == false }
+  }
+}

@@ -1,0 +1,73 @@
+/// The paths of requests that one path of an Ingress matches.
+package struct PathShape {
+  package enum Matcher {
+    case exact, prefix, pattern
+    /// A pattern that ignores case, and matches from the start.
+    case nginxPattern
+  }
+
+  package let text: String
+  package let matcher: Matcher
+  /// The text up to its first operator.
+  package let stem: String
+  private let segments: [Substring]
+
+  package init(_ text: String, _ matcher: Matcher) {
+    self.text = text
+    self.matcher = matcher
+    var literal = text[...]
+    if matcher == .pattern || matcher == .nginxPattern {
+      literal = text.prefix { !#"\^$*+?()[]{}|"#.contains($0) }
+      if literal.endIndex < text.endIndex, literal.last == "." { literal.removeLast() }
+    }
+    stem = String(literal)
+    segments = literal.split(separator: "/")
+  }
+
+  package var isPattern: Bool { matcher == .pattern || matcher == .nginxPattern }
+  package var isLiteral: Bool { stem == text }
+  private var tail: Substring { text.dropFirst(stem.count) }
+
+  /// Whether it is a pattern that leaves out some paths below its stem, unlike `/api(/|$)(.*)`.
+  package var isSelective: Bool {
+    !isLiteral && !(tail.contains(".") && tail.allSatisfy("()/|$.*?+".contains))
+  }
+
+  /// The higher rank is more specific.
+  package var rank: [Int] {
+    [
+      text.isEmpty ? -1 : segments.joined(separator: "/").count,
+      matcher == .exact ? 2 : isSelective ? 1 : 0,
+    ]
+  }
+
+  /// The regular expression that Traefik compiles.
+  package var expression: String { matcher == .nginxPattern ? "(?i)^" + text : text }
+
+  /// A text that is as long as Traefik's rule for it.
+  package var rule: String {
+    func call(_ name: String, _ argument: String) -> String {
+      "\(name)('\(argument.map { #"\""#.contains($0) ? "\\\($0)" : "\($0)" }.joined())')"
+    }
+    if text.isEmpty { return "" }
+    if matcher == .exact { return call("Path", text) }
+    if isPattern { return call("PathRegexp", expression) }
+    if text == "/" { return call("PathPrefix", text) }
+    let bare = text.hasSuffix("/") ? String(text.dropLast()) : text
+    return "(\(call("Path", bare)) || \(call("PathPrefix", bare + "/")))"
+  }
+
+  /// Returns whether the stem of another path lies at or below its own.
+  package func covers(_ other: PathShape) -> Bool {
+    if matcher == .exact { return other.matcher == .exact && text == other.text }
+    if isPattern, !tail.contains("/") {
+      return other.stem.lowercased().hasPrefix(stem.lowercased())
+    }
+    return other.segments.starts(with: segments)
+  }
+
+  /// Returns false if no request matches both.
+  package func mayOverlap(_ other: PathShape) -> Bool {
+    isPattern || other.isPattern || covers(other) || other.covers(self)
+  }
+}
