@@ -52,10 +52,15 @@ let package = Package(
     .target(
       name: "NetworkPolicies", dependencies: ["KubernetesObjects", "Membership"],
       swiftSettings: settings),
+    .target(name: "TraefikReports", dependencies: ["PlainText"], swiftSettings: settings),
+    .target(
+      name: "IngressRules", dependencies: ["KubernetesObjects", "Membership", "TraefikReports"],
+      swiftSettings: settings),
     .target(
       name: "Controllers",
       dependencies: [
-        "KubernetesObjects", "Membership", "NetworkPolicies", "Projections", "Replication",
+        "IngressRules", "KubernetesObjects", "Membership", "NetworkPolicies", "Projections",
+        "Replication", "TraefikReports",
       ],
       swiftSettings: settings),
     .target(
