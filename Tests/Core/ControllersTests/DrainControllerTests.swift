@@ -115,6 +115,26 @@ extension ControllerCase {
     #expect(try bench.api.objects(Pod.all).count == 3 && node.spec.unschedulable)
   }
 
+  @Test(
+    "A reboot ends a pod that stays only once its budget has the other pods back",
+    arguments: [(healthy: 2, allowed: 0), (healthy: 3, allowed: 1), (healthy: 3, allowed: 0)])
+  func rebootUnderBudget(healthy: Int, allowed: Int) async throws {
+    var rollout = Rollout(RolloutPlan(.reboot), at: 5)
+    rollout.position.step = RolloutStep(FakeHost.member(2), nil)
+    bench.host.state.setup.rollout = rollout
+    try bench.addPod("db", of: "StatefulSet", claim: .local)
+    let status =
+      #""expectedPods": 3, "currentHealthy": \#(healthy), "disruptionsAllowed": \#(allowed)"#
+    try bench.api.put(
+      PodDisruptionBudget(named: "db", in: "shop"),
+      with: #"{"spec": {"selector": {}}, "status": {\#(status)}}"#)
+    for pod in ["a", "b", "daemon"] { bench.api.remove(Pod.self, "shop/" + pod) }
+    let end = bench.clock.time + .seconds(60)
+    let result = try await drain(for: .turn) { healthy < 3 && bench.clock.time > end }
+    #expect(result.outcome == .podsLeft(healthy < 3 ? ["shop/db"] : []))
+    #expect(!bench.isEnding("db"))
+  }
+
   private func startDrain() -> Task<DrainOutcome, Never> {
     Task { [group = bench.group] in
       var drain = DrainController(node: "n2", for: .departure)

@@ -59,8 +59,22 @@ package struct DrainController: Controller {
     if moving.isEmpty, waitsForDaemons, let node {
       pass.update(node, to: "taint the Node \(nodeName)") { $0.add(.leaving) }
     }
-    podsLeft = moving.map(\.fullName)
-    isFinished = moving.isEmpty && !waitsForDaemons
+    guard let held = moving.isEmpty ? heldFromReboot(among: pods, &pass) : [] else { return }
+    podsLeft = (moving + held).map(\.fullName)
+    isFinished = moving.isEmpty && held.isEmpty && !waitsForDaemons
+  }
+
+  /// Returns the pods that stay, and that a reboot must not end yet; nil while that is not known.
+  /// Otherwise a database would lose one replica before that of the last machine is back.
+  private mutating func heldFromReboot(among pods: ObjectList<Pod>, _ pass: inout ControllerPass)
+    -> [Pod]?
+  {
+    guard purpose == .turn, pass.cluster.setup.rollout?.plan.task == .reboot else { return [] }
+    guard let budgets = pass.list(PodDisruptionBudget.all) else { return nil }
+    let covered = pods.filter { pod in pod.isReady && budgets.contains { $0.covers(pod) } }
+    // The counts of a budget are old while no kube-controller-manager is at work.
+    guard !covered.isEmpty, !controllerManager.mustWait(&pass) else { return covered }
+    return covered.filter { pod in budgets.contains { $0.holdsForNow(pod) } }
   }
 
   /// Returns the pods to evict, and those whose place is not back yet; nil while that is not known.

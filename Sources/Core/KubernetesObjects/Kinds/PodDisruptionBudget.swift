@@ -8,6 +8,8 @@ package struct PodDisruptionBudget: APIObject {
 
   package struct Status: OmittedIfEmpty, Sendable {
     var disruptionsAllowed: Int?
+    var currentHealthy: Int?
+    var expectedPods: Int?
 
     package init() {}
   }
@@ -21,10 +23,19 @@ package struct PodDisruptionBudget: APIObject {
 
   package init() {}
 
+  /// Returns whether it counts a pod.
+  package func covers(_ pod: Pod) -> Bool {
+    metadata.namespace == pod.metadata.namespace
+      && spec.selector?.matches(pod.metadata.labels) == true
+  }
+
   /// Returns whether it forbids the eviction of a pod at present.
   package func holds(_ pod: Pod) -> Bool {
-    let covers = spec.selector?.matches(pod.metadata.labels) ?? false
-    return covers && metadata.namespace == pod.metadata.namespace && pod.isReady
-      && status.disruptionsAllowed == 0
+    covers(pod) && pod.isReady && status.disruptionsAllowed == 0
+  }
+
+  /// Returns whether it holds a pod while another one is not ready, so that waiting may help.
+  package func holdsForNow(_ pod: Pod) -> Bool {
+    holds(pod) && (status.currentHealthy ?? 0) < (status.expectedPods ?? 0)
   }
 }
