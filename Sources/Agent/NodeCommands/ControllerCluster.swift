@@ -62,6 +62,11 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
       guard let address else { throw Failure("no name server answers", .timedOut) }
       return .resolved(address)
     case .connect(let host, let port): return .accepts(await Fencing(agent).accepts(host, port))
+    case .connectToService(let host, let port):
+      guard await cluster().node(named: settings.name)?.runs(.apiserver) == true else {
+        return .accepts(true)
+      }
+      return .accepts(await Fencing(agent).accepts(host, port))
     case .readKubeletAuthority:
       let (certificates, root) = try directory.kubeletAuthority()
       return .authority(certificates: certificates, root: root)

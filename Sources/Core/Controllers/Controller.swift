@@ -35,4 +35,5 @@ package let standingControllers: [any Controller] = [
   FailoverController(),
   LoadBalancerController(),
   EndedPodController(),
+  WebhookController(),
 ]

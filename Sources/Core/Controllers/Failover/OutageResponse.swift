@@ -56,7 +56,8 @@ struct OutageResponse: Sendable {
     }
     divertTraffic(from: pods, &pass)
     guard replaces, !awaitsTaint else { return }
-    for pod in paced(byRule[.isReplaced] ?? [], by: Self.replacementInterval, &pass) {
+    let replaceable = pass.replaceable(among: byRule[.isReplaced] ?? [])
+    for pod in paced(replaceable, by: Self.replacementInterval, &pass) {
       pass.change("delete the pod \(pod.fullName) on \(member.name)", .write(.delete, pod))
     }
   }

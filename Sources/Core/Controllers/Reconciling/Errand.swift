@@ -16,6 +16,9 @@ package enum Errand: Hashable, Sendable {
   case resolve(Host)
   /// Opens a TCP connection, and closes it.
   case connect(Host, port: UInt16)
+  /// Does the same with the address of a Service, which this node's API server has to reach. It
+  /// always succeeds on a node that runs none.
+  case connectToService(Host, port: UInt16)
   case readKubeletAuthority
 
   /// Whether it changes nothing, and so needs neither leadership nor a majority.
@@ -24,7 +27,7 @@ package enum Errand: Hashable, Sendable {
     case .volume(let errand): errand.isQuestion
     case .site(let errand): errand.isQuestion
     case .switchOff: false
-    case .listPorts, .probe, .resolve, .connect, .readKubeletAuthority: true
+    case .listPorts, .probe, .resolve, .connect, .connectToService, .readKubeletAuthority: true
     }
   }
 }

@@ -131,7 +131,7 @@ final class FakeHost: ControllerHost {
     case .listPorts: .ports(MachinePorts())
     case .probe: .addressIsFree(true)
     case .resolve(let host): .resolved(host)
-    case .connect: .accepts(true)
+    case .connect, .connectToService: .accepts(true)
     case .site(.orderCertificate(let order)): .ordered(try state.authority(order))
     case .readKubeletAuthority: .authority(certificates: "CA \(errands.value.count)", root: "root")
     }
