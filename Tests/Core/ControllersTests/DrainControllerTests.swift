@@ -130,7 +130,9 @@ extension ControllerCase {
       with: #"{"spec": {"selector": {}}, "status": {\#(status)}}"#)
     for pod in ["a", "b", "daemon"] { bench.api.remove(Pod.self, "shop/" + pod) }
     let end = bench.clock.time + .seconds(60)
-    let result = try await drain(for: .turn) { healthy < 3 && bench.clock.time > end }
+    let result = try await drain(for: .turn) {
+      healthy < 3 && bench.api.requests.contains("watch leases") && bench.clock.time > end
+    }
     #expect(result.outcome == .podsLeft(healthy < 3 ? ["shop/db"] : []))
     #expect(!bench.isEnding("db"))
   }

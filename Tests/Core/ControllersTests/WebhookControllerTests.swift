@@ -1,4 +1,6 @@
+import ControllerLoop
 import FakeKubernetes
+import KubernetesClient
 import KubernetesObjects
 import Membership
 import Platform
@@ -23,6 +25,19 @@ extension ControllerBench {
     try api.put(
       Service(named: "gate", in: "policy"), with: #"{"spec": {"clusterIP": "10.96.0.9"}}"#)
     try serveWebhook(on: node)
+  }
+
+  /// Fills the cache with the webhook's objects, as `WebhookController` does in an agent.
+  fileprivate func watchWebhook(for subscriber: VersionSignal) async throws {
+    let configurations = WebhookConfiguration<Kinds.ValidatingWebhooks>.all
+    let service = Service.named("gate", in: "policy")
+    let slices = ObjectQuery<EndpointSlice>(
+      namespace: "policy", labels: [EndpointSlice.serviceLabel: "gate"])
+    group.cache.subscribe(subscriber, to: [configurations.erased, service.erased, slices.erased])
+    try await wait(for: "the cache") {
+      let objects = group.cache.current
+      return objects[configurations] != nil && objects[service] != nil && objects[slices] != nil
+    }
   }
 
   fileprivate func serveWebhook(on node: String?) throws {
@@ -80,6 +95,9 @@ extension ControllerCase {
     let exemption = #"{"matchExpressions": [{"key": "exempt", "operator": "DoesNotExist"}]}"#
     try bench.addWebhook(on: "n2", with: #""objectSelector": \#(exemption),"#)
     try bench.api.edit(Pod.self, "shop/b") { $0.metadata.labels["exempt"] = "yes" }
+    let subscriber = VersionSignal()
+    defer { bench.group.cache.subscribe(subscriber, to: []) }
+    try await bench.watchWebhook(for: subscriber)
     bench.start()
     try await bench.wait(for: "the exempt pod") { bench.isEnding("b") }
     try await bench.settle()
@@ -98,6 +116,9 @@ extension ControllerCase {
     let bench = try ControllerBench(.failover)
     try bench.api.put(Namespace(named: "shop"))
     try bench.addWebhook(on: "n2", resource: resource, with: fields)
+    let subscriber = VersionSignal()
+    defer { bench.group.cache.subscribe(subscriber, to: []) }
+    try await bench.watchWebhook(for: subscriber)
     bench.start()
     try await bench.wait(for: "the deletions") { bench.isEnding("a") && bench.isEnding("b") }
   }
