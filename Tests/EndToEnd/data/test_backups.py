@@ -12,17 +12,9 @@ from bucket import BUCKET, CREDENTIALS, PROGRAMS, SECRET, SERVER, TARGET, restic
 from cluster import FULL, TWO_WORKERS, Cluster
 from machines import ROOT, Machine, wait_until, write
 from support import bank
-from support.backups import begin
+from support.backups import FROZEN, KEY, STALL, begin
 from support.checks import expect, refused, require
 from support.page import INVITATION, Command, steps
-
-KEY = "/var/lib/muster/backup.key"
-FROZEN = "find /sys/fs/cgroup -name freezer.state -o -name cgroup.freeze | xargs grep -lx -e FROZEN -e 1 || true"
-# Stands in for systemd-run. Just before a pause, it gives the copy a FIFO to read, where that then hangs.
-STALL = """#!/bin/sh
-case "$*" in *muster-thaw*) rm -f {copy}/memory.draft; mkfifo {copy}/memory.draft ;; esac
-exec /usr/bin/systemd-run "$@"
-"""
 
 
 @pytest.mark.shape(TWO_WORKERS)

@@ -10,7 +10,7 @@ import pytest
 from cluster import FULL, PAIR, Cluster, objects
 from machines import binaries, wait_until
 from support.checks import expect
-from support.rollouts import kill_leader_at_each_step, requests, state
+from support.rollouts import kill_leader_at_each_step, reboot_all, requests
 
 
 def require_uncordoned(cluster: Cluster) -> None:
@@ -76,24 +76,6 @@ def test_drain(cluster: Cluster) -> None:
 @pytest.mark.shape(FULL)
 def test_reboot(cluster: Cluster) -> None:
     """All machines reboot, each once, and never two at a time."""
-    cluster.servers[2].shell("systemd-run --quiet --collect muster reboot --all")
-    rebooted: list[str] = []
-
-    def has_ended() -> bool:
-        off = [machine for machine in cluster.machines if not machine.pid]
-        if len(off) > 1:
-            raise RuntimeError("two machines are off")
-        # A machine of the lab only ends when it reboots.
-        for machine in off:
-            rebooted.append(machine.name)
-            machine.power_off()
-            machine.boot()
-        sentence = state(cluster)[1]
-        if "paused" in sentence:
-            raise RuntimeError(sentence)
-        return bool(rebooted) and not sentence
-
-    wait_until("the end of the reboots", has_ended, seconds=1200, pause=1)
-    assert rebooted == [machine.name for machine in cluster.machines], f"these rebooted: {rebooted}"
+    reboot_all(cluster)
     require_uncordoned(cluster)
     cluster.wait_until_whole(cluster.machines[0])

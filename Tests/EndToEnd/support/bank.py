@@ -1,7 +1,6 @@
 """The application of bank.yaml: its image, and the questions that show whether its data is right."""
 
 import json
-import re
 import shutil
 from pathlib import Path
 
@@ -9,9 +8,12 @@ from cluster import Object, objects, ready_condition
 from machines import LAB, LabError, Machine, run, wait_until, write
 from registry import add_image
 
+from support.layers import copy_files, libraries
+
 MANIFEST = Path(__file__).with_name("bank.yaml")
 PREFIX = LAB / "databases"
 PROGRAMS = ["postgres", "initdb", "pg_ctl", "psql", "pgbench", "sqlite3"]
+MODULES = ["plpgsql.so", "dict_snowball.so", "libpqwalreceiver.so"]
 POSTGRES = ["default/data-postgres-0", "default/wal-postgres-0"]
 SQLITE = "default/sqlite"
 CLAIMS = " ".join([*POSTGRES, SQLITE])
@@ -23,16 +25,13 @@ CLIENTS = {
 }
 
 
-def add_bank_image() -> None:
-    """Makes an image with the databases, the libraries that they need, and busybox."""
-    prefix, root = PREFIX.resolve(), LAB / "bank"
+def gather_databases(root: Path, names: list[str], user: int) -> None:
+    """Fills a folder with those programs of the databases, the libraries that they need, and busybox."""
+    prefix = PREFIX.resolve()
     shutil.rmtree(root, ignore_errors=True)
-    modules = [path for name in ("plpgsql.so", "dict_snowball.so") for path in prefix.glob(f"lib/**/{name}")]
-    programs = [prefix / "bin" / name for name in PROGRAMS]
-    libraries = re.findall(r"(/\S+) \(0x", run("ldd", *programs))
-    for path in {*programs, *modules, *map(Path, libraries)}:
-        (root / path.parent.relative_to("/")).mkdir(parents=True, exist_ok=True)
-        shutil.copy(path, root / path.relative_to("/"))
+    modules = [path for name in MODULES for path in prefix.glob(f"lib/**/{name}")]
+    programs = [prefix / "bin" / name for name in names]
+    copy_files(root, [*programs, *modules, *libraries(programs)])
     shutil.copytree(prefix / "share", root / prefix.relative_to("/") / "share", ignore=shutil.ignore_patterns("locale"))
     (root / "bin").mkdir(exist_ok=True)
     shutil.copy("/bin/busybox", root / "bin")
@@ -40,9 +39,13 @@ def add_bank_image() -> None:
         (root / "bin" / name).symlink_to("busybox")
     for program in programs:
         (root / "bin" / program.name).symlink_to(program)
-    write(root / "etc/passwd", "postgres:x:70:70::/tmp:/bin/sh\n")
+    write(root / "etc/passwd", f"postgres:x:{user}:{user}::/tmp:/bin/sh\n")
     (root / "tmp").mkdir(exist_ok=True)
     (root / "tmp").chmod(0o1777)
+
+
+def add_bank_image() -> None:
+    gather_databases(root := LAB / "bank", PROGRAMS, user=70)
     add_image("bank:1", [root])
 
 

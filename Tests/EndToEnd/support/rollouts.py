@@ -52,3 +52,27 @@ def kill_leader_at_each_step(cluster: Cluster, command: str, is_done: Callable[[
         return bool(seen) and not sentence and is_done()
 
     wait_until("the end of the rollout", has_ended, seconds=1800, pause=0.5)
+
+
+def reboot_all(cluster: Cluster, while_off: Callable[[Machine], None] = lambda _: None) -> None:
+    """Runs `muster reboot --all`. Each machine must reboot once, and never two at a time."""
+    cluster.servers[2].shell("systemd-run --quiet --collect muster reboot --all")
+    rebooted: list[str] = []
+
+    def has_ended() -> bool:
+        off = [machine for machine in cluster.machines if not machine.pid]
+        if len(off) > 1:
+            raise RuntimeError("two machines are off")
+        # A machine of the lab only ends when it reboots.
+        for machine in off:
+            rebooted.append(machine.name)
+            while_off(machine)
+            machine.power_off()
+            machine.boot()
+        sentence = state(cluster)[1]
+        if "paused" in sentence:
+            raise RuntimeError(sentence)
+        return bool(rebooted) and not sentence
+
+    wait_until("the end of the reboots", has_ended, seconds=1200, pause=1)
+    assert rebooted == [machine.name for machine in cluster.machines], f"these rebooted: {rebooted}"
