@@ -49,7 +49,7 @@ package struct IngressPath {
     let aliases = isNginx && !host.isEmpty ? ingress[nginx: "server-alias"] : nil
     hosts =
       [host]
-      + TypedValue.items(aliases ?? "").filter {
+      + TypedValue.items(aliases?.lowercased() ?? "").filter {
         !nginx.hosts.contains($0) && NodeName.rfc1123Error(String($0.trimmingPrefix("*."))) == nil
       }
     protection = IngressProtection.annotations(of: ingress)

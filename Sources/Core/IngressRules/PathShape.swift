@@ -44,6 +44,12 @@ package struct PathShape {
   /// The regular expression that Traefik compiles.
   package var expression: String { matcher == .nginxPattern ? "(?i)^" + text : text }
 
+  /// A regular expression for a prefix, which matches whole segments only.
+  package var prefixExpression: String {
+    let escaped = text.map { #"\^$.*+?()[]{}|"#.contains($0) ? "\\\($0)" : "\($0)" }.joined()
+    return "^\(escaped.hasSuffix("/") ? String(escaped.dropLast()) : escaped)(/|$)"
+  }
+
   /// A text that is as long as Traefik's rule for it.
   package var rule: String {
     func call(_ name: String, _ argument: String) -> String {

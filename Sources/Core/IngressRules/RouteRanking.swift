@@ -18,6 +18,8 @@ package struct RouteRanking {
       case isDenied
       /// It gets its requests, but no denial fits between it and the other rule.
       case lacksDenial
+      /// It is protected, and a priority that somebody has chosen puts the other rule above it.
+      case isOutranked
     }
 
     package let path: IngressPath
@@ -85,11 +87,22 @@ package struct RouteRanking {
       winners += exchange(&longer, with: [])
     }
     let priority = place(path, from: usual, above: winners)
+    if let winner = chosenWinner(over: path, at: priority) { note(path, .isOutranked, by: winner) }
     var seen: Set<String> = []
     for rival in longer.prefix(Self.partLimit) where Self.threatens(rival, path, at: priority) {
       let part = path.part(under: rival.path.shape)
       guard seen.insert(part.identity).inserted else { continue }
       _ = place(part, from: priority, above: rivals.filter { $0.path.shape.covers(part.shape) })
+    }
+  }
+
+  /// muster follows a chosen priority, also if that gives a protected path's requests away.
+  private func chosenWinner(over path: IngressPath, at priority: Int) -> Route? {
+    guard path.treatment == .guarded else { return nil }
+    return routes(below: path).last {
+      (path.ownPriority ?? $0.path.ownPriority) != nil && $0.priority >= priority
+        && $0.path.treatment == .none && !$0.path.shape.isSelective
+        && $0.path.shape.covers(path.shape)
     }
   }
 

@@ -5,6 +5,9 @@ package import PlainText
 ///
 /// An error stays in the log after its cure. So it explains a missing route, and proves none.
 package struct TraefikLog: Equatable, Sendable {
+  /// The errors that cost an Ingress no route.
+  private static let harmless = ["updating ingress status", "Error configuring TLS"]
+
   /// The last error about each Ingress, by its full name.
   package private(set) var ingresses: [String: String] = [:]
   /// The last error about each middleware, by its name without the provider.
@@ -15,7 +18,7 @@ package struct TraefikLog: Equatable, Sendable {
   /// Notes a line of the default format.
   package mutating func add(line: Substring) {
     guard line.contains("ERR") else { return }
-    var rest = Self.withoutColours(line.unicodeScalars)[...]
+    var rest = withoutColours(line).unicodeScalars[...]
     var message: [String] = []
     var fields: [String: JSONValue] = [:]
     while !rest.isEmpty {
@@ -45,8 +48,7 @@ package struct TraefikLog: Equatable, Sendable {
     } else if ingress.contains("/") {
       // The provider for nginx may name a single path, as `NAMESPACE/NAME rule-0 path-0`.
       ingresses[String(ingress.prefix { $0 != " " })] = words
-    } else if !ingress.isEmpty, !words.contains("ingress status") {
-      // A failed update of its status costs an Ingress no route.
+    } else if !ingress.isEmpty, !Self.harmless.contains(where: words.contains) {
       ingresses["\(entry["namespace"].text)/\(ingress)"] = words
     }
   }
@@ -61,22 +63,5 @@ package struct TraefikLog: Equatable, Sendable {
     let word = text.prefix { $0 != " " }
     text = text[word.endIndex...]
     return String(word)
-  }
-
-  private static func withoutColours(_ line: Substring.UnicodeScalarView)
-    -> String.UnicodeScalarView
-  {
-    var plain = String.UnicodeScalarView()
-    var isInEscape = false
-    for scalar in line {
-      if isInEscape {
-        isInEscape = scalar != "m"
-      } else if scalar == "\u{1B}" {
-        isInEscape = true
-      } else {
-        plain.append(scalar)
-      }
-    }
-    return plain
   }
 }

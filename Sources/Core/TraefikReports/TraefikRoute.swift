@@ -12,11 +12,15 @@ package struct TraefikRoute: Equatable, Sendable {
   package let name: String
   /// The full name of the Ingress that it comes from; nil for any other route.
   package let ingress: String?
+  package let entryPoints: [String]
   package let rule: String
   package let conditions: [Condition]
   /// Nil if Traefik has dropped the route before it gave it one.
   package let priority: Int?
   package let service: String
+  /// The name of its TLS options, without their provider. It is empty for the default ones, and nil
+  /// for a route without TLS.
+  package let tlsOptions: String?
   /// False if Traefik has dropped it. An enabled route can have errors, too.
   package let isEnabled: Bool
   package let errors: [String]
@@ -26,10 +30,13 @@ package struct TraefikRoute: Equatable, Sendable {
     let origin = router["observability"]["metadata"]["ingress"]
     name = router["name"].text
     ingress = origin == .null ? nil : "\(origin["namespace"].text)/\(origin["ingressName"].text)"
+    entryPoints = router["entryPoints"].elements.map(\.text)
     rule = router["rule"].text
     conditions = Self.conditions(in: rule)
     priority = if case .number(let number) = router["priority"] { number } else { nil }
     service = router["service"].text
+    let options = String(router["tls"]["options"].text.prefix { $0 != "@" })
+    tlsOptions = router["tls"] == .null ? nil : options == "default" ? "" : options
     isEnabled = router["status"] != "disabled"
     errors = router["error"].elements.map { withoutPasswords($0.text) }
   }

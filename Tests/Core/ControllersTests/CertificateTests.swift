@@ -195,6 +195,25 @@ extension ControllerCase {
     #expect(ControllerCase.certificates.isDone(bench) && bench.alerts == [])
   }
 
+  @Test("An Ingress that asks for a wildcard redirects no site below it that refuses that")
+  func wildcardRedirect() async throws {
+    let bench = try ControllerBench(.certificates)
+    bench.host.state.settings["acme.dns"] = "exec"
+    var wildcard = Ingress(named: "all", in: "kube-system")
+    wildcard.spec.rules = [.init(host: "*.a.io", paths: [])]
+    wildcard.spec.tls = [.init(hosts: ["*.a.io"], secretName: "all-tls")]
+    var plain = Ingress("plain", hosts: ["plain.a.io"])
+    plain.metadata.annotations["muster/redirect"] = "false"
+    for ingress in [wildcard, plain, Ingress("blog", hosts: ["blog.a.io"])] {
+      try bench.api.put(ingress)
+    }
+    bench.start()
+    try await bench.wait(for: "the redirects") {
+      let rules = bench.api[Ingress.self, "kube-system/muster-redirect"]?.spec.rules
+      return rules?.map(\.host) == ["blog.a.io", "shop.example"]
+    }
+  }
+
   @Test("With a trusted proxy, only a rule that asks for its header redirects")
   func trustedProxy() async throws {
     let bench = try await certifiedShop()

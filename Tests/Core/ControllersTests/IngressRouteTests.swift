@@ -135,8 +135,21 @@ extension ControllerCase {
     let grafana = Ingress("grafana", hosts: [""], path: "/grafana")
     let ranking = RouteRanking([IngressPath(site, .guarded), IngressPath(grafana)])
     #expect(
-      ranking.denials.flatMap(\.spec.rules).map { $0.host + $0.paths[0].path } == ["a.io/grafana"])
+      ranking.denials.flatMap(\.spec.rules).map { $0.host + $0.paths[0].path } == [
+        "a.io/{0}^/grafana(/|$)"
+      ])
     #expect(ranking.losers.map(\.effect) == [.isDenied])
+  }
+
+  @Test("A protected path that a chosen priority puts below an open one is named")
+  func outranked() {
+    var admin = Ingress("admin", hosts: ["a.io"], path: "/admin")
+    admin[router: "middlewares"] = "shop-password@kubernetescrd"
+    let open = IngressPath(Ingress("shop", hosts: ["a.io"]))
+    for (priority, effects) in [("10", [RouteRanking.Loser.Effect.isOutranked]), ("100", [])] {
+      admin[router: "priority"] = priority
+      #expect(RouteRanking([IngressPath(admin, .guarded), open]).losers.map(\.effect) == effects)
+    }
   }
 
   @Test("No denial for a part of a site costs the rest its client certificates")
@@ -206,13 +219,15 @@ extension ControllerCase {
       ("nginx", "*", ["auth-tls-secret": "shop/ca.crt"], true),
       ("nginx", "own", ["ssl-passthrough": "true"], false),
       ("nginx", "own", ["ssl-passthrough": "true", "allowlist-source-range": "10.0.0.0/8"], true),
+      ("traefik", "", ["router.tls.options": "shop-strict@kubernetescrd"], true),
       ("traefik", "own", ["router.tls.options": "shop-strict@kubernetescrd"], false),
       ("traefik", "shop", ["router.tls.options": "shop-strict@kubernetescrd"], true),
     ])
   func protections(className: String, host: String, annotations: [String: String], isClosed: Bool)
     async throws
   {
-    let bench = try await bench(with: annotations, in: className, on: host + ".example")
+    let bench = try await bench(
+      with: annotations, in: className, on: host.isEmpty ? "" : host + ".example")
     #expect(try bench.ownRoutes("deny").count == (isClosed ? 1 : 0))
   }
 

@@ -149,6 +149,43 @@ extension ControllerBench {
     try await bench.waitForAlert(with: "may be open", "https://vault.example/muster-check")
   }
 
+  @Test("One open path is enough to keep a site from being called closed")
+  func everyPath() async throws {
+    var vault = Recording.site("vault")
+    vault.spec.rules += Recording.site("vault", path: "/files").spec.rules
+    vault.metadata.annotations[Ingress.nginxPrefix + "auth-type"] = "basic"
+    let bench = try ControllerBench.withTraefik(vault)
+    let url = "http://vault.example/files/muster-check"
+    bench.host.state.results[.site(.request(url, at: .ipv4(0x0a00_0001)))] = .success(.status(200))
+    bench.host.state.pageStatus = 403
+    try await bench.waitForAlert(with: "may be open", url)
+  }
+
+  @Test("A default backend that would lack its password is denied, and the other paths are not")
+  func defaultBackend() async throws {
+    var vault = Recording.site("vault", path: "/files")
+      .forNginx(["auth-type": "basic", "auth-secret": "auth"])
+    vault.spec.defaultBackend = .init(service: "web", port: 80)
+    let bench = try ControllerBench.withTraefik(vault)
+    try bench.api.put(Secret(named: "auth", in: "default"))
+    try await bench.waitForAlert(with: "default/vault", "at its defaultBackend")
+    try await bench.wait(for: "one denial") {
+      try bench.ownRoutes("deny").flatMap(\.spec.rules).flatMap(\.paths).map(\.path) == ["/"]
+    }
+  }
+
+  @Test("An IngressRoute that would cost a host its client certificates closes that host")
+  func foreignConflict() async throws {
+    var strict = Recording.site("api")
+    strict[router: "tls.options"] = "default-strict@kubernetescrd"
+    let bench = try ControllerBench.withTraefik(strict)
+    bench.host.state.routes = try Recording.routers().map {
+      let secure: JSONValue = ["entryPoints": ["websecure"], "tls": ["options": "default"]]
+      return TraefikRoute($0.merged(with: secure))
+    }
+    try await bench.waitForAlert(with: "default/api", "another route serves api.example")
+  }
+
   @Test("A Traefik that cannot be asked is named, and no Ingress is blamed for it")
   func silence() async throws {
     let bench = try ControllerBench.withTraefik(Recording.site("shop"))

@@ -22,7 +22,25 @@ metadata: {name: spy}
 spec:
   routes: [{kind: Rule, match: Host(`spy.example`), services: [{kind: TraefikService, name: api@internal}]}]
 """
+CLIENT_CERTIFICATES = """
+apiVersion: traefik.io/v1alpha1
+kind: TLSOption
+metadata: {name: strict}
+spec:
+  clientAuth: {secretNames: [clients], clientAuthType: RequireAndVerifyClientCert}
+---
+apiVersion: traefik.io/v1alpha1
+kind: IngressRoute
+metadata: {name: other}
+spec:
+  routes: [{kind: Rule, match: Host(`mixed.example`) && Path(`/other`), services: [{name: web, port: 80}]}]
+  tls: {}
+"""
 desk = Machine("desk")
+
+
+def users() -> str:
+    return "ann:" + run("openssl", "passwd", "-apr1", "-stdin", stdin="sesame")
 
 
 def check_words(server: Machine) -> None:
@@ -40,8 +58,7 @@ def check_words(server: Machine) -> None:
     alerts = json.loads(server.shell("muster status -o json"))["alerts"]
     advice = next(alert["fix"] for alert in alerts if alert["subject"] == "default/snippet")
     server.shell(advice.partition("remove it: ")[2])
-    users = "ann:" + run("openssl", "passwd", "-apr1", "-stdin", stdin="sesame")
-    server.shell("muster kubectl create secret generic admins --from-file users=/dev/stdin", stdin=users)
+    server.shell("muster kubectl create secret generic admins --from-file users=/dev/stdin", stdin=users())
     expect("the advice cures the site", desk, get("snippet.example"), "=200")
     expect("the Secret brings the password", desk, get("shop.example/hostname"), "=401")
     expect("both notices end", server, "muster status | grep --count Traefik", "0", code=1)
@@ -56,16 +73,45 @@ def check_privacy(server: Machine) -> None:
         require(f"nor does the pod's own port have {path}", "=404" in answer)
 
 
-def check_own_dashboard(cluster: Cluster, server: Machine) -> None:
-    cluster.type(server, "muster set traefik.api.dashboard=true traefik.log.format=json")
+def check_holes(server: Machine) -> None:
+    """Plain Traefik serves each of these without its protection."""
+    server.shell("muster kubectl create secret generic clients --from-file ca.crt=/var/lib/muster/kubernetes/ca.crt")
+    server.shell("muster kubectl create secret generic users --from-file auth=/dev/stdin", stdin=users())
+    server.shell("muster kubectl apply -f -", CLIENT_CERTIFICATES)
+    password = f"--class nginx {NGINX}/auth-type=basic {NGINX}/auth-secret=users"
+    options = f"{ROUTER}.tls.options=default"
+    server.shell(
+        f"""{CREATE} rest --rule 'rest.example/host*=web:80' --default-backend web:80 {password}
+        {CREATE} any --rule '/hostname=web:80' {options}-strict@kubernetescrd
+        {CREATE} mixed --rule 'mixed.example/*=web:80' {options}-strict@kubernetescrd
+        {CREATE} below --rule '*.later.example/*=web:80'
+        {CREATE} later --rule 'a.later.example/*=web:80' {options}-later@kubernetescrd"""
+    )
+    pages = {"rest": "rest.example", "any": "b.example/hostname", "mixed": "mixed.example", "later": "a.later.example"}
+    for name, page in pages.items():
+        expect(f"{name} is called closed", server, f"muster kubectl describe ingress {name}", "answers with 403")
+        require("and it is", "=403" in desk.shell(get(f"https://{page}", "--insecure")))
+    require("the path beside the default backend has its password", "=401" in desk.shell(get("rest.example/host")))
+    server.shell("muster kubectl apply -f -", CLIENT_CERTIFICATES.replace("name: strict", "name: later"))
+    stranger = get("https://a.later.example", "--insecure --show-error") + " 2>&1 || true"
+    expect("with its TLSOption, the site asks for a certificate", desk, stranger, "certificate required")
+    server.shell("muster kubectl delete ingress any mixed below later")
+
+
+def check_own_settings(cluster: Cluster, server: Machine) -> None:
+    loose = "traefik.providers.kubernetesingress.strictprefixmatching=false"
+    server.shell(f"{CREATE} open --rule 'rest.example/*=web:80'")
+    server.shell("""muster kubectl patch ingress rest -p '{"spec": {"defaultBackend": null}}'""")
+    cluster.type(server, f"muster set traefik.api.dashboard=true traefik.log.format=json {loose}")
     expect("the operator can turn the API on", desk, get("spy.example/api/version"), "=200")
+    expect("the guard of /host leaves /hostname alone", desk, get("rest.example/hostname"), "=200")
     server.shell(f"{CREATE} rank --rule 'rank.example/*=web:80' {ROUTER}.priority=high")
     expect("muster still asks it, and reads a log in JSON", server, "muster status", "Failed to parse annotations")
 
 
 @pytest.mark.shape(SINGLE)
 def test_ingress_reasons(cluster: Cluster) -> None:
-    """Traefik's own errors reach `status` and the Events, and its API stays private."""
+    """Traefik's own errors reach `status` and the Events, its holes are closed, and its API stays private."""
     server = cluster.machines[0]
     add_traefik()
     add_definitions(server, "traefik.io")
@@ -74,4 +120,5 @@ def test_ingress_reasons(cluster: Cluster) -> None:
     expect("Traefik has the provider", server, DAEMON_SET, "kubernetescrd")
     check_words(server)
     check_privacy(server)
-    check_own_dashboard(cluster, server)
+    check_holes(server)
+    check_own_settings(cluster, server)

@@ -1,5 +1,6 @@
 import KubernetesObjects
 import Membership
+import TraefikReports
 
 /// How far the pods of an add-on follow its DaemonSet.
 struct AddOnPods {
@@ -44,7 +45,7 @@ struct AddOnPods {
       state in
       let output = state["lastState"]["terminated"]["message"].text.split(separator: "\n").last
       return escapedForDisplay(
-        output.map(String.init) ?? state["state"]["waiting"]["message"].text, upTo: 300)
+        output.map(withoutColours) ?? state["state"]["waiting"]["message"].text, upTo: 300)
     }
   }
 

@@ -62,9 +62,16 @@ struct CertificateController: Controller {
       if issued != nil { unattended.remove(wish.fullName) }
     }
     let wished = Set(wishes.all.map(\.fullName))
+    let named = Set(
+      ingresses.unsorted.flatMap { ingress in
+        ingress.spec.tls.map { "\(ingress.metadata.namespace)/\($0.secretName)" }
+      })
     for secret in unattended.sorted().compactMap({ secrets[$0] }) {
-      let isWished = wished.contains(secret.fullName) && !secret.metadata.isHandedOver
-      ServedSecrets.announceEnd(of: secret, isWished: isWished, &pass)
+      let isWished = wished.contains(secret.fullName)
+      let advice: ServedSecrets.Handover =
+        !named.contains(secret.fullName)
+        ? .needsIngress : isWished && !secret.metadata.isHandedOver ? .possible : .useless
+      ServedSecrets.announceEnd(of: secret, advice, &pass)
     }
     return routes
   }

@@ -166,10 +166,14 @@ struct CertificatePlan {
       let retry = "\(pass.command("annotate", wish.ingress)) --overwrite muster/retry=$(date +%s)"
       // No annotation ends the wait for a limit.
       let soonest = pacing.nextTime(of: record, circumstances: "", renewing: fitting?.lifetime)
+      let cure =
+        record.problem.contains("--eab")
+        ? "put LEGO_EAB=true, LEGO_EAB_KID and LEGO_EAB_HMAC into acme.credentials"
+        : "remove that cause"
       problems.append(
         wish.problem(
           record.problem, for: record.blamed.isEmpty ? names : record.blamed,
-          fix: "remove that cause; \(outlook)" + (soonest < next ? ". To try sooner: \(retry)" : "")
+          fix: "\(cure); \(outlook)" + (soonest < next ? ". To try sooner: \(retry)" : "")
         ))
     } else if isWaiting, next - now > 60 {
       problems.append(

@@ -67,7 +67,24 @@ struct CertificateWishes {
     }
     noteOtherRoutes(providers, &pass)
     guard pass.isComplete else { return nil }
-    all = wishes.filter { !taken.contains($0.key) }.sorted { $0.key < $1.key }.map(\.value)
+    let exempt = Set(ingresses.unsorted.filter(\.refusesRedirect).flatMap(\.spec.rules).map(\.host))
+    let wanted = wishes.filter { !taken.contains($0.key) }.sorted { $0.key < $1.key }
+    all = wanted.map { sparing(exempt, in: $0.value) }
+  }
+
+  /// An Ingress that only asks for a wildcard must not redirect the sites that refuse that. So the
+  /// other hosts below it take the wildcard's place.
+  private func sparing(_ exempt: Set<String>, in wish: CertificateWish) -> CertificateWish {
+    var wish = wish
+    for wildcard in Set(exempt.map(HostName.wildcard(above:))) {
+      guard let ingress = wish.redirected[wildcard],
+        ingress.spec.rules.allSatisfy({ $0.host != wildcard || $0.paths.isEmpty })
+      else { continue }
+      for host in serving.keys where HostName.wildcard(above: host) == wildcard {
+        wish.redirected[host] = exempt.contains(host) || host == wildcard ? nil : ingress
+      }
+    }
+    return wish
   }
 
   private mutating func isLeftAlone(
@@ -125,9 +142,10 @@ struct CertificateWishes {
 }
 
 extension Ingress {
-  fileprivate var wantsRedirect: Bool {
-    let refusals = [metadata.annotations["muster/redirect"], self[nginx: "ssl-redirect"]]
-    return !refusals.contains { $0.flatMap(TypedValue.truth) == false }
-      && entryPoints.contains("websecure")
+  fileprivate var refusesRedirect: Bool {
+    let answers = [metadata.annotations["muster/redirect"], self[nginx: "ssl-redirect"]]
+    return answers.contains { $0.flatMap(TypedValue.truth) == false }
   }
+
+  fileprivate var wantsRedirect: Bool { !refusesRedirect && entryPoints.contains("websecure") }
 }

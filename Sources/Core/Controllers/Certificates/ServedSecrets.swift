@@ -5,6 +5,15 @@ import Projections
 /// The Secrets whose certificates Traefik serves. It announces the end of those that muster does
 /// not renew.
 struct ServedSecrets {
+  /// Whether muster would renew a Secret that is handed over to it.
+  enum Handover {
+    case possible
+    /// Only a Gateway, an IngressRoute or a TLSStore names it.
+    case needsIngress
+    /// Its Ingress leaves it to somebody else, or it is handed over already.
+    case useless
+  }
+
   /// cert-manager is often told to renew 15 days before the end.
   private static let longestWarning: Int64 = 14 * 86_400
 
@@ -46,8 +55,7 @@ struct ServedSecrets {
   }
 
   /// Raises an alert if the certificate in a Secret is in the last sixth of its life.
-  /// - Parameter isWished: whether an Ingress would have muster fill it.
-  static func announceEnd(of secret: Secret, isWished: Bool, _ pass: inout ControllerPass) {
+  static func announceEnd(of secret: Secret, _ advice: Handover, _ pass: inout ControllerPass) {
     let metadata = secret.metadata
     let errand = Errand.site(
       .readCertificate(
@@ -59,12 +67,19 @@ struct ServedSecrets {
     let verb = pass.hasCome(valid.upperBound) ? "has ended" : "ends"
     let end = Timestamp(milliseconds: valid.upperBound * 1000).rfc3339
     let renewal = "put a new certificate into that Secret"
+    let fix =
+      switch advice {
+      case .useless: renewal
+      case .possible: "\(renewal), or \(handover(of: secret, pass))"
+      case .needsIngress:
+        "\(renewal), or name it in an Ingress without a path, and \(handover(of: secret, pass))"
+      }
     pass.alerts.append(
       Alert(
         "certificate-end", of: secret.fullName,
         text: escapedForDisplay(
           "the certificate in \(secret.fullName) \(verb) at \(end), and muster does not renew it"),
-        fix: isWished ? "\(renewal), or \(handover(of: secret, pass))" : renewal))
+        fix: fix))
   }
 
   /// Returns the advice with which muster takes a Secret over.

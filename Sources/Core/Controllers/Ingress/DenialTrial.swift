@@ -5,8 +5,8 @@ import Projections
 
 /// Sends a stranger's request to a denied path, so that muster says what it has seen.
 struct DenialTrial {
-  /// The denials that are tried in one pass. Each request starts a program.
-  private static let limit = 20
+  /// The requests of one pass. Each starts a program.
+  private static let limit = 40
   /// No application has this name for a host or a page.
   private static let word = "muster-check"
 
@@ -15,31 +15,47 @@ struct DenialTrial {
 
   init(every interval: Duration) { self.interval = interval }
 
-  /// Returns what becomes of the requests for a path that has a denial.
-  mutating func effect(on path: IngressPath?, _ pass: inout ControllerPass) -> String {
-    let untried = "gets a rule that denies its requests"
-    count += 1
-    guard count <= Self.limit, let url = path.flatMap(Self.address(within:)),
-      let ingress = IngressController.address(&pass)
-    else { return untried }
-    let reply = pass.ask("request \(url)", .site(.request(url, at: ingress)), every: interval)
-    guard case .status(let status?) = reply?.result else { return untried }
-    if status == 403 { return "answers with 403" }
-    // The redirect to HTTPS stands above every denial.
-    if url.hasPrefix("http:"), (300..<400).contains(status) { return untried }
-    return "may be open, since \(url) answers with \(status) in spite of muster's denial"
+  /// Returns what becomes of the requests for some paths that have denials.
+  mutating func effect(on paths: [IngressPath], _ pass: inout ControllerPass) -> String {
+    var isProven = !paths.isEmpty
+    for path in paths {
+      let urls = Self.addresses(within: path)
+      if urls.isEmpty { isProven = false }
+      for url in urls {
+        guard let status = status(of: url, &pass) else {
+          isProven = false
+          continue
+        }
+        // The redirect to HTTPS stands above every denial.
+        let isRedirect = url.hasPrefix("http:") && (300..<400).contains(status)
+        if isRedirect, urls.count == 1 { isProven = false }
+        if status != 403, !isRedirect {
+          return "may be open, since \(url) answers with \(status) in spite of muster's denial"
+        }
+      }
+    }
+    return isProven ? "answers with 403" : "gets a rule that denies its requests"
   }
 
-  /// Returns a URL that the denial matches; nil if muster cannot make one up.
-  private static func address(within path: IngressPath) -> String? {
-    let entryPoints = path.denial(priority: 1).entryPoints
-    guard !path.shape.isSelective, entryPoints.contains(where: Ingress.usualEntryPoints.contains)
-    else { return nil }
-    let scheme = entryPoints.contains("websecure") ? "https" : "http"
+  private mutating func status(of url: String, _ pass: inout ControllerPass) -> Int? {
+    count += 1
+    guard count <= Self.limit, let ingress = IngressController.address(&pass) else { return nil }
+    let reply = pass.ask("request \(url)", .site(.request(url, at: ingress)), every: interval)
+    guard case .status(let status) = reply?.result else { return nil }
+    return status
+  }
+
+  /// Returns a URL that the denial matches, for each scheme; none if muster cannot make one up.
+  private static func addresses(within path: IngressPath) -> [String] {
+    guard !path.shape.isSelective else { return [] }
+    let denial = path.denial(priority: 1)
+    let needsTLS = denial[router: "tls"] == "true" || denial[router: "tls.options"] != nil
+    var schemes = denial.entryPoints.contains("websecure") ? ["https"] : []
+    if denial.entryPoints.contains("web"), !needsTLS { schemes.append("http") }
     let host = path.host.isEmpty ? "\(word).invalid" : path.host.replacing("*", with: word)
-    let stem = path.shape.stem
-    if path.shape.matcher == .exact { return "\(scheme)://\(host)\(stem)" }
+    var page = path.shape.stem
     // A more specific rule may have the path itself.
-    return "\(scheme)://\(host)\(stem)\(stem.hasSuffix("/") ? "" : "/")\(word)"
+    if path.shape.matcher != .exact { page += (page.hasSuffix("/") ? "" : "/") + word }
+    return schemes.map { "\($0)://\(host)\(page)" }
   }
 }

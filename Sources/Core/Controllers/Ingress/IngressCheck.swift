@@ -43,33 +43,40 @@ struct IngressCheck {
   func lackOfBackend(_ provider: IngressProvider, _ pass: inout ControllerPass)
     -> IngressProblem?
   {
-    guard let services = pass.list(Service.all) else { return nil }
-    let edit = pass.command("edit", ingress)
-    for backend in ingress.spec.rules.flatMap(\.paths).map(\.backend)
-      + [ingress.spec.defaultBackend].compactMap(\.self)
-    {
-      guard let target = backend.service else {
-        return unserved("a backend is no Service", fix: edit)
-      }
-      guard let service = services["\(namespace)/\(target.name)"] else {
-        return unserved("there is no Service \(target.name)", fix: "create it, or: \(edit)")
-      }
-      let flag =
-        provider == .nginx
-        ? ("providers.kubernetesingressnginx.disablesvcexternalname", false)
-        : ("providers.kubernetesingress.allowexternalnameservices", true)
-      if service.spec.type == "ExternalName", let fix = commandToSet(flag.0, flag.1, pass) {
-        return unserved(
-          "\(target.name) is an ExternalName Service", fix: "if you trust all namespaces: \(fix)")
-      }
-      let hasPort = service.spec.ports.contains {
-        $0.port == target.port?.number || !$0.name.isEmpty && $0.name == target.port?.name
-      }
-      if !hasPort, provider == .standard || service.spec.type != "ExternalName" {
-        return unserved("the Service \(target.name) lacks the port that it names", fix: edit)
-      }
+    let redirects = ["permanent-redirect", "temporal-redirect"].compactMap { ingress[nginx: $0] }
+    guard provider == .standard || redirects.isEmpty, let services = pass.list(Service.all) else {
+      return nil
     }
-    return nil
+    let backends =
+      ingress.spec.rules.flatMap(\.paths).map(\.backend)
+      + [ingress.spec.defaultBackend].compactMap(\.self)
+    let faults = backends.compactMap { fault(of: $0, provider, services, pass) }
+    guard let first = faults.first else { return nil }
+    let effect = faults.count < backends.count ? "is served only in part" : "is not served"
+    return IngressProblem(of: ingress, "\(effect): \(first.reason)", fix: first.fix)
+  }
+
+  private func fault(
+    of backend: Ingress.Backend, _ provider: IngressProvider, _ services: ObjectList<Service>,
+    _ pass: ControllerPass
+  ) -> (reason: String, fix: String)? {
+    let edit = pass.command("edit", ingress)
+    guard let target = backend.service else { return ("a backend is no Service", edit) }
+    guard let service = services["\(namespace)/\(target.name)"] else {
+      return ("there is no Service \(target.name)", "create it, or: \(edit)")
+    }
+    let flag =
+      provider == .nginx
+      ? ("providers.kubernetesingressnginx.disablesvcexternalname", false)
+      : ("providers.kubernetesingress.allowexternalnameservices", true)
+    if service.spec.type == "ExternalName", let fix = commandToSet(flag.0, flag.1, pass) {
+      return ("\(target.name) is an ExternalName Service", "if you trust all namespaces: \(fix)")
+    }
+    let hasPort = service.spec.ports.contains {
+      $0.port == target.port?.number || !$0.name.isEmpty && $0.name == target.port?.name
+    }
+    guard !hasPort, provider == .standard || service.spec.type != "ExternalName" else { return nil }
+    return ("the Service \(target.name) lacks the port that it names", edit)
   }
 
   func problem(with omission: NginxRules.Omission, _ pass: ControllerPass) -> IngressProblem {
@@ -117,9 +124,14 @@ struct IngressCheck {
     }
     let routing = ["rewrite-target", "use-regex", "backend-protocol", "ssl-passthrough"]
     if let name = routing.first(where: { ![nil, "false", "HTTP"].contains(ingress[nginx: $0]) }) {
-      return ignored(
-        "annotation \(Ingress.nginxPrefix + name)",
-        fix: changeOfClass(to: IngressProviders.nginxClass, pass))
+      let annotation = Ingress.nginxPrefix + name
+      // The guard refuses the class nginx for an Ingress with middlewares.
+      let fix =
+        IngressProtection.ignoredAnnotation(of: ingress, by: .nginx) == nil
+        ? changeOfClass(to: IngressProviders.nginxClass, pass)
+        : "do that with Traefik's own means, such as a middleware, and remove it: "
+          + "\(pass.command("annotate", ingress)) \(annotation)-"
+      return ignored("annotation \(annotation)", fix: fix)
     }
     if ingress[router: "tls.certresolver"] != nil, !hasResolver,
       ingress.spec.tls.allSatisfy(\.secretName.isEmpty)

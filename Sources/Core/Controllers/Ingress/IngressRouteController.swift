@@ -49,6 +49,7 @@ struct IngressRouteController: Controller {
       priority: OwnRoutes.highPriority)
     standard[router: "entrypoints"] = "ping"
     standard[router: "middlewares"] = "ready@file"
+    if providers.hasAPI { standard[router: "observability.accesslogs"] = "false" }
     guard providers.hasNginx, providers.hasFifthRelease else { return [standard] }
     var nginx = Ingress.managed("muster-ready-nginx", in: AddOnObjects.namespace, for: purpose)
     nginx.spec.ingressClassName = IngressProviders.nginxClass

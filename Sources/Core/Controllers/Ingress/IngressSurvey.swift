@@ -20,7 +20,7 @@ struct IngressSurvey {
     self.providers = providers
     self.traefik = traefik
     verdict = TraefikVerdict(of: traefik, providers)
-    protection = ProtectionCheck(all, providers)
+    protection = ProtectionCheck(all, providers, traefik)
     let flags = TraefikPod.chosenFlags(in: pass.cluster.setup)
     nginx = NginxRules(
       all.filter { !$0.isOwnRoute && providers.provider(of: $0) == .nginx },
@@ -45,10 +45,18 @@ struct IngressSurvey {
     let gap = protection.gap(in: ingress, provider, &pass)
     let treatment: IngressPath.Treatment =
       gap != nil && mayDeny ? .denied : isGuarded ? .guarded : .none
-    let paths = paths(of: ingress, provider, treatment)
-    if let gap {
-      let effect = mayDeny ? trial.effect(on: paths.first, &pass) : "is open to anybody"
-      problems.append(IngressProblem(of: ingress, "\(effect): \(gap.reason)", fix: gap.fix))
+    let backendGap = protection.gapOfDefaultBackend(in: ingress, provider, pass)
+    var routed = ingress
+    if gap?.lacksOptions == true, mayDeny { routed[router: "tls.options"] = nil }
+    let paths = paths(of: routed, provider) {
+      backendGap != nil && $0.path.isEmpty ? .denied : treatment
+    }
+    if let found = gap ?? backendGap {
+      let denied = paths.filter { $0.treatment == .denied }
+      let effect = mayDeny ? trial.effect(on: denied, &pass) : "is open to anybody"
+      let place = gap == nil ? " for paths without a rule" : ""
+      problems.append(
+        IngressProblem(of: ingress, "\(effect)\(place): \(found.reason)", fix: found.fix))
     } else if lacksClass {
       pass.update(ingress, to: "give the Ingress \(ingress.fullName) its class") {
         $0.spec.ingressClassName = ingress.className
@@ -69,13 +77,19 @@ struct IngressSurvey {
       switch loser.effect {
       case .losesRequests: "loses requests for \(place) to the rule \(rule)"
       case .isDenied:
-        "\(trial.effect(on: loser.path, &pass)): the requests for \(place) would go to the rule "
+        "\(trial.effect(on: [loser.path], &pass)): the requests for \(place) would go to the rule "
           + "\(rule), which lacks its protection"
       case .lacksDenial:
         "can fall open: if Traefik drops \(place), the rule \(rule) may get its requests"
+      case .isOutranked:
+        "is not protected at \(place): by its priority, the rule \(rule) gets those requests"
       }
     let cure =
-      if loser.winner.host != loser.path.host {
+      if loser.effect == .isOutranked {
+        "remove router.priority from both Ingresses, or give this one the higher"
+      } else if loser.winner.hosts.count > 1 {
+        "replace the server-alias by rules: \(pass.command("edit", loser.winner.ingress))"
+      } else if loser.winner.host != loser.path.host {
         "give that rule a full host"
       } else if loser.path.shape.matcher == .exact {
         "give this path the type Prefix: \(pass.command("edit", loser.path.ingress))"
@@ -99,10 +113,11 @@ struct IngressSurvey {
   }
 
   private func paths(
-    of ingress: Ingress, _ provider: IngressProvider, _ treatment: IngressPath.Treatment
+    of ingress: Ingress, _ provider: IngressProvider,
+    treatment: (Ingress.Path) -> IngressPath.Treatment
   ) -> [IngressPath] {
     // A canary shares the routes of another Ingress.
-    if provider == .nginx, ingress.isOn(nginx: "canary"), treatment != .denied { return [] }
+    let isCanary = provider == .nginx && ingress.isOn(nginx: "canary")
     var rules = ingress.spec.rules
     if let backend = ingress.spec.defaultBackend {
       let hosts = rules.isEmpty ? [""] : provider == .nginx ? rules.map(\.host) : []
@@ -113,10 +128,11 @@ struct IngressSurvey {
     var seen: Set<[String]> = []
     return rules.flatMap { rule in
       rule.paths.filter {
-        $0.backend.service != nil && seen.insert([rule.host, $0.path, $0.pathType]).inserted
+        $0.backend.service != nil && (!isCanary || treatment($0) == .denied)
+          && seen.insert([rule.host, $0.path, $0.pathType]).inserted
       }
       .map {
-        IngressPath($0, on: rule.host, of: ingress, provider, treatment, nginx: nginx)
+        IngressPath($0, on: rule.host, of: ingress, provider, treatment($0), nginx: nginx)
           .withPriority(among: routes)
       }
     }

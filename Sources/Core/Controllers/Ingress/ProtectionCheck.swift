@@ -1,6 +1,7 @@
 import IngressRules
 import KubernetesObjects
 import Membership
+import TraefikReports
 
 /// Finds out whether Traefik would serve an Ingress without its protection.
 struct ProtectionCheck {
@@ -8,16 +9,25 @@ struct ProtectionCheck {
   struct Gap {
     let reason: String
     let fix: String
+    /// Whether Traefik would drop a denial with the TLS options of the Ingress.
+    var lacksOptions = false
   }
 
   private let providers: IngressProviders
+  private let traefik: TraefikObservation
   /// The TLS options that the routes of each host ask for.
   private var options: [String: Set<String>] = [:]
   /// The full names of the Ingresses that have a denial.
   private var denied: Set<String> = []
 
-  init(_ all: ObjectList<Ingress>, _ providers: IngressProviders) {
+  init(_ all: ObjectList<Ingress>, _ providers: IngressProviders, _ traefik: TraefikObservation) {
     self.providers = providers
+    self.traefik = traefik
+    for route in traefik.otherSecure {
+      for host in route.arguments(of: "Host") {
+        options[host.lowercased(), default: []].insert(route.tlsOptions ?? "")
+      }
+    }
     for ingress in all.unsorted {
       if ingress.isOwnRoute {
         guard ingress.metadata.namespace == AddOnObjects.namespace else { continue }
@@ -35,7 +45,8 @@ struct ProtectionCheck {
     switch providers.provider(of: ingress) {
     case .nginx: ingress[nginx: "auth-tls-secret"] == nil ? "" : ingress.fullName
     case .standard where ingress.entryPoints.contains("websecure"):
-      ingress[router: "tls.options"].map { $0 == "default" ? "" : $0 } ?? ""
+      ingress[router: "tls.options"].map { $0 == "default" ? "" : String($0.prefix { $0 != "@" }) }
+        ?? ""
     default: nil
     }
   }
@@ -54,24 +65,12 @@ struct ProtectionCheck {
         reason: "its annotation \(annotation) has no effect",
         fix: fix ?? "protect it in a way that its class knows, and remove that one: \(removal)")
     }
-    // Traefik gives a host the default options if its routes disagree.
     if tlsOptions(of: ingress)?.isEmpty == false,
-      let rule = ingress.spec.rules.first(where: { options[$0.host, default: []].count > 1 })
+      let gap = uselessOptions(of: ingress, provider, pass)
     {
-      return Gap(
-        reason:
-          "another Ingress serves \(rule.host) without its client certificates or TLS options",
-        fix: "put all paths of that host into one Ingress")
+      return gap
     }
     guard provider == .nginx else { return nil }
-    if ingress[nginx: "auth-tls-secret"] != nil,
-      let rule = ingress.spec.rules.first(where: { isOpenToOtherHosts($0.host, of: ingress) })
-    {
-      return Gap(
-        reason: "Traefik asks for client certificates by the host's name, and its rule for "
-          + "\(rule.host.isEmpty ? "any host" : rule.host) also gets the requests of other hosts",
-        fix: "name each host in full: \(pass.command("edit", ingress))")
-    }
     if ingress.isOn(nginx: "ssl-passthrough"),
       !IngressProtection.annotations(of: ingress).isEmpty
     {
@@ -83,13 +82,52 @@ struct ProtectionCheck {
     return unusablePassword(of: ingress, &pass) ?? unusableClientCA(of: ingress, &pass)
   }
 
+  /// Returns nil unless the default backend is open, although the paths of its Ingress are not.
+  func gapOfDefaultBackend(in ingress: Ingress, _ provider: IngressProvider, _ pass: ControllerPass)
+    -> Gap?
+  {
+    let lacksPassword = ingress[nginx: "auth-type"] != nil
+    let lacksCertificates = ingress[nginx: "auth-tls-secret"] != nil && ingress.spec.rules.isEmpty
+    guard provider == .nginx, ingress.spec.defaultBackend != nil, lacksPassword || lacksCertificates
+    else { return nil }
+    return Gap(
+      reason: "Traefik leaves out the protection at its defaultBackend",
+      fix: "replace that by a path /: \(pass.command("edit", ingress))")
+  }
+
+  /// For an Ingress with client certificates, or with other TLS options of its own.
+  private func uselessOptions(
+    of ingress: Ingress, _ provider: IngressProvider, _ pass: ControllerPass
+  ) -> Gap? {
+    let hosts = ingress.spec.rules.map(\.host)
+    let errors = traefik.routes[ingress.fullName]?.flatMap(\.errors) ?? []
+    if let error = errors.first(where: { $0.contains("unknown TLS options") }) {
+      return Gap(
+        reason: "Traefik says: \(error)",
+        fix: "create that TLSOption, or name another: \(pass.command("edit", ingress))",
+        lacksOptions: true)
+    }
+    if let host = hosts.first(where: {
+      $0.isEmpty || provider == .nginx && isOpenToOtherHosts($0, of: ingress)
+    }) {
+      return Gap(
+        reason: "Traefik asks for client certificates by the host's name, and its rule for "
+          + "\(host.isEmpty ? "any host" : host) also gets the requests of other hosts",
+        fix: "name each host in full: \(pass.command("edit", ingress))")
+    }
+    // Traefik gives a host the default options if its routes disagree.
+    guard let host = hosts.first(where: { options[$0, default: []].count > 1 }) else { return nil }
+    return Gap(
+      reason: "another route serves \(host) without its client certificates or TLS options",
+      fix: "put all paths of that host into one Ingress")
+  }
+
   /// Returns whether a rule matches a host that has other TLS options.
   private func isOpenToOtherHosts(_ host: String, of ingress: Ingress) -> Bool {
-    host.isEmpty
-      || host.hasPrefix("*")
-        && options.contains {
-          HostName.wildcard(above: $0.key) == host && $0.value != [ingress.fullName]
-        }
+    host.hasPrefix("*")
+      && options.contains {
+        HostName.wildcard(above: $0.key) == host && $0.value != [ingress.fullName]
+      }
   }
 
   /// After any error, Traefik 3.7.1 asks for no password.
@@ -124,7 +162,9 @@ struct ProtectionCheck {
     let gap = Gap(
       reason:
         "its namespace lacks the \(annotation) \(quoted(name)) with the key \(key ?? "of a user")",
-      fix: "create that Secret in \(namespace)")
+      fix: name.contains("/")
+        ? "copy that Secret into \(namespace), and name the copy: \(pass.command("edit", ingress))"
+        : "create that Secret in \(namespace)")
     guard let secret = secrets["\(namespace)/\(name)"] else { return gap }
     let errand = Errand.site(
       .listKeys(

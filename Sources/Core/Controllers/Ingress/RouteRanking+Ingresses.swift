@@ -45,6 +45,12 @@ extension IngressPath {
     if shape.isPattern { place.pathType = Self.freeType }
     // A path must begin with a slash, and `/{0}` matches the empty text.
     if shape.matcher == .nginxPattern { place.path = "/{0}" + shape.expression }
+    // The operator can loosen the prefixes of the standard provider, but not those for nginx.
+    let isStrict = provider == .nginx && shape.matcher == .prefix && shape.text.count > 1
+    if isStrict {
+      place.path = "/{0}" + shape.prefixExpression
+      place.pathType = Self.freeType
+    }
     // Traefik takes 0 for no priority.
     var denial = OwnRoutes.route(
       name(isDenied ? "deny" : "guard"), for: IngressRouteController.purpose, hosts: hosts, place,
@@ -59,7 +65,7 @@ extension IngressPath {
       // A route for HTTPS would cost the host its client certificates.
       denial[router: "entrypoints"] = "web"
     }
-    denial[router: "pathmatcher"] = pathMatcher
+    denial[router: "pathmatcher"] = isStrict ? "PathRegexp" : pathMatcher
     denial.metadata.annotations[isDenied ? "muster/for" : "muster/guards"] = ingress.fullName
     return denial
   }

@@ -18,6 +18,8 @@ struct TraefikObservation {
   private(set) var routes: [String: [TraefikRoute]] = [:]
   /// The dropped routes of IngressRoutes and Gateways that two readings in a row have shown.
   private(set) var otherDropped: [TraefikRoute] = []
+  /// The routes of IngressRoutes and Gateways that serve HTTPS.
+  private(set) var otherSecure: [TraefikRoute] = []
   private var lastDropped: Set<String> = []
   private var reading: (pod: String, time: Duration)?
   private var pods: [NodeID: String] = [:]
@@ -35,10 +37,15 @@ struct TraefikObservation {
 
   /// Returns the routes of an Ingress; nil until Traefik was asked after its last change.
   func settledRoutes(of ingress: Ingress) -> [TraefikRoute]? {
-    guard let reading, let changed = versions[ingress.fullName]?.since,
-      reading.time >= max(changed, podsChanged) + Self.settling
-    else { return nil }
-    return routes[ingress.fullName] ?? []
+    wasRead(Self.settling, after: ingress) ? routes[ingress.fullName] ?? [] : nil
+  }
+
+  /// Returns whether even a busy Traefik has had the time to read an Ingress.
+  func isLongSettled(_ ingress: Ingress) -> Bool { wasRead(Self.unrest, after: ingress) }
+
+  private func wasRead(_ delay: Duration, after ingress: Ingress) -> Bool {
+    guard let reading, let changed = versions[ingress.fullName]?.since else { return false }
+    return reading.time >= max(changed, podsChanged) + delay
   }
 
   /// Asks Traefik, and takes its latest answer.
@@ -112,6 +119,7 @@ struct TraefikObservation {
 
   private mutating func take(_ list: [TraefikRoute]) {
     routes = Dictionary(grouping: list.filter { $0.ingress != nil }) { $0.ingress ?? "" }
+    otherSecure = list.filter { $0.ingress == nil && $0.entryPoints.contains("websecure") }
     var rules: Set<String> = []
     // Traefik lists a route once for each entry point.
     let dropped = list.filter {

@@ -35,7 +35,7 @@ struct TraefikVerdict {
     let words = faulty.map { Self.words(about: $0, log) } ?? log.ingresses[ingress.fullName]
     guard let words else {
       // muster may fail to recognise a rule, so a silent log leaves the other paths in peace.
-      guard working.isEmpty else { return nil }
+      guard working.isEmpty, traefik.isLongSettled(ingress) else { return nil }
       return IngressProblem(
         of: ingress, "is not served: Traefik has no route for it",
         fix: cure ?? "read its errors: \(Self.logCommand(pass))")
@@ -85,12 +85,14 @@ struct TraefikVerdict {
   private func cure(for words: String, edit: String, _ pass: ControllerPass) -> String {
     let words = words.lowercased()
     if words.hasPrefix("middleware") {
+      if words.contains("@file") { return "name one that exists, such as https@file: \(edit)" }
       guard providers.hasMiddlewares else {
         return "\(pass.kubectl) apply -f \(IngressProviders.middlewareDefinitions)"
       }
       let cure =
         words.hasSuffix("does not exist")
-        ? "name it as NAMESPACE-NAME@kubernetescrd" : "correct it, or create what it lacks"
+        ? "create it, or name another as NAMESPACE-NAME@kubernetescrd"
+        : "correct it, or create what it lacks"
       return "\(cure). See: \(pass.kubectl) get middlewares -A"
     }
     if words.contains("entrypoint") { return "name web or websecure: \(edit)" }
