@@ -186,6 +186,14 @@ extension ControllerBench {
     try await bench.waitForAlert(with: "default/api", "another route serves api.example")
   }
 
+  @Test("So does a wildcard that is as long as the host")
+  func tiedWildcard() async throws {
+    var strict = Ingress("strict", in: "default", hosts: ["a.example"])
+    strict[router: "tls.options"] = "default-strict@kubernetescrd"
+    let bench = try ControllerBench.withTraefik(strict, Ingress("all", hosts: ["*.example"]))
+    try await bench.waitForAlert(with: "default/strict", "another route serves a.example")
+  }
+
   @Test("A Traefik that cannot be asked is named, and no Ingress is blamed for it")
   func silence() async throws {
     let bench = try ControllerBench.withTraefik(Recording.site("shop"))

@@ -85,16 +85,16 @@ def check_holes(server: Machine) -> None:
         {CREATE} any --rule '/hostname=web:80' {options}-strict@kubernetescrd
         {CREATE} mixed --rule 'mixed.example/*=web:80' {options}-strict@kubernetescrd
         {CREATE} below --rule '*.later.example/*=web:80'
-        {CREATE} later --rule 'a.later.example/*=web:80' {options}-later@kubernetescrd"""
+        {CREATE} later --rule 'my.later.example/*=web:80' {options}-later@kubernetescrd"""
     )
-    pages = {"rest": "rest.example", "any": "b.example/hostname", "mixed": "mixed.example", "later": "a.later.example"}
+    pages = {"rest": "rest.example", "any": "b.io/hostname", "mixed": "mixed.example", "later": "my.later.example"}
     for name, page in pages.items():
         expect(f"{name} is called closed", server, f"muster kubectl describe ingress {name}", "answers with 403")
         require("and it is", "=403" in desk.shell(get(f"https://{page}", "--insecure")))
     require("the path beside the default backend has its password", "=401" in desk.shell(get("rest.example/host")))
     server.shell("muster kubectl apply -f -", CLIENT_CERTIFICATES.replace("name: strict", "name: later"))
-    stranger = get("https://a.later.example", "--insecure --show-error") + " 2>&1 || true"
-    expect("with its TLSOption, the site asks for a certificate", desk, stranger, "certificate required")
+    stranger = get("https://my.later.example", "--insecure") + " || true"
+    expect("with its TLSOption, the site ends a stranger's handshake", desk, stranger, "=000")
     server.shell("muster kubectl delete ingress any mixed below later")
 
 

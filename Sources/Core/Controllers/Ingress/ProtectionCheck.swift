@@ -116,10 +116,17 @@ struct ProtectionCheck {
         fix: "name each host in full: \(pass.command("edit", ingress))")
     }
     // Traefik gives a host the default options if its routes disagree.
-    guard let host = hosts.first(where: { options[$0, default: []].count > 1 }) else { return nil }
+    guard let host = hosts.first(where: hasConflict(on:)) else { return nil }
     return Gap(
       reason: "another route serves \(host) without its client certificates or TLS options",
       fix: "put all paths of that host into one Ingress")
+  }
+
+  /// Between a host and a wildcard of the same length, Traefik chooses the options by chance.
+  private func hasConflict(on host: String) -> Bool {
+    let wildcard = HostName.wildcard(above: host)
+    let tied = wildcard.count == host.count ? options[wildcard] : nil
+    return options[host, default: []].union(tied ?? []).count > 1
   }
 
   /// Returns whether a rule matches a host that has other TLS options.
