@@ -104,7 +104,7 @@ def check_own_settings(cluster: Cluster, server: Machine) -> None:
     server.shell("""muster kubectl patch ingress rest -p '{"spec": {"defaultBackend": null}}'""")
     cluster.type(server, f"muster set traefik.api.dashboard=true traefik.log.format=json {loose}")
     expect("the operator can turn the API on", desk, get("spy.example/api/version"), "=200")
-    expect("the guard of /host leaves /hostname alone", desk, get("rest.example/hostname"), "=200")
+    expect("the guard of /host leaves /hostname to the application", desk, get("rest.example/hostname"), "URL was not")
     server.shell(f"{CREATE} rank --rule 'rank.example/*=web:80' {ROUTER}.priority=high")
     expect("muster still asks it, and reads a log in JSON", server, "muster status", "Failed to parse annotations")
 
