@@ -51,7 +51,8 @@ package struct TransferFolder: Sendable {
   }
 
   package func remove() async throws {
-    try await LocalMachine.change(memories) { try directory.removeTree($0) }
+    // Without root, the memories are in the folder itself, and go with it.
+    if memories != path { try await LocalMachine.change(memories) { try directory.removeTree($0) } }
     try await folders.remove(path)
   }
 
