@@ -59,7 +59,7 @@ def up(names: Sequence[str], package: Path) -> None:
 
 def add(names: Sequence[str], package: Path) -> None:
     """Makes and boots machines that have the package as a file in /root, and an `ip` like Ubuntu's."""
-    machines.up(names, package=None)
+    machines.up(names, package=None, have_own_disks=True)
     wait_until("the desk's HTTPS", lambda: machines.desk().shell("ss --no-header --listening --tcp sport 443"))
     for machine in map(Machine, names):
         machine.shell(FIND_LIBRARIES)
@@ -69,3 +69,4 @@ def add(names: Sequence[str], package: Path) -> None:
         # The manual installs muster_*.deb, and the caller's file may have any name.
         shutil.copy(package, machine.path("/root/muster_lab.deb"))
         shutil.copy(TOOLS / "ubuntu-ip", machine.path("/usr/local/sbin/ip"))
+        machine.sync()

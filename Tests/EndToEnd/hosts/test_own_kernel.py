@@ -68,7 +68,7 @@ def qemu(install: Callable[..., str], lab_session: None, pytestconfig: pytest.Co
 @pytest.mark.usefixtures("qemu", "lab")
 def test_own_kernel(package: Path) -> None:
     release = stock_desk()
-    machines.up([server.name], package)
+    machines.up([server.name], package, have_own_disks=True)
     server.shell(f"muster init --version {release} --from {mirror.ADDRESS}")
     # The worker's clock falls behind, so its heartbeats come late.
     server.shell(f"muster set registry.docker.io=http://{DESK}:5000 failover=off")

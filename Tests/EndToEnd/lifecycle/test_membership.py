@@ -40,7 +40,7 @@ def test_roles(cluster: Cluster) -> None:
     server.shell("muster maintenance exit n4")
 
     cluster.type(server, "muster init --dedicated-servers")
-    machines.up(["n5"], LAB / "shared/muster.deb")
+    machines.up(["n5"], LAB / "shared/muster.deb", have_own_disks=True)
     cluster.join(Machine("n5"), "--taint gpu=true:NoSchedule --label node-role.kubernetes.io/gpu")
     taints = "muster kubectl get nodes -o jsonpath='{range .items[*]}{.metadata.name}={.spec.taints[*].key};{end}'"
     expect("taints are as asked", server, taints, "n1=node-role.kubernetes.io/control-plane;n4=;n5=gpu;")
@@ -56,7 +56,7 @@ def test_successor(cluster: Cluster) -> None:
     old.shell("muster kubectl delete configmap note")
     worker.sync()
     worker.power_off()
-    machines.up(["n2"], LAB / "shared/muster.deb")
+    machines.up(["n2"], LAB / "shared/muster.deb", have_own_disks=True)
     new, images = Machine("n2"), "/var/lib/muster/images"
     new.shell(f"install -d -m 700 /var/lib/muster {images}; mount -t tmpfs -o size=1m,mode=700 disk {images}")
     cluster.servers.append(new)

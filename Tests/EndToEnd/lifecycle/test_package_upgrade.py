@@ -76,7 +76,7 @@ def test_package_upgrade(package: Path) -> None:
     cluster = Cluster(show=lambda _: None)
     first = cluster.machines[0]
     release = stock_desk()
-    machines.up([machine.name for machine in cluster.machines], old)
+    machines.up([machine.name for machine in cluster.machines], old, have_own_disks=True)
     cluster.form(release)
     expect_version(first, version_of(old))
     deploy(cluster)

@@ -75,7 +75,7 @@ def upgrade(cluster: Cluster, package: Path, installing: threading.Event) -> Non
 def test_site_upgrade(package: Path) -> None:
     cluster = Cluster(lambda _: None, Shape(servers=("n1", "n2")))
     release = stock_desk()
-    machines.up([machine.name for machine in cluster.machines], last_release_package())
+    machines.up([machine.name for machine in cluster.machines], last_release_package(), have_own_disks=True)
     cluster.form(release)
     cluster.wait_until_whole(cluster.machines[0])
     with authority(cluster, lifetime=90 * 86400), ThreadPoolExecutor() as pool:

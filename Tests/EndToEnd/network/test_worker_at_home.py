@@ -44,7 +44,7 @@ def test_worker_at_home(lab: None, package: Path, network: Network) -> None:
     cluster = Cluster(print, PAIR, network)
     server, worker = cluster.machines
     release = stock_desk()
-    network.up([server.name, worker.name], package)
+    network.up([server.name, worker.name], package, have_own_disks=True)
     public = CLOUD_AND_HOME.public_address(server)
     refused("init names the option for NAT", server, f"muster init --address {public}", f"--listen {server.address}")
     cluster.found(release)
