@@ -17,14 +17,15 @@ SET = f"muster set backup.to={TARGET} backup.credentials=/root/s3.env"
 
 
 def offer_restic() -> None:
-    """Publishes restic as its makers do."""
-    version = run(PROGRAMS / "restic", "version").split()[1]
-    packed = mirror.FOLDER / "restic" / f"restic_{version}_linux_{ARCHITECTURE}.bz2"
-    sums = packed.with_name("SHA256SUMS")
-    if not sums.exists():
-        packed.parent.mkdir(parents=True, exist_ok=True)
-        run("sh", "-c", 'bzip2 -1 <"$0" >"$1"', PROGRAMS / "restic", packed)
-        sums.write_text(f"{hashlib.sha256(packed.read_bytes()).hexdigest()}  {packed.name}\n")
+    """Publishes each restic that the lab has, as its makers do."""
+    for program in PROGRAMS / "restic", *LAB.glob("newer/restic/usr/bin/restic"):
+        version = run(program, "version").split()[1]
+        packed = mirror.FOLDER / f"restic/v{version}/restic_{version}_linux_{ARCHITECTURE}.bz2"
+        sums = packed.with_name("SHA256SUMS")
+        if not sums.exists():
+            packed.parent.mkdir(parents=True, exist_ok=True)
+            run("sh", "-c", 'bzip2 -1 <"$0" >"$1"', program, packed)
+            sums.write_text(f"{hashlib.sha256(packed.read_bytes()).hexdigest()}  {packed.name}\n")
 
 
 class Bucket:

@@ -56,7 +56,7 @@ def locate(path: str) -> Path | None:
     """Returns the file at a path of the mirror. The companions stand in for every version."""
     if match := re.fullmatch(r"dl\.k8s\.io/release/(?:(v[\d.]+/)bin/linux/\w+/)?([\w.-]+)", path):
         return FOLDER / f"{match[1] or ''}{match[2]}"
-    if match := re.fullmatch(r"github\.com/restic/restic/releases/download/v[\d.]+/([\w.]+)", path):
+    if match := re.fullmatch(r"github\.com/restic/restic/releases/download/(v[\d.]+/\w[\w.]*)", path):
         return FOLDER / "restic" / match[1]
     if match := re.fullmatch(r"github\.com/[\w-]+/(\w+)/releases/download/v[\d.]+/([\w.-]+)", path):
         return FOLDER / (match[1] + (".sha256" if re.search("sha256|checksums", match[2]) else ""))

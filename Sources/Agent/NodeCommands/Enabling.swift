@@ -56,7 +56,8 @@ struct Enabling: NodeOperation {
       }
       for pin in Tool.pins
       where keys.contains(pin.key) && next[pin.key] != nil || pin == .lego && isForCertificates {
-        let program = try await ToolSupply(access).program(Tool(pin, version: next[pin.key]))
+        let tools = Tool.versions(of: pin, chosen: next[pin.key])
+        let program = try await ToolSupply(access).program(oneOf: tools)
         if pin == .lego {
           notes += try await Ordering(access).checkProvider(of: next, program: program)
         }

@@ -23,31 +23,37 @@ package struct ToolSupply: FeatureOperation {
     }
   }
 
-  /// Returns the path of the version that the cluster has chosen.
-  package func program(_ pin: Pin) async throws -> String { try await program(store.tool(pin)) }
+  /// Returns the path of a version that the cluster accepts.
+  package func program(_ pin: Pin) async throws -> String {
+    try await program(oneOf: store.tools(pin))
+  }
 
-  /// Returns the program's path. It comes from a control-plane node, or else from where the
-  /// cluster's programs came.
-  package func program(_ tool: Tool) async throws -> String {
+  /// Returns the path of one of the versions. Unless the node has one, it comes from a
+  /// control-plane node, or else from where the cluster's programs came.
+  package func program(oneOf tools: [Tool]) async throws -> String {
     let deadline = Deadline(after: Self.lockLimit)
-    while !directory.exists(store.path(of: tool)) {
-      do { try await fetch(tool) } catch  where error.exitStatus == .timedOut && !deadline.hasPassed
-      {
+    while true {
+      if let path = store.path(ofAny: tools) { return path }
+      do {
+        return try await fetch(oneOf: tools)
+      } catch  where error.exitStatus == .timedOut && !deadline.hasPassed {
         try await Task.sleep(for: .seconds(1))
       }
     }
-    return store.path(of: tool)
   }
 
-  private func fetch(_ tool: Tool) async throws {
+  private func fetch(oneOf tools: [Tool]) async throws -> String {
     for server in agent.otherServers {
-      do {
-        return try await store.fetch(tool) { offset in
-          let route = API.tool.with(.name, tool.name).with(.offset, UInt64(offset))
-          return try await agent.call(route, at: server, timeout: .seconds(60))
+      for tool in tools {
+        do {
+          try await store.fetch(tool) { offset in
+            let route = API.tool.with(.name, tool.name).with(.offset, UInt64(offset))
+            return try await agent.call(route, at: server, timeout: .seconds(60))
+          }
+          return store.path(of: tool)
+        } catch {
+          logger.debug("\(server.name) gives no \(tool.name): \(error)")
         }
-      } catch {
-        logger.debug("\(server.name) gives no \(tool.pin.rawValue): \(error)")
       }
     }
     var set = try store.current
@@ -55,6 +61,8 @@ package struct ToolSupply: FeatureOperation {
     if set == nil, agent.worker == nil {
       set = try await agent.controlPlane("fetch programs").cluster().setup.programs
     }
-    try await ProgramSource(set?.source ?? "", into: store).fetch(tool) { _ in }
+    var source = try ProgramSource(set?.source ?? "", into: store)
+    source.warn = { [logger] in logger.warning("\($0)") }
+    return try await source.fetch(oneOf: tools) { _ in }
   }
 }

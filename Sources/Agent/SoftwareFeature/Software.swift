@@ -45,8 +45,7 @@ package struct Software: AgentFeature {
     }
     let uses = [(Pin.restic, SettingKey.backupTarget), (.lego, SettingTable.rows.acmeEmail.name)]
     for (pin, key) in uses
-    where try cluster.setup[key] != nil && !agent.directory.exists(store.path(of: store.tool(pin)))
-    {
+    where try cluster.setup[key] != nil && store.path(ofAny: store.tools(pin)) == nil {
       lacks.append(
         Lack("the program \(pin.rawValue)") { _ = try await ToolSupply(agent).program(pin) })
     }

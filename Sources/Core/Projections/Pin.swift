@@ -18,7 +18,7 @@ package enum Pin: String, CaseIterable, Sendable {
     case .plugins: ["1.9.1", "1.9.0"]
     case .coredns: ["1.14.7", "1.14.2"]
     case .helm: ["4.2.0"]
-    case .restic: ["0.18.1"]
+    case .restic: ["0.19.1", "0.18.1"]
     case .lego: ["4.35.2"]
     case .traefik: ["3.7.20", "3.7.1"]
     case .metricsServer: ["0.8.1"]

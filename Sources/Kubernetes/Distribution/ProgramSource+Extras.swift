@@ -7,20 +7,41 @@ import Platform
 import Projections
 
 extension ProgramSource {
+  /// Gets the first of some versions of a tool that the source has, and returns its path.
+  package func fetch(oneOf tools: [Tool], progress: FetchProgress.Handler) async throws -> String {
+    let name = tools[0].pin.rawValue
+    guard !isUnpacked || Self.isFile("\(text)/\(name)") else {
+      throw Failure(
+        "the programs came from \(text), which lacks \(name). Put its release "
+          + "\(tools[0].version) there")
+    }
+    let tool = try await offered(tools)
+    try await fetch(tool, progress: progress)
+    return store.path(of: tool)
+  }
+
+  /// If it has none, that is the first, so that the error names the version to add.
+  private func offered(_ tools: [Tool]) async throws -> Tool {
+    // A folder names no version. Nodes of every release ask each other for the oldest name.
+    if isUnpacked || tools.count == 1 { return tools[tools.count - 1] }
+    for tool in tools where try await !lacks(tool.download.checksum) {
+      if tool != tools[0] {
+        warn("the source lacks \(tools[0].download.address), so an older version is taken")
+      }
+      return tool
+    }
+    return tools[0]
+  }
+
   /// Gets a tool, and verifies it.
-  package func fetch(_ tool: Tool, progress: FetchProgress.Handler) async throws {
+  private func fetch(_ tool: Tool, progress: FetchProgress.Handler) async throws {
     let lock = try store.lock()
     defer { close(lock) }
     try store.directory.makeFolder(staging)
     let name = tool.pin.rawValue
     let program = "\(staging)/\(name)"
-    let file = Download.all(of: tool.pin, tool.version, for: ProgramStore.architecture)[0]
+    let file = tool.download
     if isUnpacked {
-      guard Self.isFile("\(text)/\(name)") else {
-        throw Failure(
-          "the programs came from \(text), which lacks \(name). Put its release "
-            + "\(tool.version) there")
-      }
       try await LocalMachine.run(["install", "--", "\(text)/\(name)", staging], .patient)
     } else if file.address.hasSuffix(".bz2") {
       guard LocalMachine.find("bzip2") != nil else {

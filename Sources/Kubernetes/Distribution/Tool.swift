@@ -16,6 +16,11 @@ package struct Tool: Hashable, Sendable {
     self.version = version.flatMap(Pin.number) ?? pin.versions[0]
   }
 
+  /// Returns the chosen version, or else those that this muster and its earlier releases take.
+  package static func versions(of pin: Pin, chosen: String?) -> [Tool] {
+    (chosen.map { [$0] } ?? pin.versions).map { Tool(pin, version: $0) }
+  }
+
   /// Returns nil unless that is the `name` of a tool for this processor.
   package init?(named name: String) {
     let parts = name.split(separator: "-").map(String.init)
@@ -28,6 +33,8 @@ package struct Tool: Hashable, Sendable {
 
   /// By which nodes ask each other for it.
   package var name: String { "\(pin.rawValue)-\(version)-\(ProgramStore.architecture)" }
+
+  var download: Download { Download.all(of: pin, version, for: ProgramStore.architecture)[0] }
 }
 
 extension ProgramStore {
@@ -53,9 +60,14 @@ extension ProgramStore {
     try versions.first { $0.hasPrefix(name + "=") }.map { String($0.dropFirst(name.count + 1)) }
   }
 
-  /// Returns a tool in the version that the cluster has chosen.
-  package func tool(_ pin: Pin) throws -> Tool {
-    Tool(pin, version: try chosenVersion(of: pin.rawValue))
+  /// Returns the versions of a tool that the cluster accepts, the best first.
+  package func tools(_ pin: Pin) throws -> [Tool] {
+    Tool.versions(of: pin, chosen: try chosenVersion(of: pin.rawValue))
+  }
+
+  /// Returns the path of the first of them that this node has; nil if it has none.
+  package func path(ofAny tools: [Tool]) -> String? {
+    tools.map { path(of: $0) }.first { directory.exists($0) }
   }
 
   /// Returns where a tool is, once it has been fetched.

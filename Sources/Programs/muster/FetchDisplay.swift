@@ -42,12 +42,11 @@ extension FetchDisplay {
   static func tool(_ pin: Pin, from source: String?, into store: ProgramStore) async throws
     -> String
   {
-    let tool = try store.tool(pin)
-    if !LocalAgent.exists(store.path(of: tool)) {
-      let source = try ProgramSource(source ?? "", into: store)
-      try await run { try await source.fetch(tool, progress: $0) }
-      restoreSignals()
-    }
-    return store.path(of: tool)
+    let tools = try store.tools(pin)
+    if let path = store.path(ofAny: tools) { return path }
+    var source = try ProgramSource(source ?? "", into: store)
+    source.warn = { Terminal.note("warning: " + $0) }
+    defer { restoreSignals() }
+    return try await run { [source] in try await source.fetch(oneOf: tools, progress: $0) }
   }
 }
