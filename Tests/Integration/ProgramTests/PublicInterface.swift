@@ -28,6 +28,8 @@ struct PublicInterface {
     try add(
       help: try await Program.MusterProcess(["--experimental-dump-help"], in: node.folder).result()
         .out)
+    // The doctor prints a `fix` only with a finding. It warns of an invitation for two days.
+    try await node.succeed("add-node", "--token-ttl", "48h")
     for question in Self.questions {
       let words = question.split(separator: " ").map(String.init)
       var answer = try await node.run(words + ["-o", "json"])
