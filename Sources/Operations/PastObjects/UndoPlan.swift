@@ -70,7 +70,11 @@ package struct UndoPlan: Sendable {
       for key in ready.sorted(by: { (Self.rank($0), $0) < (Self.rank($1), $1) }) { add(key) }
       waiting.removeAll { planned.contains($0) || missing[$0] != nil }
     }
-    for key in waiting { missing[key] = lack(of: key) }
+    let pods = facts.then.keys.filter { $0.parts.resource == "pods" && isRemade($0) }
+    let remadePods = Set(pods.compactMap { facts.then[$0]??.uid })
+    for key in waiting where key == root || !endsWithPod(key, of: remadePods) {
+      missing[key] = lack(of: key)
+    }
     if let reason = missing[root] {
       throw Failure("\(root.arguments) cannot come back: \(reason)", .refused)
     }
@@ -125,6 +129,13 @@ package struct UndoPlan: Sendable {
       return facts.then[service]??.message[2].all(2).isEmpty == false
     default: return false
     }
+  }
+
+  /// Whether it would not have outlived the next replacement of a pod, like the objects in which an
+  /// operator's pod reports its state. A claim is always worth naming, since it had data.
+  private func endsWithPod(_ key: ObjectKey, of pods: Set<String>) -> Bool {
+    let owners = facts.then[key]??.owners ?? []
+    return !key.isClaim && !owners.isEmpty && owners.allSatisfy { pods.contains($0.uid) }
   }
 
   private func requireEnded(_ keys: [ObjectKey]) throws {

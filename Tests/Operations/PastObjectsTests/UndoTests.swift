@@ -47,6 +47,20 @@ struct UndoTests {
     #expect(alone.keys.map(\.parts.name) == ["web", "a", "owned"])
   }
 
+  @Test("What belongs to a pod that its controller replaces is not missed, except for a claim")
+  func belongingsOfPods() throws {
+    func add(to facts: inout UndoPlan.Facts) {
+      for path in ["configmaps/shop/report", "persistentvolumeclaims/shop/scratch"] {
+        facts.then[key(path)] = StoredObject(object(path, owner: "pod"))
+      }
+    }
+    let whole = try plan { add(to: &$0) }
+    #expect(try whole.keys == plan().keys)
+    #expect(whole.missing.keys.map(\.parts.name) == ["scratch"])
+    let now = ["namespaces/shop": object("shop")]
+    #expect(refusal { try plan("configmaps/shop/report", now: now, add) }.contains("owner/pod"))
+  }
+
   @Test("What was made since stays, and what cannot come back is named beforehand")
   func obstacles() throws {
     let now = [
