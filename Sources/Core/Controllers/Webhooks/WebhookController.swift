@@ -70,8 +70,9 @@ struct WebhookController: Controller {
       "\(kubectl) patch \(group.configuration) "
       + #"-p '{"webhooks":[\#(entries.joined(separator: ","))]}'"#
     let service = "\(group.backend.namespace)/\(group.backend.name)"
+    let webhooks = "\(names.count == 1 ? "webhook" : "webhooks") \(shortList(names))"
     let text =
-      "Kubernetes refuses all that needs the webhook \(shortList(names)), since the Service "
+      "Kubernetes refuses all that needs the \(webhooks), since the Service "
       + "\(service) \(reason). If that lasts, let requests pass unchecked, and set both fields "
       + "back afterwards: \(command)"
     return Alert(
