@@ -64,6 +64,33 @@ extension ControllerCase {
     try await bench.wait(for: "the holders to be left alone") { count == nil }
   }
 
+  @Test("A Service is left to another load balancer for as long as that insists on its address")
+  func rival() async throws {
+    func setAddresses(_ ips: [String]) async throws {
+      try bench.api.edit(Service.self, "shop/a") {
+        $0.status.loadBalancer.ingress = ips.map { .init(ip: $0) }
+      }
+      try await bench.settle()
+    }
+    bench.start()
+    try await bench.settle()
+    try await setAddresses(["10.0.0.220"])
+    #expect(bench.addresses("a") == [1, 2, 3] && bench.alerts == [])
+
+    for _ in 1...4 { try await setAddresses(["10.0.0.220"]) }
+    #expect(bench.addresses("a") == [220] && bench.addresses("b") == [1, 2, 3])
+    #expect(bench.alerts.map { $0.hasPrefix("another load balancer sets") } == [true])
+    #expect(bench.api[Service.self, "shop/a"]?.isYielded == true, "every server can tell")
+
+    try await setAddresses([])
+    #expect(bench.addresses("a") == [1, 2, 3] && bench.alerts == [])
+
+    for _ in 1...5 { try await setAddresses(["10.0.0.220"]) }
+    bench.host.state.settings[SettingKey.loadBalancer] = "off"
+    try await bench.settle()
+    #expect(bench.addresses("a") == [220] && bench.addresses("b") == [] && bench.alerts == [])
+  }
+
   @Test("Services share an address only if both want that, and their ports differ")
   func sharing() async throws {
     bench.host.state.settings[SettingKey.pool] = "10.0.0.200-10.0.0.209"

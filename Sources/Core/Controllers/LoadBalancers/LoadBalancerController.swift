@@ -22,6 +22,7 @@ package struct LoadBalancerController: Controller {
   package private(set) var candidates: [Host: [NodeID]]?
   /// The addresses that each Service may have from muster.
   private var given: [String: Set<Host>] = [:]
+  private var rivalries: [String: Rivalry] = [:]
   /// The Services without an address, and when the last of them was first seen.
   private var unserved: Set<String> = []
   private var lastArrival = Duration.zero
@@ -34,8 +35,10 @@ package struct LoadBalancerController: Controller {
       candidates = nil
       return
     }
-    let services = list.filter(\.isBalanced).map { ($0.rank, $0) }.sorted { $0.0 < $1.0 }.map(\.1)
+    let ranked = list.filter(\.isBalanced).map { ($0.rank, $0) }.sorted { $0.0 < $1.0 }.map(\.1)
     given = given.filter { list[$0.key] != nil }
+    rivalries = rivalries.filter { list[$0.key] != nil }
+    let services = ranked.filter { !yields($0, &pass) }
     guard let homes = homes(of: services, &pass), let nodes = pass.list(Node.all) else { return }
     let excluded = Set(
       nodes.unsorted.filter { $0.metadata.labels[Self.exclusionLabel] != nil }.map(\.fullName))
@@ -44,6 +47,25 @@ package struct LoadBalancerController: Controller {
     } else {
       serveFromNodes(services, homes: homes, without: excluded, &pass)
     }
+  }
+
+  /// Returns whether a Service is left to another load balancer, and then says so.
+  private mutating func yields(_ service: Service, _ pass: inout ControllerPass) -> Bool {
+    let name = service.fullName
+    guard service.isYielded || rivalries[name]?.isLost(service) == true else { return false }
+    if service.isYielded { rivalries[name] = nil }
+    given[name] = nil
+    let now = pass.situation.wallTime
+    pass.updateStatus(of: service, to: "mark the Service \(name) as another load balancer's") {
+      $0.record($0.addresses, .yielded, at: now)
+    }
+    guard pass.alerts.count < Self.alertLimit else { return true }
+    pass.alerts.append(
+      Alert(
+        ConditionID("service-address", kind: Alert.failover), of: name,
+        text: "another load balancer sets the address of the Service \(name), so muster does not",
+        fix: "muster set \(SettingKey.loadBalancer)=off"))
+    return true
   }
 
   /// Returns the members that can serve an address.
@@ -197,6 +219,7 @@ package struct LoadBalancerController: Controller {
     _ pass: inout ControllerPass
   ) {
     given[service.fullName] = Set(hosts + service.addresses)
+    rivalries[service.fullName, default: Rivalry()].own.formUnion(hosts)
     let now = pass.situation.wallTime
     pass.updateStatus(of: service, to: "set the addresses of the Service \(service.fullName)") {
       $0.record(hosts, hosts.isEmpty ? standing : .served, at: now)

@@ -10,6 +10,8 @@ extension Service {
     case served = "Served"
     /// No node is fit for it just now, as while its pods restart. It keeps its place.
     case idle = "NoNode"
+    /// Another load balancer sets its addresses. This ends once it has none.
+    case yielded = "AnotherLoadBalancer"
     case refused
   }
 
@@ -22,6 +24,8 @@ extension Service {
     // Kubernetes removes the addresses with the type LoadBalancer, and leaves the condition.
     return found.reason == Standing.idle.rawValue || !addresses.isEmpty ? found : nil
   }
+
+  var isYielded: Bool { condition?.reason == Standing.yielded.rawValue }
 
   /// Since when it has been served as it is now; nil if it is new, or was edited.
   var tenure: String? { condition?.message == terms ? condition?.lastTransitionTime : nil }
@@ -51,7 +55,7 @@ extension Service {
     record.reason = standing.rawValue
     record.message = terms
     record.lastTransitionTime = tenure ?? now.rfc3339
-    let isKept = standing == .served || standing == .idle && tenure != nil
+    let isKept = standing == .idle ? tenure != nil : standing != .refused
     if !isKept || !status.conditions.contains(record) {
       status.conditions.removeAll { $0.type == Self.conditionType }
       if isKept { status.conditions.append(record) }
