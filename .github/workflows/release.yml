@@ -1,5 +1,5 @@
 # For a version's tag: builds the packages, tries them, and attaches them to the release.
-# See Sources/Manual/Packaging.md.
+# See Sources/Development/Packaging.md.
 name: Release
 
 on:

@@ -55,7 +55,7 @@ class TableTests(unittest.TestCase):
         self.assertEqual([name.partition("::")[2] for name in last], ["test_first_application", "test_ingress_laws"])
 
     def test_the_guards_of_the_promises_are_in_the_default_tier(self):
-        page = (TOOLS.parent / "Sources/Manual/Development.md").read_text()
+        page = (TOOLS.parent / "Sources/Development/Development.md").read_text()
         rows = page.split("| The README promises |")[1].split("\n\n")[0].splitlines()[2:]
         default = {part.name.rpartition("::")[2] for part in TABLE if part.tier == "default"}
         self.assertTrue(rows)
