@@ -18,17 +18,21 @@ double __wrap_hypot(double x, double y) { return earlier_hypot(x, y); }
 float __wrap_hypotf(float x, float y) { return earlier_hypotf(x, y); }
 #endif
 
-// The Swift libraries of Debian's suite sid, which the package for arm64 has, also call these.
+// The Swift libraries of Debian's suite sid, which the cross build for arm64 has, also call these.
+// They are weak, since another toolchain may have its own: libdispatch.a of swift.org has strlcpy.
+// Every processor gets them, so that a build on amd64 shows such a clash, too.
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#if defined(__aarch64__) && !__GLIBC_PREREQ(2, 38)
-// The forms of C23 differ only in that they accept the prefix 0b.
-long __isoc23_strtol(const char *text, char **end, int base) { return strtol(text, end, base); }
-long long __isoc23_strtoll(const char *text, char **end, int base) { return strtoll(text, end, base); }
+#if !__GLIBC_PREREQ(2, 38)
+#define WEAK __attribute__((weak))
 
-int __isoc23_sscanf(const char *text, const char *format, ...) {
+// The forms of C23 differ only in that they accept the prefix 0b.
+WEAK long __isoc23_strtol(const char *text, char **end, int base) { return strtol(text, end, base); }
+WEAK long long __isoc23_strtoll(const char *text, char **end, int base) { return strtoll(text, end, base); }
+
+WEAK int __isoc23_sscanf(const char *text, const char *format, ...) {
   va_list values;
   va_start(values, format);
   int count = vsscanf(text, format, values);
@@ -36,10 +40,12 @@ int __isoc23_sscanf(const char *text, const char *format, ...) {
   return count;
 }
 
-size_t strlcpy(char *to, const char *from, size_t size) { return snprintf(to, size, "%s", from); }
+WEAK size_t strlcpy(char *to, const char *from, size_t size) { return snprintf(to, size, "%s", from); }
 
 // std::__glibcxx_assert_fail of libstdc++ 12.
-void _ZSt21__glibcxx_assert_failPKciS0_S0_(const char *file, int line, const char *function, const char *condition) {
+WEAK void _ZSt21__glibcxx_assert_failPKciS0_S0_(
+  const char *file, int line, const char *function, const char *condition
+) {
   if (file && function && condition) fprintf(stderr, "%s:%d: %s: %s does not hold\n", file, line, function, condition);
   abort();
 }
