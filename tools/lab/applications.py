@@ -8,9 +8,10 @@ import random
 import re
 import shutil
 import tarfile
+import tempfile
 from pathlib import Path
 
-from machines import LAB, ROOT, run
+from machines import LAB, ROOT, TOOLS, run
 from registry import add_image, layer_bytes
 
 PROGRAMS = LAB / "applications/bin"
@@ -49,12 +50,35 @@ def loader() -> Path:
     return LAB / "loader"
 
 
+def pinned_versions(case: str) -> list[str]:
+    """Returns the versions of a case of muster's `Pin`."""
+    (found,) = re.findall(rf"case \.{case}: (\[.*\])", (ROOT / "Sources/Core/Projections/Pin.swift").read_text())
+    versions: list[str] = json.loads(found)
+    return versions
+
+
 def add_traefik() -> None:
     """conda-forge's Traefik stands in for the version that muster names."""
-    (versions,) = re.findall(r'case \.traefik: (\[.*\])', (ROOT / "Sources/Core/Projections/Pin.swift").read_text())
-    for version in json.loads(versions):
+    for version in pinned_versions("traefik"):
         add_image(f"traefik:v{version}", [loader(), PROGRAMS / "traefik"])
 
 
 def add_metrics_server() -> None:
-    add_image("registry.k8s.io/metrics-server/metrics-server:v0.8.1", [Path(os.environ["METRICS_SERVER"])])
+    """Offers the program that METRICS_SERVER names."""
+    add_metrics_image([Path(os.environ["METRICS_SERVER"])])
+
+
+def add_metrics_stand_in() -> None:
+    """Offers the script `metrics-stand-in` in place of metrics-server, with this machine's Python and OpenSSL."""
+    library = run("/usr/bin/python3", "-c", "import sysconfig; print(sysconfig.get_path('stdlib'))").strip()
+    programs = ["/usr/bin/python3", "/usr/bin/openssl"]
+    shared = set(re.findall(r"(/\S+) \(0x", run("ldd", *programs, *Path(library).glob("lib-dynload/_ssl.*"))))
+    with tempfile.TemporaryDirectory() as root:
+        run("cp", "--recursive", "--dereference", "--parents", *programs, *shared, root)
+        run("cp", "--recursive", "--parents", library, root)
+        add_metrics_image([Path(root), TOOLS / "metrics-stand-in"])
+
+
+def add_metrics_image(layers: list[Path]) -> None:
+    for version in pinned_versions("metricsServer"):
+        add_image(f"registry.k8s.io/metrics-server/metrics-server:v{version}", layers)

@@ -1,15 +1,17 @@
 """A mirror with the layout of the projects' download servers, filled with the lab's programs."""
 
 import hashlib
+import json
 import re
 import shutil
 import tarfile
 from pathlib import Path
 
-from machines import DESK, LAB, run
+from machines import DESK, LAB, run, write
 
 FOLDER = LAB / "mirror"
 ADDRESS = f"http://{DESK}:5000/mirror"
+ACME_HOST = "acme-staging-v02.api.letsencrypt.org"
 KUBERNETES = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl"]
 
 
@@ -52,6 +54,12 @@ def add_release(programs: Path) -> str:
     return release
 
 
+def add_acme_directory() -> None:
+    """Stands in for the first page of Let's Encrypt. Its links lead nowhere: authority.py has a whole authority."""
+    links = {name: f"https://{ACME_HOST}/{name}" for name in ("newNonce", "newAccount", "newOrder")}
+    write(FOLDER / "acme-directory", json.dumps(links | {"meta": {"termsOfService": f"https://{ACME_HOST}/terms"}}))
+
+
 def locate(path: str) -> Path | None:
     """Returns the file at a path of the mirror. The companions stand in for every version."""
     if match := re.fullmatch(r"dl\.k8s\.io/release/(?:(v[\d.]+/)bin/linux/\w+/)?([\w.-]+)", path):
@@ -62,4 +70,6 @@ def locate(path: str) -> Path | None:
         return FOLDER / (match[1] + (".sha256" if re.search("sha256|checksums", match[2]) else ""))
     if match := re.fullmatch(r"get\.helm\.sh/helm-v[\d.]+-linux-\w+\.tar\.gz(\.sha256sum)?", path):
         return FOLDER / ("helm.sha256" if match[1] else "helm")
+    if path == f"{ACME_HOST}/directory":
+        return FOLDER / "acme-directory"
     return None

@@ -20,7 +20,7 @@ from machines import DESK, ENVIRONMENT, LAB, run
 
 IMAGES = LAB / "images"
 # The desk answers for these with HTTPS. Only the machines of bare.py know that, and trust its certificate.
-PUBLIC_HOSTS = ["dl.k8s.io", "github.com", "registry-1.docker.io"]
+PUBLIC_HOSTS = ["dl.k8s.io", "get.helm.sh", "github.com", "registry-1.docker.io", "registry.k8s.io", mirror.ACME_HOST]
 CERTIFICATE = LAB / "machines/desk/public.crt"
 # The same images, with that certificate and behind a password.
 PRIVATE_HOST = f"{DESK}:5443"
@@ -84,7 +84,9 @@ class Registry(http.server.BaseHTTPRequestHandler):
         match = re.fullmatch(r"/v2/([\w./-]+)/(manifests|blobs)/([\w.:-]+)(?:\?ns=([\w.-]+))?", self.path)
         if not match or ".." in self.path:
             return self.send_error(404)
-        name, kind, reference, host = match.groups(default="docker.io")
+        # A request to a mirror names its registry.
+        asked = self.headers["Host"]
+        name, kind, reference, host = match.groups(default=asked if asked == "registry.k8s.io" else "docker.io")
         path = f"blobs/{reference}" if ":" in reference else f"tags/{host}/{name}:{reference}"
         file = (IMAGES / path).resolve()
         headers = {"Content-Type": "application/vnd.oci.image.manifest.v1+json"} if kind == "manifests" else {}
