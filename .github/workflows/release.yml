@@ -1,53 +1,30 @@
 # For a version's tag: builds the packages, tries them, and attaches them to the release.
-# See Sources/Development/Packaging.md.
+# Started by hand, it publishes only on request. See Sources/Development/Packaging.md.
 name: Release
 
 on:
   push:
     tags: ["[0-9]+.[0-9]+.[0-9]+"]
+  workflow_dispatch:
+    inputs:
+      publish:
+        description: Attach the packages to the release. Start the workflow from the version's tag for that
+        type: boolean
+        default: false
 
 permissions:
   contents: read
 
 jobs:
-  build:
-    strategy:
-      fail-fast: false
-      matrix:
-        runner: [ubuntu-24.04, ubuntu-24.04-arm]
-    runs-on: ${{ matrix.runner }}
-    # Debian 12, so that the program starts with glibc 2.34.
-    container: swift:6.3.1-bookworm
-    timeout-minutes: 180
-    steps:
-      - uses: actions/checkout@v5
-      # The clone belongs to the runner's user, and the container runs as root.
-      - run: git config --global --add safe.directory "$PWD"
-      - run: tools/release-steps/build "$GITHUB_REF_NAME" /tmp/packages
-      - uses: actions/upload-artifact@v6
-        with:
-          name: ${{ matrix.runner }}
-          path: /tmp/packages
-          if-no-files-found: error
-
-  try:
-    needs: build
-    strategy:
-      fail-fast: false
-      matrix:
-        runner: [ubuntu-24.04, ubuntu-24.04-arm]
-    runs-on: ${{ matrix.runner }}
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v5
-      - uses: actions/download-artifact@v7
-        with:
-          name: ${{ matrix.runner }}
-          path: packages
-      - run: tools/release-steps/try --on-this-machine packages
+  packages:
+    uses: ./.github/workflows/packages.yml
+    with:
+      # A request to publish from a branch fails before the build.
+      tag: ${{ (github.event_name == 'push' || inputs.publish) && github.ref_name || '' }}
 
   publish:
-    needs: try
+    needs: packages
+    if: github.event_name == 'push' || inputs.publish
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
