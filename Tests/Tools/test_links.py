@@ -33,6 +33,7 @@ FAULTS = [
     (PAGE, "[a](../../README.md)", "leaves the manual"),
     (PAGE, "[a](../Manual/Page.md)", "leaves the manual"),
     ("Sources/Manual/New.md", "# New", "does not list New.md"),
+    ("Sources/Manual/Tasks/New.md", "[a](../Page.md)", "does not list New.md"),
 ]
 
 

@@ -14,8 +14,8 @@ import subprocess
 import api
 from waiting import Failure, wait_until
 
-PAGE = pathlib.Path(__file__).parents[2] / "Sources/Manual/Datastore.md"
-TITLE = "## How do I start three API servers on it?"
+PAGE = pathlib.Path(__file__).parents[2] / "Sources/Manual/Tasks/OtherDistributions.md"
+TITLE = "## Start three API servers"
 
 
 def manual(step):

@@ -132,7 +132,7 @@ import Testing
   func manual() throws {
     var root = URL(filePath: #filePath)
     for _ in 0..<4 { root.deleteLastPathComponent() }
-    let page = root.appending(path: "Sources/Manual/Settings.md")
+    let page = root.appending(path: "Sources/Manual/Reference/Settings.md")
     var paragraphs = String(decoding: try Data(contentsOf: page), as: UTF8.self)
       .split(separator: "\n\n").map(String.init)
     let place = try #require(paragraphs.firstIndex { $0.hasPrefix("| Setting |") })
@@ -150,7 +150,7 @@ import Testing
   }
 
   private func line(for row: SettingDefinition) -> String {
-    let name = row.page.map { "[`\(row.name)`](\($0))" } ?? "`\(row.name)`"
+    let name = row.page.map { "[`\(row.name)`](../\($0))" } ?? "`\(row.name)`"
     let value = row.setBy.map { "set by `\($0)`" } ?? row.syntax.summary
     var older = row.older ?? ""
     var new = row.new ?? older

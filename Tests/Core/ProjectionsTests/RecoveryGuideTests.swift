@@ -169,7 +169,7 @@ struct RecoveryGuideTests {
       .deletingLastPathComponent()
       .deletingLastPathComponent()
     let page = try String(
-      contentsOf: root.appending(path: "Sources/Manual/Recovery.md"),
+      contentsOf: root.appending(path: "Sources/Manual/Troubleshooting/Recovery.md"),
       encoding: .utf8)
     for row in Self.stopped + Self.outside + Self.members {
       guard let command = RecoveryGuide(row.facts).command, command.hasPrefix("muster") else {

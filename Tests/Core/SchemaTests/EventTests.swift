@@ -76,7 +76,7 @@ import Testing
 
   @Test("The manual lists every type")
   func manual() throws {
-    let page = "Sources/Manual/EventLog.md"
+    let page = "Sources/Manual/Reference/Events.md"
     let text = try String(contentsOf: Golden.root.appending(path: page), encoding: .utf8)
     for type in EventType.allCases where type.format != nil {
       let isListed = text.contains("`\(type.name)`")

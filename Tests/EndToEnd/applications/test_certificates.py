@@ -51,7 +51,7 @@ def test_certificates(cluster: Cluster) -> None:
     """A site gets its certificate, loses no request at a renewal, and outlasts the leader in the middle of an order."""
     server = cluster.machines[0]
     with authority(cluster, lifetime=100) as name_server:
-        follow("HTTPS", "How do I get a certificate?")
+        follow("Tasks/HTTPS", "Get a certificate")
         began = time.monotonic()
         expect("a client that trusts only the authority gets the page", desk, visit(SHOP), "web")
         require_in_time("from the Ingress to that page", time.monotonic() - began, 30)

@@ -18,7 +18,7 @@ from support import promises
 from support.page import INVITATION, Command, Copy, File, steps
 from support.reader import type_command
 
-PAGE = ROOT / "Sources/Manual/FirstApplication.md"
+PAGE = ROOT / "Sources/Manual/Start/FirstApplication.md"
 NAMES = ["n1", "n2", "n3"]
 FETCH = "curl --silent --show-error --fail --max-time 10 http://10.0.0.200"
 

@@ -162,8 +162,8 @@ def test_ingress_providers(cluster: Cluster) -> None:
         server.shell("muster kubectl wait --for condition=Established crd --all")
     else:
         add_definitions(server, *KINDS)
-    follow("Ingress", "How do I use Traefik's middlewares?")
-    follow("Ingress", "How do I use Gateway API?")
+    follow("Tasks/Ingress", "Use middlewares")
+    follow("Tasks/Ingress", "Use Gateway API")
     cluster.type(server, "muster set traefik.log.level=INFO")
     expect("an argument arrives, and an edit stays", server, DAEMON_SET, "--log.level=INFO", "Europe/Oslo")
     refused("a bad argument is taken back", server, "muster set traefik.no.such=1", "taken back", "field not found")

@@ -224,8 +224,8 @@ def test_total_loss(cluster: Cluster) -> None:
 
 def play_page(cluster: Cluster) -> None:
     """Only the invitation, the bucket's address and the source of restic differ from the page."""
-    page = (ROOT / "Sources/Manual/Backups.md").read_text()
-    section = re.split(r"^## ", page.partition("## All machines are gone")[2], flags=re.MULTILINE)[0]
+    page = (ROOT / "Sources/Manual/Tasks/Restore.md").read_text()
+    section = re.split(r"^## ", page.partition("## Restore the whole cluster")[2], flags=re.MULTILINE)[0]
     invitation = ""
     for command in steps(section):
         assert isinstance(command, Command)

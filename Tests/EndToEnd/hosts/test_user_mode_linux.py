@@ -223,7 +223,7 @@ def test_board_nfs(cluster: Cluster) -> None:
         with ThreadPoolExecutor() as pool:
             list(pool.map(lambda board: cluster.join(board, "--timeout 4m"), (first, second)))
         server.shell(f"muster set dedicated-servers=on; {HEALTHY}")
-        follow("SharedStorage", "How do I set it up?", lambda name: nas if name == "nas" else server)
+        follow("Tasks/SharedStorage", "Set up NFS", lambda name: nas if name == "nas" else server)
         require("both workers mount the claim", running() == ["n5", "n6"])
         second.power_off()
         began = time.monotonic()

@@ -45,7 +45,7 @@ def test_unattended(package: Path) -> None:
     """Three machines run the manual's script at once, and again. Then all are switched off and on."""
     names, token = ["n1", "n2", "n3"], os.urandom(16).hex()
     bare.up(names, package)
-    (script,) = (step.text for step in section("Unattended", "How do I install") if isinstance(step, File))
+    (script,) = (step.text for step in section("Tasks/Unattended", "Install") if isinstance(step, File))
 
     def boot(name: str) -> str:
         Machine(name).shell("umask 077; cat >/root/token", stdin=token)
@@ -64,7 +64,7 @@ def test_unattended(package: Path) -> None:
     labelled = "muster kubectl get nodes -l node-role.kubernetes.io/edge,disk=ssd -o name | wc -l"
     expect("all have their labels", server, labelled, "3")
     refused("other labels get the right advice", server, "muster init --label disk=hdd", "kubectl label")
-    follow("Operating", "How do I switch")
+    follow("Tasks/Restart", "Shut down")
 
 
 @pytest.mark.shape(SINGLE)
@@ -88,18 +88,18 @@ def test_routine_tasks(cluster: Cluster) -> None:
     write(server.path("/root/zones"), "# ours\n\ncorp.example {\n  froward . 10.0.0.53\n}\n")
     refused("an error names the operator's line", server, "muster set dns.zones=/root/zones", "dns.zones, line 4")
 
-    follow("Operating", "How do I use kubectl")
+    follow("Tasks/Access", "Use kubectl")
     write(LAB / "shared/ann.conf", server.shell("cat /root/ann.conf"))
     laptop = f"{binaries()}/kubectl --kubeconfig {LAB}/shared/ann.conf --cache-dir {bare.DESK_HOME}"
     by_name = f"--server https://{server.address}:6443 --tls-server-name k8s.example.org"
     expect("a laptop verifies the name", desk, f"{laptop} {by_name} get nodes", "n1")
-    follow("Operating", "Where is each log?")
+    follow("Tasks/Logs", "Find a log")
     server.shell("mkdir /tmp/old; echo moved >/tmp/old/note; tar -C /tmp/old -cf /root/data.tar .")
-    follow("Migrating", "How do volumes move over?")
+    follow("Start/Migrating", "Migrate volumes")
 
     server.shell("muster kubectl apply -f -; muster kubectl wait --for condition=Ready --timeout 3m pod/hooks", HOOKS)
     server.shell("mkdir -p /mnt/ssd /var/ssd; mount --bind /var/ssd /mnt/ssd")
-    follow("Operating", "How do I put images")
+    follow("Tasks/Disks", "Move images")
     expect("stop has run a hook, with DNS", server, "cat /srv/notes/*", "10.96.0.80")
     server.shell("muster kubectl wait --for condition=Ready --timeout 3m pod/hooks")
     wait_until("its server", lambda: server.shell("pgrep --full '[h]ttpd -f -vv'"))

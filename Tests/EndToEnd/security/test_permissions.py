@@ -1,4 +1,4 @@
-"""Each party can do what the table in the manual's Security.md says, and no more."""
+"""Each party can do what the table in the manual's SecurityModel.md says, and no more."""
 
 import json
 

@@ -4,6 +4,8 @@ import re
 from dataclasses import dataclass, field
 
 INVITATION = re.compile(r"[\d.]+:\d+/[0-9a-f]{32}/[0-9a-f]{32}")
+# The test host plays the reader's own computer.
+PROMPTS = {"laptop": "desk"}
 STEP = re.compile(
     r"^```console\n(?P<session>.*?)^```"
     r"|^<!-- power (?P<state>on|off): (?P<switched>\w+) -->"
@@ -82,7 +84,7 @@ def commands(block: str) -> list[Command]:
     found: list[Command] = []
     for line in block.replace("\\\n", "").splitlines():
         if prompt := re.fullmatch(r"(\w+)\$ (.+)", line):
-            found.append(Command(machine=prompt[1], text=prompt[2]))
+            found.append(Command(machine=PROMPTS.get(prompt[1], prompt[1]), text=prompt[2]))
         else:
             found[-1].shown.append(line)
     return found

@@ -38,7 +38,7 @@ def deploy(cluster: Cluster) -> None:
     server = cluster.machines[0]
     if not server.shell(f"{KUBECTL} get service outside --ignore-not-found"):
         add_patroni_image()
-        reader.follow("PostgreSQL", "How do I set it up?")
+        reader.follow("Tasks/PostgreSQL", "Set up Patroni")
         query(server, "create table numbers (number bigint primary key)")
         cluster.type(server, f"muster set load-balancer-pool={ADDRESS}")
         cluster.type(server, f"{KUBECTL} expose service postgres --name outside --type LoadBalancer")

@@ -8,8 +8,7 @@ extension Program {
   struct ManualTests {
     static let pages: [String] = {
       let folder = "Sources/Manual"
-      let names =
-        (try? FileManager.default.contentsOfDirectory(atPath: root.path + "/" + folder)) ?? []
+      let names = FileManager.default.subpaths(atPath: root.path + "/" + folder) ?? []
       return ["README.md"] + names.filter { $0.hasSuffix(".md") }.sorted().map { "\(folder)/\($0)" }
     }()
     private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
@@ -50,7 +49,7 @@ extension Program {
 
     @Test("The manual lists every option of the agent")
     func agentOptions() async throws {
-      let page = Self.root.appending(path: "Sources/Manual/Configuration.md")
+      let page = Self.root.appending(path: "Sources/Manual/Reference/Configuration.md")
       let text = try String(contentsOf: page, encoding: .utf8)
       let options = try await readInterface().sorted.compactMap {
         $0.wholeMatch(of: /(?:option|flag) muster agent (--.+)/).map { String($0.1) }
@@ -64,7 +63,7 @@ extension Program {
     /// The lab runs the examples that need real pods.
     private static func pagesWithExamples() throws -> [String] {
       try pages.filter { page in
-        try !["/FirstApplication.md", "/Backups.md"].contains(where: page.hasSuffix)
+        try !page.hasSuffix("/FirstApplication.md")
           && !String(contentsOf: root.appending(path: page), encoding: .utf8).contains(
             "<!-- played in the lab -->")
           && !ManualPage(root.appending(path: page)).examples.isEmpty

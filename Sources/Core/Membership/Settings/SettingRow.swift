@@ -84,7 +84,7 @@ package struct PolicyRow: Sendable {
   ) {
     definition = SettingDefinition(
       name: name, syntax: type.syntax, older: value(Policy()), help: help,
-      page: "StatusAndRoles.md")
+      page: "Concepts/HighAvailability.md")
     self.value = value
     makeChange = { change(type.read($0)) }
   }

@@ -8,75 +8,80 @@ package struct SettingTable: Sendable {
   package let network = SettingRow(
     "network", .onOff(or: AddOn.alwaysTunnel), new: "on", older: "off", needsPrograms: true,
     restarts: [.controllers, .kubelet], since: "0.3.0",
-    help: "whether muster connects the pods; with tunnel, no route is direct", page: "AddOns.md")
+    help: "whether muster connects the pods; with tunnel, no route is direct",
+    page: "Tasks/AddOns.md")
   package let podMTU = SettingRow(
     "pod-mtu", .packetSize, restarts: [.kubelet], since: "0.4.0",
-    help: "the largest packet of a pod, in place of what each node finds", page: "AddOns.md")
+    help: "the largest packet of a pod, in place of what each node finds", page: "Tasks/AddOns.md")
   package let networkPolicy = SettingRow(
     "network-policy", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.kubelet],
     since: "0.4.0", help: "whether muster's network enforces NetworkPolicies",
-    page: "NetworkPolicy.md")
+    page: "Tasks/NetworkPolicy.md")
   package let cniPlugins = SettingRow(
     "cni-plugins", .archive(madeBy: "muster enable cni-plugins"), restarts: [.containerd],
-    since: "0.4.0", help: "the standard CNI plugins, for other networks", page: "AddOns.md")
+    since: "0.4.0", help: "the standard CNI plugins, for other networks", page: "Tasks/AddOns.md")
   package let dns = SettingRow(
     "dns", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.dns, .kubelet],
-    since: "0.3.0", help: "whether muster runs the cluster's DNS", page: "AddOns.md")
+    since: "0.3.0", help: "whether muster runs the cluster's DNS", page: "Tasks/AddOns.md")
   package let dnsZones = SettingRow(
     "dns.zones", .file, restarts: [.dns], since: "0.3.0", help: "further zones for CoreDNS",
-    page: "AddOns.md")
+    page: "Tasks/AddOns.md")
   package let dnsClients = SettingRow(
     "dns.clients", .ranges, restarts: [.dns], since: "0.5.0",
-    help: "the addresses that another network plugin gives to pods", page: "AddOns.md")
+    help: "the addresses that another network plugin gives to pods", page: "Tasks/AddOns.md")
   package let skipsWildcards = SettingRow(
     "dns.skip-wildcards", .onOff, new: "on", older: "off", needsPrograms: true,
     restarts: [.kubelet], since: "0.6.0",
-    help: "whether pods go without a search domain in which every name resolves", page: "AddOns.md")
+    help: "whether pods go without a search domain in which every name resolves",
+    page: "Tasks/AddOns.md")
   package let storage = SettingRow(
     "hostpath-storage", .onOff, new: "on", older: "off", needsPrograms: true, since: "0.3.0",
-    help: "whether claims get folders on the nodes as volumes", page: "AddOns.md")
+    help: "whether claims get folders on the nodes as volumes", page: "Tasks/Volumes.md")
   package let trashGivesWay = SettingRow(
     "trash-gives-way", .onOff, new: "on", older: "off", needsPrograms: true, since: "0.4.0",
     help: "whether deleted volumes leave the trash early when their disk is nearly full",
-    page: "Volumes.md")
+    page: "Tasks/Volumes.md")
   package let ingress = SettingRow(
     "ingress", .onOff, older: "off", since: "0.4.0", help: "whether Traefik serves Ingresses",
-    page: "Ingress.md")
+    page: "Tasks/Ingress.md")
   package let ingressNodes = SettingRow(
     "ingress.nodes", .nodeNames, since: "0.5.0", help: "the only nodes that run the ingress",
-    page: "Ingress.md")
+    page: "Tasks/Ingress.md")
   package let ingressGuard = SettingRow(
     "ingress.guard", .onOff, new: "on", older: "off", needsPrograms: true, since: "0.5.0",
-    help: "whether an Ingress is refused if its protection would have no effect", page: "Ingress.md"
+    help: "whether an Ingress is refused if its protection would have no effect",
+    page: "Tasks/Ingress.md"
   )
   package let metricsServer = SettingRow(
     "metrics-server", .onOff, older: "off", since: "0.4.0",
-    help: "whether kubectl top and autoscalers get figures", page: "Charts.md")
+    help: "whether kubectl top and autoscalers get figures", page: "Tasks/Charts.md")
 
   // MARK: Certificates for Ingresses
 
   package let acmeEmail = SettingRow(
     "acme.email", .word("an email address", with: "@._+-") { $0.split(separator: "@").count == 2 },
     since: "0.5.0",
-    help: "the contact with which muster orders certificates for Ingresses", page: "HTTPS.md")
+    help: "the contact with which muster orders certificates for Ingresses", page: "Tasks/HTTPS.md")
   package let acmeDirectory = SettingRow(
     "acme.directory", .word("a URL with https", with: ":/._~[]%-") { $0.hasPrefix("https://") },
     since: "0.5.0",
-    help: "the ACME directory of another authority than Let's Encrypt", page: "HTTPS.md")
+    help: "the ACME directory of another authority than Let's Encrypt", page: "Tasks/HTTPS.md")
   package let acmeCA = SettingRow(
-    "acme.ca", .file, since: "0.5.0", help: "the CA of that directory's server", page: "HTTPS.md")
+    "acme.ca", .file, since: "0.5.0", help: "the CA of that directory's server",
+    page: "Tasks/HTTPS.md")
   package let acmeDNS = SettingRow(
     "acme.dns", .word("a DNS provider of lego", with: "-") { $0 != "manual" }, since: "0.5.0",
-    help: "the provider for DNS-01, in place of HTTP-01", page: "HTTPS.md")
+    help: "the provider for DNS-01, in place of HTTP-01", page: "Tasks/HTTPS.md")
   package let acmeCredentials = SettingRow(
     "acme.credentials", .secretFile, since: "0.5.0",
-    help: "lego's variables, such as that provider's token", page: "HTTPS.md")
+    help: "lego's variables, such as that provider's token", page: "Tasks/HTTPS.md")
   package let acmeResolvers = SettingRow(
     "acme.resolvers", .hosts, since: "0.5.0",
-    help: "the name servers that lego asks, in place of the machine's", page: "HTTPS.md")
+    help: "the name servers that lego asks, in place of the machine's", page: "Tasks/HTTPS.md")
   package let acmeSharedHosts = SettingRow(
     "acme.shared-hosts", .hosts, since: "0.6.0",
-    help: "the hosts that get certificates although several namespaces serve them", page: "HTTPS.md"
+    help: "the hosts that get certificates although several namespaces serve them",
+    page: "Tasks/HTTPS.md"
   )
 
   // MARK: Names and addresses
@@ -89,59 +94,60 @@ package struct SettingTable: Sendable {
     help: "further names in the API servers' certificates")
   package let apiAddress = SettingRow(
     "api-address", .address, restarts: [.apiserver], since: "0.3.0",
-    help: "the floating address of the API", page: "ReachingApplications.md")
+    help: "the floating address of the API", page: "Tasks/Access.md")
   package let loadBalancer = SettingRow(
     "load-balancer", .onOff, new: "on", older: "off", impliedBy: "load-balancer-pool",
     since: "0.3.0", help: "whether Services of the type LoadBalancer get addresses",
-    page: "ReachingApplications.md")
+    page: "Tasks/LoadBalancers.md")
   package let pool = SettingRow(
     "load-balancer-pool", .pool, since: "0.3.0", help: "the floating addresses for Services",
-    page: "ReachingApplications.md")
+    page: "Tasks/LoadBalancers.md")
 
   // MARK: Safety
 
   package let failover = SettingRow(
     "failover", .onOff, new: "on", older: "off", restarts: [.kubelet], since: "0.3.0",
-    help: "whether traffic and pods move off a machine that is down", page: "Failover.md")
+    help: "whether traffic and pods move off a machine that is down", page: "Concepts/Failover.md")
   package let dedicatedServers = SettingRow(
     "dedicated-servers", .onOff, older: "off", since: "0.5.0",
-    help: "whether a taint keeps new pods off the control-plane nodes", page: "Unattended.md")
+    help: "whether a taint keeps new pods off the control-plane nodes", page: "Tasks/Nodes.md")
   package let probes = SettingRow(
     "probes", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.kubelet],
     since: "0.4.0", help: "whether nodes try what a pod does, and adapt the network to it",
-    page: "Probes.md")
+    page: "Reference/NetworkChecks.md")
   package let savesMemory = SettingRow(
     "save-memory", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.apiserver],
     since: "0.6.0",
     help: "whether an API server on a machine with up to 2 GiB keeps a smaller heap",
-    page: "Requirements.md")
+    page: "Start/Requirements.md")
   package let hardening = SettingRow(
     "hardening", .onOff, new: "on", older: "off", restarts: [.apiserver, .kubelet], since: "0.3.0",
-    help: "whether Secrets are encrypted and components have stricter flags", page: "Security.md")
+    help: "whether Secrets are encrypted and components have stricter flags",
+    page: "Concepts/SecurityModel.md")
   package let previousSecretsKey = SettingRow(
     "secrets.previous-key", .secretFile, restarts: [.apiserver], since: "0.3.0",
-    help: "earlier keys, with which Secrets are only read", page: "Security.md")
+    help: "earlier keys, with which Secrets are only read", page: "Tasks/Security.md")
   package let history = SettingRow(
     "history", .archiveLimit, new: SettingType.usualArchiveLimit, older: "off", since: "0.4.0",
-    help: "how long and how much of the changes of objects is kept", page: "Undo.md")
+    help: "how long and how much of the changes of objects is kept", page: "Tasks/Undo.md")
 
   // MARK: Backups
 
   package let backupTarget = SettingRow(
     "backup.to", .backupTarget, since: "0.4.0",
-    help: "where the backups of the cluster and its volumes go", page: "Backups.md")
+    help: "where the backups of the cluster and its volumes go", page: "Tasks/Backups.md")
   package let backupInterval = SettingRow(
     "backup.every", .backupInterval, older: "1h", since: "0.4.0",
-    help: "the time from one backup to the next", page: "Backups.md")
+    help: "the time from one backup to the next", page: "Tasks/Backups.md")
   package let backupRetention = SettingRow(
     "backup.keep", .backupRetention, older: BackupRetention.usual, since: "0.5.0",
-    help: "which backups stay", page: "Backups.md")
+    help: "which backups stay", page: "Tasks/Backups.md")
   package let backupCredentials = SettingRow(
     "backup.credentials", .secretFile, since: "0.4.0", help: "the access key for that bucket",
-    page: "Backups.md")
+    page: "Tasks/Backups.md")
   package let backupKey = SettingRow(
     "backup.key", .secretFile, since: "0.4.0", help: "the key with which they are encrypted",
-    page: "Backups.md")
+    page: "Tasks/Backups.md")
 
   // MARK: What other commands set
 
@@ -154,15 +160,16 @@ package struct SettingTable: Sendable {
     help: "the addresses of Services")
   package let programs = SettingRow(
     "programs", .programs, setBy: "muster upgrade", since: "0.3.0",
-    help: "the programs that nodes get from the cluster, with their digests", page: "AddOns.md")
+    help: "the programs that nodes get from the cluster, with their digests",
+    page: "Concepts/Architecture.md")
   package let secretsKey = SettingRow(
     "secrets.key", .secretFile, setBy: "muster kubernetes rotate-secrets-key",
     restarts: [.apiserver], since: "0.3.0", help: "the key with which Secrets are written",
-    page: "Security.md")
+    page: "Tasks/Security.md")
   package let nextSecretsKey = SettingRow(
     "secrets.next-key", .secretFile, setBy: "muster kubernetes rotate-secrets-key",
     restarts: [.apiserver], since: "0.3.0", help: "a new key, until all API servers have it",
-    page: "Security.md")
+    page: "Tasks/Security.md")
 }
 
 // The rows that have no single value in a `KubernetesSetup`.
@@ -172,24 +179,25 @@ extension SettingTable {
     help: "a flag of " + joinedList(Component.allCases.map(\.rawValue), "or"))
   static let mirrors = SettingDefinition(
     name: "registry.HOST", syntax: .mirrors, restarts: [.containerd],
-    help: "the mirrors of that registry", page: "Images.md")
+    help: "the mirrors of that registry", page: "Tasks/Images.md")
   static let authorities = SettingDefinition(
     name: "registry-ca.HOST", syntax: SettingType.file.syntax.forRegistry, restarts: [.containerd],
-    since: "0.4.0", help: "the certificate of that registry's CA", page: "Images.md")
+    since: "0.4.0", help: "the certificate of that registry's CA", page: "Tasks/Images.md")
   static let logins = SettingDefinition(
     name: "registry-login.HOST", syntax: SettingType.secretFile.syntax.forRegistry,
     restarts: [.containerd], since: "0.4.0", help: "USER:PASSWORD for that registry",
-    page: "Images.md")
+    page: "Tasks/Images.md")
   static let images = SettingDefinition(
     name: "image.NAME", syntax: .image, restarts: [.containerd], since: "0.4.0",
-    help: "an image that every node has", page: "Images.md")
+    help: "an image that every node has", page: "Tasks/Images.md")
   static let traefikFlags = SettingDefinition(
     name: "traefik.FLAG", syntax: SettingType.text.syntax, since: "0.5.0",
-    help: "an argument of the ingress", page: "Ingress.md")
+    help: "an argument of the ingress", page: "Tasks/Ingress.md")
   static let versions = SettingDefinition(
     name: "version.PROGRAM",
     syntax: SettingType.word("a version or an image", with: "._/:@-") { _ in true }.syntax,
-    since: "0.5.0", help: "another version than muster's own choice", page: "Versions.md")
+    since: "0.5.0", help: "another version than muster's own choice",
+    page: "Tasks/UpgradeKubernetes.md")
   static let release = SettingDefinition(
     name: "kubernetes", syntax: SettingType.text.syntax, setBy: "muster upgrade",
     help: "the releases that the nodes report")
