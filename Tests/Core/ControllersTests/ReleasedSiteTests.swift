@@ -21,7 +21,8 @@ import Testing
     return try JSONDecoder().decode(Object.self, from: JSONEncoder().encode(item))
   }
 
-  @Test("Its certificate stays until it is due, and is then renewed", arguments: ["0.5.0"])
+  @Test(
+    "Its certificate stays until it is due, and is then renewed", arguments: ["0.5.0", "0.6.0"])
   func certificate(release: String) async throws {
     let secret: KeySecret = try recorded("Secret", by: release)
     let issued = try #require(DeliveredCertificate(secret), "muster does not know it as its own")
@@ -43,7 +44,7 @@ import Testing
     #expect(bench.orders.map(\.names) == [["site.example.org"]])
   }
 
-  @Test("Its order still counts for the authority's limits", arguments: ["0.5.0"])
+  @Test("Its order still counts for the authority's limits", arguments: ["0.5.0", "0.6.0"])
   func order(release: String) throws {
     let stored: ConfigMap = try recorded("ConfigMap", by: release)
     let delivered = try #require(stored.data["delivered"].flatMap { Int64($0) })

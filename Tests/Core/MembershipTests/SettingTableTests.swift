@@ -52,11 +52,18 @@ import Testing
     ingress.guard off
     ingress.nodes -
     """
+  /// The rows of release 0.6.0.
+  private static let rowsOfSixthRelease = """
+    acme.shared-hosts -
+    dns.skip-wildcards off kubelet
+    save-memory off kube-apiserver
+    """
 
   @Test(
     "The rows of a release mean what they mean there, and no other row claims that release",
     arguments: [
       ("0.3.0", rowsOfThirdRelease), ("0.4.0", rowsOfFourthRelease), ("0.5.0", rowsOfFifthRelease),
+      ("0.6.0", rowsOfSixthRelease),
     ])
   func releasedRows(release: String, rows: String) {
     let lines = SettingTable.recorded.filter { $0.since == release }.map { row in

@@ -14,10 +14,14 @@ final class MixedCluster {
     case thirdRelease = "0.3.0"
     /// The release without certificates for sites, which reads event schemas up to 4.
     case fourthRelease = "0.4.0"
-    case lastRelease = "0.5.0"
+    /// The release without a side link for the datastore, and without checks of its disk.
+    case fifthRelease = "0.5.0"
+    case lastRelease = "0.6.0"
     case new
 
-    static let releasesWithSettings: [Self] = [.lastRelease, .fourthRelease, .thirdRelease]
+    static let releasesWithSettings: [Self] = [
+      .lastRelease, .fifthRelease, .fourthRelease, .thirdRelease,
+    ]
     static let releasesWithDatastore = releasesWithSettings + [.secondRelease]
     static let releases = releasesWithDatastore + [.firstRelease]
 
