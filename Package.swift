@@ -72,33 +72,73 @@ let layers: [Target] = [
   library("Sources/Core/Raft"),
   // Reads what people type, words what they read, and has `JSONValue`. Never knows a cluster.
   library("Sources/Core/PlainText"),
+  // Times, addresses, digests and exit codes, which all layers use. Never knows a cluster.
+  library("Sources/Core/Basics", ["PlainText"]),
   // The rules: `Cluster.decide` and `evolve`, `RolePolicy`, `FaultTolerance`. Never knows Raft or
   // views.
-  library("Sources/Core/Membership", ["PlainText", "HashTreeCollections"]),
+  library("Sources/Core/Membership", ["Basics", "PlainText", "HashTreeCollections"]),
   // Views of a state, like `HighAvailability`. Never knows a log.
-  library("Sources/Core/Projections", ["Membership"]),
+  library("Sources/Core/Projections", ["Basics", "Membership", "PlainText"]),
   // Values to bytes and back. Never knows the rules.
-  library("Sources/Core/Schema", ["Membership", "Raft", "SwiftProtobuf"], exclude: ["Protos"]),
+  library(
+    "Sources/Core/Schema", ["Basics", "Membership", "Raft", "SwiftProtobuf"], exclude: ["Protos"]),
   // The objects of Kubernetes as a `Store`. Never knows Raft or a disk, only `DurableRecords`.
   library("Sources/Core/Datastore"),
   // A node as a value (`Replica`, `DatastoreReplica`), the same in production and in the simulator.
   library(
     "Sources/Core/Replication",
-    ["Datastore", "Membership", "Projections", "Raft", "Schema", "DequeModule"]),
+    [
+      "Basics", "Datastore", "Membership", "PlainText", "Projections", "Raft", "Schema",
+      "DequeModule",
+    ]),
   // One type for each kind of Kubernetes's objects, and queries and writes as values.
-  library("Sources/Core/KubernetesObjects", ["PlainText", "HashTreeCollections"]),
+  library("Sources/Core/KubernetesObjects", ["HashTreeCollections"]),
   // What NetworkPolicies allow each pod, as addresses and ports. Never knows a firewall.
-  library("Sources/Core/NetworkPolicies", ["KubernetesObjects", "Membership"]),
+  library(
+    "Sources/Core/NetworkPolicies", ["Basics", "KubernetesObjects", "Membership", "PlainText"]),
   // What a running Traefik says in its API and in its log. Never knows an Ingress's content.
   library("Sources/Core/TraefikReports", ["PlainText"]),
-  // Which path of an Ingress gets a request, and what keeps strangers out. Never knows a cluster.
-  library("Sources/Core/IngressRules", ["KubernetesObjects", "Membership", "TraefikReports"]),
-  // What Kubernetes should have, given the log, and when a change is retried. Never knows a client.
+  // What a `Controller` reads and plans, and when a change is retried. Never knows a client.
+  library(
+    "Sources/Core/ControllerKit",
+    [
+      "Basics", "KubernetesObjects", "Membership", "PlainText", "Projections", "Replication",
+      "TraefikReports",
+    ]),
+  // What Kubernetes should have, given the log. Each of these five targets has one subject.
+  library(
+    "Sources/Core/NodeControllers",
+    [
+      "Basics", "ControllerKit", "KubernetesObjects", "Membership", "PlainText", "Projections",
+      "Replication",
+    ]),
+  library(
+    "Sources/Core/AddOnControllers",
+    [
+      "Basics", "ControllerKit", "KubernetesObjects", "Membership", "NetworkPolicies", "PlainText",
+      "Projections",
+    ]),
+  library(
+    "Sources/Core/LoadBalancerRules",
+    [
+      "Basics", "ControllerKit", "KubernetesObjects", "Membership", "PlainText", "Projections",
+      "Replication",
+    ]),
+  library(
+    "Sources/Core/VolumeRules",
+    ["Basics", "ControllerKit", "KubernetesObjects", "Membership", "PlainText", "Projections"]),
+  library(
+    "Sources/Core/IngressRules",
+    [
+      "AddOnControllers", "Basics", "ControllerKit", "KubernetesObjects", "Membership", "PlainText",
+      "Projections", "TraefikReports",
+    ]),
+  // The list of all controllers, and the conflicts between their settings.
   library(
     "Sources/Core/Controllers",
     [
-      "IngressRules", "KubernetesObjects", "Membership", "NetworkPolicies", "Projections",
-      "Replication", "TraefikReports",
+      "AddOnControllers", "ControllerKit", "IngressRules", "LoadBalancerRules", "Membership",
+      "NodeControllers", "Projections", "VolumeRules",
     ]),
   // Histograms, and pages for Prometheus. Never knows what is measured.
   library("Sources/Core/Monitoring"),
@@ -118,7 +158,7 @@ let layers: [Target] = [
   // Files, `LocalMachine`, clocks, random numbers, `Failure`, and services.
   library(
     "Sources/Platform/Platform",
-    ["CLinux", "Membership", "Logging", "NIOCore", "NIOPosix", "UnixSignals"]),
+    ["Basics", "CLinux", "PlainText", "Logging", "NIOCore", "NIOPosix", "UnixSignals"]),
 
   // MARK: Storage: logs and records on disk, and questions about them.
 
@@ -131,7 +171,7 @@ let layers: [Target] = [
   // Answers about any moment of a `HistorySource`. Never has a clock or a rule of its own.
   library(
     "Sources/Storage/EventHistory",
-    ["EventLog", "Membership", "Projections", "Raft", "Schema", "Crypto"],
+    ["Basics", "EventLog", "Membership", "PlainText", "Projections", "Raft", "Schema", "Crypto"],
     embed: ["Page/timeline.html", "Page/timeline.css", "Page/timeline.js"]),
 
   // MARK: Network: keys, TLS, links between nodes, a TCP proxy and etcd's API.
@@ -159,35 +199,38 @@ let layers: [Target] = [
   library(
     "Sources/Node/NodeFiles",
     [
-      "CLinux", "Certificates", "DatastoreStorage", "EventLog", "Membership", "Platform", "Raft",
-      "Transport", "HummingbirdTLS", "NIOCore",
+      "Basics", "CLinux", "Certificates", "DatastoreStorage", "EventLog", "Membership", "PlainText",
+      "Platform", "Raft", "Transport", "HummingbirdTLS", "NIOCore",
     ]),
   // The files with the changes of Kubernetes's objects. Never knows a schema, a clock or a peer.
   library(
     "Sources/Node/ObjectArchive",
-    ["Datastore", "EventHistory", "Membership", "NodeFiles", "Platform", "Zlib"]),
+    [
+      "Basics", "Datastore", "EventHistory", "Membership", "NodeFiles", "PlainText", "Platform",
+      "Zlib",
+    ]),
   // Flags, environment and agent.yaml, as `AgentSettings`.
   library(
     "Sources/Node/NodeOptions",
     [
-      "EventLog", "EventHistory", "Membership", "NodeFiles", "Platform", "Projections", "YAML",
-      "Logging", "NIOCore",
+      "Basics", "EventHistory", "EventLog", "Membership", "NodeFiles", "PlainText", "Platform",
+      "Projections", "YAML", "Logging", "NIOCore",
     ]),
   // The routes (`API`), their types, and the clients.
   library(
     "Sources/Node/AgentAPI",
     [
-      "Certificates", "EventLog", "EventHistory", "Membership", "NetworkPolicies", "NodeFiles",
-      "NodeOptions", "ObjectArchive", "Platform", "Projections", "Schema", "Transport", "YAML",
-      "AsyncHTTPClient", "Crypto", "NIOCore", "NIOFoundationEssentialsCompat", "NIOHTTP1",
+      "Basics", "Certificates", "EventHistory", "EventLog", "Membership", "NetworkPolicies",
+      "NodeFiles", "NodeOptions", "ObjectArchive", "PlainText", "Platform", "Projections", "Schema",
+      "Transport", "YAML", "AsyncHTTPClient", "Crypto", "NIOCore", "NIOFoundationEssentialsCompat",
+      "NIOHTTP1",
     ]),
   // What commands print, from a live state or from history.
   library(
     "Sources/Node/Reports",
     [
-      "AgentAPI", "EventLog", "EventHistory", "Membership", "NodeFiles", "ObjectArchive",
-      "Platform",
-      "Projections", "Schema",
+      "AgentAPI", "Basics", "EventHistory", "EventLog", "Membership", "NodeFiles", "ObjectArchive",
+      "PlainText", "Platform", "Projections", "Schema",
     ]),
   // Runs a `DatastoreReplica` with its threads and files. Never knows the membership, only a
   // `DatastoreHost`.
@@ -202,8 +245,8 @@ let layers: [Target] = [
   library(
     "Sources/Node/Hooks",
     [
-      "AgentAPI", "EventLog", "EventHistory", "Membership", "NodeFiles", "NodeOptions", "Platform",
-      "Projections", "Crypto", "Logging",
+      "AgentAPI", "Basics", "EventHistory", "EventLog", "Membership", "NodeFiles", "NodeOptions",
+      "PlainText", "Platform", "Projections", "Crypto", "Logging",
     ]),
 
   // MARK: Kubernetes: running it, reaching it, and looking like it.
@@ -212,59 +255,65 @@ let layers: [Target] = [
   library(
     "Sources/Kubernetes/WorkerProxy",
     [
-      "AgentAPI", "Membership", "NodeFiles", "NodeOptions", "Platform", "Projections", "Proxy",
-      "Transport", "YAML", "AsyncHTTPClient", "Logging", "NIOCore", "NIOFoundationEssentialsCompat",
-      "NIOHTTP1", "NIOPosix", "NIOSSL", "UnixSignals",
+      "AgentAPI", "Basics", "Membership", "NodeFiles", "NodeOptions", "PlainText", "Platform",
+      "Projections", "Proxy", "Transport", "YAML", "AsyncHTTPClient", "Logging", "NIOCore",
+      "NIOFoundationEssentialsCompat", "NIOHTTP1", "NIOPosix", "NIOSSL", "UnixSignals",
     ]),
   // Fetches and keeps the programs of Kubernetes. Never knows a node or a log.
   library(
     "Sources/Kubernetes/Distribution",
-    ["Membership", "NodeFiles", "Platform", "Projections", "Crypto"]),
+    ["Basics", "Membership", "NodeFiles", "PlainText", "Platform", "Projections", "Crypto"]),
   // Routes, tunnel and firewall for the pods of one node. Never knows the log, only a `RangeTable`.
   library(
     "Sources/Kubernetes/PodNetwork",
     [
-      "AgentAPI", "KubernetesObjects", "Membership", "NetworkPolicies", "NodeFiles", "Platform",
+      "AgentAPI", "Basics", "KubernetesObjects", "Membership", "NetworkPolicies", "NodeFiles",
+      "PlainText", "Platform",
     ]),
   // Tries what a pod does, and judges the outcomes. Never knows the log, or what else runs.
   library(
     "Sources/Kubernetes/Probes",
-    ["Datastore", "EtcdAPI", "Membership", "Platform", "Projections", "NIOCore"]),
+    [
+      "Basics", "Datastore", "EtcdAPI", "Membership", "PlainText", "Platform", "Projections",
+      "NIOCore",
+    ]),
   // Calls API servers, and caches what it watches. Never knows what an object should be.
   library(
     "Sources/Kubernetes/KubernetesClient",
     [
-      "Certificates", "KubernetesObjects", "Membership", "NodeFiles", "Platform", "Transport",
-      "AsyncHTTPClient", "NIOCore", "NIOHTTP1", "NIOSSL",
+      "Basics", "Certificates", "KubernetesObjects", "Membership", "NodeFiles", "PlainText",
+      "Platform", "Transport", "AsyncHTTPClient", "NIOCore", "NIOHTTP1", "NIOSSL",
     ]),
   // Wakes controllers, and carries out their changes. Never knows a node, only a `ControllerHost`.
   library(
     "Sources/Kubernetes/ControllerLoop",
     [
-      "Controllers", "KubernetesClient", "KubernetesObjects", "Membership", "Platform",
-      "Projections", "Replication", "Logging",
+      "ControllerKit", "KubernetesClient", "KubernetesObjects", "Membership", "NodeControllers",
+      "PlainText", "Platform", "Projections", "Replication", "Logging",
     ]),
   // Runs the programs of Kubernetes (`Supervisor`). Never knows the log, the datastore or an
   // object, only a `ComponentHost`.
   library(
     "Sources/Kubernetes/Components",
     [
-      "AgentAPI", "Certificates", "KubernetesObjects", "Membership", "NodeFiles", "NodeOptions",
-      "Platform", "PodNetwork", "Probes", "Proxy", "Transport", "YAML", "AsyncHTTPClient", "Crypto",
-      "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
+      "AgentAPI", "Basics", "Certificates", "KubernetesObjects", "Membership", "NodeFiles",
+      "NodeOptions", "PlainText", "Platform", "PodNetwork", "Probes", "Proxy", "Transport", "YAML",
+      "AsyncHTTPClient", "Crypto", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
     ]),
   // The folders of volumes: their trash, their way between nodes, and their backups with restic.
   // Never knows the log or an object.
   library(
     "Sources/Kubernetes/Volumes",
     [
-      "AgentAPI", "CLinux", "Components", "EventHistory", "Membership", "NodeFiles", "Platform",
-      "Projections", "YAML", "Crypto",
+      "AgentAPI", "Basics", "CLinux", "Components", "EventHistory", "Membership", "NodeFiles",
+      "PlainText", "Platform", "Projections", "YAML", "Crypto",
     ]),
   // Shows a state as objects of Kubernetes. Never knows a connection.
-  library("Sources/Kubernetes/KubernetesAPI", ["EventHistory", "Membership", "Projections"]),
+  library(
+    "Sources/Kubernetes/KubernetesAPI",
+    ["Basics", "EventHistory", "Membership", "PlainText", "Projections"]),
   // The messages of MicroK8s's client. Never knows who may join.
-  library("Sources/Kubernetes/MicroK8s", ["EventHistory", "Membership"]),
+  library("Sources/Kubernetes/MicroK8s", ["Basics", "EventHistory", "Membership", "PlainText"]),
 
   // MARK: Agent: the process that runs a node.
 
@@ -272,116 +321,118 @@ let layers: [Target] = [
   library(
     "Sources/Agent/NodeChanges",
     [
-      "AgentAPI", "Certificates", "Datastore", "DatastoreNode", "EventLog", "EventHistory", "Hooks",
-      "Membership", "NodeFiles", "NodeOptions", "Platform", "Projections", "Raft", "Replication",
-      "Reports", "Schema", "WorkerProxy", "Crypto", "Logging", "NIOPosix",
+      "AgentAPI", "Basics", "Certificates", "Datastore", "DatastoreNode", "EventHistory",
+      "EventLog", "Hooks", "Membership", "NodeFiles", "NodeOptions", "PlainText", "Platform",
+      "Projections", "Raft", "Replication", "Reports", "Schema", "WorkerProxy", "Crypto", "Logging",
+      "NIOPosix",
     ]),
   // What features are made of: `Keeper` and its loop, the `ConditionBoard`, jobs, and `NodeAccess`.
   library(
     "Sources/Agent/NodeKit",
     [
-      "AgentAPI", "Components", "ControllerLoop", "Controllers", "Datastore", "Distribution",
-      "KubernetesClient", "KubernetesObjects", "Membership", "NodeFiles", "NodeOptions", "Platform",
-      "Projections", "Proxy", "Transport", "Logging", "NIOCore",
+      "AgentAPI", "Basics", "Components", "ControllerKit", "ControllerLoop", "Datastore",
+      "Distribution", "KubernetesClient", "KubernetesObjects", "Membership", "NodeFiles",
+      "NodeOptions", "PlainText", "Platform", "Projections", "Proxy", "Transport", "Logging",
+      "NIOCore",
     ]),
   // The features. Each has its routes, keepers and commands, and knows neither `RunningNode` nor
   // another feature.
   library(
     "Sources/Agent/StorageFeature",
     [
-      "AgentAPI", "Components", "ControllerLoop", "Controllers", "KubernetesClient",
-      "KubernetesObjects", "Membership", "NodeFiles", "NodeKit", "NodeOptions", "Platform",
-      "Projections", "Volumes", "Logging", "NIOCore",
+      "AgentAPI", "Basics", "Components", "ControllerKit", "ControllerLoop", "KubernetesClient",
+      "KubernetesObjects", "Membership", "NodeFiles", "NodeKit", "NodeOptions", "PlainText",
+      "Platform", "Projections", "VolumeRules", "Volumes", "Logging", "NIOCore",
     ]),
   library(
     "Sources/Agent/SiteFeature",
     [
-      "AgentAPI", "Certificates", "Controllers", "EventHistory", "KubernetesClient",
-      "KubernetesObjects", "Membership", "NodeFiles", "NodeKit", "NodeOptions", "Platform",
-      "Projections", "TraefikReports", "YAML",
-      "Crypto", "Logging",
+      "AgentAPI", "Basics", "Certificates", "ControllerKit", "EventHistory", "IngressRules",
+      "KubernetesClient", "KubernetesObjects", "Membership", "NodeFiles", "NodeKit", "NodeOptions",
+      "PlainText", "Platform", "Projections", "TraefikReports", "YAML", "Crypto", "Logging",
     ]),
   library(
     "Sources/Agent/NetworkFeature",
     [
-      "AgentAPI", "Components", "ControllerLoop", "Controllers", "KubernetesClient",
+      "AddOnControllers", "AgentAPI", "Basics", "Components", "ControllerLoop", "KubernetesClient",
       "KubernetesObjects", "Membership", "NetworkPolicies", "NodeFiles", "NodeKit", "NodeOptions",
       "Platform", "PodNetwork", "Probes", "Projections", "Logging", "NIOCore",
     ]),
   library(
     "Sources/Agent/SoftwareFeature",
     [
-      "AgentAPI", "Components", "Distribution", "Membership", "NodeFiles", "NodeKit", "NodeOptions",
-      "Platform", "Projections", "Logging",
+      "AgentAPI", "Basics", "Components", "Distribution", "Membership", "NodeFiles", "NodeKit",
+      "NodeOptions", "PlainText", "Platform", "Projections", "Logging",
     ]),
   library(
     "Sources/Agent/ObjectHistoryFeature",
     [
-      "AgentAPI", "Controllers", "Datastore", "EventHistory", "Hooks", "Membership", "NodeFiles",
-      "NodeKit", "NodeOptions", "ObjectArchive", "Platform", "Projections", "Reports", "Volumes",
-      "Logging",
+      "AgentAPI", "Basics", "Datastore", "EventHistory", "Hooks", "Membership", "NodeFiles",
+      "NodeKit", "NodeOptions", "ObjectArchive", "PlainText", "Platform", "Projections", "Reports",
+      "Volumes", "Logging",
     ]),
   // The acts of a node's life, each with its rules, steps and messages. Never knows `RunningNode`.
   library(
     "Sources/Agent/Lifecycle",
     [
-      "AgentAPI", "Controllers", "Membership", "NodeChanges", "NodeFiles", "NodeOptions",
+      "AgentAPI", "Basics", "Membership", "NodeChanges", "NodeFiles", "NodeOptions", "PlainText",
       "Platform", "Projections", "Schema", "Logging",
     ]),
   // A running `ControlPlane` or `WorkerNode`, and `RunningNode`, which says which it is.
   library(
     "Sources/Agent/NodeRuntime",
     [
-      "AgentAPI", "Certificates", "Components", "ControllerLoop", "Datastore", "DatastoreNode",
-      "DatastoreStorage", "EtcdAPI", "EventLog", "EventHistory", "Hooks", "KubernetesClient",
-      "Membership", "Monitoring", "NodeChanges", "NodeFiles", "NodeKit", "NodeOptions", "Platform",
-      "PodNetwork", "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema", "Transport",
-      "Volumes", "WorkerProxy", "Logging", "NIOCore", "NIOPosix", "NIOSSL",
+      "AgentAPI", "Basics", "Certificates", "Components", "ControllerLoop", "Datastore",
+      "DatastoreNode", "DatastoreStorage", "EtcdAPI", "EventHistory", "EventLog", "Hooks",
+      "KubernetesClient", "Membership", "Monitoring", "NodeChanges", "NodeFiles", "NodeKit",
+      "NodeOptions", "PlainText", "Platform", "PodNetwork", "Projections", "Proxy", "Raft",
+      "Replication", "Reports", "Schema", "Transport", "Volumes", "WorkerProxy", "Logging",
+      "NIOCore", "NIOPosix", "NIOSSL",
     ]),
   // Gives the acts their access to a running node, and has its other commands and questions.
   library(
     "Sources/Agent/NodeCommands",
     [
-      "AgentAPI", "SiteFeature", "Certificates", "Components", "ControllerLoop",
-      "Controllers", "DatastoreNode", "Distribution", "EventLog", "EventHistory", "Hooks",
-      "KubernetesClient", "KubernetesObjects", "Lifecycle", "Membership", "MicroK8s", "Monitoring",
-      "NodeChanges", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "Platform", "PodNetwork",
-      "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema", "SoftwareFeature",
+      "AddOnControllers", "AgentAPI", "Basics", "Certificates", "Components", "ControllerKit",
+      "ControllerLoop", "DatastoreNode", "Distribution", "EventHistory", "EventLog", "Hooks",
+      "IngressRules", "KubernetesClient", "KubernetesObjects", "Lifecycle", "LoadBalancerRules",
+      "Membership", "MicroK8s", "Monitoring", "NodeChanges", "NodeControllers", "NodeFiles",
+      "NodeKit", "NodeOptions", "NodeRuntime", "PlainText", "Platform", "PodNetwork", "Projections",
+      "Proxy", "Raft", "Replication", "Reports", "Schema", "SiteFeature", "SoftwareFeature",
       "StorageFeature", "Transport", "WorkerProxy", "Logging", "NIOCore", "NIOPosix",
     ]),
   // The handlers of the routes, and the read-only Kubernetes API.
   library(
     "Sources/Agent/AgentServer",
     [
-      "AgentAPI", "Certificates", "Components", "ControllerLoop", "Controllers", "DatastoreNode",
-      "EventLog", "EventHistory", "ObjectHistoryFeature", "Hooks", "KubernetesAPI", "Lifecycle",
-      "Membership", "MicroK8s",
+      "AgentAPI", "Basics", "Certificates", "Components", "ControllerLoop", "DatastoreNode",
+      "EventHistory", "EventLog", "Hooks", "KubernetesAPI", "Lifecycle", "Membership", "MicroK8s",
       "Monitoring", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime",
-      "ObjectArchive", "Platform", "Projections", "Proxy", "Replication", "Reports", "Schema",
-      "StorageFeature", "Transport", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore",
-      "HummingbirdTLS", "Logging", "NIOCore", "NIOHTTP1", "NIOHTTPTypes", "NIOPosix", "NIOSSL",
-      "ServiceLifecycle",
+      "ObjectArchive", "ObjectHistoryFeature", "PlainText", "Platform", "Projections", "Proxy",
+      "Replication", "Reports", "Schema", "StorageFeature", "Transport", "Crypto", "HTTPTypes",
+      "Hummingbird", "HummingbirdCore", "HummingbirdTLS", "Logging", "NIOCore", "NIOHTTP1",
+      "NIOHTTPTypes", "NIOPosix", "NIOSSL", "ServiceLifecycle",
     ]),
   // The jobs in the background, and `Services`, which lists them.
   library(
     "Sources/Agent/NodeServices",
     [
-      "AgentAPI", "SiteFeature", "Certificates", "Components", "ControllerLoop",
-      "Controllers", "Datastore", "Distribution", "EtcdAPI", "ObjectHistoryFeature", "Hooks",
-      "KubernetesClient", "KubernetesObjects", "Lifecycle", "Membership", "NetworkFeature",
-      "NodeCommands",
-      "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "Platform", "PodNetwork", "Projections",
-      "Proxy", "Replication", "Schema", "SoftwareFeature", "StorageFeature", "Transport", "Volumes",
-      "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1", "NIOSSL",
+      "AgentAPI", "Basics", "Certificates", "Components", "ControllerKit", "ControllerLoop",
+      "Controllers", "Datastore", "Distribution", "EtcdAPI", "Hooks", "KubernetesClient",
+      "KubernetesObjects", "Lifecycle", "LoadBalancerRules", "Membership", "NetworkFeature",
+      "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "ObjectHistoryFeature",
+      "Platform", "PodNetwork", "Projections", "Proxy", "Replication", "Schema", "SiteFeature",
+      "SoftwareFeature", "StorageFeature", "Transport", "Volumes", "WorkerProxy", "AsyncHTTPClient",
+      "Logging", "NIOCore", "NIOHTTP1", "NIOSSL",
     ]),
   // Options, signals and wiring. Only `muster agent` imports it.
   library(
     "Sources/Agent/Agent",
     [
-      "AgentAPI", "AgentServer", "Certificates", "Components", "EventLog", "EventHistory", "Hooks",
-      "Lifecycle", "Membership", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit",
-      "NodeOptions",
-      "NodeRuntime", "NodeServices", "Platform", "WorkerProxy", "Logging", "UnixSignals",
+      "AgentAPI", "AgentServer", "Basics", "Certificates", "Components", "EventHistory", "EventLog",
+      "Hooks", "Lifecycle", "Membership", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit",
+      "NodeOptions", "NodeRuntime", "NodeServices", "PlainText", "Platform", "WorkerProxy",
+      "Logging", "UnixSignals",
     ]),
 
   // MARK: Operations: what operators do beside the agent.
@@ -390,37 +441,39 @@ let layers: [Target] = [
   library(
     "Sources/Operations/DatastoreCopy",
     [
-      "Datastore", "EtcdAPI", "Membership", "NodeFiles", "Platform", "Transport", "Crypto",
-      "NIOSSL",
+      "Basics", "Datastore", "EtcdAPI", "Membership", "NodeFiles", "PlainText", "Platform",
+      "Transport", "Crypto", "NIOSSL",
     ]),
   // The exports and a node's files in one encrypted file. Never runs in the agent.
   library(
     "Sources/Operations/Backup",
     [
-      "AgentAPI", "Certificates", "DatastoreCopy", "EventLog", "EventHistory", "Membership",
-      "NodeChanges", "NodeFiles", "NodeOptions", "Platform", "Reports", "Crypto", "CryptoExtras",
+      "AgentAPI", "Basics", "Certificates", "DatastoreCopy", "EventHistory", "EventLog",
+      "Membership", "NodeChanges", "NodeFiles", "NodeOptions", "PlainText", "Platform", "Reports",
+      "Crypto", "CryptoExtras",
     ]),
   // Reads the files that operators give for settings. Never runs in the agent.
   library(
     "Sources/Operations/SettingInput",
     [
-      "Backup", "Components", "Membership", "NodeOptions", "Platform", "Volumes", "YAML",
-      "SwiftASN1",
+      "Backup", "Components", "Membership", "NodeOptions", "PlainText", "Platform", "Volumes",
+      "YAML", "SwiftASN1",
     ]),
   // Shows objects as they were, and plans an undo. Never runs in the agent.
   library(
     "Sources/Operations/PastObjects",
     [
       "CLinux", "Certificates", "Components", "Datastore", "EtcdAPI", "KubernetesObjects",
-      "Membership", "NodeFiles", "ObjectArchive", "Platform", "Projections", "NIOCore", "NIOPosix",
+      "Membership", "NodeFiles", "ObjectArchive", "PlainText", "Platform", "Projections", "NIOCore",
+      "NIOPosix",
     ]),
   // Gathers facts, changes nothing, and evaluates pure checks.
   library(
     "Sources/Operations/Doctor",
     [
-      "AgentAPI", "Certificates", "EventLog", "EventHistory", "Hooks", "Membership", "NodeFiles",
-      "NodeOptions", "Platform", "Projections", "Transport", "WorkerProxy", "YAML", "NIOCore",
-      "NIOPosix",
+      "AgentAPI", "Basics", "Certificates", "EventHistory", "EventLog", "Hooks", "Membership",
+      "NodeFiles", "NodeOptions", "PlainText", "Platform", "Projections", "Transport",
+      "WorkerProxy", "YAML", "NIOCore", "NIOPosix",
     ]),
 
   // MARK: Simulation: whole clusters as values, with faults drawn from a seed.
@@ -431,16 +484,20 @@ let layers: [Target] = [
   library(
     "Sources/Simulation/Simulator",
     [
-      "Controllers", "Datastore", "KubernetesObjects", "Linearizability", "Membership",
-      "Projections", "Raft", "Replication", "Schema",
+      "Basics", "ControllerKit", "Datastore", "KubernetesObjects", "Linearizability", "Membership",
+      "Projections", "Raft", "Replication", "Schema", "VolumeRules",
     ]),
   // Dead machines and floating addresses, on a model of the log and of Kubernetes.
   library(
     "Sources/Simulation/FailoverSimulator",
-    ["Controllers", "KubernetesObjects", "Membership", "Raft", "Replication", "Simulator"]),
+    [
+      "Basics", "ControllerKit", "KubernetesObjects", "Membership", "NodeControllers", "Raft",
+      "Replication", "Simulator",
+    ]),
   // Worlds that follow a script.
   library(
-    "Sources/Simulation/Scenarios", ["Membership", "Raft", "Replication", "Schema", "Simulator"]),
+    "Sources/Simulation/Scenarios",
+    ["Basics", "Membership", "Raft", "Replication", "Schema", "Simulator"]),
 
   // MARK: Programs: words in, words out.
 
@@ -448,11 +505,11 @@ let layers: [Target] = [
   program(
     "Sources/Programs/muster",
     [
-      "Agent", "AgentAPI", "Backup", "CLinux", "Components", "DatastoreCopy", "Distribution",
-      "Doctor", "EventHistory", "KubernetesObjects", "Membership", "NetworkPolicies", "NodeChanges",
-      "NodeFiles", "NodeOptions", "ObjectArchive", "PastObjects", "Platform", "PodNetwork",
-      "Projections", "Reports", "SettingInput", "Volumes", "WorkerProxy", "YAML", "ArgumentParser",
-      "NIOCore", "NIOPosix",
+      "Agent", "AgentAPI", "Backup", "Basics", "CLinux", "Components", "DatastoreCopy",
+      "Distribution", "Doctor", "EventHistory", "KubernetesObjects", "Membership",
+      "NetworkPolicies", "NodeChanges", "NodeFiles", "NodeOptions", "ObjectArchive", "PastObjects",
+      "PlainText", "Platform", "PodNetwork", "Projections", "Reports", "SettingInput", "Volumes",
+      "WorkerProxy", "YAML", "ArgumentParser", "NIOCore", "NIOPosix",
     ]),
   program("Sources/Programs/muster-sim", ["FailoverSimulator", "Raft", "Scenarios", "Simulator"]),
   // Without package access, it sees Raft as other packages do.
@@ -466,22 +523,27 @@ let laws: [Target] = [
   tests(
     "Tests/Core/ControllersTests",
     [
-      "ControllerLoop", "Controllers", "FakeKubernetes", "KubernetesClient", "KubernetesObjects",
-      "Membership", "NetworkPolicies", "Platform", "Projections", "Raft", "Replication",
-      "IngressRules", "TraefikReports", "Logging",
+      "AddOnControllers", "Basics", "ControllerKit", "ControllerLoop", "Controllers",
+      "FakeKubernetes", "IngressRules", "KubernetesClient", "KubernetesObjects",
+      "LoadBalancerRules", "Membership", "NetworkPolicies", "NodeControllers", "PlainText",
+      "Platform", "Projections", "Raft", "Replication", "TraefikReports", "VolumeRules", "Logging",
     ]),
   tests(
-    "Tests/Core/MembershipTests", ["Membership", "Raft"], exclude: ["RolePolicyOracleTests.swift"]),
+    "Tests/Core/MembershipTests", ["Basics", "Membership", "PlainText", "Raft"],
+    exclude: ["RolePolicyOracleTests.swift"]),
   tests("Tests/Core/MonitoringTests", ["Monitoring"]),
   tests(
     "Tests/Core/NetworkPoliciesTests",
-    ["KubernetesObjects", "Membership", "NetworkPolicies", "Raft"]),
-  tests("Tests/Core/ProjectionsTests", ["Membership", "Projections"]),
+    ["Basics", "KubernetesObjects", "Membership", "NetworkPolicies", "PlainText", "Raft"]),
+  tests("Tests/Core/ProjectionsTests", ["Basics", "Membership", "Projections"]),
   tests("Tests/Core/RaftTests", ["Raft"]),
   tests(
     "Tests/Core/ReplicationTests",
-    ["Allocations", "Membership", "Projections", "Raft", "Replication", "Schema", "Simulator"]),
-  tests("Tests/Core/SchemaTests", ["Membership", "Raft", "Schema"]),
+    [
+      "Allocations", "Basics", "Membership", "Projections", "Raft", "Replication", "Schema",
+      "Simulator",
+    ]),
+  tests("Tests/Core/SchemaTests", ["Basics", "Membership", "PlainText", "Raft", "Schema"]),
   tests("Tests/Platform/LMDBTests", ["LMDB", "Raft"]),
   tests("Tests/Platform/YAMLTests", ["YAML"]),
   tests(
@@ -493,7 +555,10 @@ let laws: [Target] = [
   tests("Tests/Storage/EventLogTests", ["EventLog", "LMDB", "Raft"]),
   tests(
     "Tests/Storage/EventHistoryTests",
-    ["EventLog", "EventHistory", "Membership", "Projections", "Raft", "Schema", "Crypto"]),
+    [
+      "Basics", "EventHistory", "EventLog", "Membership", "PlainText", "Projections", "Raft",
+      "Schema", "Crypto",
+    ]),
   tests("Tests/Storage/PeerDataTests", ["EventLog", "Raft"]),
   tests("Tests/Storage/StoreTests", ["Datastore", "DatastoreStorage", "Raft"]),
   program("Tests/Storage/datastore-load", ["Datastore", "DatastoreStorage", "Raft"]),
@@ -513,69 +578,67 @@ let laws: [Target] = [
   tests(
     "Tests/Node/NodeTests",
     [
-      "AgentAPI", "Certificates", "EventHistory", "Hooks", "Membership", "NodeFiles", "NodeOptions",
-      "Platform", "Schema",
+      "AgentAPI", "Basics", "Certificates", "EventHistory", "Hooks", "Membership", "NodeFiles",
+      "NodeOptions", "Platform", "Schema",
     ]),
   tests(
     "Tests/Kubernetes/ComponentsTests",
     [
-      "AgentAPI", "Certificates", "Components", "Distribution", "KubernetesObjects", "Membership",
-      "NodeFiles", "NodeOptions", "NodeServices", "Platform", "PodNetwork", "Probes", "Projections",
-      "SettingInput", "Transport", "Volumes", "Logging",
+      "AgentAPI", "Basics", "Certificates", "Components", "Distribution", "KubernetesObjects",
+      "Membership", "NodeFiles", "NodeOptions", "NodeServices", "Platform", "PodNetwork", "Probes",
+      "Projections", "SettingInput", "Transport", "Volumes", "Logging",
     ]),
   tests(
     "Tests/Kubernetes/KubernetesTests",
     [
-      "AgentAPI", "Certificates", "EventHistory", "KubernetesAPI", "Membership", "MicroK8s",
-      "NodeCommands", "NodeFiles", "Platform", "PodNetwork", "Projections", "Proxy", "Transport",
-      "WorkerProxy", "NIOSSL",
+      "AgentAPI", "Basics", "Certificates", "EventHistory", "KubernetesAPI", "Membership",
+      "MicroK8s", "NodeCommands", "NodeFiles", "PlainText", "Platform", "PodNetwork", "Projections",
+      "Proxy", "Transport", "WorkerProxy", "NIOSSL",
     ]),
   library(
     "Tests/Kubernetes/FakeKubernetes",
-    ["KubernetesClient", "KubernetesObjects", "Membership", "Platform"]),
+    ["Basics", "KubernetesClient", "KubernetesObjects", "Membership", "PlainText", "Platform"]),
   tests(
     "Tests/Kubernetes/KubernetesClientTests",
     [
-      "FakeKubernetes", "KubernetesClient", "KubernetesObjects", "Membership", "NodeFiles",
-      "Platform", "NIOPosix",
+      "Basics", "FakeKubernetes", "KubernetesClient", "KubernetesObjects", "Membership",
+      "NodeFiles", "PlainText", "Platform", "NIOPosix",
     ]),
   tests(
     "Tests/Agent/AgentTests",
     [
-      "AgentAPI", "AgentServer", "SiteFeature", "Certificates", "Components", "Controllers",
-      "Datastore", "Distribution", "EventLog", "FakeKubernetes", "EventHistory",
-      "ObjectHistoryFeature",
-      "Hooks", "KubernetesClient", "KubernetesObjects", "Membership", "NetworkFeature",
-      "NetworkPolicies", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
-      "NodeRuntime", "NodeServices", "Platform", "PodNetwork", "Probes", "Projections", "Raft",
-      "Replication", "Reports", "Schema", "SoftwareFeature", "StorageFeature", "Volumes",
-      "WorkerProxy", "Logging", "NIOCore",
+      "AgentAPI", "AgentServer", "Basics", "Certificates", "Components", "ControllerKit",
+      "Datastore", "Distribution", "EventHistory", "EventLog", "FakeKubernetes", "Hooks",
+      "KubernetesClient", "KubernetesObjects", "Membership", "NetworkFeature", "NetworkPolicies",
+      "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime",
+      "NodeServices", "ObjectHistoryFeature", "PlainText", "Platform", "PodNetwork", "Probes",
+      "Projections", "Raft", "Replication", "Reports", "Schema", "SiteFeature", "SoftwareFeature",
+      "StorageFeature", "Volumes", "WorkerProxy", "Logging", "NIOCore",
     ]),
   tests(
     "Tests/Agent/LifecycleTests",
     [
-      "AgentAPI", "Lifecycle", "Membership", "NodeChanges", "NodeFiles", "NodeOptions", "Platform",
-      "Projections", "Schema", "Logging",
+      "AgentAPI", "Basics", "Lifecycle", "Membership", "NodeChanges", "NodeFiles", "NodeOptions",
+      "PlainText", "Platform", "Projections", "Schema", "Logging",
     ]),
   tests(
     "Tests/Operations/BackupTests",
     [
-      "AgentAPI", "Backup", "Certificates", "Datastore", "DatastoreCopy", "Membership",
-      "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "Platform", "Projections", "Raft",
-      "Crypto",
+      "AgentAPI", "Backup", "Basics", "Certificates", "Datastore", "DatastoreCopy", "Membership",
+      "NodeCommands", "NodeFiles", "NodeOptions", "NodeRuntime", "PlainText", "Platform",
+      "Projections", "Raft", "Crypto",
     ]),
   tests(
     "Tests/Operations/PastObjectsTests",
     [
-      "Datastore", "EventHistory", "KubernetesObjects", "Membership", "ObjectArchive",
-      "PastObjects",
-      "Platform", "Raft",
+      "Basics", "Datastore", "EventHistory", "KubernetesObjects", "Membership", "ObjectArchive",
+      "PastObjects", "PlainText", "Platform", "Raft",
     ]),
   tests(
     "Tests/Operations/DoctorTests",
     [
-      "AgentAPI", "Certificates", "Components", "Doctor", "Hooks", "Membership", "NodeFiles",
-      "NodeOptions", "Platform", "PodNetwork", "Projections", "Replication", "Reports",
+      "AgentAPI", "Basics", "Certificates", "Components", "Doctor", "Hooks", "Membership",
+      "NodeFiles", "NodeOptions", "Platform", "PodNetwork", "Projections", "Replication", "Reports",
       "WorkerProxy",
     ]),
   tests("Tests/Simulation/ShortSimulationTests", ["FailoverSimulator", "Membership", "Simulator"]),

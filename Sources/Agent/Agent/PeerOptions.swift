@@ -6,6 +6,7 @@ import Membership
 import NodeFiles
 import NodeOptions
 import NodeRuntime
+import PlainText
 
 extension RunningNode {
   /// Warns of each `--peer` option without a matching control-plane node.

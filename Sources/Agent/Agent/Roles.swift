@@ -1,4 +1,5 @@
 import AgentServer
+import Basics
 import Components
 import EventHistory
 import EventLog

@@ -5,7 +5,6 @@
 import AgentAPI
 import Components
 import ControllerLoop
-import Controllers
 import DatastoreNode
 import EventLog
 import Hooks

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import FoundationEssentials
 import Hummingbird
 import Membership

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import HummingbirdCore
 import HummingbirdTLS
 import Logging
@@ -7,6 +8,7 @@ import NodeFiles
 package import NodeKit
 import NodeOptions
 package import NodeRuntime
+import PlainText
 package import Platform
 import Transport
 

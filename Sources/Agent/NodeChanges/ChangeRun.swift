@@ -6,6 +6,7 @@ import Logging
 import Membership
 import NodeFiles
 import NodeOptions
+import PlainText
 import Platform
 import WorkerProxy
 

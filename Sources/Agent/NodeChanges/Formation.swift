@@ -2,6 +2,7 @@
 // the next begins, and the next start finishes interrupted ones.
 
 import AgentAPI
+import Basics
 import Certificates
 import DatastoreNode
 import EventLog

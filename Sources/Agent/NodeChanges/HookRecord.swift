@@ -5,6 +5,7 @@ import EventHistory
 package import Hooks
 package import Membership
 import NodeFiles
+package import PlainText
 
 /// What `hooks.json` must know of a change.
 enum HookRecord {

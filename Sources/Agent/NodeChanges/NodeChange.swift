@@ -8,6 +8,7 @@ package import Hooks
 package import Membership
 package import NodeFiles
 package import NodeOptions
+package import PlainText
 import Platform
 
 /// Everything that changes node.json, or replaces the node's log or its Kubernetes CA.

@@ -1,6 +1,7 @@
 // Old logs in `archive/`. A folder's name says which cluster the log is of, why it was replaced and
 // when: `log-CLUSTER-before-rejoin-20261024T031200Z`.
 
+import Basics
 import FoundationEssentials
 import Membership
 import NodeFiles

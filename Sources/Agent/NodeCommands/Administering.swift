@@ -1,15 +1,18 @@
 package import AgentAPI
+import Basics
 import Certificates
+import ControllerKit
 import ControllerLoop
-package import Controllers
 import KubernetesClient
 import KubernetesObjects
 import Logging
 package import Membership
+package import NodeControllers
 import NodeFiles
 import NodeKit
 import NodeOptions
 package import NodeRuntime
+import PlainText
 import Platform
 
 /// What commands and rollouts do inside Kubernetes, as its administrator.

@@ -1,4 +1,5 @@
 package import AgentAPI
+package import Basics
 import Components
 package import KubernetesClient
 package import Logging

@@ -1,4 +1,5 @@
 package import AgentAPI
+package import Basics
 import Certificates
 import EventLog
 import Hooks
@@ -8,6 +9,7 @@ package import Membership
 import NodeChanges
 import NodeFiles
 package import NodeRuntime
+import PlainText
 import Platform
 import Projections
 

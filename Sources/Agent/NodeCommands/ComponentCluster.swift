@@ -1,4 +1,5 @@
 import AgentAPI
+package import Basics
 package import Components
 import KubernetesClient
 package import Membership

@@ -1,10 +1,11 @@
 import AgentAPI
 import Components
+package import ControllerKit
 import ControllerLoop
-package import Controllers
 import Hooks
 import KubernetesClient
 import KubernetesObjects
+import LoadBalancerRules
 import Logging
 package import Membership
 import NodeFiles

@@ -6,6 +6,7 @@ import Monitoring
 import NodeFiles
 import NodeOptions
 package import NodeRuntime
+import PlainText
 import Platform
 package import Projections
 import Replication

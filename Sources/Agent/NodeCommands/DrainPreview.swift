@@ -1,9 +1,10 @@
-import Controllers
 import KubernetesClient
 import KubernetesObjects
 import Logging
 import Membership
+import NodeControllers
 import NodeRuntime
+import PlainText
 import Platform
 
 /// Reads from Kubernetes what drains would do.

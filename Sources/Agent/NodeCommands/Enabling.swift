@@ -1,12 +1,15 @@
+import AddOnControllers
 import AgentAPI
 import ControllerLoop
-import Controllers
 import Distribution
+import IngressRules
 import KubernetesClient
 import KubernetesObjects
+import LoadBalancerRules
 import Membership
 import NodeKit
 import NodeRuntime
+import PlainText
 import Platform
 import Projections
 import SiteFeature

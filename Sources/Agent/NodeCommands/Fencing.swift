@@ -1,4 +1,5 @@
 package import AgentAPI
+import Basics
 import Components
 import Glibc
 package import Membership
@@ -8,6 +9,7 @@ import NodeFiles
 import NodeKit
 import NodeOptions
 package import NodeRuntime
+import PlainText
 import Platform
 package import Replication
 

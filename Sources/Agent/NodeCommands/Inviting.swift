@@ -3,6 +3,7 @@ import Certificates
 package import Membership
 import NodeOptions
 package import NodeRuntime
+import PlainText
 import Platform
 import Replication
 

@@ -1,10 +1,12 @@
 package import AgentAPI
+package import Basics
 import Lifecycle
 package import Membership
 import NodeFiles
 import NodeKit
 import NodeOptions
 package import NodeRuntime
+import PlainText
 import Platform
 package import Projections
 import Replication

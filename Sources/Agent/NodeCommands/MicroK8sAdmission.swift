@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Certificates
 import EventHistory
 import Logging
@@ -8,6 +9,7 @@ package import NIOCore
 import NodeFiles
 import NodeOptions
 package import NodeRuntime
+package import PlainText
 import Platform
 import Replication
 import Schema
@@ -189,7 +191,7 @@ package struct MicroK8sAdmission: NodeOperation {
       use: request.use == .kubelet ? .clientAndServer : .client,
       names: names, holder: holder.id.rawValue, random: Random.bytes(6),
       from: now.milliseconds / 1000, seconds: Self.certificateLifetime)
-    guard let fingerprint = Membership.Digest(bytes: certificate.fingerprint) else {
+    guard let fingerprint = Basics.Digest(bytes: certificate.fingerprint) else {
       preconditionFailure("a SHA-256 value has 32 bytes")
     }
     let issued = CertificateIssued(
@@ -259,7 +261,7 @@ package struct MicroK8sAdmission: NodeOperation {
   /// Returns the MicroK8s workers that can request the certificate: they joined from this address
   /// with the invitation of this secret, and do not have the certificate yet.
   static func membersAwaitingCertificate(
-    for use: CertificateUse, secret: Membership.Digest, address source: Host, in cluster: Cluster
+    for use: CertificateUse, secret: Basics.Digest, address source: Host, in cluster: Cluster
   ) -> [Member] {
     guard let (token, _) = cluster.token(secret: secret) else { return [] }
     return token.redemptions.compactMap { cluster.node($0.node) }.filter {

@@ -1,7 +1,7 @@
-import Controllers
 import KubernetesClient
 import KubernetesObjects
 import Membership
+import NodeControllers
 import NodeKit
 import Platform
 import Projections

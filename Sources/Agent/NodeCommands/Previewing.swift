@@ -1,6 +1,6 @@
 package import AgentAPI
+import Basics
 import Components
-import Controllers
 import EventHistory
 import Lifecycle
 import Membership
@@ -8,6 +8,7 @@ import NodeFiles
 import NodeKit
 import NodeOptions
 package import NodeRuntime
+import PlainText
 import Platform
 import Projections
 import Replication

@@ -1,4 +1,5 @@
 package import AgentAPI
+package import Basics
 import Lifecycle
 package import Membership
 import NodeChanges
@@ -6,6 +7,7 @@ import NodeFiles
 import NodeKit
 import NodeOptions
 package import NodeRuntime
+import PlainText
 import Platform
 package import Projections
 import Replication

@@ -1,6 +1,7 @@
 // Keeps this node's files of the Kubernetes CA as the newest `kubernetes-ca.rotated` says.
 
 import AgentAPI
+import Basics
 package import Certificates
 import Components
 import Membership

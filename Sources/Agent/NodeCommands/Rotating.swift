@@ -1,4 +1,5 @@
 package import AgentAPI
+import Basics
 import Certificates
 import Components
 import KubernetesClient
@@ -7,6 +8,7 @@ import Membership
 import NodeFiles
 import NodeKit
 package import NodeRuntime
+import PlainText
 import Platform
 
 /// Carries out `muster kubernetes rotate-ca`. Each stage is an event, after which the control-plane

@@ -1,7 +1,7 @@
 package import AgentAPI
 import Components
+import ControllerKit
 import ControllerLoop
-import Controllers
 import KubernetesClient
 import Logging
 package import Membership

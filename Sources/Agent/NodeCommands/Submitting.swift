@@ -1,8 +1,10 @@
 package import AgentAPI
+import Basics
 import Lifecycle
 package import Membership
 import NodeFiles
 package import NodeRuntime
+import PlainText
 import Platform
 import Replication
 import Schema

@@ -1,7 +1,7 @@
 import AgentAPI
 import Components
+import ControllerKit
 import ControllerLoop
-import Controllers
 package import Membership
 import NodeKit
 package import NodeRuntime

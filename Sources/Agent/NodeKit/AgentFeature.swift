@@ -1,4 +1,4 @@
-package import Controllers
+package import ControllerKit
 package import Logging
 package import Membership
 package import NodeFiles

@@ -1,4 +1,5 @@
 package import Membership
+import PlainText
 package import Platform
 package import Projections
 

@@ -1,4 +1,5 @@
 package import AgentAPI
+import Basics
 package import Membership
 
 /// Serves the routes of features. It checks a route's access before it calls the handler.

@@ -1,4 +1,5 @@
 import AgentAPI
+package import Basics
 package import Membership
 import NodeFiles
 package import NodeOptions

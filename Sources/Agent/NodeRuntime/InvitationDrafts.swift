@@ -1,5 +1,7 @@
 package import AgentAPI
+package import Basics
 package import Membership
+import PlainText
 import Platform
 
 /// The secrets of invitations whose outcome is not known yet. In memory only.

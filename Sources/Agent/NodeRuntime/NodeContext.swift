@@ -1,6 +1,7 @@
 // What all parts of an agent share: settings, identity, event loops and the logger.
 
 package import AgentAPI
+package import Basics
 package import Certificates
 package import Logging
 package import Membership

@@ -1,5 +1,6 @@
 // How a node reaches the API servers.
 
+import Basics
 import Components
 package import KubernetesClient
 import Membership

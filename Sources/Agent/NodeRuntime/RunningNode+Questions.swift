@@ -1,6 +1,7 @@
 // What a node answers about itself, and about the owners of keys.
 
 package import AgentAPI
+package import Basics
 package import Components
 import ControllerLoop
 import EventHistory
@@ -10,6 +11,7 @@ import NodeChanges
 import NodeFiles
 import NodeKit
 import NodeOptions
+package import PlainText
 import Platform
 import Projections
 package import Proxy

@@ -10,6 +10,7 @@ package import NodeChanges
 package import NodeFiles
 package import NodeKit
 package import NodeOptions
+import PlainText
 package import Platform
 import Projections
 package import Proxy

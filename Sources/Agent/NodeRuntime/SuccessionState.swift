@@ -1,5 +1,7 @@
 package import AgentAPI
+import Basics
 import Membership
+import PlainText
 package import Projections
 
 /// What a node knows of clusters that succeed others. In memory only, since peers repeat it.

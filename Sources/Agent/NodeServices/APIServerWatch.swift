@@ -1,5 +1,6 @@
 import AgentAPI
 import AsyncHTTPClient
+import Basics
 import Logging
 import Membership
 import NIOCore

@@ -1,6 +1,6 @@
 import Components
+import ControllerKit
 import ControllerLoop
-import Controllers
 import Datastore
 import EtcdAPI
 import KubernetesClient

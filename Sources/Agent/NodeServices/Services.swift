@@ -1,4 +1,5 @@
 import AgentAPI
+package import Basics
 import Components
 import ControllerLoop
 import Controllers
@@ -205,7 +206,7 @@ package struct Services: Sendable {
   /// What a control-plane node runs for Kubernetes once it has its proxy.
   package func behindProxy(_ node: ControlPlane) async -> [(any NodeService)?] {
     let controllers = ControllerGroup(
-      standingControllers, client: agent.kubernetes, host: ControllerCluster(agent, node),
+      allControllers, client: agent.kubernetes, host: ControllerCluster(agent, node),
       clock: clock, logger: logger)
     let observation = NodeObservation(controllers, through: agent.localProxy)
     node.kubernetes.replace(by: observation)

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Datastore
 import Logging
 import Membership
@@ -6,6 +7,7 @@ import NodeFiles
 import NodeKit
 import NodeOptions
 import ObjectArchive
+import PlainText
 import Platform
 
 /// Answers commands and peers about the archive of objects.

@@ -3,6 +3,7 @@
 // as a rule it records and the others copy. Nothing has to be elected, or handed over.
 
 import AgentAPI
+import Basics
 import Datastore
 import Logging
 import Membership
@@ -10,6 +11,7 @@ import NodeFiles
 import NodeKit
 import NodeOptions
 import ObjectArchive
+import PlainText
 import Platform
 import Projections
 import Volumes

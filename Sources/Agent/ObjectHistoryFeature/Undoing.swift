@@ -1,11 +1,11 @@
 import AgentAPI
-import Controllers
 import Datastore
 import Hooks
 import Membership
 import NodeFiles
 import NodeKit
 import ObjectArchive
+import PlainText
 import Platform
 
 /// Brings deleted objects back. The command appends its plan and then only watches, so the undo

@@ -1,6 +1,8 @@
-import Controllers
+import Basics
+import ControllerKit
 import EventHistory
 import Membership
+import PlainText
 import Platform
 
 /// How lego 4 is called for one order, and what its output means.

@@ -1,5 +1,5 @@
 import Certificates
-package import Controllers
+package import ControllerKit
 import Crypto
 import FoundationEssentials
 import KubernetesClient
@@ -9,6 +9,7 @@ package import Membership
 import NodeFiles
 package import NodeKit
 import NodeOptions
+import PlainText
 import Platform
 import Projections
 import YAML

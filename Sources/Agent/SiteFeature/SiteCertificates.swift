@@ -1,12 +1,13 @@
 import AgentAPI
 import Certificates
-import Controllers
+import ControllerKit
 import FoundationEssentials
 import KubernetesClient
 import KubernetesObjects
 package import Membership
 import NodeFiles
 package import NodeKit
+import PlainText
 import Platform
 
 /// The certificates for Ingresses. `CertificateController` decides, and `Ordering` is its job.

@@ -1,5 +1,5 @@
 import AgentAPI
-package import Controllers
+package import ControllerKit
 import KubernetesClient
 import KubernetesObjects
 import Membership

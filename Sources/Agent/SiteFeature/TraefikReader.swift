@@ -1,9 +1,11 @@
-import Controllers
+import ControllerKit
+import IngressRules
 import KubernetesClient
 import KubernetesObjects
 import Membership
 import NodeFiles
 import NodeKit
+import PlainText
 import Platform
 import TraefikReports
 

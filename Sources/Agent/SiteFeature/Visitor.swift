@@ -1,4 +1,5 @@
-import Controllers
+import Basics
+import IngressRules
 import Membership
 import Platform
 

@@ -1,6 +1,7 @@
 import Distribution
 import Membership
 import NodeKit
+import PlainText
 import Platform
 import Projections
 

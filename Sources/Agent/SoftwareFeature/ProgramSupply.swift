@@ -1,10 +1,12 @@
 package import AgentAPI
+import Basics
 package import Distribution
 import Logging
 package import Membership
 import NodeFiles
 package import NodeKit
 import NodeOptions
+import PlainText
 import Platform
 
 /// Brings the cluster's programs to this node, and hands them to others.

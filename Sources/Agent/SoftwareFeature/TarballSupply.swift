@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Distribution
 package import Membership
 import NodeFiles

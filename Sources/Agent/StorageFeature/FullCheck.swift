@@ -1,7 +1,9 @@
 import AgentAPI
+import Basics
 import Logging
 import Membership
 import NodeKit
+import PlainText
 import Platform
 import Projections
 import Volumes

@@ -1,10 +1,11 @@
 import AgentAPI
-import Controllers
 import KubernetesClient
 import KubernetesObjects
 import Membership
 import NodeKit
+import PlainText
 import Platform
+import VolumeRules
 
 /// Watches whether the scheduler places the pods after a move, and takes the move back if it does
 /// not. Only the scheduler knows all of its rules.

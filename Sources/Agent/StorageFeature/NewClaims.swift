@@ -1,10 +1,11 @@
 import AgentAPI
+import ControllerKit
 import ControllerLoop
-import Controllers
 import KubernetesClient
 import KubernetesObjects
 import Membership
 import NodeKit
+import PlainText
 import Platform
 import Projections
 

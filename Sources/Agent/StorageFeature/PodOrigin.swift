@@ -1,4 +1,5 @@
 import KubernetesObjects
+import PlainText
 
 /// A pod, as far as it tells whether its creator chose its node. Kubernetes lists the fields that a
 /// creator has set, and the scheduler's choice is not among them.

@@ -1,7 +1,8 @@
 import AgentAPI
-import Controllers
+import Basics
 import KubernetesObjects
 import Membership
+import PlainText
 import Platform
 import Projections
 

@@ -1,6 +1,7 @@
 import AgentAPI
 import Membership
 import NodeKit
+import PlainText
 import Platform
 import Projections
 

@@ -1,8 +1,9 @@
 import AgentAPI
-import Controllers
+import Basics
 import KubernetesObjects
 import Membership
 import NodeKit
+import PlainText
 import Platform
 import Projections
 

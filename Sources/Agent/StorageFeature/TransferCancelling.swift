@@ -1,9 +1,9 @@
 import AgentAPI
-import Controllers
 import KubernetesClient
 import KubernetesObjects
 import Membership
 import NodeKit
+import PlainText
 import Platform
 
 /// Carries out `muster volume move --cancel`. A claim takes its whole group with it.

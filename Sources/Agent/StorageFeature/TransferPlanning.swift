@@ -1,11 +1,12 @@
 import AgentAPI
-import Controllers
 import KubernetesClient
 import KubernetesObjects
 import Membership
 import NodeKit
+import PlainText
 import Platform
 import Projections
+import VolumeRules
 import Volumes
 
 /// Finds out what a move or a restore would do, from Kubernetes, the nodes and the target. It

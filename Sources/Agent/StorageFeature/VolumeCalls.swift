@@ -1,12 +1,12 @@
 package import AgentAPI
 import Components
-import Controllers
 import KubernetesClient
 import KubernetesObjects
 import Logging
 package import Membership
 import NodeFiles
 package import NodeKit
+import PlainText
 import Platform
 package import Projections
 import Volumes

@@ -1,12 +1,13 @@
 import AgentAPI
-import Controllers
 import KubernetesClient
 import KubernetesObjects
 import Membership
 import NodeKit
 import NodeOptions
+import PlainText
 import Platform
 import Projections
+import VolumeRules
 
 /// Carries out `muster volume move` and `restore`. It checks, appends one event for each volume and
 /// then only watches: the leader's `TransferController` takes the steps.

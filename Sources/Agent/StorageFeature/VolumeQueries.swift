@@ -1,10 +1,10 @@
 import AgentAPI
-import Controllers
 import KubernetesClient
 import KubernetesObjects
 import Logging
 package import Membership
 package import NodeKit
+import PlainText
 import Platform
 package import Projections
 import Volumes

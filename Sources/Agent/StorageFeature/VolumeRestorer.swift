@@ -1,6 +1,6 @@
 import AgentAPI
+import ControllerKit
 import ControllerLoop
-import Controllers
 import KubernetesClient
 import KubernetesObjects
 import Logging
@@ -8,6 +8,7 @@ import Membership
 import NodeFiles
 import NodeKit
 import NodeOptions
+import PlainText
 import Platform
 import Projections
 

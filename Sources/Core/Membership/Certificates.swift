@@ -6,6 +6,9 @@
 // other respects it is an ordinary member. For the API server it gets two certificates with fixed
 // subjects, each signed once, within an hour after the join.
 
+package import Basics
+import PlainText
+
 extension NodeRecord {
   /// The version that is recorded for a MicroK8s worker.
   package static let microK8sVersion = "microk8s"

@@ -1,6 +1,8 @@
 // Replaces the Kubernetes CA in three steps, each an event. The log has only digests: nodes fetch
 // certificates and keys from one another, and arrange their files as the newest event says.
 
+package import Basics
+
 /// A step in the replacement of the Kubernetes CA.
 package struct AuthorityRotation: Hashable, Sendable {
   package enum Stage: UInt8, Sendable, CaseIterable {

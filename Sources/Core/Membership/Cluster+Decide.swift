@@ -2,6 +2,9 @@
 // state. The leader decides on the state after its whole log, so every appended event is valid on
 // every node.
 
+package import Basics
+import PlainText
+
 extension Cluster {
   /// Decides on a request.
   ///

@@ -2,6 +2,8 @@
 // the node first gives up its role (`role.assigned`), the configuration settles without it, and
 // only then is the departure recorded. So a quorum never counts a node that is not a member.
 
+import Basics
+
 extension Cluster {
   func leave(_ id: NodeID, _ context: DecisionContext) throws(Refusal) -> Decision {
     guard let member = node(id) else { throw .nodeUnknown(id.description, gone: departed(id)) }

@@ -1,5 +1,8 @@
 // Which nodes may join, and which endpoints members may report.
 
+import Basics
+import PlainText
+
 extension Cluster {
   /// Decides on a join. The joiner is told the first problem found: first those that no new token
   /// would solve, then those of the token, then those that `--name` or `--address` would solve.

@@ -1,6 +1,8 @@
 // Maintenance and the cluster's policy. Neither is refused for its effect on fault tolerance, since
 // neither changes roles by itself: `RolePolicy` does, and only where that lowers nothing.
 
+package import Basics
+
 extension Cluster {
   func enterMaintenance(_ request: Command.EnterMaintenance, _ context: DecisionContext)
     throws(Refusal) -> Decision

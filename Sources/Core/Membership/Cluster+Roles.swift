@@ -5,6 +5,8 @@
 // settles without it, and only then is it recorded as a worker. So a quorum never counts a node
 // that keeps no log.
 
+package import Basics
+
 /// A worker became a control-plane node.
 package struct NodePromoted: Hashable, Sendable {
   package var node: NodeID

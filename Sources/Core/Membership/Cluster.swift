@@ -2,6 +2,8 @@
 // changing the state. `evolve` applies an event, and is the only way to change the state. The state
 // depends on no clock, randomness or live observation, so equal logs give equal states.
 
+package import Basics
+
 /// The state of a cluster after a prefix of its log.
 package struct Cluster: Equatable, Sendable {
   package internal(set) var id: ClusterID

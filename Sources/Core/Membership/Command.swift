@@ -1,5 +1,7 @@
 // Commands, and the context in which the leader decides on them.
 
+package import Basics
+
 /// A change that a client or the leader asks for. `Cluster.decide` turns it into an event or
 /// refuses.
 package indirect enum Command: Hashable, Sendable {

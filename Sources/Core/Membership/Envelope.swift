@@ -1,3 +1,5 @@
+package import Basics
+
 /// An event with its time, command, actor and reason.
 package struct Envelope: Hashable, Sendable {
   /// The leader's time, never before the previous event's.

@@ -1,6 +1,8 @@
 // What each type of event records. Larger payloads stand beside their rules, such as
 // `RoleAssigned`.
 
+package import Basics
+
 /// A cluster was formed, with one node, a voter.
 package struct ClusterFormed: Hashable, Sendable {
   package var cluster: ClusterID

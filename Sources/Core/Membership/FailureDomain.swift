@@ -1,3 +1,5 @@
+import PlainText
+
 /// The encoding of failure domains in the log.
 ///
 /// A field of the log holds 1 to 64 printable ASCII characters without spaces, so other characters

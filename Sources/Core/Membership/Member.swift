@@ -1,3 +1,5 @@
+package import Basics
+
 /// A node, with everything that the log says about it.
 package struct Member: Hashable, Sendable, Identifiable {
   package enum State: Hashable, Sendable {

@@ -1,3 +1,4 @@
+import Basics
 import HashTreeCollections
 
 /// The nodes of a cluster in the order of joining, each until it is removed. Indexes make the cost

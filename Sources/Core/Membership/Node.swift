@@ -1,3 +1,5 @@
+package import Basics
+
 /// The role of a node in the cluster.
 package enum NodeRole: UInt8, Sendable, CaseIterable {
   /// Keeps the log and serves the API.

@@ -1,3 +1,5 @@
+import PlainText
+
 /// The settings of the cluster for `RolePolicy`, for suspecting nodes and for the datastore. They
 /// are part of the replicated state, so every leader applies the same ones.
 package struct Policy: Hashable, Sendable {

@@ -1,3 +1,5 @@
+package import Basics
+
 /// The recently executed commands, so that a repeated command gets its first result and is not
 /// executed twice.
 ///

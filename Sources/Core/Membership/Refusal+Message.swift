@@ -1,5 +1,7 @@
 // The messages of refusals: what is refused, why, and what to do next.
 
+import PlainText
+
 extension NodeRole {
   /// The name on the command line and in tables.
   package var name: String {

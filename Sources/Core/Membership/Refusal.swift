@@ -1,3 +1,6 @@
+package import Basics
+package import PlainText
+
 /// The reason why the leader refuses a request. Nothing is appended.
 package enum Refusal: Error, Hashable, Sendable {
   // Tokens.

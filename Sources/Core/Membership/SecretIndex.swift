@@ -1,3 +1,5 @@
+import Basics
+
 /// Finds the newest token for the first 64 bits of a secret's digest. It is derived from the
 /// tokens, so it does not affect whether two states are equal.
 struct SecretIndex: Equatable, Sendable {

@@ -1,3 +1,5 @@
+package import Basics
+
 /// A join token. The log keeps it after it is used up, expired or revoked, so that a late joiner is
 /// told which of these happened, when, and who did it.
 package struct Token: Hashable, Sendable, Identifiable {

@@ -1,3 +1,4 @@
+import Basics
 package import Membership
 
 /// A pod as its machine's network has it.

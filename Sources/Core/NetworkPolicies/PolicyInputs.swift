@@ -1,3 +1,4 @@
+import Basics
 package import KubernetesObjects
 package import Membership
 

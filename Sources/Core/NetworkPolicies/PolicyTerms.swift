@@ -1,5 +1,7 @@
+import Basics
 import KubernetesObjects
 import Membership
+import PlainText
 
 /// A NetworkPolicy with its addresses and ports parsed. What cannot be parsed allows nothing.
 struct PolicyTerms: Equatable, Sendable {

@@ -1,5 +1,6 @@
 // The two lists that scripts read from `status`.
 
+package import Basics
 package import Membership
 
 /// The datastore addresses of voters (masters) and standbys, in the order of joining. Members

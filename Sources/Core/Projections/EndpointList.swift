@@ -1,6 +1,7 @@
 // What a worker needs to know about the control plane. Workers ignore a list with a lower index or
 // of another incarnation, so a late answer never replaces a newer one.
 
+package import Basics
 package import Membership
 
 /// The control-plane servers as workers know them.

@@ -3,6 +3,7 @@
 // the first assertion that misses it.
 
 package import Membership
+import PlainText
 
 /// The facts by which `muster health` judges a cluster.
 package struct HealthFacts: Sendable {

@@ -4,6 +4,7 @@
 // lost.
 
 package import Membership
+import PlainText
 
 /// Whether the cluster survives the next failure, and which failures it would not survive. Names
 /// are in the order of joining.

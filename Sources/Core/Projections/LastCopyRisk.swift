@@ -1,4 +1,5 @@
 package import Membership
+import PlainText
 
 /// A control-plane node that may have the only copy of some objects, because no other one counts in
 /// the datastore. An operator is told so before the node goes.

@@ -1,3 +1,4 @@
+package import Basics
 package import Membership
 
 /// What a load balancer without a pool has to know about a machine.

@@ -2,7 +2,9 @@
 // empty where nodes recover by themselves or the cluster is already making the change. It never
 // advises anything that would split or stop a working cluster.
 
+package import Basics
 package import Membership
+import PlainText
 
 struct NextStep {
   private let cluster: Cluster

@@ -1,5 +1,6 @@
 // Says what is wrong with a node. What is recorded and what is observed now are marked as such.
 
+package import Basics
 package import Membership
 
 /// The event that put a node under suspicion.

@@ -1,5 +1,6 @@
 // Tells a node whose Kubernetes is still starting from one that has a fault.
 
+import Basics
 import Membership
 
 extension NodeTable {

@@ -1,5 +1,6 @@
 // The node table that `kubectl get no` prints, and everything else that is known about each node.
 
+package import Basics
 package import Membership
 
 /// A node as recorded in the log and, where available, as observed.

@@ -1,6 +1,8 @@
 // The first line of status while the cluster or its datastore cannot commit anything.
 
+package import Basics
 package import Membership
+import PlainText
 
 extension StatusReport {
   /// Returns a line like `QUORUM LOST: 1 of 3 voters in contact, since 03:12Z (5m)`; nil if the

@@ -1,4 +1,5 @@
 package import Membership
+import PlainText
 
 /// A program or an image whose version muster chooses. The setting `version.NAME` overrides that
 /// choice, and `tools/check-pins` compares this table with what is published.

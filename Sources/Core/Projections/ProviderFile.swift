@@ -2,7 +2,9 @@
 // own proxy can load it. An empty list is never rendered: it makes workers forget their control
 // plane.
 
+package import Basics
 package import Membership
+import PlainText
 
 /// The text of a worker's provider.yaml.
 package enum ProviderFile {

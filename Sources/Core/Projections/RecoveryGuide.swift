@@ -2,6 +2,7 @@
 // section in the manual's page Recovery.
 
 import Membership
+import PlainText
 
 /// What was found, what would be lost, and the one command to type.
 package struct RecoveryGuide: Codable, Equatable, Sendable {

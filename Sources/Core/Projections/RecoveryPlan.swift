@@ -2,6 +2,7 @@
 // answered.
 
 package import Membership
+import PlainText
 
 /// What a node has, as it tells one that prepares a recovery.
 package struct Holdings: Codable, Equatable, Sendable {

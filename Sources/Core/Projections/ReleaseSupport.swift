@@ -1,3 +1,4 @@
+package import Basics
 package import Membership
 
 /// Until when the makers of Kubernetes publish fixes for a minor release.

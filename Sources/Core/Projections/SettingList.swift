@@ -1,4 +1,5 @@
 package import Membership
+import PlainText
 
 /// All settings of a cluster: what `muster get -o json` prints.
 package struct SettingList: Encodable, Sendable {

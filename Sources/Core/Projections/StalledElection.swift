@@ -2,6 +2,7 @@
 // acknowledgements, and abstain.
 
 package import Membership
+import PlainText
 
 /// The nodes that abstain, and what prevents an election without them.
 package struct StalledElection: Hashable, Sendable {

@@ -1,6 +1,8 @@
 // The texts of `muster status`. The first four lines are byte for byte those of MicroK8s.
 
+import Basics
 import Membership
+import PlainText
 
 extension StatusReport {
   /// The answer when no agent runs.

@@ -1,5 +1,6 @@
 // Everything that `muster status` shows: the texts and the JSON are made from it.
 
+package import Basics
 package import Membership
 
 /// The state of a cluster as one node reports it, or as it was at an index.

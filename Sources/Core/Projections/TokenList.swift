@@ -1,5 +1,6 @@
 // Tokens without their secrets.
 
+package import Basics
 package import Membership
 
 /// What `muster token list` shows.

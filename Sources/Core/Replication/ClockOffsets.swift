@@ -5,6 +5,7 @@
 // off the median of a majority uses the median's time and hands over leadership. The index orders
 // events, so a few milliseconds of network delay do not matter.
 
+import Basics
 import Membership
 import Schema
 

@@ -9,6 +9,7 @@
 // events that it rests on are committed and leadership is confirmed. Every entry is an event.
 // Folding never refuses: an event that contradicts the state halts the replica.
 
+package import Basics
 package import Membership
 package import Raft
 package import Schema

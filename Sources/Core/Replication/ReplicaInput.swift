@@ -1,5 +1,6 @@
 // The interface of a replica: its inputs and its effects.
 
+package import Basics
 package import Membership
 package import Raft
 package import Schema

@@ -3,6 +3,7 @@
 // writes them. Everything else is left to the general decoder, which alone decides what is
 // malformed.
 
+import Basics
 import Membership
 
 extension Envelope {

@@ -1,5 +1,6 @@
 // Encodes what the log records about Kubernetes certificates.
 
+import Basics
 import Membership
 import SwiftProtobuf
 

@@ -1,5 +1,6 @@
 // Conversions for the generated code, which alone uses Foundation's `Data`.
 
+import Basics
 import Membership
 
 #if canImport(FoundationEssentials)

@@ -1,6 +1,7 @@
 // A log entry carries an envelope. The leader encodes it once; every node stores and hashes the
 // bytes as received. So a decoder may skip an unknown field, but never an unknown event.
 
+import Basics
 package import Membership
 package import Raft
 import SwiftProtobuf

@@ -1,6 +1,7 @@
 // Converts each kind of event to its frozen message and back. Both directions are exhaustive
 // switches, so a new case does not compile without its encoding.
 
+import Basics
 import Membership
 import SwiftProtobuf
 

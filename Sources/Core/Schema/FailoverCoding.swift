@@ -1,5 +1,6 @@
 // Encodes the events about dead machines and floating addresses.
 
+import Basics
 import Membership
 import SwiftProtobuf
 

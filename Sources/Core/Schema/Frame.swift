@@ -1,6 +1,7 @@
 // A frame on the link between two control-plane nodes. Links carry its bytes without reading them.
 // The link's key identifies the sender, never the frame's content.
 
+package import Basics
 package import Membership
 package import Raft
 import SwiftProtobuf

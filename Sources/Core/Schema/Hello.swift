@@ -2,6 +2,7 @@
 // started, so that peers notice a rolled-back or copied disk before the node votes. It also carries
 // introductions, so that a node that was away can accept a leader that joined meanwhile.
 
+package import Basics
 package import Membership
 import SwiftProtobuf
 

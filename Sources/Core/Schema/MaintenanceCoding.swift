@@ -1,5 +1,6 @@
 // Encodes what the log records about maintenance and the cluster's policy.
 
+import Basics
 import Membership
 import SwiftProtobuf
 

@@ -1,6 +1,7 @@
 // Numbers and texts in sequence, without tags: a fast format for data that only this program reads.
 // All reads are bounded by the available bytes; nothing here traps.
 
+import Basics
 import Membership
 
 /// Writes values in sequence.

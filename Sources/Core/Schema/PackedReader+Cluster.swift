@@ -1,5 +1,6 @@
 // Reads the parts of a checkpoint, as `ClusterCoding` writes them.
 
+import Basics
 import Membership
 
 extension PackedReader {

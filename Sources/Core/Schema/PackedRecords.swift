@@ -1,6 +1,7 @@
 // Records of a packed state that can be found without reading them. There may be thousands, and a
 // state that is only displayed needs hardly any.
 
+import Basics
 import Membership
 import Synchronization
 

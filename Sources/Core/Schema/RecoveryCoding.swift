@@ -1,5 +1,6 @@
 // Encodes recoveries, and rotations of the Kubernetes CA.
 
+import Basics
 import Membership
 import SwiftProtobuf
 

@@ -1,5 +1,6 @@
 // Encodes the events about the settings, rollouts and users of Kubernetes, and their state.
 
+import Basics
 import Membership
 import SwiftProtobuf
 

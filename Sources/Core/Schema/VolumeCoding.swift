@@ -1,5 +1,6 @@
 // Encodes the events about volumes and rounds of backups.
 
+import Basics
 import Membership
 import SwiftProtobuf
 

@@ -1,3 +1,4 @@
+package import Basics
 package import Certificates
 package import Membership
 import Platform

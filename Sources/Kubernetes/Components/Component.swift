@@ -1,3 +1,4 @@
+package import Basics
 import FoundationEssentials
 package import Membership
 import NIOCore

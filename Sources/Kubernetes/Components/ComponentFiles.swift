@@ -2,11 +2,13 @@
 // they are, since a component restarts when one of them changes.
 
 import AgentAPI
+import Basics
 import Certificates
 import Crypto
 import FoundationEssentials
 import Membership
 package import NodeFiles
+import PlainText
 import Platform
 
 /// The files of one component.

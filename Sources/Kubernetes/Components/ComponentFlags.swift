@@ -1,6 +1,7 @@
 // The flags of a component, and the operator's file `args/COMPONENT` in MicroK8s's format: one flag
 // a line, its value after an equals sign or a space, with empty lines and comments between them.
 
+import Basics
 import Membership
 import NodeOptions
 import Platform

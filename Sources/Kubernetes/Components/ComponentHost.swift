@@ -1,3 +1,4 @@
+import Basics
 package import Membership
 
 /// What the components of a node need from its cluster.

@@ -2,9 +2,11 @@
 // function of the node, the cluster's settings and the node's own flags, each of which overrides
 // what comes before it.
 
+import Basics
 import Membership
 import NodeFiles
 import NodeOptions
+import PlainText
 import PodNetwork
 import Proxy
 

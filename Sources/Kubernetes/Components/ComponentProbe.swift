@@ -1,11 +1,13 @@
 import AgentAPI
 import AsyncHTTPClient
+import Basics
 import Membership
 import NIOCore
 import NIOHTTP1
 import NIOSSL
 import NodeFiles
 import NodeOptions
+import PlainText
 import Platform
 import Probes
 import Proxy

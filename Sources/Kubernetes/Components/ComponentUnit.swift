@@ -1,4 +1,5 @@
 import Membership
+import PlainText
 import Platform
 
 /// The transient unit of systemd in which a component runs.

@@ -4,6 +4,7 @@ import FoundationEssentials
 import Glibc
 import Membership
 package import NodeFiles
+import PlainText
 import Platform
 package import PodNetwork
 

@@ -1,5 +1,6 @@
 // The standard CNI plugins, under their own names. A file that another program has put there stays.
 
+import Basics
 import Membership
 import NodeFiles
 import Platform

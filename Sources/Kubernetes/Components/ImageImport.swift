@@ -1,5 +1,7 @@
+import Basics
 package import Membership
 import NodeFiles
+import PlainText
 import Platform
 
 /// Imports image tarballs into a container runtime: the pause image, those in `images/`, and the

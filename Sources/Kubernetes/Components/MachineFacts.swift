@@ -1,4 +1,6 @@
+import Basics
 import Membership
+import PlainText
 import Platform
 
 /// What a plan needs to know about its machine.

@@ -1,5 +1,6 @@
 // CoreDNS on every node. It runs on the host, so it needs no image, and can ask a resolver there.
 
+import Basics
 import Membership
 import Platform
 

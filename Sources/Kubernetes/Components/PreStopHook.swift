@@ -1,4 +1,5 @@
 import KubernetesObjects
+import PlainText
 import Platform
 
 /// A container's `preStop` hook, run without the kubelet.

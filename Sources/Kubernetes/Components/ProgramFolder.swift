@@ -1,4 +1,5 @@
 import Membership
+import PlainText
 import Platform
 
 /// A folder with the programs of one release of Kubernetes.

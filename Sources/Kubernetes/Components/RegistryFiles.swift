@@ -1,6 +1,7 @@
 import FoundationEssentials
 import Membership
 import NodeFiles
+import PlainText
 import Platform
 
 /// What muster's containerd is told about registries: their mirrors, CAs and passwords.

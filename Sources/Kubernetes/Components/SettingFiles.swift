@@ -1,7 +1,9 @@
+package import Basics
 import Crypto
 import FoundationEssentials
 package import Membership
 package import NodeFiles
+import PlainText
 package import Platform
 
 /// The files that settings name, each under its digest. A control-plane node keeps all that it ever
@@ -16,8 +18,8 @@ package struct SettingFiles: Sendable {
       role == .worker ? ComponentFile.folder(in: directory) + "/files" : directory.settingFiles
   }
 
-  package static func digest(of bytes: [UInt8]) -> Membership.Digest {
-    guard let digest = Membership.Digest(bytes: Array(SHA256.hash(data: bytes))) else {
+  package static func digest(of bytes: [UInt8]) -> Basics.Digest {
+    guard let digest = Basics.Digest(bytes: Array(SHA256.hash(data: bytes))) else {
       preconditionFailure("a SHA-256 value has 32 bytes")
     }
     return digest
@@ -39,10 +41,10 @@ package struct SettingFiles: Sendable {
     return Array(data)
   }
 
-  package func path(_ digest: Membership.Digest) -> String { "\(folder)/\(digest)" }
+  package func path(_ digest: Basics.Digest) -> String { "\(folder)/\(digest)" }
 
   /// Returns nil if the file is missing or damaged.
-  package func read(_ digest: Membership.Digest) -> [UInt8]? {
+  package func read(_ digest: Basics.Digest) -> [UInt8]? {
     (try? directory.read(path(digest))).flatMap { Self.digest(of: $0) == digest ? $0 : nil }
   }
 

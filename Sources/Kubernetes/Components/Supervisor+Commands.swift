@@ -4,6 +4,7 @@ package import AgentAPI
 import Logging
 import Membership
 package import NodeFiles
+import PlainText
 import Platform
 
 extension Supervisor {

@@ -3,6 +3,7 @@
 import Logging
 package import Membership
 import NodeFiles
+import PlainText
 import Platform
 
 /// The folders from which the components of a node run.

@@ -2,6 +2,7 @@
 
 import Logging
 import Membership
+import PlainText
 import Platform
 
 extension Supervisor {

@@ -1,7 +1,9 @@
 // Describes the components to commands and services.
 
 package import AgentAPI
+import Basics
 package import Membership
+import PlainText
 import Platform
 
 extension Supervisor {

@@ -8,6 +8,7 @@ package import Logging
 import Membership
 package import NIOCore
 import NodeFiles
+import PlainText
 package import Platform
 
 /// Runs the components of one node in one cluster.

@@ -1,7 +1,9 @@
 // A pod tries an outside name in each search domain first. So a domain in which every name resolves
 // takes all outside names of the pods, although the machine itself resolves them rightly.
 
+import Basics
 import Membership
+import PlainText
 import Platform
 
 /// What the machine's name servers have said about its search domains.

@@ -1,5 +1,6 @@
-package import Controllers
+package import ControllerKit
 import KubernetesClient
+package import NodeControllers
 import Platform
 
 /// How far a drain came.

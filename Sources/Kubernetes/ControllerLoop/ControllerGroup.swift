@@ -1,7 +1,8 @@
-package import Controllers
+package import ControllerKit
 package import KubernetesClient
 package import Logging
 import Membership
+import PlainText
 package import Platform
 package import Projections
 

@@ -1,4 +1,4 @@
-package import Controllers
+import ControllerKit
 package import Membership
 package import Platform
 package import Replication

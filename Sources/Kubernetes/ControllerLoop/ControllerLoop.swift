@@ -1,4 +1,4 @@
-package import Controllers
+package import ControllerKit
 package import KubernetesClient
 import KubernetesObjects
 package import Logging

@@ -1,3 +1,4 @@
+import Basics
 import Crypto
 import Glibc
 import Membership
@@ -25,7 +26,7 @@ enum ChunkedFile {
   static func receive(
     into path: String, limit: Int64, from read: (Int64) async throws -> [UInt8],
     progress: (Int64) -> Void = { _ in }
-  ) async throws -> Membership.Digest? {
+  ) async throws -> Basics.Digest? {
     let descriptor = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
     guard descriptor >= 0 else { throw Failure.system("write", path) }
     defer { close(descriptor) }
@@ -42,16 +43,16 @@ enum ChunkedFile {
       progress(size + Int64(bytes.count))
     }
     if isResumed { return try await digestAside(of: path) }
-    return Membership.Digest(bytes: Array(hash.finalize()))
+    return Basics.Digest(bytes: Array(hash.finalize()))
   }
 
   /// Computes the digest on a thread that may wait for the disk.
-  static func digestAside(of path: String) async throws -> Membership.Digest? {
+  static func digestAside(of path: String) async throws -> Basics.Digest? {
     try await LocalMachine.read(path, within: .seconds(3600), digest)
   }
 
   /// Returns nil if there is no such file.
-  static func digest(of path: String) throws -> Membership.Digest? {
+  static func digest(of path: String) throws -> Basics.Digest? {
     let descriptor = open(path, O_RDONLY | O_CLOEXEC)
     if descriptor < 0, errno == ENOENT { return nil }
     guard descriptor >= 0 else { throw Failure.system("read", path) }
@@ -62,6 +63,6 @@ enum ChunkedFile {
       guard count > 0 else { throw Failure.system("read", path) }
       hash.update(data: bytes[..<count])
     }
-    return Membership.Digest(bytes: Array(hash.finalize()))
+    return Basics.Digest(bytes: Array(hash.finalize()))
   }
 }

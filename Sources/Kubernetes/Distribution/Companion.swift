@@ -1,4 +1,5 @@
 import Membership
+import PlainText
 import Platform
 import Projections
 

@@ -1,5 +1,6 @@
 // What the projects publish, and where. A mirror has the same paths, beginning with the host.
 
+import Basics
 import Membership
 package import Projections
 

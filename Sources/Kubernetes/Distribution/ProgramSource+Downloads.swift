@@ -1,5 +1,6 @@
 // Published files: downloaded with curl, verified, and unpacked with tar.
 
+import Basics
 import Glibc
 import Membership
 import NodeFiles

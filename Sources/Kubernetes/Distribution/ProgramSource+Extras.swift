@@ -1,5 +1,6 @@
 // What is fetched only once an operator asks for it.
 
+import Basics
 import Glibc
 package import Membership
 import NodeFiles

@@ -1,8 +1,10 @@
 // Gets programs from outside the cluster, with curl and tar.
 
+import Basics
 import Glibc
 package import Membership
 import NodeFiles
+import PlainText
 import Platform
 
 /// The projects' own servers, a mirror of them, or a folder.

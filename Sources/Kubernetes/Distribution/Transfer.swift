@@ -1,4 +1,5 @@
 import Membership
+import PlainText
 import Platform
 
 /// How one run of curl has ended.

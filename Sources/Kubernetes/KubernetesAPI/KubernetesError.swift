@@ -3,6 +3,7 @@
 
 import EventHistory
 package import Membership
+package import PlainText
 
 /// An error in the form of kube-apiserver (k8s.io/apimachinery, api/errors).
 package struct KubernetesError: Error {

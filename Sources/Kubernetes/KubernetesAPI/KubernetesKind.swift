@@ -5,6 +5,7 @@
 
 import EventHistory
 package import Membership
+package import PlainText
 
 /// A kind of object in the Kubernetes API.
 package enum KubernetesKind: String, CaseIterable, Sendable {

@@ -3,8 +3,10 @@
 // It becomes a JSON document only when it is sent. Thousands of objects can therefore be kept,
 // compared and shared.
 
+package import Basics
 import EventHistory
 package import Membership
+package import PlainText
 import Projections
 
 package struct KubernetesObject: Sendable {

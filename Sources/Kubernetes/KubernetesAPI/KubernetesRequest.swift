@@ -2,6 +2,7 @@
 // are untrusted: each parser returns a value or an error, with the position and the reason.
 
 import Membership
+import PlainText
 
 /// The meaning of a request's path.
 package enum KubernetesPath: Equatable {

@@ -2,8 +2,10 @@
 // 1 only with `-o wide`. The first five columns of a node are those of real clusters, so that
 // scripts that count columns work.
 
+package import Basics
 import EventHistory
 package import Membership
+package import PlainText
 import Projections
 
 package struct KubernetesTable {

@@ -2,7 +2,9 @@
 // event and, for the current state, on the nodes' readiness. So all servers return the same objects
 // for the same event.
 
+package import Basics
 package import Membership
+import PlainText
 package import Projections
 
 package struct KubernetesView: Sendable {

@@ -1,5 +1,6 @@
 package import KubernetesObjects
 import Membership
+package import PlainText
 import Platform
 
 /// Carries requests to an API server. Tests replace it with `FakeAPIServer`.

@@ -1,4 +1,5 @@
 package import KubernetesObjects
+package import PlainText
 import Platform
 
 extension KubernetesClient {

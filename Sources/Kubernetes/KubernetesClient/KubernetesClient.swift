@@ -1,5 +1,6 @@
 package import KubernetesObjects
 import Membership
+import PlainText
 import Platform
 
 /// Reads, watches and writes objects. Commands call it; what lasts is a `Controller`.

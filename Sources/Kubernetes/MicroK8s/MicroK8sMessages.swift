@@ -1,9 +1,11 @@
 // The messages between `microk8s join ... --worker` and a control-plane node, with MicroK8s's field
 // names, types and texts.
 
+package import Basics
 import EventHistory
 import FoundationEssentials
 package import Membership
+package import PlainText
 
 /// An error for MicroK8s's client, which prints `Connection failed. TEXT (CODE).`
 package struct MicroK8sRefusal: Error, Equatable {

@@ -1,8 +1,10 @@
 // An address that this machine has for some seconds at a time. It is set by one system call, since
 // the time between the decision and the kernel's counts against the lease.
 
+package import Basics
 import Glibc
 package import Membership
+import PlainText
 import Platform
 
 /// A floating address on one of this machine's links.

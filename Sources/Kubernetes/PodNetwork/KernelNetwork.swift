@@ -1,5 +1,6 @@
 // Reads and changes the kernel's network with ip, bridge, nft and iptables.
 
+import Basics
 import Glibc
 import Membership
 import Platform

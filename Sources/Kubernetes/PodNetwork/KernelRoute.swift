@@ -1,4 +1,5 @@
 import Membership
+import PlainText
 
 /// An IPv4 route of this machine, which need not be muster's.
 struct KernelRoute: Sendable {

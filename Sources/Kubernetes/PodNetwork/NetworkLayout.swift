@@ -5,8 +5,10 @@
 // address of the peer's range, a neighbour entry from there to a MAC that follows from its number,
 // and a forwarding entry from that to the peer.
 
+package import Basics
 import KubernetesObjects
 package import Membership
+import PlainText
 
 /// One thing that the kernel has for a peer.
 enum NetworkEntry: Hashable, Sendable {

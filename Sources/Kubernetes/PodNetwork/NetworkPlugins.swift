@@ -2,6 +2,7 @@ import Glibc
 import KubernetesObjects
 import Membership
 import NodeFiles
+import PlainText
 import Platform
 
 /// Where the container runtime looks for network plugins and their configuration.

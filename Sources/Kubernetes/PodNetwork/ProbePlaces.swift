@@ -1,6 +1,7 @@
 // Two network namespaces from which the probes see the network as others do. One is wired like a
 // pod. The other stands for the world outside the cluster, and has no route to the pods.
 
+package import Basics
 import Glibc
 package import Membership
 import NodeFiles

@@ -1,3 +1,4 @@
+package import Basics
 package import Membership
 
 /// One family of a node's network, as its probes need to know it.

@@ -6,6 +6,7 @@ import EtcdAPI
 import Glibc
 import Membership
 import NIOCore
+import PlainText
 package import Platform
 
 /// A container runtime, as the probes use it. Each call throws why it has failed.

@@ -3,6 +3,7 @@ import Crypto
 import FoundationEssentials
 import Glibc
 import Membership
+import PlainText
 import Platform
 
 /// A digest of all that a move keeps: names, kinds, owners, modes, times of files, targets of

@@ -1,5 +1,6 @@
 import Glibc
 import Membership
+import PlainText
 import Platform
 
 /// A program that reads or writes a folder at the other end of a pipe: `muster copy-folder`, or tar

@@ -1,9 +1,11 @@
 // What the volumes take of their disk, and the room for work beside them.
 
 package import AgentAPI
+package import Basics
 import Glibc
 package import Membership
 import NodeFiles
+import PlainText
 import Platform
 import Projections
 

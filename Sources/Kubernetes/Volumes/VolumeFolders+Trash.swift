@@ -1,8 +1,10 @@
 // Lists and empties the trash.
 
+package import Basics
 import Glibc
 package import Membership
 import NodeFiles
+import PlainText
 import Platform
 
 extension VolumeFolders {

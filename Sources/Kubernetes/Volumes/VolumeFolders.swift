@@ -1,9 +1,11 @@
 package import AgentAPI
+package import Basics
 import CLinux
 import Components
 import Glibc
 package import Membership
 package import NodeFiles
+import PlainText
 import Platform
 
 /// The folders of this node's volumes. They outlast its cluster, and the package.

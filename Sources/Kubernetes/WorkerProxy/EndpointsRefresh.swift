@@ -5,6 +5,7 @@
 
 import AgentAPI
 import AsyncHTTPClient
+import Basics
 import FoundationEssentials
 import Logging
 import Membership

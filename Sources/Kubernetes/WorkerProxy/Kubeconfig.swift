@@ -5,6 +5,7 @@ import FoundationEssentials
 import Membership
 import NIOSSL
 import NodeOptions
+import PlainText
 import Platform
 import Transport
 import YAML

@@ -2,6 +2,7 @@
 // EndpointSlices the API servers maintain. A kubelet's credentials may get the Endpoints but not
 // list the EndpointSlices, so the Endpoints are tried first.
 
+import Basics
 import FoundationEssentials
 import Membership
 

@@ -2,6 +2,7 @@
 // port 0, and loads one half of a truncated file. Such a list would send clients nowhere, so a file
 // with any error is rejected as a whole.
 
+package import Basics
 package import Membership
 import NodeOptions
 package import Platform

@@ -1,6 +1,7 @@
 // Reads and writes provider.yaml in the data directory without following symbolic links: whoever
 // may write there could otherwise lead an agent that runs as root to other files.
 
+package import Basics
 import Glibc
 package import Membership
 package import NodeFiles

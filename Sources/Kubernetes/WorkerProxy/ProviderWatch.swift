@@ -2,6 +2,7 @@
 // regularly, since a file watch would be lost with the inode. It reads a change only when the file
 // was unchanged for one interval, so that it never sees an editor's half-written file.
 
+package import Basics
 package import Logging
 package import Membership
 import Platform

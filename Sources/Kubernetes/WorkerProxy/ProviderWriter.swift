@@ -2,6 +2,7 @@
 // of the list are replaced, so that an operator's health check, servers transport or comments
 // survive every refresh.
 
+import Basics
 import Membership
 import Projections
 import YAML

@@ -4,6 +4,7 @@
 import Membership
 package import NodeFiles
 import NodeOptions
+import PlainText
 package import Platform
 import YAML
 

@@ -4,12 +4,14 @@
 
 import AgentAPI
 import AsyncHTTPClient
+import Basics
 import FoundationEssentials
 import Logging
 import Membership
 import NIOCore
 import NIOPosix
 import NodeOptions
+import PlainText
 import Platform
 import Proxy
 import Transport

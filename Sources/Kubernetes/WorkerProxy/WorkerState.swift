@@ -2,6 +2,7 @@
 // one while a worker was cut off, any former one that is still a member names the new ones.
 
 package import AgentAPI
+import Basics
 import Membership
 package import NodeFiles
 package import Platform

@@ -1,6 +1,7 @@
 // Decides whether the next node can be restarted, from the status of agents of any release.
 
 import Membership
+import PlainText
 import Projections
 
 /// The availability in the answer to `GET /v1/status?format=json`.

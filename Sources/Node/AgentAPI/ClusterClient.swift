@@ -5,12 +5,14 @@
 // connection.
 
 package import AsyncHTTPClient
+package import Basics
 package import Certificates
 import FoundationEssentials
 package import Membership
 package import NIOCore
 import NIOFoundationEssentialsCompat
 import NIOHTTP1
+import PlainText
 package import Platform
 import Synchronization
 import Transport

@@ -1,8 +1,10 @@
 // What a new control-plane node needs before it has the log: the members to connect to, and signed
 // proof that it is a member itself.
 
+import Basics
 package import Membership
 package import NodeFiles
+import PlainText
 package import Platform
 package import Schema
 

@@ -1,13 +1,15 @@
+package import Basics
 import Crypto
 package import Membership
+import PlainText
 
 /// Lets a machine verify a server by the secret of an invitation alone, which was agreed on before
 /// the server had a certificate. The secret itself is sent only once the certificate is verified.
 package struct InvitationProof: Sendable {
-  private let digest: Membership.Digest
+  private let digest: Basics.Digest
 
   /// - Parameter digest: that of the secret, which is all that the log has.
-  package init(_ digest: Membership.Digest) { self.digest = digest }
+  package init(_ digest: Basics.Digest) { self.digest = digest }
 
   /// Names the invitation to the server.
   package var id: String { code("id") }
@@ -18,7 +20,7 @@ package struct InvitationProof: Sendable {
   /// Returns the CHECK in an answer; nil if its sender does not know the invitation.
   package func check(in text: String) -> String? {
     let check = String(text.prefix { $0 != " " })
-    return Membership.Digest(secret: text) == Membership.Digest(secret: answer(check: check))
+    return Basics.Digest(secret: text) == Basics.Digest(secret: answer(check: check))
       ? check : nil
   }
 

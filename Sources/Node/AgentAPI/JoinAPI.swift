@@ -1,6 +1,7 @@
 // JSON types with which a node joins a cluster, and learns where its servers are. Their keys are as
 // stable as those of the cluster API.
 
+package import Basics
 import Crypto
 package import Membership
 import NodeFiles
@@ -209,7 +210,7 @@ extension NodeFile {
   }
 }
 
-extension Membership.Digest {
+extension Basics.Digest {
   /// Creates the digest that the log and node.json have in place of a secret.
   package init(secret: String) {
     guard let digest = Self(bytes: Array(SHA256.hash(data: Array(secret.utf8)))) else {
@@ -221,5 +222,5 @@ extension Membership.Digest {
 
 extension JoinString {
   /// What node.json remembers of the string, so that repeating the join succeeds.
-  package var digest: String { Membership.Digest(secret: address + "/" + token).description }
+  package var digest: String { Basics.Digest(secret: address + "/" + token).description }
 }

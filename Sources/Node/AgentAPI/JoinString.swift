@@ -1,5 +1,6 @@
 // The connection string that `add-node` prints and `join` takes: HOST:PORT/TOKEN/CHECK.
 
+package import Basics
 package import Membership
 package import Platform
 

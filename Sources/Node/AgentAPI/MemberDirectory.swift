@@ -3,6 +3,7 @@
 // It holds the applied state for readers on any thread. It changes only with membership, so that
 // other events cost nothing.
 
+package import Basics
 import Certificates
 package import Membership
 package import Schema

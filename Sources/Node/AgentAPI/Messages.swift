@@ -1,6 +1,7 @@
 // JSON types of the cluster API and the admin socket. Their keys are stable from the first release
 // on: fields may be added, but never renamed.
 
+package import Basics
 package import Membership
 package import NodeFiles
 import Platform

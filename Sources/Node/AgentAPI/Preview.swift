@@ -1,5 +1,6 @@
 // The expected effect of a command, shown before it runs.
 
+package import Basics
 package import EventHistory
 package import Membership
 import Platform

@@ -1,5 +1,6 @@
 // Messages about the roles of nodes.
 
+import Basics
 package import Membership
 package import Platform
 

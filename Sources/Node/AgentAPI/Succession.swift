@@ -5,11 +5,13 @@
 // log. Workers have no log; they accept it if a control-plane node that they know has signed it.
 // That is the node whose disk the history came from.
 
+package import Basics
 package import Certificates
 package import EventHistory
 package import EventLog
 package import Membership
 package import NodeFiles
+import PlainText
 package import Platform
 
 /// `identity/succession.json`, on the first node of a cluster that succeeds another one.

@@ -1,5 +1,6 @@
 // JSON types about volumes and their backups.
 
+import Basics
 package import Membership
 package import Projections
 

@@ -2,6 +2,7 @@
 // at any time, the hooks of each event run at least once and in order.
 
 package import AgentAPI
+package import Basics
 package import Membership
 package import NodeFiles
 package import Platform

@@ -1,6 +1,7 @@
 // The main loop of the hooks: finds the next trigger, runs its programs and records the results.
 
 import AgentAPI
+import Basics
 import FoundationEssentials
 import Logging
 import Membership

@@ -5,6 +5,7 @@ import AgentAPI
 import EventHistory
 package import Membership
 package import NodeFiles
+package import PlainText
 package import Projections
 
 /// The kinds of triggers.

@@ -7,6 +7,7 @@
 // incomplete files.
 
 package import AgentAPI
+package import Basics
 import Crypto
 import FoundationEssentials
 import Glibc
@@ -140,7 +141,7 @@ package struct JoinBundle: Sendable {
   package var isEmpty: Bool { files.isEmpty }
 
   /// The SHA-256 of all paths and contents, each preceded by its length; nil without files.
-  package var digest: Membership.Digest? {
+  package var digest: Basics.Digest? {
     guard !files.isEmpty else { return nil }
     var hash = SHA256()
     hash.update(data: Array("muster bundle 1\n".utf8))
@@ -153,7 +154,7 @@ package struct JoinBundle: Sendable {
       add(Array(file.path.utf8))
       add(file.bytes)
     }
-    return Membership.Digest(bytes: Array(hash.finalize()))
+    return Basics.Digest(bytes: Array(hash.finalize()))
   }
 
   package var encoded: [BundleFile] {

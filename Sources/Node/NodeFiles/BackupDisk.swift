@@ -3,6 +3,7 @@
 
 import FoundationEssentials
 import Membership
+import PlainText
 package import Platform
 
 /// The disk of the folder that takes a backup.

@@ -2,6 +2,7 @@
 // Kubernetes certificates. Its key is on control-plane nodes, and a joining node receives the CA
 // with the answer to its join.
 
+package import Basics
 package import Certificates
 import FoundationEssentials
 package import HummingbirdTLS

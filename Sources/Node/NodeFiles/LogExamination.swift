@@ -8,9 +8,11 @@
 // hashes of the last 32,768. Older entries are verified against the hash of the one before when
 // they are read, and `LogScrubber` verifies all of them while the node serves.
 
+import Basics
 import EventLog
 import Glibc
 import Membership
+import PlainText
 package import Platform
 import Raft
 

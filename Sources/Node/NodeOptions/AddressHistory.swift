@@ -1,6 +1,7 @@
 // A machine lacks its address for a while whenever a router restarts. Its other addresses are no
 // replacement then, so the node remembers them.
 
+package import Basics
 package import Membership
 package import NodeFiles
 import Platform

@@ -2,6 +2,7 @@
 
 import Membership
 package import NodeFiles
+import PlainText
 import Platform
 
 extension String {

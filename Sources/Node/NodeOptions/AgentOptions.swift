@@ -1,8 +1,10 @@
 // The options of an agent, from flags, environment, `agent.yaml` and defaults, in this order.
 
+import Basics
 import FoundationEssentials
 import Membership
 package import NodeFiles
+import PlainText
 import Platform
 
 /// Options as given by flags or environment; nil if not given. `OptionDefinition` describes them.

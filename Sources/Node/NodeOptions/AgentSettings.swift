@@ -1,5 +1,6 @@
 // How an agent runs: its resolved options, and the versions that it reports.
 
+package import Basics
 import Glibc
 package import Membership
 package import NodeFiles

@@ -1,6 +1,7 @@
 // The option `backup`: every 6h, keep 12, to FOLDER.
 
 import Membership
+import PlainText
 package import Platform
 
 /// When an agent takes backups, and where it keeps them.

@@ -1,6 +1,8 @@
 // Where the datastore serves clients over the network.
 
+package import Basics
 package import Membership
+import PlainText
 package import Platform
 
 /// An address for clients of the datastore, from `--datastore-api`.

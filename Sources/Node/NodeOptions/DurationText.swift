@@ -1,6 +1,7 @@
 // Durations as people type them: `90`, `90s`, `5m`, `1h30m`.
 
 import Membership
+import PlainText
 package import Platform
 
 /// Parses durations, independently of the locale. Accepts only ASCII digits.

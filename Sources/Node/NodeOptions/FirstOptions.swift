@@ -1,8 +1,10 @@
 // The options that `muster init` and `muster join` give a new node. They go into agent.yaml,
 // because systemd starts the agent without flags.
 
+import Basics
 package import Membership
 package import NodeFiles
+import PlainText
 import Platform
 
 /// A name, an address and ranges from the command line, beside what the node has already.

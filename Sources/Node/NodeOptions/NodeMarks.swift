@@ -1,4 +1,5 @@
 import Membership
+import PlainText
 package import Platform
 
 /// The labels and taints with which a node's kubelet registers its Node.

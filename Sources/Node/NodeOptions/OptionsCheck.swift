@@ -5,6 +5,7 @@ import EventHistory
 import EventLog
 package import Membership
 package import NodeFiles
+import PlainText
 import Platform
 
 extension AgentOptions {

@@ -2,8 +2,10 @@
 // value prevents the start. An unknown key in the file is ignored, and the log, `status` and
 // `doctor` report it.
 
+package import Basics
 import EventHistory
 package import Membership
+import PlainText
 package import Platform
 package import YAML
 

@@ -2,6 +2,7 @@
 
 package import Membership
 package import NodeFiles
+import PlainText
 import Projections
 
 /// An agent's options, each with its origin.

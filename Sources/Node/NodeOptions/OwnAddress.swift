@@ -1,6 +1,7 @@
 // Chooses the address by which other nodes know this one, and waits for it if this machine does not
 // have it yet: at boot, the network may come up after the agent.
 
+import Basics
 import EventHistory
 import EventLog
 package import Logging

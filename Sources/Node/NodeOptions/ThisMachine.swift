@@ -1,5 +1,6 @@
 // Reads this machine's name and addresses from the operating system.
 
+package import Basics
 import Glibc
 package import Membership
 import NIOCore

@@ -1,5 +1,7 @@
+package import Basics
 package import Datastore
 package import Membership
+import PlainText
 import Platform
 
 /// A moment of the objects' history.

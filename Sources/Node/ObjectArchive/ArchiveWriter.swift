@@ -5,6 +5,7 @@ package import Datastore
 import Glibc
 import Membership
 import NodeFiles
+package import PlainText
 import Platform
 
 /// Changes an archive. Only the agent has one.

@@ -1,3 +1,4 @@
+package import Basics
 import EventHistory
 import Glibc
 package import Membership

@@ -10,6 +10,7 @@
 //
 // Numbers are big-endian. A search reads filters, some tables, and no value.
 
+import Basics
 import Datastore
 import Membership
 import Zlib

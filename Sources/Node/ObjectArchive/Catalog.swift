@@ -2,6 +2,7 @@
 // revisions. The objects at a revision are a base plus the changes since. Files may overlap, since
 // nodes copy them from each other.
 
+package import Basics
 package import Datastore
 package import Membership
 

@@ -1,3 +1,4 @@
+package import Basics
 package import Datastore
 package import Membership
 

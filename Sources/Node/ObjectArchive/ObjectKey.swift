@@ -1,4 +1,5 @@
 import Membership
+import PlainText
 import Platform
 
 /// The key under which an API server stores an object, like `/registry/deployments/shop/web`.

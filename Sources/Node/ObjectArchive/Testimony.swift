@@ -2,6 +2,7 @@
 // asks all control-plane nodes: each knows when it applied the revision, and which requests its own
 // API server was serving then. They answer with ages, so their clocks need not agree.
 
+package import Basics
 package import Datastore
 package import Membership
 

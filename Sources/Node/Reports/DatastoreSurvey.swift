@@ -3,6 +3,7 @@
 
 package import AgentAPI
 package import Membership
+import PlainText
 package import Projections
 
 /// The answers of the control-plane nodes about the datastore, at one moment.

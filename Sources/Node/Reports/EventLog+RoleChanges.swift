@@ -1,5 +1,6 @@
 // The state keeps only the index at which a node's role changed. The log has the time.
 
+package import Basics
 package import EventLog
 package import Membership
 import Schema

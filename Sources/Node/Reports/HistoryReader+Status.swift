@@ -2,6 +2,7 @@
 // record nodes that were already out of contact, and a running agent knows of nodes that no event
 // records yet.
 
+import Basics
 package import EventHistory
 package import Membership
 package import Projections

@@ -2,6 +2,7 @@
 // agent, or an exported file. A running agent is only asked how far its log is applied.
 
 package import AgentAPI
+package import Basics
 package import EventHistory
 package import EventLog
 import FoundationEssentials

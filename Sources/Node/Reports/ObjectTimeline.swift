@@ -2,6 +2,7 @@ import EventHistory
 package import Membership
 package import NodeFiles
 package import ObjectArchive
+import PlainText
 
 extension ArchiveReader {
   /// Opens the archive of a node's cluster; nil if it has none.

@@ -1,6 +1,7 @@
 // Finds who reported a node as suspected. The state keeps only the time of the suspicion. The event
 // with that time is found by binary search, since time never goes back in the log.
 
+import Basics
 package import EventLog
 package import Membership
 package import Projections

@@ -1,6 +1,7 @@
 // Names the backups in a folder, and deletes old ones. A name has the cluster and the node, so
 // nodes can share a folder, and a new, empty cluster never deletes the backups of a lost one.
 
+package import Basics
 import FoundationEssentials
 package import Membership
 import NodeFiles

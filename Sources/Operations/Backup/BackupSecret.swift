@@ -3,6 +3,7 @@
 import CryptoExtras
 import DatastoreCopy
 import Membership
+import PlainText
 package import Platform
 
 /// A passphrase, or a random key of 64 hex digits.

@@ -3,6 +3,7 @@
 // be repeated, and no agent starts.
 
 import AgentAPI
+import Basics
 import Certificates
 import DatastoreCopy
 import FoundationEssentials
@@ -10,6 +11,7 @@ package import Membership
 import NodeChanges
 package import NodeFiles
 package import NodeOptions
+import PlainText
 import Platform
 
 extension CheckedBackup {

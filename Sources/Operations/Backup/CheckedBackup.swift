@@ -4,6 +4,7 @@ import AgentAPI
 import DatastoreCopy
 import Membership
 import NodeFiles
+import PlainText
 import Platform
 
 /// A backup that was read from its first byte to its last.

@@ -2,11 +2,13 @@
 // hard to do without, so it is written twice: before the objects and after them.
 
 package import AgentAPI
+import Basics
 package import DatastoreCopy
 import EventHistory
 import EventLog
 import Membership
 package import NodeFiles
+import PlainText
 import Platform
 import Reports
 

@@ -3,6 +3,7 @@
 package import Datastore
 import EtcdAPI
 import Membership
+import PlainText
 package import Platform
 
 /// Loads a copy into muster's datastore.

@@ -3,6 +3,7 @@
 import Datastore
 import Membership
 package import NodeFiles
+import PlainText
 import Platform
 
 /// What was copied.

@@ -3,6 +3,7 @@
 
 import Datastore
 import Membership
+import PlainText
 import Platform
 
 /// The records in the intact pages of an export.

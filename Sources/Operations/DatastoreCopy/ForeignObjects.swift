@@ -1,8 +1,10 @@
 // An API server stores an object as "k8s\0" and a Protobuf envelope, whose field 2 is the object.
 // The object's field 2 is its spec.
 
+import Basics
 import Datastore
 package import Membership
+import PlainText
 
 /// Finds what in a copy of another cluster collides with the Kubernetes that muster runs.
 package struct ForeignObjects {

@@ -1,6 +1,7 @@
 import EtcdAPI
 import Membership
 import NIOSSL
+import PlainText
 import Platform
 
 /// Where a datastore is, and what proves who its client is.

@@ -1,6 +1,8 @@
 // Checks of the cluster, from this node's log and, if it runs, from its agent.
 
+import Basics
 import Membership
+import PlainText
 import Projections
 
 extension DoctorCheck {

@@ -5,6 +5,7 @@ import Membership
 import NIOCore
 import NIOPosix
 import NodeFiles
+import PlainText
 import Projections
 
 /// What the doctor knows about the Kubernetes that muster runs on this node.

@@ -2,6 +2,7 @@
 
 import Hooks
 import Membership
+import PlainText
 
 extension DoctorCheck {
   static let hooks = [

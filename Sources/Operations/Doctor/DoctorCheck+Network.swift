@@ -1,5 +1,6 @@
 // Checks of addresses, ports, connections to the other nodes, and clocks.
 
+import Basics
 import Membership
 import NodeFiles
 

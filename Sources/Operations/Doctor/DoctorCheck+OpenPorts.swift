@@ -3,6 +3,7 @@
 
 import AgentAPI
 import Membership
+import PlainText
 
 extension DoctorCheck {
   static let openPorts = [

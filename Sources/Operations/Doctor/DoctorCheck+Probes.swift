@@ -3,6 +3,7 @@
 import AgentAPI
 import Membership
 import NodeFiles
+import PlainText
 import Projections
 
 extension DoctorCheck {

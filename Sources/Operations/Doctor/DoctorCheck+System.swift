@@ -1,6 +1,7 @@
 // Checks of the agent's process and of a worker's proxy.
 
 import AgentAPI
+import Basics
 import Membership
 import NodeOptions
 import WorkerProxy

@@ -4,6 +4,7 @@
 // checks still run.
 
 import AgentAPI
+import Basics
 import Certificates
 import EventHistory
 import EventLog

@@ -2,6 +2,7 @@
 // them, and tests construct them.
 
 import AgentAPI
+import Basics
 import Hooks
 import Membership
 import NodeFiles

@@ -1,6 +1,7 @@
 // The facts about processes, locks and ports that the doctor reads from /proc. It takes no lock and
 // binds no port, so it cannot disturb an agent that starts at the same time.
 
+import Basics
 import FoundationEssentials
 import Glibc
 import Membership

@@ -1,5 +1,6 @@
 import Membership
 package import ObjectArchive
+import PlainText
 import Projections
 
 /// What `muster history` prints. The keys of its JSON are stable.

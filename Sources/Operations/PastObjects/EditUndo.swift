@@ -1,5 +1,6 @@
 package import KubernetesObjects
 package import ObjectArchive
+package import PlainText
 import Platform
 
 /// Takes an object back to an earlier version, by an ordinary update.

@@ -1,5 +1,6 @@
 package import KubernetesObjects
 import Membership
+package import PlainText
 import Platform
 
 /// How one field of an object has changed.

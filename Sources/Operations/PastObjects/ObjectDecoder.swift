@@ -4,6 +4,7 @@ package import KubernetesObjects
 import Membership
 package import NodeFiles
 package import ObjectArchive
+package import PlainText
 import Platform
 
 /// Turns archived values into what kubectl prints.

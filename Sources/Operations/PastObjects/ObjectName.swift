@@ -1,6 +1,7 @@
 import KubernetesObjects
 import Membership
 package import ObjectArchive
+import PlainText
 import Platform
 
 /// A kind and perhaps a name, as people type them for kubectl: `deploy/web`, `Deployment web`.

@@ -14,6 +14,7 @@ import Membership
 import NIOCore
 import NIOPosix
 package import ObjectArchive
+import PlainText
 import Platform
 
 /// A temporary API server that only reads.

@@ -2,6 +2,7 @@
 
 import Membership
 package import ObjectArchive
+import PlainText
 import Platform
 
 /// The objects that come back, and those that cannot.

@@ -3,6 +3,7 @@ import Components
 import FoundationEssentials
 import Membership
 import NodeOptions
+import PlainText
 package import Platform
 import SwiftASN1
 import Volumes

@@ -1,5 +1,5 @@
+package import Basics
 import Glibc
-package import Membership
 import NIOCore
 
 /// A UDP socket that never waits.

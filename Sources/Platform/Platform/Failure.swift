@@ -1,7 +1,7 @@
 // Failures outside the program, with a message and an exit code.
 
+package import Basics
 import Glibc
-package import Membership
 
 /// A failure of the environment. The message says what failed, why and what to do next.
 package struct Failure: Error, Sendable, CustomStringConvertible {

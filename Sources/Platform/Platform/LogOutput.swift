@@ -1,9 +1,10 @@
 // Writes log lines to standard error, as text or JSON. The journal of systemd stamps each line with
 // the time, and takes its priority from a prefix like `<4>` (sd-daemon(3)).
 
+import Basics
 import Glibc
 package import Logging
-import Membership
+import PlainText
 
 package enum LogOutput {
   /// - Throws: `Failure` with exit code 2 for an unknown level or format.

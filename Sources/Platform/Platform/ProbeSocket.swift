@@ -1,6 +1,6 @@
+package import Basics
 import CLinux
 import Glibc
-package import Membership
 import NIOCore
 
 /// A socket that never waits, in this network namespace or in another.

@@ -1,7 +1,6 @@
 // What /proc tells about processes and their locks.
 
 import Glibc
-import Membership
 
 /// Reads files under /proc.
 package enum ProcFiles {

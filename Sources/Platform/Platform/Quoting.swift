@@ -1,4 +1,4 @@
-import Membership
+import PlainText
 
 /// Quotes a text as one word of a shell command.
 package func shellQuoted(_ text: String) -> String {

@@ -1,4 +1,4 @@
-package import Membership
+package import Basics
 
 /// The time by which data expires. It follows the wall clock, but takes a jump ahead only once that
 /// has lasted for as long as the data is kept. So no jump makes data expire early.

@@ -1,7 +1,7 @@
 // The agent's only source of time.
 
+package import Basics
 import Glibc
-package import Membership
 import NIOCore
 
 extension Timestamp {
@@ -18,16 +18,6 @@ extension Timestamp {
 package enum MonotonicClock {
   /// Returns the time in nanoseconds since some moment before the start of the machine.
   package static func now() -> UInt64 { NIODeadline.now().uptimeNanoseconds }
-}
-
-extension Duration {
-  /// The duration in whole nanoseconds: 0 if it is negative, clamped if it is too long.
-  package var nanoseconds: UInt64 {
-    let (seconds, atto) = components
-    guard seconds >= 0 else { return 0 }
-    let (high, overflow) = UInt64(seconds).multipliedReportingOverflow(by: 1_000_000_000)
-    return overflow ? .max / 2 : min(.max / 2, high + UInt64(max(0, atto) / 1_000_000_000))
-  }
 }
 
 /// The moment at which a command stops waiting.

@@ -7,6 +7,7 @@ import Distribution
 import Glibc
 import Membership
 import NodeFiles
+import PlainText
 import Platform
 
 struct AddOnOptions: ParsableArguments {

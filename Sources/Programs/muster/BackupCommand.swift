@@ -7,6 +7,7 @@ import Glibc
 import Membership
 import NodeChanges
 import NodeFiles
+import PlainText
 import Platform
 
 struct BackupCommand: AsyncParsableCommand {

@@ -8,6 +8,7 @@ import Distribution
 import Membership
 import NodeFiles
 import NodeOptions
+import PlainText
 import Platform
 import Projections
 import Volumes

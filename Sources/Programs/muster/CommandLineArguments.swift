@@ -4,6 +4,7 @@
 import ArgumentParser
 import EventHistory
 import Membership
+import PlainText
 import Platform
 
 enum CommandLineArguments {

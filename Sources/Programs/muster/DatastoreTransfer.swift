@@ -9,6 +9,7 @@ import Glibc
 import Membership
 import NodeChanges
 import NodeFiles
+import PlainText
 import Platform
 import Reports
 

@@ -1,9 +1,11 @@
 import AgentAPI
 import Backup
+import Basics
 import Components
 import DatastoreCopy
 import Membership
 import NodeOptions
+import PlainText
 import Platform
 import SettingInput
 import Volumes

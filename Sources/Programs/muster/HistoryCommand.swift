@@ -1,9 +1,11 @@
 import AgentAPI
 import ArgumentParser
+import Basics
 import Membership
 import NodeFiles
 import ObjectArchive
 import PastObjects
+import PlainText
 import Platform
 import Reports
 

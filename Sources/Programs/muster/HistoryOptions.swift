@@ -4,6 +4,7 @@ import ArgumentParser
 import EventHistory
 import Membership
 import NodeFiles
+import PlainText
 import Platform
 import Reports
 

@@ -7,6 +7,7 @@ import EventHistory
 import Glibc
 import Membership
 import NodeFiles
+import PlainText
 import Platform
 import Projections
 import Reports

@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import Basics
 import Components
 import Distribution
 import EventHistory
@@ -7,6 +8,7 @@ import Glibc
 import Membership
 import NodeFiles
 import NodeOptions
+import PlainText
 import Platform
 import PodNetwork
 import Projections

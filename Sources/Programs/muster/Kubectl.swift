@@ -6,6 +6,7 @@ import Membership
 import NodeFiles
 import ObjectArchive
 import PastObjects
+import PlainText
 import Platform
 
 struct Kubectl: AsyncParsableCommand {

@@ -3,6 +3,7 @@ import ArgumentParser
 import Components
 import Membership
 import NodeFiles
+import PlainText
 import Platform
 import Projections
 import Reports

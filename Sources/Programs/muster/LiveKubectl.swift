@@ -1,6 +1,7 @@
 import KubernetesObjects
 import Membership
 import NodeFiles
+import PlainText
 import Platform
 
 /// kubectl on the cluster as it is now.

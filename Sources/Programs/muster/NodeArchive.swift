@@ -1,9 +1,11 @@
 import AgentAPI
 import ArgumentParser
+package import Basics
 import EventHistory
 import Membership
 import NodeFiles
 import ObjectArchive
+import PlainText
 import Platform
 import Reports
 

@@ -2,6 +2,7 @@ import AgentAPI
 import ArgumentParser
 import EventHistory
 import Membership
+import PlainText
 import Platform
 
 extension PolicyRow {

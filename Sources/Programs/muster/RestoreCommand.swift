@@ -1,9 +1,11 @@
 import ArgumentParser
 import Backup
+import Basics
 import Components
 import Membership
 import NodeFiles
 import NodeOptions
+import PlainText
 import Platform
 
 struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {

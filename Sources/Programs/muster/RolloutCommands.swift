@@ -6,6 +6,7 @@ import Distribution
 import EventHistory
 import Membership
 import NodeFiles
+import PlainText
 import Platform
 import Projections
 import Reports

@@ -1,9 +1,11 @@
 import AgentAPI
+import Basics
 import DatastoreCopy
 import EventHistory
 import FoundationEssentials
 import Membership
 import NodeFiles
+import PlainText
 import Platform
 import Reports
 import SettingInput

@@ -7,6 +7,7 @@ import Components
 import Distribution
 import Membership
 import NodeFiles
+import PlainText
 import Platform
 import Projections
 import SettingInput

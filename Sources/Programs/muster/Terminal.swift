@@ -2,10 +2,12 @@
 
 import AgentAPI
 import ArgumentParser
+import Basics
 import EventHistory
 import Glibc
 import Membership
 import NodeFiles
+import PlainText
 import Platform
 import Projections
 import Reports

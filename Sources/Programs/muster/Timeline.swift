@@ -3,6 +3,7 @@ import EventHistory
 import Membership
 import NodeFiles
 import ObjectArchive
+import PlainText
 import Platform
 import Projections
 import Reports

@@ -5,6 +5,7 @@ import Membership
 import NodeFiles
 import ObjectArchive
 import PastObjects
+import PlainText
 import Platform
 
 struct UndoCommand: AsyncParsableCommand {

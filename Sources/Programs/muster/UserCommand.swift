@@ -1,7 +1,9 @@
 import AgentAPI
 import ArgumentParser
+import Basics
 import Membership
 import NodeOptions
+import PlainText
 import Platform
 import Projections
 import Reports

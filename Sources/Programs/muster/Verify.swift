@@ -3,6 +3,7 @@ import ArgumentParser
 import EventHistory
 import Membership
 import NodeFiles
+import PlainText
 import Reports
 
 struct Verify: AsyncParsableCommand {

@@ -2,6 +2,7 @@ import ArgumentParser
 import Components
 import EventHistory
 import Membership
+import PlainText
 import Reports
 
 struct WhatIfCommand: AsyncParsableCommand {

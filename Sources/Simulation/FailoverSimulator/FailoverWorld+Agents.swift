@@ -1,8 +1,10 @@
 // The services of failover, as steps. They decide nothing: the rules are those of the agent.
 
-import Controllers
+import Basics
+import ControllerKit
 import KubernetesObjects
 import Membership
+import NodeControllers
 import Raft
 import Replication
 import Simulator

@@ -1,6 +1,5 @@
 // What goes wrong, and what has to hold all the same.
 
-import Controllers
 import KubernetesObjects
 import Membership
 import Raft

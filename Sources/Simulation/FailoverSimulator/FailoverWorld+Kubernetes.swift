@@ -1,7 +1,8 @@
 // The agent's `FailoverController`, against a model of Kubernetes with a StatefulSet, and a
 // Deployment whose volume takes one writer.
 
-import Controllers
+import Basics
+import ControllerKit
 import KubernetesObjects
 import Membership
 import Raft

@@ -4,9 +4,11 @@
 //
 // A step of a process waits while the process is paused, so a pause falls between any two steps.
 
-import Controllers
+import Basics
+import ControllerKit
 import KubernetesObjects
 import Membership
+import NodeControllers
 import Raft
 import Replication
 import Simulator

@@ -1,5 +1,6 @@
 // Scenarios 63 to 69: reads, handovers and clients.
 
+import Basics
 import Membership
 import Raft
 import Simulator

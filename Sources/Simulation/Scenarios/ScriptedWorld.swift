@@ -1,5 +1,6 @@
 // Scripted worlds.
 
+package import Basics
 package import Membership
 package import Simulator
 

@@ -1,5 +1,6 @@
 // Simulated clocks.
 
+package import Basics
 package import Membership
 import Raft
 import Replication

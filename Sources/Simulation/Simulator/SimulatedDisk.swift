@@ -1,5 +1,6 @@
 // A simulated disk with a node's log.
 
+package import Basics
 package import Membership
 package import Raft
 import Schema

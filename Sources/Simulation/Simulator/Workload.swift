@@ -1,5 +1,6 @@
 // The requests of simulated clients, and their outcomes.
 
+package import Basics
 package import Membership
 import Raft
 import Replication

@@ -2,6 +2,7 @@
 // the condition changes once; a scan checks every index.
 
 package import Membership
+package import PlainText
 
 /// The first event in a range that changes whether a condition holds.
 package struct Bisection: Sendable {

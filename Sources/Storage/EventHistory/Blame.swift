@@ -2,6 +2,7 @@
 // the event.
 
 package import Membership
+package import PlainText
 
 /// A fact and the event that set it.
 package struct Blame: Sendable {

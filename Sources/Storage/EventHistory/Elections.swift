@@ -1,6 +1,7 @@
 // Elections and the gaps before them. Without a leader nothing is recorded, so the election that
 // ends such a time is its only trace.
 
+import Basics
 import Membership
 
 extension EventHistory {

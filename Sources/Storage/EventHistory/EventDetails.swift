@@ -2,6 +2,7 @@
 
 import EventLog
 package import Membership
+package import PlainText
 import Projections
 
 /// An event with what it changed, and the events that are linked to it.

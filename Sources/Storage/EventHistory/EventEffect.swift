@@ -1,6 +1,8 @@
 // An event's effect in words, with what it changed about the quorum.
 
+import Basics
 package import Membership
+import PlainText
 import Projections
 
 extension RecordedEvent {

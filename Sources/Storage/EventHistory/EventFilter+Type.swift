@@ -1,6 +1,7 @@
 // Checks the argument of `--type`.
 
 import Membership
+import PlainText
 
 extension EventFilter {
   /// Returns `text` if it is an event type (`node.joined`) or the first part of one (`node`).

@@ -1,5 +1,6 @@
 // Selects events by index, type, node, actor and time.
 
+package import Basics
 package import Membership
 
 /// A range of indexes and further conditions; an event matches if all hold.

@@ -3,6 +3,7 @@
 // agree. Memory use does not depend on the log's length: events are streamed, and only two states
 // are kept.
 
+package import Basics
 import Dispatch
 import EventLog
 package import Membership

@@ -4,6 +4,7 @@
 // appear only as the SHA-256 of their secrets.
 
 package import Membership
+package import PlainText
 
 /// An event with its hash and a description of its effect.
 package struct EventLine: Sendable {

@@ -2,6 +2,7 @@
 // events that led to it. Every switch is exhaustive, so a new type does not compile without them.
 
 package import Membership
+package import PlainText
 
 extension EventPhrasing {
   /// Returns what the event did, without its effect on the quorum.

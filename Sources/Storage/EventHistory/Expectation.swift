@@ -2,6 +2,7 @@
 // `leader.name!=n1`. A path without an operator checks that the fact exists.
 
 package import Membership
+import PlainText
 
 /// A comparison of a fact with a value.
 package struct Expectation: Hashable, Sendable, CustomStringConvertible {

@@ -14,6 +14,7 @@
 import Crypto
 package import EventLog
 package import Membership
+import PlainText
 import Raft
 
 /// The header of an exported file.

@@ -2,6 +2,7 @@
 // `show`. Facts are sorted by path, so equal states have equal lists on every machine.
 
 package import Membership
+package import PlainText
 import Projections
 
 /// One fact about the cluster at some index.

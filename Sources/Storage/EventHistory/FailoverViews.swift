@@ -1,6 +1,7 @@
 // How dead machines and floating addresses look as events and as facts.
 
 import Membership
+import PlainText
 
 extension FailoverEvent {
   func phrase(in cluster: Cluster) -> String {

@@ -1,6 +1,7 @@
 // What only later events reveal about a moment: a node is suspected only after a delay, and without
 // a leader nothing is recorded at all.
 
+package import Basics
 package import Membership
 
 /// What later events reveal about a moment.

@@ -3,6 +3,7 @@
 
 import EventLog
 package import Membership
+package import PlainText
 
 /// The difference between two moments.
 package struct HistoryDifference: Sendable {

@@ -1,8 +1,10 @@
 // Every view of a state as text, with its SHA-256, to compare a rebuilt history with a running
 // node. Ages count from the time of the last event, so the digests depend on the log alone.
 
+package import Basics
 import Crypto
 package import Membership
+package import PlainText
 import Projections
 import Schema
 

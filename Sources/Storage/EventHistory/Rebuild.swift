@@ -4,6 +4,7 @@
 
 import EventLog
 package import Membership
+package import PlainText
 import Raft
 import Schema
 

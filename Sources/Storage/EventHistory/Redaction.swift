@@ -5,6 +5,7 @@
 // The digest of an invitation's secret is the key with which a server proves itself to a machine
 // that joins with `--token-file`, so a number takes its place.
 
+import Basics
 import Membership
 import Raft
 import Schema

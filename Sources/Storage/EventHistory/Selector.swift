@@ -1,6 +1,8 @@
 // Names a moment of history, in a syntax like git's.
 
+package import Basics
 package import Membership
+import PlainText
 
 /// A moment of history as it was typed.
 package enum Selector: Hashable, Sendable {

@@ -1,6 +1,7 @@
 // How the settings, rollouts and users of Kubernetes look as events and as facts.
 
 import Membership
+import PlainText
 
 extension Setting {
   /// `key=value`, or `no key`.

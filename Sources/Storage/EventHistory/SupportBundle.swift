@@ -2,6 +2,7 @@
 // results. It contains only the log, which holds no secret, and the agent's answers. Other files of
 // the data directory (keys, the socket, certificates) are never opened.
 
+import Basics
 package import EventLog
 import FoundationEssentials
 package import Membership

@@ -1,7 +1,9 @@
 // The data of the timeline page: a record for each event, with what it changed on the page. A file
 // holds all its records at once, a running agent streams them, and the page handles both alike.
 
+import Basics
 package import Membership
+package import PlainText
 import Projections
 
 /// Creates the records of consecutive events.

@@ -1,5 +1,6 @@
 // Parses times in RFC 3339.
 
+package import Basics
 package import Membership
 
 extension Timestamp {

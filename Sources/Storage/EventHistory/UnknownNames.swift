@@ -1,6 +1,7 @@
 // Errors for unknown names. They list the known ones.
 
 import Membership
+import PlainText
 
 extension HistoryQueryError {
   /// Creates the error for a node that never existed.

@@ -1,6 +1,7 @@
 // How volumes and rounds of backups look as events and as facts.
 
 import Membership
+import PlainText
 import Projections
 
 extension VolumeEvent {

@@ -2,7 +2,9 @@
 // the functions that the cluster itself uses: `decide` accepts or refuses, `RolePolicy` moves
 // roles, `FaultTolerance` says how many nodes may fail. Nothing is written.
 
+package import Basics
 package import Membership
+package import PlainText
 import Projections
 
 /// A change to simulate.
@@ -256,9 +258,9 @@ extension WhatIfChange {
     case .promote(let name): "\(name) becomes a control-plane node"
     case .demote(let name): "\(name) becomes a worker"
     case .fail(let names):
-      "\(Membership.joinedList(names, "and")) \(names.count == 1 ? "fails" : "fail")"
+      "\(PlainText.joinedList(names, "and")) \(names.count == 1 ? "fails" : "fail")"
     case .reboot(let names):
-      "\(Membership.joinedList(names, "and")) \(names.count == 1 ? "is" : "are") away and "
+      "\(PlainText.joinedList(names, "and")) \(names.count == 1 ? "is" : "are") away and "
         + (names.count == 1 ? "comes back" : "come back")
     case .join(let count, let role): "\(counted(count, "\(role.name) node")) join"
     case .loseZone(let zone): "the failure domain \(zone) is lost"

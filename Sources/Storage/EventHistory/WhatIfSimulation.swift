@@ -1,6 +1,8 @@
 // Simulates a change on a copy of the cluster's state.
 
+import Basics
 import Membership
+import PlainText
 import Projections
 
 /// A simulated state, the nodes that are reachable in it, and the steps so far.

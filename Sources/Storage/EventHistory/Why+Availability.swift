@@ -1,6 +1,7 @@
 // Explains why the cluster is or is not highly available: the last change, and who votes.
 
 import Membership
+import PlainText
 import Projections
 
 extension Why {

@@ -1,6 +1,8 @@
 // Explains an invitation: who issued, used and revoked it, and when.
 
+import Basics
 import Membership
+import PlainText
 
 extension Why {
   /// - Parameters:

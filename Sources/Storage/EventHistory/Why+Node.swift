@@ -1,6 +1,8 @@
 // Explains a node: how it joined and got its role, what happened to it, and who removed it.
 
+import Basics
 import Membership
+import PlainText
 
 extension Why {
   static func node(_ history: EventHistory, _ state: Cluster, _ name: String) throws -> Why {

@@ -1,7 +1,9 @@
 // Explains something by the events that led to it, each cited by its index. It concludes nothing
 // that the log does not say.
 
+package import Basics
 package import Membership
+package import PlainText
 import Projections
 
 /// The answer to `muster why`.

@@ -1,6 +1,7 @@
 // Every change of a node, on real files and without a running role: crashed after each of its
 // steps, and with steps that fail.
 
+import Basics
 import Foundation
 import Testing
 

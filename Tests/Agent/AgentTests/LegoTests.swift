@@ -1,7 +1,7 @@
 import Platform
 import Testing
 
-@testable import Controllers
+@testable import ControllerKit
 @testable import SiteFeature
 
 @Suite struct LegoTests {

@@ -1,3 +1,4 @@
+import Basics
 import Foundation
 import Logging
 import Testing
@@ -9,7 +10,7 @@ import Testing
 
 /// Returns the settings of a node named n1.
 func settings(in path: String = "/nowhere", address: String = "10.0.0.1") throws -> AgentSettings {
-  let host = try Membership.Host(parsing: address)
+  let host = try Basics.Host(parsing: address)
   return AgentSettings(
     dataDirectory: DataDirectory(path), name: "n1", address: host, listen: host,
     extraAddresses: [], clusterPort: 25000, datastorePort: 19001, apiserverPort: 16443)

@@ -1,5 +1,6 @@
 // Tests of the state from which an agent starts. A stored state only saves time: the log decides.
 
+import Basics
 import EventLog
 import Foundation
 import Logging

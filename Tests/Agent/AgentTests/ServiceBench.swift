@@ -1,5 +1,6 @@
 // What a test of a service needs: a clock that the test moves, a log, and other nodes.
 
+import Basics
 import NodeKit
 import Testing
 

@@ -1,5 +1,6 @@
 // The services of the agent, each alone on a test clock.
 
+import Basics
 import NodeKit
 import Testing
 

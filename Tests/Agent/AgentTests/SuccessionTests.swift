@@ -1,6 +1,7 @@
 // Tests of how the nodes of a lost cluster recognize its successor, and how duplicate agents are
 // found.
 
+import Basics
 import EventLog
 import Membership
 import Projections

@@ -4,7 +4,7 @@ import Membership
 import Platform
 import Testing
 
-@testable import Controllers
+@testable import NodeControllers
 
 private func user(_ id: UInt64) -> String { AccessController.user(of: NodeID(id)) }
 

@@ -1,10 +1,14 @@
+import Basics
 import FakeKubernetes
 import KubernetesObjects
 import Membership
+import PlainText
 import Platform
 import Testing
 
-@testable import Controllers
+@testable import AddOnControllers
+@testable import ControllerKit
+@testable import IngressRules
 
 private let ingressName = "kube-system/muster-ingress"
 private let metricsName = "kube-system/muster-metrics-server"

@@ -7,7 +7,8 @@ import Platform
 import Projections
 import Testing
 
-@testable import Controllers
+@testable import ControllerKit
+@testable import VolumeRules
 
 extension ControllerCase {
   static let backups = ControllerCase(

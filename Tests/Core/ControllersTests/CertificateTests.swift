@@ -7,7 +7,7 @@ import Projections
 import Raft
 import Testing
 
-@testable import Controllers
+@testable import ControllerKit
 @testable import IngressRules
 
 private let day: Int64 = 86_400

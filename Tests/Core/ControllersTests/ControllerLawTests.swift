@@ -9,7 +9,7 @@ import Testing
 @Suite struct ControllerLawTests {
   @Test("Every controller has a case, and a name of its own")
   func complete() {
-    let names = standingControllers.map(\.name) + ["drain"]
+    let names = allControllers.map(\.name) + ["drain"]
     #expect(Set(ControllerCase.all.map(\.controller.name)).sorted() == names.sorted())
   }
 

@@ -3,7 +3,7 @@ import KubernetesObjects
 import Membership
 import Testing
 
-@testable import Controllers
+@testable import AddOnControllers
 
 private let name = "kube-system/kube-dns"
 

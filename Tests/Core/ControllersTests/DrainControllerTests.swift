@@ -5,7 +5,7 @@ import Membership
 import Platform
 import Testing
 
-@testable import Controllers
+@testable import NodeControllers
 
 extension ControllerCase {
   static let drain = ControllerCase(

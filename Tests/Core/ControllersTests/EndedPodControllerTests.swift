@@ -2,7 +2,7 @@ import FakeKubernetes
 import KubernetesObjects
 import Testing
 
-@testable import Controllers
+@testable import NodeControllers
 
 extension ControllerBench {
   fileprivate func addEndedPod(_ name: String, of owner: String, _ phase: String, _ reason: String)

@@ -2,7 +2,7 @@ import KubernetesObjects
 import Projections
 import Testing
 
-@testable import Controllers
+@testable import NodeControllers
 
 @Suite("Pods whose start fails because of their machine")
 struct FailedStartTests {

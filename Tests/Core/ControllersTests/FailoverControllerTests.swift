@@ -5,7 +5,8 @@ import Membership
 import Platform
 import Testing
 
-@testable import Controllers
+@testable import ControllerKit
+@testable import NodeControllers
 
 extension ControllerBench {
   /// Adds a ready pod on n2, in the namespace shop.

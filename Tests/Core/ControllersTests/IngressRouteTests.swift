@@ -6,7 +6,6 @@ import Projections
 import Raft
 import Testing
 
-@testable import Controllers
 @testable import IngressRules
 
 extension Ingress {

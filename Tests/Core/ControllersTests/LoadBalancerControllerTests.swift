@@ -1,3 +1,4 @@
+import Basics
 import ControllerLoop
 import FakeKubernetes
 import KubernetesObjects
@@ -6,7 +7,7 @@ import Platform
 import Projections
 import Testing
 
-@testable import Controllers
+@testable import LoadBalancerRules
 
 extension ControllerBench {
   fileprivate func addService(

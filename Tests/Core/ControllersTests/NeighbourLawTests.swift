@@ -4,9 +4,11 @@ import Foundation
 import KubernetesObjects
 import Membership
 import NetworkPolicies
+import PlainText
 import Testing
 
-@testable import Controllers
+@testable import AddOnControllers
+@testable import NodeControllers
 
 extension ControllerCase {
   fileprivate static let enforcedPolicy = ControllerCase(

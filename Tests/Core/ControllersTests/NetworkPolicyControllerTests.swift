@@ -4,7 +4,7 @@ import KubernetesObjects
 import NetworkPolicies
 import Testing
 
-@testable import Controllers
+@testable import AddOnControllers
 
 extension ControllerCase {
   static let networkPolicy = ControllerCase(

@@ -1,10 +1,11 @@
+import Basics
 import FakeKubernetes
 import KubernetesObjects
 import Membership
 import Platform
 import Testing
 
-@testable import Controllers
+@testable import NodeControllers
 
 extension ControllerCase {
   static let nodes = ControllerCase(
@@ -14,7 +15,7 @@ extension ControllerCase {
       bench.host.state.settings["network"] = "on"
       bench.host.state.setup.nodeRanges[7] = .init(range, at: 1)
     },
-    isDone: { $0.api[Node.self, "n1"]?.metadata.labels[NodeController.controlPlaneLabel] == "" },
+    isDone: { $0.api[Node.self, "n1"]?.metadata.labels[KubernetesNames.controlPlaneLabel] == "" },
     isRestDone: { $0.api[Node.self, "n2"]?.spec.podCIDR == "10.244.7.0/24" })
 }
 

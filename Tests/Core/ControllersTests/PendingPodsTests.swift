@@ -1,10 +1,11 @@
+import Basics
 import FakeKubernetes
 import Membership
 import Projections
 import Testing
 
-@testable import Controllers
 @testable import KubernetesObjects
+@testable import NodeControllers
 
 @Suite("Pods that wait for the cluster")
 struct PendingPodsTests {

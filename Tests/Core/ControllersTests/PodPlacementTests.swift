@@ -2,7 +2,7 @@ import KubernetesObjects
 import Platform
 import Testing
 
-@testable import Controllers
+@testable import NodeControllers
 
 @Suite struct PodPlacementTests {
   private static func object<Object: APIObject>(_ json: String) throws -> Object {

@@ -1,9 +1,10 @@
+import Basics
 import KubernetesObjects
 import Membership
 import Replication
 import Testing
 
-@testable import Controllers
+@testable import ControllerKit
 
 @Suite struct ReconciliationTests {
   /// Deletes all ConfigMaps.

@@ -1,11 +1,13 @@
+import Basics
 import FakeKubernetes
 import FoundationEssentials
 import KubernetesObjects
 import Membership
+import PlainText
 import Platform
 import Testing
 
-@testable import Controllers
+@testable import IngressRules
 
 /// `tools/record-release` has a release order a certificate, and records the objects as site.json.
 @Suite("The site of an earlier release") struct ReleasedSiteTests {

@@ -2,11 +2,11 @@ import FakeKubernetes
 import FoundationEssentials
 import KubernetesObjects
 import Membership
+import PlainText
 import Platform
 import Testing
 import TraefikReports
 
-@testable import Controllers
 @testable import IngressRules
 
 /// What a real Traefik has said about the Ingresses of these tests.

@@ -6,8 +6,6 @@ import Membership
 import Platform
 import Testing
 
-@testable import Controllers
-
 extension ControllerBench {
   /// Adds a slice in the namespace shop. Each endpoint is the name of a pod, and that of its node.
   fileprivate func addSlice(_ name: String, of service: String, _ pods: [(String, String)]) throws {

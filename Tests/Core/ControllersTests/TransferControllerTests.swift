@@ -6,7 +6,8 @@ import Platform
 import Projections
 import Testing
 
-@testable import Controllers
+@testable import ControllerKit
+@testable import VolumeRules
 
 extension ControllerBench {
   /// Adds the claim `shop/NAME` with the volume `pvc-NAME`.

@@ -1,3 +1,4 @@
+import Basics
 import ControllerLoop
 import FakeKubernetes
 import KubernetesClient
@@ -7,7 +8,8 @@ import Platform
 import Projections
 import Testing
 
-@testable import Controllers
+@testable import ControllerKit
+@testable import VolumeRules
 
 extension ControllerBench {
   fileprivate func addClaim(_ name: String, on node: String?) throws {

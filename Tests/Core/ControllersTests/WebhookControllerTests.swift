@@ -1,3 +1,4 @@
+import Basics
 import ControllerLoop
 import FakeKubernetes
 import KubernetesClient
@@ -7,7 +8,8 @@ import Platform
 import Projections
 import Testing
 
-@testable import Controllers
+@testable import AddOnControllers
+@testable import ControllerKit
 
 extension ControllerBench {
   /// Adds a webhook for all writes, behind the Service policy/gate.

@@ -1,5 +1,6 @@
 import FoundationEssentials
 import Membership
+import PlainText
 import Testing
 
 @Suite struct SettingTableTests {

@@ -1,5 +1,6 @@
 import KubernetesObjects
 import Membership
+import PlainText
 import Testing
 
 @testable import NetworkPolicies

@@ -1,6 +1,8 @@
+import Basics
 import FoundationEssentials
 import KubernetesObjects
 import Membership
+import PlainText
 
 @testable import NetworkPolicies
 

@@ -1,5 +1,6 @@
 // Clusters built from events, and the comparison of texts with files.
 
+import Basics
 import FoundationEssentials
 import Membership
 import Testing

@@ -3,6 +3,7 @@
 // shared state is copied.
 
 import Allocations
+import Basics
 import Membership
 import Replication
 import Schema

@@ -1,6 +1,8 @@
 // Compares the fast decoder of events with the generated code, on random values and damage.
 
+import Basics
 import Membership
+import PlainText
 import Raft
 import Schema
 import Testing

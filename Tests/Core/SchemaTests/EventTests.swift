@@ -1,6 +1,7 @@
 // What must be said about each type of event, besides what the compiler asks for. The messages name
 // the file to complete.
 
+import Basics
 import Foundation
 import Membership
 import Testing

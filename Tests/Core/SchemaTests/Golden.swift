@@ -4,6 +4,7 @@
 
 import Foundation
 import Membership
+import PlainText
 import Schema
 import Testing
 
@@ -46,7 +47,7 @@ struct Golden: Sendable, CustomTestStringConvertible {
   /// Returns the bytes in the file.
   func recorded() throws -> [UInt8] {
     let text = try read("hex")
-    let bytes = Membership.bytes(hex: text.filter { !$0.isWhitespace })
+    let bytes = PlainText.bytes(hex: text.filter { !$0.isWhitespace })
     return try #require(bytes)
   }
 

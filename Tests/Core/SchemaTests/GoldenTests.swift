@@ -2,6 +2,7 @@
 
 import Foundation
 import Membership
+import PlainText
 import Schema
 import Testing
 

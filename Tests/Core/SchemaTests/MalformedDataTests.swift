@@ -1,5 +1,6 @@
 // Invalid bytes cause typed errors, never a trap or a made-up value.
 
+import Basics
 import Membership
 import Raft
 import Schema

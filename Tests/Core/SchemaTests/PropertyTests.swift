@@ -1,7 +1,9 @@
 // Properties that hold for all bytes, tested on many. The seed is fixed, so failures can be
 // repeated.
 
+import Basics
 import Membership
+import PlainText
 import Raft
 import Schema
 import Testing

@@ -1,6 +1,7 @@
 // A sample of every value that has an encoding, and several where a field may be absent. Their
 // bytes are in Fixtures. The names are file names.
 
+import Basics
 import Membership
 import Raft
 import Schema

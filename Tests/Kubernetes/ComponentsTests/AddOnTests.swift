@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Foundation
 import Membership
 import NodeFiles

@@ -1,6 +1,7 @@
 // Backups with the real restic, and a folder as the target.
 
 import AgentAPI
+import Basics
 import Foundation
 import NodeFiles
 import Platform

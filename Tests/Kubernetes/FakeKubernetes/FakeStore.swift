@@ -1,5 +1,6 @@
 import KubernetesClient
 import KubernetesObjects
+import PlainText
 
 /// The objects of a `FakeAPIServer` as JSON, with their history.
 struct FakeStore: Sendable {

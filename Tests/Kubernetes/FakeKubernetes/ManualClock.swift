@@ -1,3 +1,4 @@
+import Basics
 package import Membership
 package import Platform
 

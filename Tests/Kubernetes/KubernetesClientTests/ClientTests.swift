@@ -1,9 +1,11 @@
+import Basics
 import FakeKubernetes
 import Foundation
 import KubernetesObjects
 import Membership
 import NIOPosix
 import NodeFiles
+import PlainText
 import Platform
 import Testing
 

@@ -1,7 +1,9 @@
 // Tests of the objects' format, on which clients rely.
 
+import Basics
 import EventHistory
 import Membership
+import PlainText
 import Projections
 import Testing
 

@@ -1,8 +1,10 @@
 // Tests of the messages of MicroK8s's client, with recorded requests and replies.
 
+import Basics
 import EventHistory
 import Foundation
 import Membership
+import PlainText
 import Testing
 
 @testable import AgentAPI

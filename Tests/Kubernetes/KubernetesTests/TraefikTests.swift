@@ -1,5 +1,6 @@
 // Tests that a real traefik accepts every form of provider.yaml that muster writes.
 
+import Basics
 import Foundation
 import Membership
 import Testing

@@ -1,5 +1,6 @@
 // Tests of which keys may connect while this node's log is behind.
 
+import Basics
 import Membership
 import Schema
 import Testing
@@ -22,7 +23,7 @@ struct DirectoryTests {
   }
 
   private func member(
-    _ id: UInt64, _ key: Membership.Digest, _ role: NodeRole, since index: UInt64
+    _ id: UInt64, _ key: Basics.Digest, _ role: NodeRole, since index: UInt64
   ) -> Member {
     var member = Member(
       record: NodeRecord(

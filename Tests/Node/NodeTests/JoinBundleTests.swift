@@ -1,3 +1,4 @@
+import Basics
 import Foundation
 import Membership
 import Testing
@@ -61,7 +62,7 @@ struct JoinBundleTests {
 
   @Test("The digest depends on each name and content, and on the boundary between them")
   func digests() throws {
-    func digest(_ files: [(String, String)]) throws -> Membership.Digest? {
+    func digest(_ files: [(String, String)]) throws -> Basics.Digest? {
       try JoinBundle(
         files.map { BundleFile(path: $0.0, content: Data($0.1.utf8).base64EncodedString()) }
       ).digest

@@ -1,5 +1,7 @@
+import Basics
 import Foundation
 import Membership
+import PlainText
 import Projections
 import Testing
 

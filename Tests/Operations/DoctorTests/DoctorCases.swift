@@ -1,5 +1,6 @@
 // For each check of the doctor, changes to healthy facts that make it warn or fail.
 
+import Basics
 import Membership
 import Projections
 import Testing

@@ -1,5 +1,6 @@
 // A datastore with an archive beside it, and objects as API servers store them.
 
+import Basics
 import Foundation
 import Testing
 

@@ -1,5 +1,6 @@
 import Membership
 import ObjectArchive
+import PlainText
 import Platform
 import Testing
 

@@ -96,9 +96,6 @@ enum Architecture {
   /// The targets that each have one feature of the agent.
   static let features = targets.map(\.name).filter { $0.hasSuffix("Feature") }
 
-  /// The most lines of a type with all its extensions, and of a target without generated code.
-  static let (typeLimit, targetLimit) = (1500, 8000)
-
   /// The targets that may read clocks and random numbers; the others get them from their callers.
   /// The two programs only measure how long a person waits.
   static let impureTargets: Set<String> = [

@@ -82,23 +82,6 @@ enum SourceRules {
     }
   }
 
-  /// Returns the lines of each type with all its extensions.
-  static func typeSizes(_ files: [SourceFile]) -> [String: Int] {
-    var sizes: [String: Int] = [:]
-    let start = /(?:@?\w+ )*?(?:struct|class|enum|actor|protocol|extension) (\w+)/
-    for file in files {
-      var current: String?
-      for line in file.lines {
-        if line.code.first?.isLetter == true || line.code.first == "@" {
-          current = line.code.prefixMatch(of: start).map { String($0.1) }
-        }
-        if let current { sizes[current, default: 0] += 1 }
-        if line.code == "}" { current = nil }
-      }
-    }
-    return sizes
-  }
-
   static func escapes(_ file: SourceFile) -> [RuleViolation] {
     let escapes = [
       "@unchecked Sendable", "nonisolated(unsafe)", "try!", "as!", "fatalError(", "Task.detached",

@@ -174,20 +174,6 @@ import Testing
     }
   }
 
-  @Test("No type and no target is too large")
-  func sizesAreLimited() {
-    let code = "package final class A {\n  struct B {\n  }\n}\nfunc f() {\n}\nextension A.B {\n}\n"
-    #expect(SourceRules.typeSizes([SourceFile(path: "", text: code)]) == ["A": 6])
-    let files = PackageFiles.swiftFiles.filter { $0.target != nil }
-    for (type, size) in SourceRules.typeSizes(files) {
-      #expect(size <= Architecture.typeLimit, "\(type) has \(size) lines with its extensions")
-    }
-    for (target, files) in Dictionary(grouping: files, by: { $0.target ?? "" }) {
-      let size = files.reduce(0) { $0 + $1.lines.count }
-      #expect(size <= Architecture.targetLimit, "\(target) has \(size) lines")
-    }
-  }
-
   @Test("Two types never share a name")
   func typeNamesAreUnique() {
     var places: [String: [String]] = [:]

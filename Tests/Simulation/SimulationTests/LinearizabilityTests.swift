@@ -1,3 +1,4 @@
+import Basics
 import Linearizability
 import Membership
 import Simulator

@@ -1,9 +1,11 @@
 // Answers about things that do not exist, and about clusters that cannot decide.
 
+import Basics
 import EventHistory
 import EventLog
 import Foundation
 import Membership
+import PlainText
 import Projections
 import Raft
 import Testing

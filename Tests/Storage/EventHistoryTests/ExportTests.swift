@@ -1,5 +1,6 @@
 // Of an exported file, only what its hashes prove is accepted.
 
+import Basics
 import EventHistory
 import EventLog
 import Foundation

@@ -3,6 +3,7 @@
 import EventHistory
 import EventLog
 import Membership
+import PlainText
 import Projections
 import Raft
 import Schema

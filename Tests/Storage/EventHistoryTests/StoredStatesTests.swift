@@ -1,5 +1,6 @@
 // States that a log stores: close to every index, small and correct.
 
+import Basics
 import EventHistory
 import EventLog
 import Foundation

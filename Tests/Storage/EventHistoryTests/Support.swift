@@ -1,5 +1,6 @@
 // A history without a disk: the events of a small cluster, decided by the real rules.
 
+import Basics
 import EventHistory
 import EventLog
 import Foundation

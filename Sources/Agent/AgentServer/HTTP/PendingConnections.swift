@@ -3,6 +3,7 @@
 // Anybody who reaches a port can open connections and send nothing. Their number and duration are
 // limited, so that members and the commands of this machine always find a free file descriptor.
 
+import Basics
 import Logging
 import Membership
 import NIOCore

@@ -2,10 +2,12 @@
 // content.
 
 import AgentAPI
+package import Basics
 import Hummingbird
 import Membership
 import NIOCore
 import NIOSSL
+import PlainText
 import Platform
 import Transport
 

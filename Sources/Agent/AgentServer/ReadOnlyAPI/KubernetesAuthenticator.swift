@@ -3,6 +3,7 @@
 // their membership. That includes MicroK8s workers, whose certificates name their node.
 
 import AgentAPI
+package import Basics
 import Certificates
 import Membership
 import NIOCore
@@ -14,7 +15,7 @@ import Synchronization
 enum KubernetesCaller: Sendable {
   /// A member of the cluster. The digest is that of its key or, for a MicroK8s worker, the one that
   /// the log has instead.
-  case member(Membership.Digest)
+  case member(Basics.Digest)
   /// The owner of a certificate that names no node.
   case administrator
 

@@ -8,6 +8,7 @@
 // then. Therefore `KubernetesVersions` gives each state a version and remembers the latest lists.
 // If it does not know what a client was sent, the watch sends the nodes again.
 
+import Basics
 import EventHistory
 import Hooks
 import KubernetesAPI

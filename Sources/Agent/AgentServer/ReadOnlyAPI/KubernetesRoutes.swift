@@ -11,6 +11,7 @@ import Membership
 import NIOCore
 import NodeOptions
 import NodeRuntime
+import PlainText
 import Platform
 
 struct KubernetesRoutes: HTTPResponder {

@@ -6,6 +6,7 @@ import Hummingbird
 import KubernetesAPI
 import Membership
 import NIOCore
+import PlainText
 import Platform
 
 struct KubernetesStream: Sendable {

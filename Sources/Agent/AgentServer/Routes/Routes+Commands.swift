@@ -1,6 +1,7 @@
 // Commands for the cluster and for this node.
 
 import AgentAPI
+import Basics
 import Hummingbird
 import Lifecycle
 import Membership
@@ -8,6 +9,7 @@ import NIOCore
 import NodeCommands
 import NodeFiles
 import NodeRuntime
+import PlainText
 import Platform
 import Projections
 import Replication

@@ -2,6 +2,7 @@
 // all replicas have the same history. The commands read the events themselves from the disk.
 
 import AgentAPI
+import Basics
 import EventHistory
 import EventLog
 import Hooks

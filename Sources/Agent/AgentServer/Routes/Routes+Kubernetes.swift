@@ -1,6 +1,7 @@
 // Routes about the Kubernetes that muster runs, and its CA.
 
 import AgentAPI
+import Basics
 import Certificates
 import Components
 import Hummingbird

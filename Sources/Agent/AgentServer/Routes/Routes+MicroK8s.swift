@@ -10,6 +10,7 @@ import MicroK8s
 import NIOCore
 import NIOHTTP1
 import NodeCommands
+import PlainText
 
 extension Routes {
   var microK8s: [ServedRoute] {

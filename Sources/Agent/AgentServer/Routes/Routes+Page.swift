@@ -14,6 +14,7 @@ import NodeFiles
 import NodeOptions
 import NodeRuntime
 import ObjectHistoryFeature
+import PlainText
 import Platform
 import Projections
 

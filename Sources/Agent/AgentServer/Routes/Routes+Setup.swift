@@ -1,6 +1,7 @@
 // Routes about the settings, rollouts and users of Kubernetes.
 
 import AgentAPI
+import Basics
 import Components
 import Hummingbird
 import Lifecycle

@@ -2,6 +2,7 @@
 // resumes by index, so that it neither misses nor repeats events.
 
 import AgentAPI
+import Basics
 import EventHistory
 import Hooks
 import Hummingbird

@@ -3,6 +3,7 @@
 // cluster.
 
 import AgentAPI
+import Basics
 import EventHistory
 import Hooks
 import Hummingbird

@@ -1,4 +1,5 @@
 package import AgentAPI
+package import Basics
 import Logging
 package import Membership
 import NodeFiles

@@ -1,4 +1,5 @@
 package import AgentAPI
+package import Basics
 package import Membership
 
 /// What a server needs to admit another machine.

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Membership
 
 /// What a server says to a machine that asks to join. The operator reads it on that machine.

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Membership
 
 /// Decides whether a machine may join, from its request, the cluster and what was observed.

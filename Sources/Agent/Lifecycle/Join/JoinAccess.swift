@@ -1,4 +1,5 @@
 package import AgentAPI
+package import Basics
 package import Membership
 package import NodeChanges
 

@@ -1,6 +1,8 @@
 import AgentAPI
+import Basics
 import Membership
 import NodeFiles
+import PlainText
 
 /// What `muster join` says.
 enum JoinMessages {

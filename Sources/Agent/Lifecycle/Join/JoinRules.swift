@@ -1,6 +1,8 @@
 import AgentAPI
+import Basics
 import Membership
 import NodeChanges
+import PlainText
 
 /// What a machine decides by itself, before and while it asks to join.
 enum JoinRules {

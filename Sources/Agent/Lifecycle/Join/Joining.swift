@@ -1,4 +1,5 @@
 package import AgentAPI
+import Basics
 import Membership
 import NodeChanges
 import NodeFiles

@@ -1,6 +1,7 @@
 import AgentAPI
 package import Membership
 import NodeChanges
+import PlainText
 import Platform
 import Projections
 

@@ -1,5 +1,7 @@
 import AgentAPI
+import Basics
 import Membership
+import PlainText
 
 /// What `muster leave` and `muster remove-node` say.
 enum LeaveMessages {

@@ -3,6 +3,7 @@ import Membership
 import NodeChanges
 import NodeFiles
 import NodeOptions
+import PlainText
 import Platform
 import Schema
 

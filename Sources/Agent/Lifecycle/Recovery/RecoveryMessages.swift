@@ -1,5 +1,6 @@
 import AgentAPI
 import Membership
+import PlainText
 import Projections
 
 /// What `muster recover` and `muster rejoin` say. The advice before a recovery is `RecoveryGuide`.

@@ -1,5 +1,6 @@
 import AgentAPI
 import Membership
+import PlainText
 import Projections
 
 /// Whom a recovering node asks, and what the answers count for. `RecoveryPlan` then decides. It is

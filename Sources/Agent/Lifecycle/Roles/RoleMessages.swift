@@ -1,5 +1,6 @@
 import AgentAPI
 import Membership
+import PlainText
 
 /// What `muster role` says.
 enum RoleMessages {

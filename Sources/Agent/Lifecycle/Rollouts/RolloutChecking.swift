@@ -1,5 +1,4 @@
 import AgentAPI
-import Controllers
 import Membership
 import Platform
 import Schema

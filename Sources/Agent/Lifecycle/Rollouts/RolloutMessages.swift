@@ -1,5 +1,6 @@
 import AgentAPI
 import Membership
+import PlainText
 
 /// What `muster set`, `upgrade`, `restart`, `reboot` and `rollout` say.
 enum RolloutMessages {

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Membership
 
 /// Returns a message with the advice to repeat the command, unless it has a next step of its own.

@@ -1,4 +1,5 @@
 package import AgentAPI
+import Basics
 import Logging
 import Membership
 import NodeChanges

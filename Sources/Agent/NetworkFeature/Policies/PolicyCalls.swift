@@ -1,7 +1,7 @@
+import AddOnControllers
 import AgentAPI
 import Components
 import ControllerLoop
-import Controllers
 import KubernetesClient
 import KubernetesObjects
 import Membership

@@ -1,4 +1,4 @@
-import Controllers
+import Basics
 import KubernetesClient
 import KubernetesObjects
 import Membership

@@ -2,10 +2,12 @@
 // Kubernetes CA, the files of settings and a signature, which proves the succession to workers.
 
 package import AgentAPI
+import Basics
 import Certificates
 import Membership
 import NIOPosix
 import NodeFiles
+import PlainText
 package import Platform
 
 /// The data directory of a dead node whose log seeds a new cluster.
@@ -108,10 +110,10 @@ extension Seeding {
   /// Each is named after its content, so none replaces another.
   /// - Parameter needed: those that the settings name now. Earlier keys are copied too.
   func takeOverSettingFiles(
-    from folder: String?, needed: Set<Membership.Digest>, _ report: (String) -> Void
+    from folder: String?, needed: Set<Basics.Digest>, _ report: (String) -> Void
   ) throws(Failure) {
     if let folder {
-      let names = try PathReading.names(in: folder).filter { Membership.Digest($0) != nil }
+      let names = try PathReading.names(in: folder).filter { Basics.Digest($0) != nil }
       for name in names where !directory.exists("\(directory.settingFiles)/\(name)") {
         guard let bytes = try directory.read("\(folder)/\(name)") else { continue }
         try directory.write(bytes, to: "\(directory.settingFiles)/\(name)")

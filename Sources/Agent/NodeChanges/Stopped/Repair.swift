@@ -6,6 +6,7 @@
 // missing events. If it has none, the missing events are lost, and the operator must confirm that.
 
 import AgentAPI
+package import Basics
 import EventLog
 package import Membership
 package import NodeFiles

@@ -11,6 +11,7 @@
 // new state.
 
 import AgentAPI
+import Basics
 import Certificates
 import Crypto
 import Datastore
@@ -181,9 +182,9 @@ package struct Seeding {
     let history = reader.history
     let identity = try NodeIdentity.loadOrCreate(in: directory.newIdentity)
     let (cluster, node) = try first.identity()
-    guard let key = Membership.Digest(bytes: identity.keyDigest),
+    guard let key = Basics.Digest(bytes: identity.keyDigest),
       let hash = try history.source.chainHash(at: history.head)
-        .flatMap({ Membership.Digest(bytes: $0.bytes) })
+        .flatMap({ Basics.Digest(bytes: $0.bytes) })
     else { throw Failure("cannot begin a cluster: the key or the history has no digest") }
     let file = reader.log == nil ? try Self.digest(ofFile: origin) : nil
     var beginning = SeededCluster(
@@ -191,7 +192,7 @@ package struct Seeding {
       uncommitted: reader.log.map { $0.tip.lastIndex - min(history.head, $0.tip.lastIndex) } ?? 0)
     var members: [Member] = []
     var hadDatastore = false
-    var settingFiles: Set<Membership.Digest> = []
+    var settingFiles: Set<Basics.Digest> = []
     report("write the log of cluster \(cluster)")
     try history.restore(
       to: directory.newLog,
@@ -281,8 +282,8 @@ package struct Seeding {
   }
 
   /// Returns the SHA-256 of a file.
-  private static func digest(ofFile path: String) throws -> Membership.Digest? {
+  private static func digest(ofFile path: String) throws -> Basics.Digest? {
     let data = try Data(contentsOf: URL(filePath: path), options: .mappedIfSafe)
-    return Membership.Digest(bytes: Array(SHA256.hash(data: data)))
+    return Basics.Digest(bytes: Array(SHA256.hash(data: data)))
   }
 }

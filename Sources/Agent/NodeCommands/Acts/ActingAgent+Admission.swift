@@ -1,10 +1,12 @@
 import AgentAPI
+import Basics
 import Hooks
 import Lifecycle
 import Membership
 import NodeFiles
 import NodeOptions
 import NodeRuntime
+import PlainText
 import Platform
 import Schema
 

@@ -1,7 +1,7 @@
 import AgentAPI
 import Components
+import ControllerKit
 import ControllerLoop
-import Controllers
 import Hooks
 import KubernetesClient
 import KubernetesObjects
@@ -9,9 +9,11 @@ import Lifecycle
 import Logging
 import Membership
 import NodeChanges
+import NodeControllers
 import NodeFiles
 import NodeKit
 import NodeRuntime
+import PlainText
 import Platform
 import Schema
 import SoftwareFeature

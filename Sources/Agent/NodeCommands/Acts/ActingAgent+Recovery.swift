@@ -8,6 +8,7 @@ import NIOPosix
 import NodeChanges
 import NodeFiles
 import NodeRuntime
+import PlainText
 import Platform
 import Projections
 import Raft

@@ -1,6 +1,6 @@
 import AgentAPI
+import Basics
 import Components
-import Controllers
 import Lifecycle
 import Membership
 import NodeKit

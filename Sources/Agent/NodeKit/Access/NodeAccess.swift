@@ -1,4 +1,5 @@
 package import AgentAPI
+import Basics
 package import KubernetesClient
 package import Logging
 package import Membership

@@ -1,6 +1,7 @@
 import AgentAPI
+package import Basics
+import ControllerKit
 package import ControllerLoop
-import Controllers
 import KubernetesClient
 import KubernetesObjects
 package import Membership

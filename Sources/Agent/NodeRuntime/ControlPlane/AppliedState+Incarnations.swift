@@ -5,6 +5,7 @@
 // and fetches both again. Any other node stops, as after a removal.
 
 import AgentAPI
+import Basics
 package import Membership
 import NodeFiles
 import Platform

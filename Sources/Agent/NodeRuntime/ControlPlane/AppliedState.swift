@@ -4,6 +4,7 @@
 // and wait for changes on `applied` or `endpoints`.
 
 package import AgentAPI
+package import Basics
 import Certificates
 import EventLog
 import Logging

@@ -4,6 +4,7 @@
 // the next, while the agent keeps serving.
 
 import AgentAPI
+import Basics
 import EventLog
 import Logging
 import Membership

@@ -6,8 +6,10 @@
 // run.
 
 import AgentAPI
+package import Basics
 import Logging
 package import Membership
+import PlainText
 import Platform
 package import Projections
 import Synchronization

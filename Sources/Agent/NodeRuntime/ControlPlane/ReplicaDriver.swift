@@ -5,6 +5,7 @@
 // limit the number of inputs: links that of peers, the limit on open requests that of local
 // callers.
 
+package import Basics
 import EventLog
 import Logging
 package import Membership

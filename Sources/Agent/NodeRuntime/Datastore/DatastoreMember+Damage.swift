@@ -3,6 +3,7 @@
 // Otherwise it changes nothing, and its datastore does not start.
 
 package import AgentAPI
+import Basics
 import Datastore
 import DatastoreNode
 import DatastoreStorage

@@ -2,6 +2,7 @@
 // it with the links and with the membership (`DatastoreWiring`).
 
 package import AgentAPI
+import Basics
 package import DatastoreNode
 import EtcdAPI
 import Logging

@@ -1,5 +1,6 @@
 // Serves the datastore's API to clients: on a Unix socket, and over the network if that is wanted.
 
+import Basics
 import Certificates
 import DatastoreNode
 import EtcdAPI

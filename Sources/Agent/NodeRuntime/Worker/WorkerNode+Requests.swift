@@ -1,6 +1,7 @@
 // Requests of a worker to any control-plane node that answers.
 
 package import AgentAPI
+import Basics
 package import Membership
 import NodeFiles
 import NodeKit

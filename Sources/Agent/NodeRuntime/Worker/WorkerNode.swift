@@ -9,12 +9,14 @@
 // list. With a newer incarnation, it gives up all servers that are not in it.
 
 package import AgentAPI
+package import Basics
 import Components
 import Hooks
 import Logging
 package import Membership
 import NodeFiles
 import NodeOptions
+import PlainText
 package import Platform
 package import Proxy
 import Synchronization

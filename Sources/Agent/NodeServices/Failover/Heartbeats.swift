@@ -2,6 +2,7 @@
 // the cluster and of the sender. It proves nothing: a forged one can only keep muster from acting.
 
 import AgentAPI
+import Basics
 import Membership
 import Platform
 import Replication

@@ -1,6 +1,6 @@
 import AgentAPI
 import ControllerLoop
-import Controllers
+import LoadBalancerRules
 import Logging
 import Membership
 import NodeCommands

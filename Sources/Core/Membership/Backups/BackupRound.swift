@@ -4,6 +4,8 @@
 // A round does not wait for a slow backup. It lists that as unfinished, and a later round records
 // its end. Release 0.4.0 skips that list, and the fields of `SavedData` after `reason`.
 
+package import Basics
+
 /// The beginning of a round.
 package struct RoundStart: Hashable, Sendable {
   /// The index of the previous event about a round; 0 if there is none.

@@ -1,3 +1,5 @@
+import PlainText
+
 /// Where backups go: a bucket, a server with SFTP, or a folder that all nodes share.
 package struct BackupTarget: Hashable, Sendable, CustomStringConvertible {
   package static let forms: String =

@@ -1,5 +1,7 @@
 // The record of backups, from which every control-plane node knows how old the newest one is.
 
+package import Basics
+
 /// A node wrote a backup of the cluster.
 package struct BackupTaken: Hashable, Sendable {
   package var node: NodeID

@@ -1,3 +1,5 @@
+package import Basics
+
 /// A range of IP addresses, like `10.96.0.0/16`.
 package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
   package let isIPv6: Bool

@@ -1,6 +1,8 @@
 // Each node has a number, and from it its part of the pods' range. The network of the pods is a
 // function of these numbers and of the nodes' addresses.
 
+package import Basics
+
 /// A node's number, and the address at which its pods are reached.
 package struct NodeRange: Hashable, Sendable {
   package var node: NodeID

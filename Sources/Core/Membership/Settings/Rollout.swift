@@ -2,6 +2,8 @@
 // log has only the step that is under way. What each node has to run follows from it, also for
 // nodes that join or leave meanwhile.
 
+import PlainText
+
 /// A change that goes from node to node.
 package struct Rollout: Hashable, Sendable {
   package var plan: RolloutPlan

@@ -1,5 +1,7 @@
 // The rules for settings like `kubelet.max-pods`, which are flags of a component on all nodes.
 
+import PlainText
+
 extension SettingKey {
   /// Flags whose values differ from node to node by nature.
   package static let ofOneNode: Set<String> = [

@@ -1,3 +1,6 @@
+package import Basics
+import PlainText
+
 /// Questions about a setting by its key, which the `SettingTable` answers.
 package enum SettingKey {
   // The keys for code that has settings as plain strings. A new row needs none.

@@ -1,5 +1,7 @@
 // What a row of the `SettingTable` consists of, and how rows are found.
 
+import PlainText
+
 /// A row without the type of its value. `SettingRow.init` explains the properties.
 package struct SettingDefinition: Sendable {
   /// The release of muster that brought settings.

@@ -1,6 +1,9 @@
 // The types of settings. The log has one spelling of each value, which all releases read: commands
 // normalise what people type, and the rules accept only the result.
 
+package import Basics
+import PlainText
+
 /// How the values of a setting are written.
 package struct SettingSyntax: Sendable {
   /// For help and messages, like `on or off`.

@@ -1,3 +1,5 @@
+package import Basics
+
 /// A cluster whose history this one continues.
 package struct Ancestor: Hashable, Sendable {
   package var id: ClusterID

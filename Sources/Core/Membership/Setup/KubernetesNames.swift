@@ -12,6 +12,8 @@ package enum KubernetesNames {
   /// Begins a role label, and the label that stands for it while a kubelet registers its Node.
   package static let roleLabel: String = "node-role.kubernetes.io/"
   package static let requestedRoleLabel: String = "role.muster/"
+  /// The label of control-plane Nodes, and the key of their taint.
+  package static let controlPlaneLabel: String = "node-role.kubernetes.io/control-plane"
   /// The roles that no node may give itself.
   package static let reservedRoles: Set<String> = ["control-plane", "master", "etcd"]
 }

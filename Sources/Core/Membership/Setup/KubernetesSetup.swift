@@ -1,3 +1,6 @@
+package import Basics
+import PlainText
+
 /// What the log says about the Kubernetes that muster runs.
 package struct KubernetesSetup: Hashable, Sendable {
   /// A value, and the index of the event that brought it.

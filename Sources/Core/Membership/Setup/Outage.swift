@@ -2,6 +2,8 @@
 // A node starts its kubelet only once the log has it as up, and a fenced node is up again only once
 // its pods are gone. So a pod that has moved never runs on its old machine as well.
 
+package import Basics
+
 /// The time in which a machine is down.
 package struct Outage: Hashable, Sendable {
   /// Its last sign of life.

@@ -1,6 +1,8 @@
 // The events about the Kubernetes that muster runs: its settings, their rollouts, and its users.
 // Each is its own command: a node proposes it, and `KubernetesSetup.refusal` judges it.
 
+package import Basics
+
 /// A setting with its value, or a change of it.
 package struct Setting: Hashable, Codable, Sendable {
   package var key: String

@@ -1,3 +1,6 @@
+package import Basics
+import PlainText
+
 /// The programs of a release of Kubernetes and their companions, each with its SHA-256.
 package struct ProgramSet: Hashable, Sendable, CustomStringConvertible {
   package let release: KubernetesRelease

@@ -3,6 +3,8 @@
 //
 // Nodes are named, since a restored cluster gives the same machines new ids.
 
+import PlainText
+
 /// A volume's way to a node.
 package struct VolumeTransfer: Hashable, Sendable {
   /// Where the data comes from.

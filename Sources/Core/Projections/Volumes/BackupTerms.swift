@@ -1,3 +1,4 @@
+package import Basics
 package import Membership
 
 /// What a node needs to know of the log for one job of backups.

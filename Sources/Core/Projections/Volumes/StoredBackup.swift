@@ -1,3 +1,4 @@
+package import Basics
 package import Membership
 
 /// One backup at the target: a snapshot of restic.

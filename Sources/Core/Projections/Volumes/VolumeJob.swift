@@ -1,5 +1,6 @@
 // What the leader has nodes do with the data of volumes.
 
+import Basics
 package import Membership
 
 /// Work that may take hours. A node does each job once, however often it is asked.

@@ -1,6 +1,8 @@
 // What `muster volume list` shows, and what `status` and `what-if` say is at stake.
 
+package import Basics
 package import Membership
+import PlainText
 
 /// The volumes of the class hostpath, and what the trash has.
 package struct VolumeList: Codable, Sendable {

@@ -1,4 +1,5 @@
 import Membership
+import PlainText
 import Schema
 
 /// Keeps a change of the roles from leaving the only copy of some objects behind.

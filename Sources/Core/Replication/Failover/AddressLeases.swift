@@ -6,6 +6,7 @@
 // That is the whole rule for the API's address. The address of a Service outlasts the control
 // plane: see `ServiceAddressHold`.
 
+package import Basics
 package import Membership
 
 /// An entry of the log that lets a node hold an address.

@@ -1,6 +1,7 @@
 import Logging
 import Membership
 import NodeFiles
+import PlainText
 import Platform
 import Transport
 

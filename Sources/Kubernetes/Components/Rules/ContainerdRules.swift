@@ -1,4 +1,5 @@
 package import Membership
+import PlainText
 import Platform
 
 /// muster's own containerd runs only from programs that muster has fetched. It needs no API server.

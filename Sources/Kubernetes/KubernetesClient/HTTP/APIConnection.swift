@@ -1,4 +1,5 @@
 import AsyncHTTPClient
+package import Basics
 package import Membership
 package import NIOCore
 import NIOHTTP1

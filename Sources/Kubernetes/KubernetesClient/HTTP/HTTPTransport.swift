@@ -1,4 +1,5 @@
 import AsyncHTTPClient
+import Basics
 package import Membership
 import NIOCore
 import NIOHTTP1

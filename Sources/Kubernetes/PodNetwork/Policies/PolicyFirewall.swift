@@ -1,3 +1,4 @@
+package import Basics
 package import Membership
 package import NetworkPolicies
 package import NodeFiles

@@ -3,6 +3,7 @@ import KubernetesObjects
 import Membership
 package import NetworkPolicies
 import NodeFiles
+import PlainText
 import Platform
 
 /// muster as the last CNI plugin of its network. It holds a new pod back until its rules are in

@@ -2,6 +2,7 @@ package import AgentAPI
 import Crypto
 import FoundationEssentials
 package import Membership
+import PlainText
 package import Platform
 import YAML
 

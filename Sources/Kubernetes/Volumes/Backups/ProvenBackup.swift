@@ -1,4 +1,6 @@
+import Basics
 import Membership
+import PlainText
 import Platform
 import Projections
 

@@ -1,8 +1,10 @@
 // Finds out what the target has lost. restic's index goes on listing lost data, so no backup would
 // send it again before a repair.
 
+package import Basics
 package import Membership
 import NodeFiles
+import PlainText
 import Platform
 import Projections
 

@@ -1,6 +1,7 @@
 // A target that is a folder may be missing, hang, or be on the very disk that it has to outlive.
 
 import Membership
+import PlainText
 import Platform
 
 extension ResticRepository {

@@ -1,5 +1,6 @@
 import Glibc
 import Membership
+import PlainText
 import Platform
 
 /// One step that makes a copy more like its folder. A path is a list of names below that folder.

@@ -13,6 +13,7 @@
 //
 // rsync does not do, since it goes by the mtime and knows none of this.
 
+import Basics
 import CLinux
 import FoundationEssentials
 import Glibc

@@ -1,4 +1,3 @@
-import Membership
 import NIOCore
 import NIOPosix
 

@@ -1,4 +1,3 @@
-import Controllers
 import KubernetesObjects
 
 /// The API server and the scheduler of a `VolumeWorld`.

@@ -1,6 +1,5 @@
 // What goes wrong, what operators type, and what has to hold in the end.
 
-import Controllers
 import Membership
 import Projections
 import Raft

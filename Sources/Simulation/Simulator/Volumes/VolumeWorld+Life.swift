@@ -1,6 +1,5 @@
 // What users do with their claims and their target over months.
 
-import Controllers
 import KubernetesObjects
 import Membership
 import Projections

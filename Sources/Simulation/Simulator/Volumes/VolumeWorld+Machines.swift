@@ -1,6 +1,7 @@
 // The jobs of the nodes. Each has one step for each volume, and may fail or be cut off at any.
 
-import Controllers
+import Basics
+import ControllerKit
 import KubernetesObjects
 import Membership
 import Projections

@@ -1,6 +1,5 @@
 // What a total loss has to bring back, at any moment.
 
-import Controllers
 import KubernetesObjects
 import Membership
 import Projections

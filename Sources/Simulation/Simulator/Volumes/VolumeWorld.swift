@@ -2,12 +2,14 @@
 // thinning of backups, as the agent does. Consensus, Kubernetes, the nodes' jobs and restic are
 // models. An application writes one growing number to all of its volumes.
 
-import Controllers
+import Basics
+import ControllerKit
 import KubernetesObjects
 import Membership
 import Projections
 import Raft
 import Replication
+import VolumeRules
 
 /// One seed's run.
 package final class VolumeWorld {
@@ -146,8 +148,7 @@ package final class VolumeWorld {
   // MARK: The leader
 
   func electLeader() {
-    let names = ["volumes", "volume-transfers", "backups"]
-    controllers = standingControllers.filter { names.contains($0.name) }.map(Reconciliation.init)
+    controllers = volumeControllers.map(Reconciliation.init)
     underWay = underWay.map { (nil, $0.change) }
     disturbRounds()
   }

@@ -1,3 +1,4 @@
+import Basics
 import Foundation
 import Membership
 import NodeFiles
@@ -14,7 +15,7 @@ struct AddressWatchTests {
   private let moves = Shared<[String]>([])
 
   private var addresses: [MachineAddress] {
-    hosts.value.compactMap { try? Membership.Host(parsing: $0) }
+    hosts.value.compactMap { try? Basics.Host(parsing: $0) }
       .map { MachineAddress(host: $0, interface: "eth0") }
   }
 
@@ -74,7 +75,7 @@ struct AddressWatchTests {
   func wrongFamily() async throws {
     try await withDataDirectory { settings in
       var moved = settings
-      moved.address = try Membership.Host(parsing: "fd00::1")
+      moved.address = try Basics.Host(parsing: "fd00::1")
       let bench = watch(moved, isClusterIPv6: false)
       for _ in 1...2 { await show("10.0.0.1", "fd00::1", to: bench) }
       let atStart = try addressAtStart(moved)

@@ -3,6 +3,7 @@ import Components
 import Distribution
 import Foundation
 import NodeKit
+import PlainText
 import Platform
 import Projections
 import Testing

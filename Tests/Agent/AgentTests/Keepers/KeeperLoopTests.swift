@@ -1,3 +1,4 @@
+import Basics
 import FakeKubernetes
 import Membership
 import NodeKit
@@ -18,8 +19,8 @@ struct KeeperLoopTests {
 
   @Test(
     "An error counts after 5 s and silence after 30, and both end within 10 s of their cause",
-    arguments: [(Membership.ExitStatus.failed, 5), (.unreachable, 30)])
-  func retries(status: Membership.ExitStatus, seconds: Int) async {
+    arguments: [(Basics.ExitStatus.failed, 5), (.unreachable, 30)])
+  func retries(status: Basics.ExitStatus, seconds: Int) async {
     let isBroken = Shared(true)
     let bench = KeeperBench([Scripted { _ in if isBroken.value { throw Failure("no", status) } }])
     await bench.pass(seconds: seconds - 1)

@@ -1,7 +1,9 @@
 import AgentAPI
+import Basics
 import KubernetesObjects
 import Membership
 import NodeKit
+import PlainText
 import Platform
 import Testing
 

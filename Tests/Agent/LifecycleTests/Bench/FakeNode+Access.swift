@@ -1,10 +1,12 @@
 // What each act needs of its node.
 
 import AgentAPI
+import Basics
 import Membership
 import NodeChanges
 import NodeFiles
 import NodeOptions
+import PlainText
 import Platform
 import Projections
 import Schema

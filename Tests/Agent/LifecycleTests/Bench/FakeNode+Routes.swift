@@ -1,6 +1,7 @@
 // The network between fake nodes. As in the agent, the routes lead to the acts.
 
 import AgentAPI
+import Basics
 import Membership
 import NodeFiles
 import Platform

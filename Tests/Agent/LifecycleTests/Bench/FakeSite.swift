@@ -1,7 +1,9 @@
 import AgentAPI
+import Basics
 import Membership
 import NodeFiles
 import NodeOptions
+import PlainText
 import Platform
 
 @testable import Lifecycle

@@ -1,5 +1,4 @@
 import ControllerLoop
-import Controllers
 import FakeKubernetes
 import KubernetesClient
 import KubernetesObjects

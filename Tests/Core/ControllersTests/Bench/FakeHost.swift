@@ -1,5 +1,6 @@
+import Basics
+import ControllerKit
 import ControllerLoop
-import Controllers
 import FakeKubernetes
 import Membership
 import Platform

@@ -1,8 +1,8 @@
 import FakeKubernetes
+import PlainText
 import Platform
 import Raft
 
-@testable import Controllers
 @testable import KubernetesObjects
 
 /// Fills one namespace with odd objects, many of which point to those of `shop`.

@@ -1,3 +1,4 @@
+import Basics
 import Membership
 import NodeFiles
 import NodeKit
@@ -22,7 +23,7 @@ final class FakeComponents: ComponentAccess {
 
   init(_ directory: DataDirectory = DataDirectory("/nowhere"), importer: (any ImageImporter)? = nil)
   {
-    let address = Membership.Host.ipv4(0x0a00_0001)
+    let address = Basics.Host.ipv4(0x0a00_0001)
     node = ComponentNode(
       directory: directory, id: NodeID(1), name: "n1", role: .controlPlane, address: address,
       listen: address, scope: "")

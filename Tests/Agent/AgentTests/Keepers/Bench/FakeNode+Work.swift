@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Datastore
 import Distribution
 import Foundation

@@ -1,5 +1,6 @@
 import Foundation
 import Membership
+import PlainText
 import Platform
 import Testing
 

@@ -1,0 +1,32 @@
+/// A time in milliseconds since 1970-01-01 UTC.
+package struct Timestamp: Hashable, Comparable, Sendable {
+  package let milliseconds: Int64
+  package init(milliseconds: Int64) { self.milliseconds = milliseconds }
+  package static func < (a: Timestamp, b: Timestamp) -> Bool { a.milliseconds < b.milliseconds }
+
+  /// Creates a time from seconds since 1970, clamped to the range.
+  package init(seconds: Int64) { self = Timestamp(milliseconds: 0) + .seconds(seconds) }
+
+  /// The whole seconds since 1970.
+  package var seconds: Int64 { milliseconds / 1000 }
+
+  /// Returns this time plus `seconds`, clamped to the range.
+  package func adding(seconds: Int64) -> Timestamp {
+    let (product, overflow) = seconds.multipliedReportingOverflow(by: 1000)
+    let (sum, overflow2) = milliseconds.addingReportingOverflow(product)
+    return Timestamp(milliseconds: overflow || overflow2 ? (seconds < 0 ? .min : .max) : sum)
+  }
+
+  /// Returns a later time, clamped to the range. Fractions of a millisecond are dropped.
+  package static func + (time: Timestamp, span: Duration) -> Timestamp {
+    Timestamp(milliseconds: time.milliseconds.addingClamped(span.wholeMilliseconds))
+  }
+
+  /// Returns an earlier time, clamped to the range.
+  package static func - (time: Timestamp, span: Duration) -> Timestamp { time + (.zero - span) }
+
+  /// Returns how much later the first time is. The result is negative if it is earlier.
+  package static func - (later: Timestamp, earlier: Timestamp) -> Duration {
+    .milliseconds(later.milliseconds) - .milliseconds(earlier.milliseconds)
+  }
+}

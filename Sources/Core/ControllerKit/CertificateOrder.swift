@@ -1,0 +1,36 @@
+/// One attempt to get a certificate into a Secret. Times are in seconds since 1970.
+package struct CertificateOrder: Hashable, Sendable {
+  package let namespace: String
+  package let secret: String
+  package let names: [String]
+  /// The address of the authority's directory.
+  package let directory: String
+  package let time: Int64
+
+  package init(namespace: String, secret: String, names: [String], directory: String, time: Int64) {
+    self.namespace = namespace
+    self.secret = secret
+    self.names = names
+    self.directory = directory
+    self.time = time
+  }
+}
+
+/// How an order ended.
+package struct OrderOutcome: Equatable, Sendable {
+  /// What it has cost of the authority's limits.
+  package enum Cost: String, Sendable { case nothing, failure, certificate }
+
+  package var cost: Cost
+  /// Empty if the Secret has the certificate.
+  package var problem: String
+  /// The names to which the authority has objected.
+  package var blamed: [String] = []
+  /// The time before which the authority wants no further attempt.
+  package var retryAfter: Int64 = 0
+
+  package init(_ cost: Cost, problem: String = "") {
+    self.cost = cost
+    self.problem = problem
+  }
+}

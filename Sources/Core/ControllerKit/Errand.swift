@@ -1,0 +1,73 @@
+package import Basics
+package import Membership
+package import Projections
+package import TraefikReports
+
+/// What a controller needs from a machine rather than from Kubernetes.
+package enum Errand: Hashable, Sendable {
+  /// The feature that owns one of these two kinds runs it.
+  case volume(VolumeErrand)
+  case site(SiteErrand)
+  /// Runs the operator's program that switches a machine off.
+  case switchOff(NodeID, outage: UInt64)
+  /// Asks for the ports that the programs of a machine use.
+  case listPorts(of: NodeID)
+  /// Asks the link whether a node can hold an address that no machine has.
+  case probe(Host)
+  case resolve(Host)
+  /// Opens a TCP connection, and closes it.
+  case connect(Host, port: UInt16)
+  /// Does the same with the address of a Service, which this node's API server has to reach. It
+  /// always succeeds on a node that runs none.
+  case connectToService(Host, port: UInt16)
+  case readKubeletAuthority
+
+  /// Whether it changes nothing, and so needs neither leadership nor a majority.
+  var isQuestion: Bool {
+    switch self {
+    case .volume(let errand): errand.isQuestion
+    case .site(let errand): errand.isQuestion
+    case .switchOff: false
+    case .listPorts, .probe, .resolve, .connect, .connectToService, .readKubeletAuthority: true
+    }
+  }
+}
+
+/// The answer to an `Errand`.
+package enum ErrandResult: Equatable, Sendable {
+  case folder(path: String)
+  case noFolder
+  case jobEnded(VolumeJobResult)
+  case switchedOff
+  /// The problem is nil if the operator has no such program.
+  case notSwitchedOff(problem: String?)
+  case ports(MachinePorts)
+  case keys([String])
+  /// In seconds since 1970; nil if there is no certificate.
+  case validity(ClosedRange<Int64>?)
+  /// Nil if the site does not answer.
+  case redirectLoop(Bool?)
+  /// That of an HTTP request; nil if nothing answers.
+  case status(Int?)
+  case routes([TraefikRoute], pod: String)
+  case log(TraefikLog)
+  /// Why Traefik's routes or its log cannot be read.
+  case noAnswer(String)
+  case addressIsFree(Bool)
+  /// The IP address of a name; the name itself if it has none.
+  case resolved(Host)
+  case accepts(Bool)
+  /// The certificates differ at each reading. Those of the Kubernetes CA, `root`, do not.
+  case authority(certificates: String, root: String)
+  case ordered(OrderOutcome)
+}
+
+/// What became of the attempts at an errand.
+struct ErrandReply: Sendable {
+  /// The last answer, which a later failure does not remove.
+  var result: ErrandResult?
+  /// Why the last attempt failed; nil if it has not.
+  var failure: ChangeFailure?
+  /// When the last attempt ended.
+  var time: Duration
+}

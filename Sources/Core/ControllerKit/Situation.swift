@@ -1,0 +1,28 @@
+package import Basics
+package import KubernetesObjects
+package import Membership
+package import Replication
+
+/// All that a node knows when a pass begins.
+package struct Situation: Sendable {
+  package var cluster: Cluster
+  package var objects: CachedObjects
+  package var isLeading: Bool
+  package var signs: SignsOfLife
+  /// The monotonic time.
+  package var now: Duration
+  /// The time of day, for fields of objects.
+  package var wallTime: Timestamp
+
+  package init(
+    cluster: Cluster, objects: CachedObjects, isLeading: Bool, signs: SignsOfLife, now: Duration,
+    wallTime: Timestamp
+  ) {
+    self.cluster = cluster
+    self.objects = objects
+    self.isLeading = isLeading
+    self.signs = signs
+    self.now = now
+    self.wallTime = wallTime
+  }
+}

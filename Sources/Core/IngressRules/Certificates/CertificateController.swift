@@ -1,0 +1,152 @@
+import AddOnControllers
+import ControllerKit
+import KubernetesObjects
+import Membership
+import PlainText
+import Projections
+
+/// Gets and renews the certificates that Ingresses name, from an authority that speaks ACME. All of
+/// its state is in Kubernetes, so it goes on after a change of the leader, a restore and an undo.
+struct CertificateController: Controller {
+  static let purpose = "certificates"
+
+  let name = "certificates"
+  private var notices = IngressNotices(condition: "certificate", reason: "NoCertificate")
+
+  mutating func plan(_ pass: inout ControllerPass) {
+    let setup = pass.cluster.setup
+    guard setup.expected(.ingress) != nil else { return }
+    let stored = pass.list(ConfigMap.allManaged(for: Self.purpose, in: AddOnObjects.namespace))
+    let own = pass.list(CertificateOrder.secrets)
+    guard let ingresses = pass.list(Ingress.all), let stored, let own else { return }
+    var plan = CertificatePlan(stored, pass)
+    var routes: [Ingress] = []
+    if setup.has(.ingress) {
+      guard let providers = IngressProviders(isWanted: true, &pass) else { return }
+      routes = serve(ingresses, own: own, providers, &plan, &pass)
+    }
+    routes += plan.redirects.plan(among: ingresses, &plan.problems, &pass)
+    // A redirect must not go because a list is not known.
+    guard pass.isComplete else { return }
+    plan.followOrders(&pass)
+    ChallengeRoute.keepService(if: setup.has(.ingress) && setup[\.acmeEmail] != nil, &pass)
+    if setup[\.acmeDNS] == nil { routes += ChallengeRoute.ingresses(for: plan.orderedNames(&pass)) }
+    OwnRoutes.keep(
+      routes.filter { !$0.spec.rules.isEmpty }, for: Self.purpose, among: ingresses, &pass)
+    notices.report(plan.problems, &pass)
+  }
+
+  /// Plans for each Secret that Traefik is to serve, and returns the Ingresses that this takes.
+  private func serve(
+    _ ingresses: ObjectList<Ingress>, own: ObjectList<KeySecret>, _ providers: IngressProviders,
+    _ plan: inout CertificatePlan, _ pass: inout ControllerPass
+  ) -> [Ingress] {
+    var unattended = ServedSecrets(ingresses, providers, &pass).names
+    guard !unattended.isEmpty, let secrets = pass.list(Secret.all),
+      let wishes = CertificateWishes(ingresses, providers, &pass)
+    else { return [] }
+    var routes: [Ingress] = []
+    let isInUse = pass.cluster.setup[\.acmeEmail] != nil || !own.isEmpty
+    if isInUse { plan.problems = wishes.problems }
+    for wish in wishes.all where isInUse {
+      let issued = own[wish.fullName].flatMap(DeliveredCertificate.init)
+      let earlier = wish.ingress.spec.tls.map(\.secretName).prefix { $0 != wish.secret }
+      if issued != nil, earlier.contains(where: { secrets["\(wish.namespace)/\($0)"] == nil }) {
+        routes.append(Self.loader(of: wish))
+      }
+      if issued == nil, let secret = secrets[wish.fullName], !secret.metadata.isHandedOver {
+        if !providers.has(CertificateWishes.certManager), secret.isFromCertManager {
+          plan.problems.append(Self.lackOfRenewal(of: secret, for: wish, pass))
+        }
+        continue
+      }
+      plan.serve(wish, among: wishes, having: issued, &pass)
+      if issued != nil { unattended.remove(wish.fullName) }
+    }
+    let wished = Set(wishes.all.map(\.fullName))
+    let named = Set(
+      ingresses.unsorted.flatMap { ingress in
+        ingress.spec.tls.map { "\(ingress.metadata.namespace)/\($0.secretName)" }
+      })
+    for secret in unattended.sorted().compactMap({ secrets[$0] }) {
+      let isWished = wished.contains(secret.fullName)
+      let advice: ServedSecrets.Handover =
+        !named.contains(secret.fullName)
+        ? .needsIngress : isWished && !secret.metadata.isHandedOver ? .possible : .useless
+      ServedSecrets.announceEnd(of: secret, advice, &pass)
+    }
+    return routes
+  }
+
+  private static func lackOfRenewal(
+    of secret: Secret, for wish: CertificateWish, _ pass: ControllerPass
+  ) -> IngressProblem {
+    IngressProblem(
+      of: wish.ingress,
+      "has a certificate in \(wish.secret) that nothing renews, since cert-manager is not "
+        + "installed",
+      fix: ServedSecrets.handover(of: secret, pass))
+  }
+
+  /// Traefik reads the Secrets of an Ingress only up to the first one that is missing.
+  private static func loader(of wish: CertificateWish) -> Ingress {
+    let name = "muster-tls-" + JSONValue.string(wish.secret).fingerprint
+    var ingress = Ingress.managed(name, in: wish.namespace, for: purpose)
+    ingress.spec.ingressClassName = IngressController.classes[0]
+    ingress.spec.rules = [.init(host: "certificate.muster.invalid", paths: [])]
+    ingress.spec.tls = [.init(hosts: [], secretName: wish.secret)]
+    return ingress
+  }
+}
+
+extension Secret {
+  fileprivate var isFromCertManager: Bool {
+    metadata.annotations.keys.contains { $0.hasPrefix("cert-manager.io/") }
+  }
+}
+
+/// Leads the requests of HTTP-01 to the leader's cluster port, which needs no rule in a firewall.
+/// The route exists only during an order.
+private enum ChallengeRoute {
+  private static let name = "muster-acme"
+
+  static func ingresses(for hosts: [String]) -> [Ingress] {
+    guard !hosts.isEmpty else { return [] }
+    // The authority follows a proxy's redirect to HTTPS. That route has no host, since that would
+    // cost the host its TLS options, like client certificates.
+    return [
+      route(name, on: "web", hosts: hosts), route(name + "-tls", on: "websecure", hosts: [""]),
+    ]
+  }
+
+  private static func route(_ title: String, on entryPoint: String, hosts: [String]) -> Ingress {
+    let path = Ingress.Path(CertificateOrder.challengePath, to: .init(service: name, port: 443))
+    var ingress = OwnRoutes.route(
+      title, for: CertificateController.purpose, hosts: hosts, path,
+      priority: OwnRoutes.highPriority + 1)
+    ingress[router: "entrypoints"] = entryPoint
+    return ingress
+  }
+
+  static func keepService(if isWanted: Bool, _ pass: inout ControllerPass) {
+    pass.keep(Service.self, named: name, in: AddOnObjects.namespace, if: isWanted) {
+      // The authority verifies the answer, which is no secret.
+      $0.metadata.annotations[Ingress.traefikPrefix + "service.serverstransport"] =
+        "unverified@file"
+      $0.spec.clusterIP = "None"
+      $0.spec.ports = [ServicePort(name: "https", protocol: "TCP", port: 443)]
+    }
+    guard let address = pass.cluster.leader.flatMap(pass.cluster.node)?.record.endpoints.cluster,
+      let host = pass.resolve(address.host), AddressPool.host(host.description) != nil
+    else { return }
+    pass.keep(EndpointSlice.self, named: name, in: AddOnObjects.namespace, if: isWanted) {
+      var endpoint = EndpointSlice.Endpoint()
+      endpoint.addresses = [host.description]
+      endpoint.conditions = ["ready": true]
+      $0.metadata.labels[EndpointSlice.serviceLabel] = name
+      $0.addressType = host.isIPv6 ? "IPv6" : "IPv4"
+      $0.ports = [ServicePort(name: "https", protocol: "TCP", port: Int(address.port))]
+      $0.endpoints = [endpoint]
+    }
+  }
+}

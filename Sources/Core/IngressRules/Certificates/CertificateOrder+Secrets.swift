@@ -1,0 +1,101 @@
+import AddOnControllers
+package import ControllerKit
+package import KubernetesObjects
+package import Membership
+import PlainText
+
+extension CertificateOrder {
+  /// Where the ingress answers the challenges of HTTP-01.
+  package static let challengePath: String = "/.well-known/acme-challenge"
+
+  /// With this annotation, the owner of a Secret lets muster replace its certificate.
+  static let handoverAnnotation = "muster/take-over"
+
+  /// Finds the Service at whose addresses a challenge can be tried.
+  package static let ingress: ObjectQuery<Service> = Service.named(
+    IngressController.objectName, in: AddOnObjects.namespace)
+
+  /// Returns an order that is never sent, for a trial of the settings.
+  package static func trial(at directory: String) -> Self {
+    Self(namespace: "", secret: "", names: ["trial.muster.invalid"], directory: directory, time: 0)
+  }
+
+  /// Finds the Secrets that muster has filled.
+  package static let secrets: ObjectQuery<KeySecret> = KeySecret.allManaged(
+    for: CertificateController.purpose)
+
+  /// Returns the names of those Secrets whose certificates an authority would have to replace.
+  package static func replaced(among secrets: [KeySecret], by directory: String) -> [String] {
+    secrets.filter { DeliveredCertificate($0).map { $0.directory != directory } == true }
+      .map(\.fullName)
+  }
+
+  /// Returns the Secret with a new certificate; nil if the existing one is somebody else's.
+  /// - Parameter data: `tls.crt` and `tls.key`, in Base64.
+  package func filled(
+    _ existing: KeySecret?, with data: [String: String], valid: ClosedRange<Int64>
+  ) -> KeySecret? {
+    guard existing.map({ DeliveredCertificate($0) != nil || $0.metadata.isHandedOver }) ?? true
+    else { return nil }
+    let fresh = KeySecret.managed(secret, in: namespace, for: CertificateController.purpose)
+    var new = existing ?? fresh
+    // The type of a Secret cannot change.
+    if existing == nil { new.type = "kubernetes.io/tls" }
+    new.metadata.labels.merge(fresh.metadata.labels) { _, own in own }
+    new.metadata.annotations[Self.handoverAnnotation] = nil
+    new.data.merge(data) { _, own in own }
+    let words =
+      [DeliveredCertificate.seal(of: new), directory, "\(valid.lowerBound)", "\(valid.upperBound)"]
+      + names
+    new.metadata.annotations[DeliveredCertificate.annotation] = words.joined(separator: " ")
+    return new
+  }
+}
+
+extension ObjectMetadata {
+  /// Whether muster may replace the certificate in a Secret that it has not made.
+  var isHandedOver: Bool {
+    annotations[CertificateOrder.handoverAnnotation].flatMap(TypedValue.truth) == true
+  }
+}
+
+/// What muster has put into a Secret.
+struct DeliveredCertificate {
+  static let annotation = "muster/certificate"
+
+  let directory: String
+  let start: Int64
+  let end: Int64
+  let names: [String]
+
+  /// Returns nil for a copy under another name, and if somebody has put another certificate there.
+  init?(_ secret: KeySecret) {
+    let words = (secret.metadata.annotations[Self.annotation] ?? "").split(separator: " ").map(
+      String.init)
+    guard secret.metadata.isManaged(for: CertificateController.purpose), words.count > 4,
+      words[0] == Self.seal(of: secret),
+      let start = UInt32(words[2]), let end = UInt32(words[3]), start < end
+    else { return nil }
+    directory = words[1]
+    self.start = Int64(start)
+    self.end = Int64(end)
+    names = Array(words[4...])
+  }
+
+  static func seal(of secret: KeySecret) -> String {
+    JSONValue.string("\(secret.fullName) \(secret.data["tls.crt"] ?? "")").fingerprint
+  }
+
+  var lifetime: Int64 { end - start }
+  /// With a third of its life left. One for less than ten days is renewed at half of its life.
+  var renewal: Int64 { end - lifetime / (lifetime < 10 * 86_400 ? 2 : 3) }
+  /// Half of the time for its renewal has passed then.
+  var alarm: Int64 { (renewal + end) / 2 }
+}
+
+extension KubernetesSetup {
+  /// The directory of the authority that gives the certificates for Ingresses.
+  package var acmeDirectory: String {
+    self[\.acmeDirectory] ?? "https://acme-v02.api.letsencrypt.org/directory"
+  }
+}

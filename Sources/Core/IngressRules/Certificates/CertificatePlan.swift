@@ -1,0 +1,230 @@
+import AddOnControllers
+import Basics
+import ControllerKit
+import KubernetesObjects
+import Membership
+import PlainText
+import Projections
+
+/// One pass of the `CertificateController`: which orders begin and end, and what is missing.
+struct CertificatePlan {
+  /// The route of a challenge outlasts a failed order, since the other names follow at once.
+  private static let routeRetention: Int64 = 60
+
+  var problems: [IngressProblem] = []
+  private(set) var redirects = Redirects()
+  private let setup: KubernetesSetup
+  private let now: Int64
+  private let stored: ObjectList<ConfigMap>
+  private let records: [String: OrderRecord]
+  /// The names for which each Secret has got a certificate, with the record that last says so.
+  private var delivered: [String: [String: OrderRecord]] = [:]
+  private var pacing: OrderPacing
+  private var needed: Set<String> = []
+
+  init(_ stored: ObjectList<ConfigMap>, _ pass: ControllerPass) {
+    let now = pass.situation.wallTime.milliseconds / 1000
+    let all = stored.map { OrderRecord($0.data, at: now) }
+    setup = pass.cluster.setup
+    self.now = now
+    self.stored = stored
+    records = Dictionary(all.map { ($0.name, $0) }) { first, _ in first }
+    pacing = OrderPacing(all.filter { $0.directory == pass.cluster.setup.acmeDirectory })
+    for record in all.filter({ $0.delivered != nil }).sorted(by: {
+      $0.delivered ?? 0 < $1.delivered ?? 0
+    }) {
+      for name in record.names {
+        delivered["\(record.namespace)/\(record.secret)", default: [:]][name] = record
+      }
+    }
+  }
+
+  /// Returns the names of the orders that run, or have just failed.
+  func orderedNames(_ pass: inout ControllerPass) -> [String] {
+    let recent = records.values.filter { record in
+      record.term != nil
+        || !record.problem.isEmpty && !pass.hasCome(record.order.time + Self.routeRetention)
+    }
+    return Set(recent.flatMap(\.names)).sorted()
+  }
+
+  /// Plans for a Secret that is missing, muster's own, or handed over.
+  mutating func serve(
+    _ wish: CertificateWish, among wishes: CertificateWishes, having issued: DeliveredCertificate?,
+    _ pass: inout ControllerPass
+  ) {
+    let held = (delivered[wish.fullName] ?? [:]).filter { wish.names.contains($0.key) }
+    needed.formUnion(held.values.map(\.name))
+    let earlier = problems.count
+    let names = permittedNames(of: wish, among: wishes, holding: Set(held.keys), pass)
+    // A Secret may come back by an undo, long after its record has gone.
+    let secured = Set(held.keys).union(names.filter { issued?.names.contains($0) == true })
+    let expected = secured.union(names)
+    let redirected = wish.redirected.filter { HostName.covers(expected, $0.key) }
+    redirects.wanted.merge(redirected) { first, _ in first }
+    redirects.secured.formUnion(wish.redirected.keys.filter { HostName.covers(secured, $0) })
+    if setup[\.acmeEmail] != nil, var record = order(names, for: wish, having: issued, &pass) {
+      // The other names do not wait for a bad one.
+      while record.term == nil, record.blamed.contains(where: record.names.contains) {
+        let rest = record.names.filter { !record.blamed.contains($0) }
+        // One bad minute must not cost a name the certificate that it has.
+        if let issued, record.blamed.contains(where: issued.names.contains),
+          !pass.hasCome(issued.alarm)
+        {
+          break
+        }
+        guard let next = order(rest, for: wish, having: issued, &pass) else { break }
+        record = next
+      }
+    }
+    guard let issued, pass.hasCome(issued.alarm) else { return }
+    let verb = now < issued.end ? "ends" : "has ended"
+    pass.alerts.append(
+      Alert(
+        "certificate-end", of: wish.fullName,
+        text: escapedForDisplay(
+          "the certificate in \(wish.fullName) \(verb) at \(Self.text(issued.end)), and is not "
+            + "renewed"
+        ),
+        fix: setup[\.acmeEmail] == nil
+          ? "muster set acme.email=ADDRESS"
+          : problems[earlier...].first?.fix ?? pass.command("describe", wish.ingress)))
+  }
+
+  private mutating func permittedNames(
+    of wish: CertificateWish, among wishes: CertificateWishes, holding held: Set<String>,
+    _ pass: ControllerPass
+  ) -> [String] {
+    let edit = pass.command("edit", wish.ingress)
+    guard (1...CertificateWishes.nameLimit).contains(wish.names.count) else {
+      problems.append(
+        wish.problem(
+          "a certificate needs 1 to \(CertificateWishes.nameLimit) hosts", for: [wish.secret],
+          fix: edit))
+      return []
+    }
+    // An authority refuses a name beside the wildcard that covers it.
+    let wildcards = wish.names.filter { $0.hasPrefix("*") }.sorted()
+    var names: [String] = []
+    for name in wildcards + wish.names.subtracting(wildcards).sorted()
+    where !HostName.covers(names, name) {
+      // A later Ingress of another namespace stops no renewal. kube-system is the operator's.
+      let shared = setup[\.acmeSharedHosts]
+      let isEntitled =
+        held.contains(name) || wish.namespace == AddOnObjects.namespace || shared.contains(name)
+      if !isEntitled,
+        let other = wishes.namespaces(serving: name).subtracting([wish.namespace]).min()
+      {
+        problems.append(
+          wish.problem(
+            "the namespace \(other) serves that host", for: [name],
+            fix: name.hasPrefix("*")
+              ? "ask for the wildcard with an Ingress in kube-system, and take it out here: \(edit)"
+              : "if that is intended: muster set acme.shared-hosts="
+                + (shared + [name]).joined(separator: ",")))
+      } else if name.hasPrefix("*"), setup[\.acmeDNS] == nil {
+        problems.append(
+          wish.problem(
+            "a wildcard needs DNS-01", for: [name],
+            fix: "muster set acme.dns=PROVIDER acme.credentials=FILE"))
+      } else if !name.contains(".") || name.allSatisfy({ $0.isNumber || $0 == "." }) {
+        problems.append(wish.problem("that is no full name in DNS", for: [name], fix: edit))
+      } else {
+        names.append(name)
+      }
+    }
+    return names
+  }
+
+  /// Begins an order if one is due and allowed. Returns its record; nil if none is due.
+  private mutating func order(
+    _ names: [String], for wish: CertificateWish, having issued: DeliveredCertificate?,
+    _ pass: inout ControllerPass
+  ) -> OrderRecord? {
+    let fitting = issued.flatMap {
+      $0.directory == setup.acmeDirectory && Set($0.names).isSuperset(of: names) ? $0 : nil
+    }
+    guard !names.isEmpty, pass.hasCome(fitting?.renewal ?? 0) else { return nil }
+    var record = OrderRecord(
+      namespace: wish.namespace, secret: wish.secret, names: names, directory: setup.acmeDirectory)
+    record = records[record.name] ?? record
+    needed.insert(record.name)
+    let settings = setup.settings.filter { $0.key.hasPrefix("acme.") }.mapValues {
+      JSONValue.string($0.value)
+    }
+    let circumstances = JSONValue.array([
+      JSONValue(fields: settings), .string(wish.ingress.metadata.uid + wish.retries),
+    ]).fingerprint
+    let next = pacing.nextTime(
+      of: record, circumstances: circumstances, renewing: fitting?.lifetime)
+    if record.term == nil, pass.hasCome(next),
+      pacing.admit(record, isAlone: setup[\.acmeDNS] != nil)
+    {
+      record.begin(at: now, term: pass.cluster.term, circumstances: circumstances)
+      write(record, &pass)
+    }
+    let isWaiting = record.term == nil && now < next
+    let outlook = isWaiting ? "muster tries again at \(Self.text(next))" : "wait for the order"
+    if !record.problem.isEmpty {
+      let retry = "\(pass.command("annotate", wish.ingress)) --overwrite muster/retry=$(date +%s)"
+      // No annotation ends the wait for a limit.
+      let soonest = pacing.nextTime(of: record, circumstances: "", renewing: fitting?.lifetime)
+      let cure =
+        record.problem.contains("--eab")
+        ? "put LEGO_EAB=true, LEGO_EAB_KID and LEGO_EAB_HMAC into acme.credentials"
+        : "remove that cause"
+      problems.append(
+        wish.problem(
+          record.problem, for: record.blamed.isEmpty ? names : record.blamed,
+          fix: "\(cure); \(outlook)" + (soonest < next ? ". To try sooner: \(retry)" : "")
+        ))
+    } else if isWaiting, next - now > 60 {
+      problems.append(
+        wish.problem("the authority's limits allow no further order yet", for: names, fix: outlook))
+    } else if fitting == nil, pass.hasCome((record.attempts.last?.time ?? 0) + 15) {
+      let isQueued = record.term == nil && !isWaiting
+      let state = isQueued ? "it waits for other orders" : "it is being ordered"
+      problems.append(wish.problem(state, for: names, fix: outlook))
+    }
+    return record
+  }
+
+  /// Has the noted orders carried out, notes their outcomes, and deletes old records.
+  func followOrders(_ pass: inout ControllerPass) {
+    for object in stored where !object.metadata.isEnding {
+      var record = OrderRecord(object.data, at: now)
+      guard let term = record.term, record.name == object.metadata.name else {
+        if !needed.contains(object.metadata.name),
+          pass.hasCome(record.order.time + OrderRecord.week)
+        {
+          pass.change("delete the ConfigMap \(object.fullName)", .write(.delete, object))
+        }
+        continue
+      }
+      if term == pass.cluster.term {
+        let reply = pass.ask(
+          "order the certificate of \(record.name)", .site(.orderCertificate(record.order)))
+        guard case .ordered(let outcome) = reply?.result else { continue }
+        record.end(with: outcome, at: now)
+      } else {
+        // Its leader is gone. It counts for the authority's limits, and causes no back-off.
+        record.term = nil
+      }
+      write(record, &pass)
+    }
+  }
+
+  private func write(_ record: OrderRecord, _ pass: inout ControllerPass) {
+    var new = ConfigMap.managed(
+      record.name, in: AddOnObjects.namespace, for: CertificateController.purpose)
+    let action = "note an order in the ConfigMap \(new.fullName)"
+    if let old = stored[new.fullName] {
+      pass.update(old, to: action) { $0.data = record.data }
+    } else {
+      new.data = record.data
+      pass.change(action, .write(.create, new))
+    }
+  }
+
+  private static func text(_ time: Int64) -> String { Timestamp(milliseconds: time * 1000).rfc3339 }
+}

@@ -1,0 +1,8 @@
+package import ControllerKit
+
+/// The controllers of the ingress, its routes and its certificates.
+package let ingressControllers: [any Controller] = [
+  IngressController(),
+  IngressRouteController(),
+  CertificateController(),
+]

@@ -1,0 +1,148 @@
+package import AddOnControllers
+import Basics
+package import ControllerKit
+package import KubernetesObjects
+import Membership
+import PlainText
+import Projections
+
+/// Runs Traefik on every node or on chosen ones, behind a Service of the type LoadBalancer.
+package struct IngressController: Controller {
+  static let objectName = "muster-ingress"
+  /// The first is the default. The second is MicroK8s's.
+  static let classes = ["traefik", "public"]
+  private static let defaultAnnotation = "ingressclass.kubernetes.io/is-default-class"
+  /// The ports of its Service.
+  package static let ports: [String] = ["TCP/80", "TCP/443"]
+
+  package let name: String = "ingress"
+  package private(set) var condition: AddOnCondition = .init()
+  private var hasAnswered = false
+
+  package mutating func plan(_ pass: inout ControllerPass) {
+    guard let value = pass.cluster.setup.expected(.ingress) else { return }
+    let objects = AddOnObjects(name: Self.objectName, isWanted: value == "on")
+    objects.keepAccount(rules: Self.rules, &pass)
+    for name in Self.classes {
+      objects.keep(
+        Kinds.IngressClass.self, named: name,
+        annotations: name == Self.classes[0] ? [Self.defaultAnnotation: "true"] : [:],
+        ["spec": ["controller": "traefik.io/ingress-controller"]], &pass)
+    }
+    // With `Local`, applications see the client's address.
+    let service: JSONValue = [
+      "type": "LoadBalancer", "externalTrafficPolicy": "Local", "selector": objects.selector,
+      "ipFamilyPolicy": "PreferDualStack",
+      "ports": [
+        ["name": "web", "port": 80, "targetPort": 8000],
+        ["name": "websecure", "port": 443, "targetPort": 8443],
+      ],
+    ]
+    objects.keep(
+      Kinds.Service.self, named: objects.name, in: AddOnObjects.namespace, ["spec": service], &pass)
+    let query = Manifest<Kinds.DaemonSet>.named(objects.name, in: AddOnObjects.namespace)
+    guard let providers = IngressProviders(isWanted: objects.isWanted, &pass),
+      let sets = pass.list(query)
+    else {
+      return condition.note(nil, &pass)
+    }
+    providers.keepObjects(objects, &pass)
+    let api = providers.hasAPI ? TraefikAPI(&pass) : nil
+    // Pods that began without it would be replaced a moment later.
+    if providers.hasAPI, api == nil { return condition.note(nil, &pass) }
+    OwnRoutes.keepObjects(objects.only(if: providers.isCurrent), api: api, &pass)
+    let pod = TraefikPod(cluster: pass.cluster, providers: providers, objects: objects, api: api)
+    let existing = sets.first { _ in true }?.body ?? .null
+    let placement = Self.placement(in: pass.cluster.setup, replacing: existing)
+    let fields = pod.daemonSet(placement, replacing: existing)
+    let found = objects.keepPods(fields, earlier: pod.earlierDaemonSet, &pass)
+      .flatMap { finding(objects, pods: $0, &pass) }
+    condition.note(found, &pass)
+  }
+
+  /// Returns the fields of its pods that choose their nodes. They go by names, since a kubelet can
+  /// label its own Node.
+  private static func placement(in setup: KubernetesSetup, replacing existing: JSONValue)
+    -> JSONValue
+  {
+    let mark = "muster/affinity"
+    var terms = setup[\.ingressNodes].map { name -> JSONValue in
+      ["matchFields": [["key": "metadata.name", "operator": "In", "values": [.string(name)]]]]
+    }
+    if terms.isEmpty {
+      guard existing["spec"]["template"]["metadata"]["annotations"][mark] != .null else {
+        return [:]
+      }
+      // An update cannot remove an affinity, so this one takes every node.
+      terms = [["matchExpressions": [["key": "kubernetes.io/hostname", "operator": "Exists"]]]]
+    }
+    let affinity: JSONValue = [
+      "requiredDuringSchedulingIgnoredDuringExecution": ["nodeSelectorTerms": .array(terms)]
+    ]
+    return [
+      "metadata": ["annotations": JSONValue(fields: [mark: "ingress.nodes"])],
+      "spec": ["affinity": ["nodeAffinity": affinity]],
+    ]
+  }
+
+  private mutating func finding(
+    _ objects: AddOnObjects, pods: AddOnPods, _ pass: inout ControllerPass
+  )
+    -> AddOnCondition.Finding?
+  {
+    guard let given = Self.givenAddresses(&pass) else { return nil }
+    let chosen = pass.cluster.setup[\.ingressNodes]
+    if !chosen.isEmpty,
+      !chosen.contains(where: { pass.cluster.node(named: $0)?.runs(.kubelet) == true })
+    {
+      let text = "the ingress is kept to \(shortList(chosen)), where no pods run"
+      return .fails(
+        Alert("add-on", of: objects.name, text: text, fix: "muster set ingress.nodes=NODE,NODE"))
+    }
+    if let problem = pods.finding(about: "the ingress", objects, pass) { return problem }
+    let hosts = given.compactMap { AddressPool.host($0["ip"].text) }
+    guard let first = hosts.first else {
+      if !given.isEmpty { return .works("The ingress has an address from your load balancer.") }
+      return .fails(
+        Alert(
+          "ingress-address", text: "the ingress has no address",
+          fix: "muster set load-balancer=on \(SettingKey.pool)=FIRST-LAST"))
+    }
+    let reply = pass.ask(
+      "connect to the ingress", .connect(first, port: 80), every: .seconds(hasAnswered ? 10 : 1))
+    hasAnswered = reply?.result == .accepts(true)
+    guard hasAnswered else {
+      return .fails(objects.alert("the ingress does not answer at \(first), port 80", pass))
+    }
+    return .works("The ingress answers at \(shortList(hosts.map(\.description))).")
+  }
+
+  /// Returns the entries in the status of its Service; nil while that is not known.
+  private static func givenAddresses(_ pass: inout ControllerPass) -> [JSONValue]? {
+    pass.list(Manifest<Kinds.Service>.named(objectName, in: AddOnObjects.namespace))?
+      .flatMap { $0.body["status"]["loadBalancer"]["ingress"].elements }
+  }
+
+  /// Returns an address at which visitors reach it.
+  static func address(_ pass: inout ControllerPass) -> Host? {
+    givenAddresses(&pass)?.compactMap { AddressPool.host($0["ip"].text) }.first
+  }
+
+  /// Returns a class of another ingress controller that this one would compete with.
+  package static func rival(among classes: [Manifest<Kinds.IngressClass>]) -> String? {
+    classes.first { other in
+      let isDefault = other.metadata.annotations[defaultAnnotation] == "true"
+      let isTraefik = other.body["spec"]["controller"].text.hasPrefix("traefik.io/")
+      return !other.metadata.isManaged
+        && (isDefault || isTraefik || Self.classes.contains(other.fullName))
+    }?.fullName
+  }
+
+  private static let rules: JSONValue = [
+    AddOnObjects.rule(["get", "list", "watch"], on: ["services", "secrets", "nodes"]),
+    AddOnObjects.rule(["list", "watch"], on: ["endpointslices"], in: "discovery.k8s.io"),
+    AddOnObjects.rule(
+      ["get", "list", "watch"], on: ["ingresses", "ingressclasses"], in: "networking.k8s.io"),
+    AddOnObjects.rule(["update"], on: ["ingresses/status"], in: "networking.k8s.io"),
+  ]
+}

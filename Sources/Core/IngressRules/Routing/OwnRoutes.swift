@@ -1,0 +1,90 @@
+import AddOnControllers
+import ControllerKit
+import KubernetesObjects
+
+/// The Ingresses with which muster adds routes of its own. Traefik follows those at once, where a
+/// change of its file would take a minute to reach the pods.
+enum OwnRoutes {
+  static let readyPath = "/ready"
+  static let readyName = "\(AddOnObjects.namespace)/muster-ready"
+  static let readyHost = "ready.muster.invalid"
+  /// Above the length of any rule, which is Traefik's default.
+  static let highPriority = 1_000_000_000
+  static let purposes = [IngressRouteController.purpose, CertificateController.purpose]
+  private static let emptyService = "muster-no-backend"
+  /// For a route whose middleware answers every request.
+  static let noBackend = Ingress.Backend(service: emptyService, port: 80)
+
+  /// No client has the allowed address, so `ready` and `deny` always give their status.
+  private static let middlewares = """
+    http:
+      middlewares:
+        https: {redirectScheme: {scheme: https, permanent: true}}
+        ready: {ipAllowList: {sourceRange: [0.0.0.0/32], rejectStatusCode: 200}}
+        deny: {ipAllowList: {sourceRange: [0.0.0.0/32]}}
+
+    """
+  private static let transports = """
+      serversTransports:
+        unverified: {insecureSkipVerify: true}
+
+    """
+
+  /// Keeps what the routes refer to.
+  static func keepObjects(_ objects: AddOnObjects, api: TraefikAPI?, _ pass: inout ControllerPass) {
+    let namespace = AddOnObjects.namespace
+    let file = middlewares + (api?.route ?? "") + transports
+    objects.keep(
+      Kinds.ConfigMap.self, named: objects.name, in: namespace,
+      ["data": ["muster.yaml": .string(file)]], &pass)
+    objects.keep(
+      Kinds.Service.self, named: emptyService, in: namespace,
+      ["spec": ["clusterIP": "None", "ports": [["name": "http", "port": 80]]]], &pass)
+  }
+
+  /// Returns an Ingress in `kube-system` with one path on some hosts.
+  static func route(
+    _ name: String, for purpose: String, hosts: [String], _ path: Ingress.Path, priority: Int
+  ) -> Ingress {
+    var ingress = Ingress.managed(name, in: AddOnObjects.namespace, for: purpose)
+    ingress.spec.ingressClassName = IngressController.classes[0]
+    ingress.spec.rules = hosts.map { Ingress.Rule(host: $0, paths: [path]) }
+    ingress[router: "priority"] = "\(priority)"
+    return ingress
+  }
+
+  /// Makes these the only Ingresses of a purpose.
+  static func keep(
+    _ wanted: [Ingress], for purpose: String, among all: ObjectList<Ingress>,
+    _ pass: inout ControllerPass
+  ) {
+    for new in wanted {
+      guard let old = all[new.fullName] else {
+        pass.change("create the Ingress \(new.fullName)", .write(.create, new))
+        continue
+      }
+      guard old.metadata.isManaged(for: purpose), !old.metadata.isEnding else { continue }
+      pass.update(old, to: "update the Ingress \(new.fullName)") { ingress in
+        let foreign = ingress.metadata.annotations.filter {
+          !$0.key.hasPrefix(Ingress.traefikPrefix)
+        }
+        ingress.metadata.annotations = foreign.merging(new.metadata.annotations) { _, own in own }
+        ingress.spec = new.spec
+      }
+    }
+    let names = Set(wanted.map(\.fullName))
+    for old in all
+    where old.metadata.isManaged(for: purpose) && !names.contains(old.fullName)
+      && !old.metadata.isEnding
+    {
+      pass.change("delete the Ingress \(old.fullName)", .write(.delete, old))
+    }
+  }
+}
+
+extension Ingress {
+  /// Whether it is one of `OwnRoutes`. One that a finalizer keeps is judged like a user's.
+  var isOwnRoute: Bool {
+    OwnRoutes.purposes.contains(where: metadata.isManaged(for:)) && !metadata.isEnding
+  }
+}

@@ -1,0 +1,187 @@
+import AddOnControllers
+import ControllerKit
+import KubernetesObjects
+import Membership
+import PlainText
+import TraefikReports
+
+/// Finds out whether Traefik would serve an Ingress without its protection.
+struct ProtectionCheck {
+  /// Why a protection has no effect, and the cure.
+  struct Gap {
+    let reason: String
+    let fix: String
+    /// Whether Traefik would drop a denial with the TLS options of the Ingress.
+    var lacksOptions = false
+  }
+
+  private let providers: IngressProviders
+  private let traefik: TraefikObservation
+  /// The TLS options that the routes of each host ask for.
+  private var options: [String: Set<String>] = [:]
+  /// The full names of the Ingresses that have a denial.
+  private var denied: Set<String> = []
+
+  init(_ all: ObjectList<Ingress>, _ providers: IngressProviders, _ traefik: TraefikObservation) {
+    self.providers = providers
+    self.traefik = traefik
+    for route in traefik.otherSecure {
+      for host in route.arguments(of: "Host") {
+        options[host.lowercased(), default: []].insert(route.tlsOptions ?? "")
+      }
+    }
+    for ingress in all.unsorted {
+      if ingress.isOwnRoute {
+        guard ingress.metadata.namespace == AddOnObjects.namespace else { continue }
+        if let name = ingress.metadata.annotations["muster/for"] { denied.insert(name) }
+      } else if let option = tlsOptions(of: ingress) {
+        for rule in ingress.spec.rules where !rule.paths.isEmpty {
+          options[rule.host, default: []].insert(option)
+        }
+      }
+    }
+  }
+
+  /// Returns an empty text for the default options; nil if it has no route for HTTPS.
+  private func tlsOptions(of ingress: Ingress) -> String? {
+    switch providers.provider(of: ingress) {
+    case .nginx: ingress[nginx: "auth-tls-secret"] == nil ? "" : ingress.fullName
+    case .standard where ingress.entryPoints.contains("websecure"):
+      ingress[router: "tls.options"].map { $0 == "default" ? "" : String($0.prefix { $0 != "@" }) }
+        ?? ""
+    default: nil
+    }
+  }
+
+  /// Returns nil if an Ingress has no protection, or that works.
+  func gap(in ingress: Ingress, _ provider: IngressProvider, _ pass: inout ControllerPass)
+    -> Gap?
+  {
+    let check = IngressCheck(ingress: ingress, providers: providers)
+    if let annotation = IngressProtection.ignoredAnnotation(of: ingress, by: provider) {
+      let fix = IngressGuard.className(for: annotation, of: ingress).map {
+        check.changeOfClass(to: $0, pass)
+      }
+      let removal = "\(pass.command("annotate", ingress)) \(annotation)-"
+      return Gap(
+        reason: "its annotation \(annotation) has no effect",
+        fix: fix ?? "protect it in a way that its class knows, and remove that one: \(removal)")
+    }
+    if tlsOptions(of: ingress)?.isEmpty == false,
+      let gap = uselessOptions(of: ingress, provider, pass)
+    {
+      return gap
+    }
+    guard provider == .nginx else { return nil }
+    if ingress.isOn(nginx: "ssl-passthrough"),
+      !IngressProtection.annotations(of: ingress).isEmpty
+    {
+      return Gap(
+        reason: "with ssl-passthrough, Traefik checks neither passwords nor addresses",
+        fix: "let Traefik end TLS: \(pass.command("annotate", ingress)) --overwrite "
+          + "\(Ingress.nginxPrefix)ssl-passthrough- \(Ingress.nginxPrefix)backend-protocol=HTTPS")
+    }
+    return unusablePassword(of: ingress, &pass) ?? unusableClientCA(of: ingress, &pass)
+  }
+
+  /// Returns nil unless the default backend is open, although the paths of its Ingress are not.
+  func gapOfDefaultBackend(in ingress: Ingress, _ provider: IngressProvider, _ pass: ControllerPass)
+    -> Gap?
+  {
+    let lacksPassword = ingress[nginx: "auth-type"] != nil
+    let lacksCertificates = ingress[nginx: "auth-tls-secret"] != nil && ingress.spec.rules.isEmpty
+    guard provider == .nginx, ingress.spec.defaultBackend != nil, lacksPassword || lacksCertificates
+    else { return nil }
+    return Gap(
+      reason: "Traefik leaves out the protection at its defaultBackend",
+      fix: "replace that by a path /: \(pass.command("edit", ingress))")
+  }
+
+  /// For an Ingress with client certificates, or with other TLS options of its own.
+  private func uselessOptions(
+    of ingress: Ingress, _ provider: IngressProvider, _ pass: ControllerPass
+  ) -> Gap? {
+    let hosts = ingress.spec.rules.map(\.host)
+    let errors = traefik.routes[ingress.fullName]?.flatMap(\.errors) ?? []
+    if let error = errors.first(where: { $0.contains("unknown TLS options") }) {
+      return Gap(
+        reason: "Traefik says: \(error)",
+        fix: "create that TLSOption, or name another: \(pass.command("edit", ingress))",
+        lacksOptions: true)
+    }
+    if let host = hosts.first(where: {
+      $0.isEmpty || provider == .nginx && isOpenToOtherHosts($0, of: ingress)
+    }) {
+      return Gap(
+        reason: "Traefik asks for client certificates by the host's name, and its rule for "
+          + "\(host.isEmpty ? "any host" : host) also gets the requests of other hosts",
+        fix: "name each host in full: \(pass.command("edit", ingress))")
+    }
+    // Traefik gives a host the default options if its routes disagree.
+    guard let host = hosts.first(where: hasConflict(on:)) else { return nil }
+    return Gap(
+      reason: "another route serves \(host) without its client certificates or TLS options",
+      fix: "put all paths of that host into one Ingress")
+  }
+
+  /// Between a host and a wildcard of the same length, Traefik chooses the options by chance.
+  private func hasConflict(on host: String) -> Bool {
+    let wildcard = HostName.wildcard(above: host)
+    let tied = wildcard.count == host.count ? options[wildcard] : nil
+    return options[host, default: []].union(tied ?? []).count > 1
+  }
+
+  /// Returns whether a rule matches a host that has other TLS options.
+  private func isOpenToOtherHosts(_ host: String, of ingress: Ingress) -> Bool {
+    host.hasPrefix("*")
+      && options.contains {
+        HostName.wildcard(above: $0.key) == host && $0.value != [ingress.fullName]
+      }
+  }
+
+  /// After any error, Traefik 3.7.1 asks for no password.
+  private func unusablePassword(of ingress: Ingress, _ pass: inout ControllerPass) -> Gap? {
+    guard let type = ingress[nginx: "auth-type"] else { return nil }
+    let form = ingress[nginx: "auth-secret-type"] ?? "auth-file"
+    guard ["basic", "digest"].contains(type), ["auth-file", "auth-map"].contains(form) else {
+      return Gap(
+        reason: "its auth-type or auth-secret-type is unknown", fix: pass.command("edit", ingress))
+    }
+    return unusableSecret(
+      "auth-secret", of: ingress, needing: form == "auth-file" ? "auth" : nil, &pass)
+  }
+
+  private func unusableClientCA(of ingress: Ingress, _ pass: inout ControllerPass) -> Gap? {
+    guard let name = ingress[nginx: "auth-tls-secret"] else { return nil }
+    guard name.contains("/") else {
+      return Gap(
+        reason: "its auth-tls-secret is not like NAMESPACE/NAME", fix: pass.command("edit", ingress)
+      )
+    }
+    return unusableSecret("auth-tls-secret", of: ingress, needing: "ca.crt", &pass)
+  }
+
+  /// - Parameter key: nil if any key will do.
+  private func unusableSecret(
+    _ annotation: String, of ingress: Ingress, needing key: String?, _ pass: inout ControllerPass
+  ) -> Gap? {
+    guard let secrets = pass.list(Secret.all) else { return nil }
+    let namespace = ingress.metadata.namespace
+    let name = String((ingress[nginx: annotation] ?? "").trimmingPrefix(namespace + "/"))
+    let gap = Gap(
+      reason:
+        "its namespace lacks the \(annotation) \(quoted(name)) with the key \(key ?? "of a user")",
+      fix: name.contains("/")
+        ? "copy that Secret into \(namespace), and name the copy: \(pass.command("edit", ingress))"
+        : "create that Secret in \(namespace)")
+    guard let secret = secrets["\(namespace)/\(name)"] else { return gap }
+    let errand = Errand.site(
+      .listKeys(
+        ofSecret: name, namespace: namespace, version: secret.metadata.resourceVersion))
+    guard case .keys(let keys) = pass.ask("read the Secret \(secret.fullName)", errand)?.result
+    else {
+      return denied.contains(ingress.fullName) ? gap : nil
+    }
+    return keys.contains { $0 == key ?? $0 } ? nil : gap
+  }
+}

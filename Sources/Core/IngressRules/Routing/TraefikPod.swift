@@ -1,0 +1,185 @@
+import AddOnControllers
+import KubernetesObjects
+import Membership
+import PlainText
+import Projections
+
+/// The image, the arguments and the probes of Traefik.
+struct TraefikPod {
+  private static let service = "\(AddOnObjects.namespace)/\(IngressController.objectName)"
+  private static let folder = "/etc/muster"
+  /// Traefik's limit for a request covers its whole body.
+  private static let uploadSeconds = 6 * 3600
+
+  /// The root is read-only. Traefik buffers bodies in the first, and unpacks plugins in the second.
+  private static let writableFolders: KeyValuePairs = [
+    "muster-tmp": "/tmp", "muster-plugins": "/plugins-storage",
+  ]
+
+  /// Those of release 0.4.0, in its order.
+  private static let firstFlags: KeyValuePairs = [
+    "entrypoints.web.address": ":8000", "entrypoints.web.asdefault": "true",
+    "entrypoints.websecure.address": ":8443", "entrypoints.websecure.asdefault": "true",
+    "entrypoints.websecure.http.tls": "true",
+    // A pod that ends serves until the nodes send it no more.
+    "entrypoints.web.transport.lifecycle.requestacceptgracetimeout": "5s",
+    "entrypoints.websecure.transport.lifecycle.requestacceptgracetimeout": "5s",
+    "entrypoints.ping.address": ":8080", "ping.entrypoint": "ping",
+    // Without this, the path /a would also get the requests for /about.
+    "providers.kubernetesingress.strictprefixmatching": "true",
+    "providers.kubernetesingress.ingressendpoint.publishedservice": service,
+    "global.checknewversion": "false", "global.sendanonymoususage": "false",
+  ]
+
+  private static let furtherFlags = [
+    "entrypoints.web.transport.respondingtimeouts.readtimeout": "\(uploadSeconds)s",
+    "entrypoints.websecure.transport.respondingtimeouts.readtimeout": "\(uploadSeconds)s",
+    // Otherwise another application gets the requests while one has no ready pod.
+    "providers.kubernetesingress.allowemptyservices": "true",
+    "providers.file.directory": folder,
+  ]
+
+  private static let nginxFlags = [
+    "controllerclass": IngressProviders.nginxController, "publishservice": service,
+    "httpentrypoint": "web", "httpsentrypoint": "websecure",
+    // Such a Service could lead into another namespace, past its NetworkPolicies.
+    "disablesvcexternalname": "true",
+    "proxyreadtimeout": "\(uploadSeconds)", "proxysendtimeout": "\(uploadSeconds)",
+  ]
+
+  /// The Service, the probes and muster's own routes depend on the flags that begin so.
+  private static let wiring = [
+    "entrypoints.web.address", "entrypoints.websecure.address", "entrypoints.ping.", "ping",
+    "providers.file", "providers.kubernetesingress.allowemptyservices",
+    "providers.kubernetesingress.ingressclass", "providers.kubernetesingress.labelselector",
+    "configfile",
+  ]
+
+  let cluster: Cluster
+  let providers: IngressProviders
+  let objects: AddOnObjects
+  let api: TraefikAPI?
+
+  /// Returns why a setting `traefik.FLAG` cannot be followed; nil if it can, and for other
+  /// settings.
+  static func problem(_ change: Setting) -> String? {
+    guard change.key.hasPrefix(SettingKey.traefik), change.value != nil else { return nil }
+    let name = change.key.dropFirst(SettingKey.traefik.count)
+    guard name.first?.isLetter == true, name.count <= 200,
+      name.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "._-[]".contains($0)) })
+    else { return "\(quoted(change.key)) is not like traefik.log.level" }
+    guard wiring.contains(where: name.lowercased().hasPrefix) else { return nil }
+    return "\(change.key) cannot be set: muster's own routes and probes depend on it"
+  }
+
+  /// Returns the operator's flags, by their names in lower case.
+  static func chosenFlags(in setup: KubernetesSetup) -> [String: (name: String, value: String)] {
+    let keys = setup.settings.filter { $0.key.hasPrefix(SettingKey.traefik) }
+    return keys.sorted { ($0.value.index, $0.key) < ($1.value.index, $1.key) }.reduce(into: [:]) {
+      let name = String($1.key.dropFirst(SettingKey.traefik.count))
+      $0[name.lowercased()] = (name, $1.value.value)
+    }
+  }
+
+  private var arguments: [String] {
+    var flags = Self.furtherFlags.merging(Self.firstFlags.map { ($0, $1) }) { own, _ in own }
+    flags.merge(api?.flags ?? [:]) { own, _ in own }
+    if providers.hasNginx {
+      for (name, value) in Self.nginxFlags {
+        flags["providers.kubernetesingressnginx.\(name)"] = value
+      }
+    }
+    if providers.hasMiddlewares { flags["providers.kubernetescrd.allowemptyservices"] = "true" }
+    if providers.hasGateways {
+      flags["providers.kubernetesgateway.statusaddress.service.name"] = objects.name
+      flags["providers.kubernetesgateway.statusaddress.service.namespace"] = AddOnObjects.namespace
+    }
+    for (key, flag) in Self.chosenFlags(in: cluster.setup) {
+      // Any flag of a provider turns it on, and this one would take another controller's Ingresses.
+      guard providers.hasNginx || !key.hasPrefix("providers.kubernetesingressnginx") else {
+        continue
+      }
+      flags[key] = nil
+      flags[flag.name] = flag.value
+    }
+    let redirect = "entrypoints.web.http.redirections.entrypoint"
+    if let target = Self.chosenFlags(in: cluster.setup)[redirect + ".to"] {
+      // Traefik would send clients to its own port, and would redirect the challenges, too.
+      if target.value == "websecure" { flags[target.name] = ":443" }
+      flags[redirect + ".priority"] = flags[redirect + ".priority"] ?? "\(OwnRoutes.highPriority)"
+    }
+    return flags.map { "--\($0)=\($1)" }.sorted()
+  }
+
+  /// An earlier image stays in a cluster that has imported only that one, since its nodes may reach
+  /// no registry.
+  private var image: String {
+    let pin = Pin.traefik
+    if let chosen = pin.chosen(in: cluster.setup) { return pin.image(chosen) }
+    let known = pin.versions.map(pin.image)
+    return known.first { cluster.setup[SettingKey.image + $0] != nil } ?? known[0]
+  }
+
+  /// Traefik reads the CA only at its start, so it restarts at each stage of a rotation.
+  private var template: JSONValue {
+    let authority = cluster.rotation.map { "\($0.certificate) \($0.stage.name)" } ?? "first"
+    return ["metadata": ["annotations": ["muster/authority": .string(authority)]]]
+  }
+
+  private static let firstContainer: JSONValue = [
+    "name": "traefik", "image": .string(Pin.traefik.image(Pin.traefik.versions.last ?? "")),
+    "args": .array(firstFlags.map { "--\($0)=\($1)" }),
+    "resources": ["requests": ["cpu": "20m", "memory": "48Mi"]],
+    "readinessProbe": ["httpGet": ["path": "/ping", "port": 8080], "periodSeconds": 2],
+  ]
+
+  /// What release 0.4.0 writes.
+  var earlierDaemonSet: JSONValue {
+    objects.daemonSet(container: Self.firstContainer, pod: template)
+  }
+
+  /// Returns the folders that get an empty volume. The operator may have mounted one already.
+  private func scratchFolders(in existing: JSONValue) -> [(key: String, value: String)] {
+    guard !providers.hasFifthRelease else { return [] }
+    let mounts = existing["spec"]["template"]["spec"]["containers"].elements.prefix(1)
+      .flatMap { $0["volumeMounts"].elements }
+    return Self.writableFolders.filter { name, path in
+      !mounts.contains { $0["mountPath"].text == path && $0["name"].text != name }
+    }
+  }
+
+  /// - Parameter existing: the fields of the DaemonSet as it is.
+  func daemonSet(_ placement: JSONValue, replacing existing: JSONValue) -> JSONValue {
+    guard providers.isCurrent else { return earlierDaemonSet }
+    var mounts: [JSONValue] = [["name": "muster", "mountPath": .string(Self.folder)]]
+    var volumes: [JSONValue] = [["name": "muster", "configMap": ["name": .string(objects.name)]]]
+    for (name, path) in scratchFolders(in: existing) {
+      mounts.append(["name": .string(name), "mountPath": .string(path)])
+      volumes.append(["name": .string(name), "emptyDir": [:]])
+    }
+    var container = Self.firstContainer
+    container["image"] = .string(image)
+    container["args"] = .array(arguments.map(JSONValue.string))
+    container["volumeMounts"] = .array(mounts)
+    container["terminationMessagePolicy"] = "FallbackToLogsOnError"
+    // Each provider reads its routes by itself, and /ping answers before any has.
+    container["readinessProbe"]["httpGet"]["path"] = .string(OwnRoutes.readyPath)
+    if providers.hasNginx, providers.hasFifthRelease {
+      let request: JSONValue = [
+        "path": "/", "port": 8000,
+        "httpHeaders": [["name": "Host", "value": .string(OwnRoutes.readyHost)]],
+      ]
+      container["startupProbe"] = ["httpGet": request, "periodSeconds": 2, "failureThreshold": 300]
+    } else if providers.hasNginx {
+      // That provider has routes only on the public entry points, which the operator may close to
+      // the kubelet. It gets four seconds more than the standard one.
+      container["readinessProbe"]["successThreshold"] = 3
+    }
+    var pod = template.merged(with: placement)
+    pod["spec"]["volumes"] = .array(volumes)
+    if cluster.setup[\.dedicatedServers] {
+      pod["spec"]["tolerations"] = AddOnObjects.serverTolerations
+    }
+    return objects.daemonSet(container: container, pod: pod)
+  }
+}

@@ -1,3 +1,0 @@
-// Every target that reads objects also needs `JSONValue`.
-
-@_exported import PlainText

@@ -1,0 +1,6 @@
+package import ControllerKit
+
+/// The controllers of Services of the type LoadBalancer.
+package let loadBalancerControllers: [any Controller] = [
+  LoadBalancerController(),
+]

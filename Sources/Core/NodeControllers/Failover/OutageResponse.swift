@@ -1,0 +1,221 @@
+import ControllerKit
+import KubernetesObjects
+import Membership
+import PlainText
+import Projections
+import Replication
+
+/// What `FailoverController` does about one outage of one machine.
+struct OutageResponse: Sendable {
+  private static let hookInterval = Duration.seconds(30)
+  /// The time between two rounds of deletions, without and with a fence.
+  private static let replacementInterval = Duration.seconds(10)
+  private static let fenceInterval = Duration.seconds(1)
+  /// How long Kubernetes may take to evict the pods of a fenced machine. It may have run there.
+  private static let evictionPatience = Duration.seconds(10)
+
+  private let member: Member
+  private let graceEnd: Duration
+  /// Whether neither a pod nor an EndpointSlice leads to the machine any more.
+  private var isDiverted = false
+  /// The last round of deletions, with the uids of its pods.
+  private var round: (start: Duration, pods: Set<String>)?
+  private var evictionDeadline: Duration?
+  /// The UIDs of the pods that the machine had when it came back. It has never run later ones.
+  private var podsAtReturn: Set<String>?
+
+  init(to member: Member, at now: Duration) {
+    self.member = member
+    graceEnd = now + OutageWatch.grace
+  }
+
+  mutating func plan(_ outage: Outage, _ pass: inout ControllerPass) {
+    if let fence = outage.fence {
+      planFenced(fence, &pass)
+    } else {
+      planDown(outage, &pass)
+    }
+    warnOfVolumes(&pass)
+  }
+
+  /// A machine that may still run.
+  private mutating func planDown(_ outage: Outage, _ pass: inout ControllerPass) {
+    let isAlive = pass.situation.signs.isAlive(member.id, at: pass.now)
+    if isAlive { recordReturn(fence: 0, &pass) }
+    guard pass.cluster.setup.failsOver, let pods = pass.list(Pod.on(node: member.name)) else {
+      return
+    }
+    let diverts = !isAlive && !OutageWatch.mayBeAway(member.id, in: pass.cluster)
+    let replaces = diverts && pass.hasPassed(graceEnd)
+    let byRule = Self.byRule(pods, &pass)
+    askForFence(outage, byRule[.waitsForFence] ?? [], runsHook: replaces, &pass)
+    guard diverts, let nodes = pass.list(Node.all) else { return }
+    // The taint comes first if it can, or the new pods might be given the same node.
+    var awaitsTaint = false
+    if let node = nodes[member.name] {
+      let failure = markUnreachable(node, &pass)
+      awaitsTaint = !node.has(.unreachable) && failure == nil
+    }
+    divertTraffic(from: pods, &pass)
+    guard replaces, !awaitsTaint else { return }
+    let replaceable = pass.replaceable(among: byRule[.isReplaced] ?? [])
+    for pod in paced(replaceable, by: Self.replacementInterval, &pass) {
+      pass.change("delete the pod \(pod.fullName) on \(member.name)", .write(.delete, pod))
+    }
+  }
+
+  /// Leaves out the pods with claims while the volumes are not known.
+  private static func byRule(_ pods: ObjectList<Pod>, _ pass: inout ControllerPass)
+    -> [PodFailoverRule: [Pod]]
+  {
+    var known = Array(pods)
+    if pass.placement(for: known) == nil { known.removeAll { !$0.claims.isEmpty } }
+    guard let placement = pass.placement(for: known) else { return [:] }
+    return Dictionary(grouping: known, by: placement.failover)
+  }
+
+  /// A machine that is known to be off.
+  private mutating func planFenced(_ fence: UInt64, _ pass: inout ControllerPass) {
+    let query = Pod.on(node: member.name)
+    guard let nodes = pass.list(Node.all), let pods = pass.list(query) else { return }
+    var isTainted = true
+    var isTaintFailing = false
+    if let node = nodes[member.name] {
+      // An operator's own taint of that kind gives way, so that muster knows when to remove it.
+      let failure = pass.update(node, to: "fence the Node \(member.name)") { $0.add(.outOfService) }
+      isTainted = node.has(.outOfService)
+      isTaintFailing = failure != nil
+      markUnreachable(node, &pass)
+    }
+    divertTraffic(from: pods, &pass)
+    guard isTainted || isTaintFailing else { return }
+    let due = evicted(pods.filter(\.awaitsDeletion), &pass)
+    for pod in paced(due, by: Self.fenceInterval, &pass) {
+      pass.change(
+        "delete the pod \(pod.fullName) on \(member.name) by force", .write(.deleteByForce, pod))
+    }
+
+    // The watch above may lack a pod that came just before the taint.
+    guard isTainted, pass.situation.signs.isAlive(member.id, at: pass.now),
+      let left = pass.list(query.anew(for: fence))
+    else { return }
+    let waiting = Set(left.filter(\.awaitsDeletion).map(\.metadata.uid))
+    let first = podsAtReturn ?? waiting
+    podsAtReturn = first
+    guard first.isDisjoint(with: waiting) else { return }
+    recordReturn(fence: fence, &pass)
+  }
+
+  /// Leaves out the pods that Kubernetes is about to evict because of the taint. It deletes them by
+  /// name, so if one were gone by then, it would hit a StatefulSet's next pod.
+  private mutating func evicted(_ pods: [Pod], _ pass: inout ControllerPass) -> [Pod] {
+    let deadline = evictionDeadline ?? pass.now + Self.evictionPatience
+    evictionDeadline = deadline
+    return pass.hasPassed(deadline) ? pods : pods.filter(\.metadata.isEnding)
+  }
+
+  /// Returns the pods that may be deleted now. One that is tied to the node is replaced there at
+  /// once, and its replacement has to wait for the next round.
+  private mutating func paced(_ pods: [Pod], by interval: Duration, _ pass: inout ControllerPass)
+    -> [Pod]
+  {
+    guard !pods.isEmpty else { return [] }
+    if let round, !pass.hasPassed(round.start + interval) {
+      return pods.filter { round.pods.contains($0.metadata.uid) }
+    }
+    round = (pass.now, Set(pods.map(\.metadata.uid)))
+    return pods
+  }
+
+  private func recordReturn(fence: UInt64, _ pass: inout ControllerPass) {
+    pass.change(
+      "record that \(member.name) is back", .record(.failover(.up(member.id, fence: fence))))
+  }
+
+  // MARK: Traffic
+
+  /// The condition comes first, since Kubernetes removes that taint from a Node that is Ready.
+  @discardableResult
+  private func markUnreachable(_ node: Node, _ pass: inout ControllerPass) -> ChangeFailure? {
+    guard node.status.conditions.ready?.status != "Unknown" else {
+      return pass.update(node, to: "taint the Node \(node.fullName)") { $0.add(.unreachable) }
+    }
+    let time = pass.situation.wallTime.rfc3339
+    return pass.updateStatus(of: node, to: "mark the Node \(node.fullName) as down") {
+      $0.status.conditions.setReady(
+        "Unknown", reason: "NodeStatusUnknown", message: "muster found the machine down", at: time)
+    }
+  }
+
+  private mutating func divertTraffic(from pods: ObjectList<Pod>, _ pass: inout ControllerPass) {
+    let ready = pods.filter(\.isReady)
+    for pod in ready {
+      let time = pass.situation.wallTime.rfc3339
+      pass.updateStatus(of: pod, to: "mark the pod \(pod.fullName) as not ready") {
+        $0.status.conditions.setReady("False", reason: "NodeDown", at: time)
+      }
+    }
+    // Kubernetes's controller of EndpointSlices does the rest, but may have run on that machine.
+    isDiverted = isDiverted && ready.isEmpty
+    guard pass.situation.isLeading, !isDiverted || pass.now < graceEnd,
+      let slices = pass.list(EndpointSlice.allOfPods)
+    else { return }
+    let outdated = slices.filter { $0.endpoints.contains(where: leadsHere) }
+    for slice in outdated {
+      pass.update(slice, to: "take \(member.name) out of the EndpointSlice \(slice.fullName)") {
+        for place in slice.endpoints.indices where leadsHere(slice.endpoints[place]) {
+          $0.endpoints[place].conditions["ready"] = false
+          $0.endpoints[place].conditions["serving"] = false
+        }
+      }
+    }
+    isDiverted = outdated.isEmpty && ready.isEmpty
+  }
+
+  private func leadsHere(_ endpoint: EndpointSlice.Endpoint) -> Bool {
+    endpoint.nodeName == member.name && endpoint.conditions["serving"] != false
+  }
+
+  // MARK: What needs the operator
+
+  /// Names the pods that wait for a fence, and has the hook switch their machine off.
+  private func askForFence(
+    _ outage: Outage, _ waiting: [Pod], runsHook: Bool, _ pass: inout ControllerPass
+  ) {
+    guard !waiting.isEmpty else { return }
+
+    var text = shortList(waiting.map(\.fullName))
+    text += " cannot run elsewhere until \(member.name) is known to be off"
+    if runsHook {
+      let errand = Errand.switchOff(member.id, outage: outage.index)
+      switch pass.ask("switch \(member.name) off", errand, every: Self.hookInterval)?.result {
+      case .switchedOff:
+        let event = FailoverEvent.fenced(member.id, outage: outage.index)
+        pass.change("record that \(member.name) is off", .record(.failover(event)))
+      case .notSwitchedOff(let problem?): text += " (\(problem))"
+      default: break
+      }
+    }
+    let command = "muster fence \(member.name)"
+    pass.alerts.append(
+      Alert(
+        ConditionID("fence", kind: Alert.failover), text: "\(text). If it is: \(command)",
+        fix: command))
+  }
+
+  private func warnOfVolumes(_ pass: inout ControllerPass) {
+    guard let volumes = pass.list(PersistentVolume.allManaged),
+      case let local = volumes.claims(on: member.name), !local.isEmpty
+    else { return }
+    let text = "\(member.name) is down, and has the only copy of the data of \(shortList(local))"
+    var fix = "bring \(member.name) back"
+    let own = volumes.filter { $0.node == member.name && !$0.isReleased }
+    if Member.isGone(member.name, in: pass.cluster),
+      let command = own.commandToRestore(in: pass.cluster, claims: nil)
+    {
+      fix += "; if it is gone for good, go back to the backup: \(command)"
+    }
+    pass.alerts.append(
+      Alert(ConditionID("volume-reach", kind: Alert.failover), text: text, fix: fix))
+  }
+}

@@ -1,0 +1,9 @@
+package import ControllerKit
+
+/// The controllers of rights, Nodes and the pods of machines that fail.
+package let nodeControllers: [any Controller] = [
+  AccessController(),
+  NodeController(),
+  FailoverController(),
+  EndedPodController(),
+]

@@ -1,0 +1,166 @@
+// What claims and volumes mean to the storage class hostpath.
+
+package import KubernetesObjects
+package import Membership
+import PlainText
+import Projections
+
+extension PersistentVolumeClaim {
+  /// Has the node that the scheduler chose for the claim's first pod.
+  static let nodeAnnotation = "volume.kubernetes.io/selected-node"
+
+  /// With `off`, its volume gets no backups. With `live`, its pods are not paused for them.
+  static let backupAnnotation = "muster/backup"
+
+  /// Whether it turns the backups of its volume off.
+  package var isOptedOut: Bool {
+    metadata.annotations[Self.backupAnnotation].flatMap(TypedValue.truth) == false
+  }
+  var mayPause: Bool { metadata.annotations[Self.backupAnnotation] != "live" }
+
+  /// The name of the volume that muster makes for it.
+  var plannedVolume: String { "pvc-\(metadata.uid)" }
+  package var selectedNode: String? { metadata.annotations[Self.nodeAnnotation] }
+
+  /// Whether muster makes its volume, or has made it.
+  var isForMuster: Bool {
+    let provisioner = metadata.annotations["volume.kubernetes.io/storage-provisioner"]
+    return provisioner == VolumeController.provisioner
+      && [nil, plannedVolume].contains(spec.volumeName)
+  }
+
+  /// Why no folder can be its volume; nil if one can.
+  var obstacle: String? {
+    if spec.volumeMode == "Block" { return "a folder is no block device" }
+    if spec.selector != nil || spec.dataSourceRef != nil {
+      return "it has a selector or a data source"
+    }
+    return selectedNode == nil ? "its class needs volumeBindingMode: WaitForFirstConsumer" : nil
+  }
+}
+
+extension PersistentVolume {
+  static let nodeAnnotation = "muster/node"
+  /// Has the id of the member on which muster last looked for the folder.
+  static let memberAnnotation = "muster/member"
+  package static let lostAnnotation = "muster/lost"
+  /// Keeps the object until its folder is in the trash.
+  static let finalizer = "muster/folder"
+
+  /// Kubelets cannot give their Nodes labels of this domain, so no machine can draw a pod to it.
+  static let labelPrefix = "muster.node-restriction.kubernetes.io/"
+  static let labelValue = "here"
+
+  /// Returns the volume for a claim. It is not placed yet.
+  package static func made(for claim: PersistentVolumeClaim, named name: String, on node: String)
+    -> Self
+  {
+    var volume = PersistentVolume.managed(name)
+    volume.metadata.annotations = [
+      "pv.kubernetes.io/provisioned-by": VolumeController.provisioner, nodeAnnotation: node,
+    ]
+    volume.spec.storageClassName = claim.spec.storageClassName
+    volume.spec.accessModes = claim.spec.accessModes
+    volume.spec.capacity["storage"] = claim.spec.resources.requests["storage"]
+    volume.spec.claimRef = ObjectReference(to: claim)
+    return volume
+  }
+
+  /// The label of the Node that has it.
+  package var label: String { Self.labelPrefix + fullName }
+  /// Whether its pods go where that label is. Release 0.3.0 binds a volume to a host name.
+  package var followsLabel: Bool { spec.nodeLabels == [label] }
+
+  package mutating func followLabel(at path: String) {
+    spec.place(at: path, whereLabel: label, is: Self.labelValue)
+  }
+
+  /// Returns its node. The annotation follows the log a moment later.
+  package func node(in cluster: Cluster) -> String {
+    cluster.setup.volumes.placements[fullName]?.value.node ?? node
+  }
+
+  /// Returns whether its node is a member, and has been asked for the folder.
+  package func isLookedFor(in cluster: Cluster) -> Bool {
+    metadata.annotations[Self.memberAnnotation] == Member.named(node, in: cluster)?.id.description
+      ?? ""
+  }
+
+  var node: String { metadata.annotations[Self.nodeAnnotation] ?? "" }
+  package var isLost: Bool { metadata.annotations[Self.lostAnnotation] != nil }
+  package var isReleased: Bool { status.phase == "Released" }
+  var isToBeDeleted: Bool { isReleased && spec.persistentVolumeReclaimPolicy == "Delete" }
+
+  var hasFinalizer: Bool {
+    get { metadata.finalizers.contains(Self.finalizer) }
+    set {
+      metadata.finalizers.removeAll { $0 == Self.finalizer }
+      if newValue { metadata.finalizers.append(Self.finalizer) }
+    }
+  }
+
+  /// The full name of its claim.
+  package var claim: String {
+    let name = spec.claimRef.name.isEmpty ? metadata.name : spec.claimRef.name
+    return "\(spec.claimRef.namespace)/\(name)"
+  }
+}
+
+extension ObjectList<PersistentVolume> {
+  func claims(on node: String) -> [String] {
+    filter { $0.node == node && !$0.isReleased && !$0.isLost }.map(\.claim).sorted()
+  }
+}
+
+extension CachedObjects {
+  /// Returns the claims whose data is on a node, like `default/data`; nil if that is not known.
+  package func claims(on node: String, in cluster: Cluster) -> [String]? {
+    guard cluster.setup.hasHadAddOns else { return [] }
+    return self[PersistentVolume.allManaged]?.claims(on: node)
+  }
+}
+
+extension CachedObjects {
+  /// Returns whether a volume's object names a node, and that Node has its label.
+  package func hasSettled(_ name: String, on node: String) -> Bool {
+    guard let volume = self[PersistentVolume.allManaged]?[name] else { return false }
+    return volume.node == node && !volume.isLost
+      && self[Node.all]?[node]?.metadata.labels[volume.label] != nil
+  }
+
+}
+
+extension Member {
+  /// Returns the active member with a name.
+  package static func named(_ name: String?, in cluster: Cluster) -> Member? {
+    name.flatMap { cluster.node(named: $0) }.flatMap { $0.isActive ? $0 : nil }
+  }
+
+  /// Returns whether nothing of the cluster runs on a machine: it is no member, or it is fenced.
+  static func isGone(_ name: String, in cluster: Cluster) -> Bool {
+    named(name, in: cluster).map { cluster.setup.failover.outages[$0.id]?.fence != nil } ?? true
+  }
+}
+
+extension KubernetesSetup {
+  /// Returns whether the log has a member as down.
+  package func isDown(_ member: Member) -> Bool { failover.outages[member.id] != nil }
+}
+
+extension [PersistentVolume] {
+  /// Returns the command that restores those that have a backup; nil if none has. The log of a
+  /// restored cluster lacks its last round, so there any older volume may have one.
+  func commandToRestore(in cluster: Cluster, claims: ObjectList<PersistentVolumeClaim>?) -> String?
+  {
+    let isRestored = cluster.departed.contains { $0.how == .clusterSuperseded }
+    let saved = filter { volume in
+      let mayBeSaved =
+        isRestored && cluster.setup[\.backupTarget] != nil
+        && claims?[volume.claim]?.isOptedOut != true
+        && volume.metadata.creationTimestamp < cluster.formed.rfc3339
+      return mayBeSaved || cluster.setup.newestBackup(of: volume.fullName) != nil
+    }
+    guard !saved.isEmpty else { return nil }
+    return "muster volume restore " + saved.map(\.claim).sorted().joined(separator: " ")
+  }
+}

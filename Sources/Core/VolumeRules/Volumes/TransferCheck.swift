@@ -1,0 +1,147 @@
+package import KubernetesObjects
+package import Membership
+import PlainText
+
+/// Says before a move or a restore whether the pods of its volumes could run afterwards.
+package struct TransferCheck: Sendable {
+  /// Why nothing is done, with the next step.
+  package struct Obstacle: Error, Equatable, CustomStringConvertible {
+    package let description: String
+  }
+
+  package let cluster: Cluster
+  /// Those that are to go to one node together.
+  package let volumes: [PersistentVolume]
+  private let nodes: [Node]
+  private let all: [PersistentVolume]
+  /// Those that use one of the volumes, or wait for it.
+  private let pods: [Pod]
+
+  /// - Parameters:
+  ///   - claims: full names.
+  ///   - all: all volumes, also those of other classes.
+  package init(
+    claims: [String], in cluster: Cluster, volumes all: [PersistentVolume], nodes: [Node],
+    pods: [Pod]
+  ) throws(Obstacle) {
+    self.cluster = cluster
+    self.nodes = nodes
+    self.all = all.filter { !$0.isReleased }
+    self.pods = pods.filter { !$0.hasFinished && $0.claims.contains(where: claims.contains) }
+    volumes = try Set(claims).sorted().map { claim throws(Obstacle) in
+      let own = all.first { $0.claim == claim && $0.metadata.isManaged && !$0.isReleased }
+      guard let own, own.spec.path != nil else {
+        throw Obstacle(
+          description: "no claim \(quoted(claim)) has a volume of muster's. See: muster volume list"
+        )
+      }
+      return own
+    }
+  }
+
+  /// The full names of the pods that a transfer ends.
+  package var endingPods: [String] { ending(on: nil).map(\.fullName) }
+
+  /// Those of them whose Job takes their deletion for a failure.
+  package var endingPodsOfJobs: [String] {
+    ending(on: nil).filter { $0.metadata.isOwned(by: "Job") }.map(\.fullName)
+  }
+
+  /// The volumes that share pods, in groups.
+  package var groups: [[PersistentVolume]] { pods.groups(of: volumes, by: \.claim) }
+
+  /// - Parameter node: where the volumes go; nil for where their pods are.
+  private func ending(on node: String?) -> [Pod] {
+    pods.filter { pod in
+      let lacksAll = volumes.allSatisfy { $0.isLost || !pod.claims.contains($0.claim) }
+      return !pod.spec.nodeName.isEmpty
+        && !(lacksAll && pod.onlyWaits(on: node ?? pod.spec.nodeName))
+    }
+  }
+
+  /// Returns whether the node of a volume has it and is up, as far as the cluster knows.
+  package func isInReach(_ volume: PersistentVolume) -> Bool {
+    let home = Member.named(volume.node(in: cluster), in: cluster)
+    return !volume.isLost && home.map { !cluster.setup.isDown($0) } == true
+  }
+
+  /// Throws unless a volume may be given up where it is, since nothing writes there.
+  package func requireAbandoned(_ volume: PersistentVolume) throws(Obstacle) {
+    let name = volume.node(in: cluster)
+    guard let home = Member.named(name, in: cluster), !Member.isGone(name, in: cluster) else {
+      return
+    }
+    if cluster.setup.isDown(home) {
+      throw Obstacle(
+        description: "\(name) is down, but may still run the pods of \(volume.claim). Bring it "
+          + "back, or once it is off for certain: muster fence \(name)")
+    }
+    guard !volume.isLost else { return }
+    throw Obstacle(
+      description: "\(name) has \(volume.claim) and is up, so restore it there: muster volume "
+        + "restore \(volume.claim)")
+  }
+
+  /// Returns the node with a name if the volumes and their pods can go there.
+  /// - Parameter isForced: whether only the node counts, and not the pods.
+  package func target(named name: String, isForced: Bool) throws(Obstacle) -> Member {
+    guard let member = cluster.node(matching: name), member.isActive, member.runs(.kubelet),
+      let node = nodes.first(where: { $0.fullName == member.name })
+    else {
+      throw Obstacle(description: "no node \(quoted(name)) runs pods. See: muster nodes")
+    }
+    guard member.hasVolumeJobs else {
+      throw Obstacle(description: "\(member.name) needs muster 0.4.0. See: muster nodes -o wide")
+    }
+    guard !cluster.setup.isDown(member) else {
+      throw Obstacle(description: "\(member.name) is down. Choose another node: muster nodes")
+    }
+    if !isForced, let harm = harm(on: node) {
+      throw Obstacle(description: "\(harm). To go on all the same, add --force")
+    }
+    return member
+  }
+
+  /// Returns the node with the fewest volumes among those that can take these.
+  package func bestTarget(except excluded: String? = nil, isForced: Bool = false) throws(Obstacle)
+    -> Member
+  {
+    let counts = Dictionary(grouping: all) { $0.node(in: cluster) }.mapValues(\.count)
+    let names = cluster.nodes.filter { $0.isActive && $0.runs(.kubelet) && $0.name != excluded }
+      .sorted {
+        ($0.maintenance == nil ? 0 : 1, counts[$0.name] ?? 0) < (
+          $1.maintenance == nil ? 0 : 1, counts[$1.name] ?? 0
+        )
+      }
+      .map(\.name)
+    var first: Obstacle?
+    for name in names {
+      do { return try target(named: name, isForced: isForced) } catch { first = first ?? error }
+    }
+    throw first ?? Obstacle(description: "no other node runs pods. Add one: muster add-node")
+  }
+
+  private func harm(on node: Node) -> String? {
+    let name = node.fullName
+    if let bare = ending(on: name).first(where: { !$0.hasController }) {
+      return "nothing would make the pod \(bare.fullName) anew, since it has no controller"
+    }
+    // Pods that stay on their node are no worse off there than before.
+    guard volumes.contains(where: { $0.node(in: cluster) != name }) else { return nil }
+    guard node.isReady, !node.spec.unschedulable else { return "\(name) takes no new pods" }
+    for pod in pods {
+      guard pod.accepts(node) else {
+        return
+          "the pod \(pod.fullName) cannot run on \(name), by its selector, affinity or tolerations"
+      }
+      let left = all.first { other in
+        pod.claims.contains(other.claim) && !volumes.contains(other) && !other.isAvailable(on: node)
+          && (!other.metadata.isManaged || isInReach(other))
+      }
+      guard let left else { continue }
+      return "the pod \(pod.fullName) also needs \(left.claim), which is not on \(name)"
+        + (left.metadata.isManaged ? ": name that claim, too" : "")
+    }
+    return nil
+  }
+}

@@ -1,0 +1,274 @@
+// A group of transfers has these steps. The log has its stage, so a new leader goes on with it.
+//
+// 1. A volume that is bound to a host name gets a new object, which is bound to its label.
+// 2. `copying`: the new node fetches the data into a folder beside its volumes. The pods run.
+// 3. `stopping`: `VolumeController` takes the labels away, so that no new pod gets a node. The pods
+//    are deleted, and the new node fetches what has changed, and makes all of it durable.
+// 4. `installing`: the folders are put in place. A failure before this leaves all volumes as they
+//    were. From here on, the group waits for its nodes.
+// 5. `arrived`: `volume.placed` ends each transfer, and its label goes to the node that it names.
+// 6. The old folders go to the trash.
+//
+// A transfer without a group deletes the pods first, and takes steps 2 to 4 as one job.
+
+import ControllerKit
+import KubernetesObjects
+import Membership
+import Projections
+
+/// Carries out the moves and restores of volumes that the log has.
+struct TransferController: Controller {
+  private typealias Transfer = KubernetesSetup.Dated<VolumeTransfer>
+
+  /// What this leader has seen of a transfer.
+  private struct Progress {
+    /// The object that is being replaced.
+    var replaced: PersistentVolume?
+    /// The UIDs of the pods that had a node when the label was gone.
+    var users: Set<String>?
+    var firstSeen: Duration?
+  }
+
+  /// The time for a command to append all transfers of a group, and for the cache to show a new
+  /// claim.
+  private static let gatheringLimit = Duration.seconds(20)
+
+  let name = "volume-transfers"
+  /// By the index of the transfer.
+  private var progress: [UInt64: Progress] = [:]
+
+  mutating func plan(_ pass: inout ControllerPass) {
+    let state = pass.cluster.setup.volumes
+    let transfers = state.transfers.values.sorted { $0.index < $1.index }
+    progress = progress.filter { index, _ in transfers.contains { $0.index == index } }
+    guard !transfers.isEmpty || !state.placements.isEmpty,
+      let volumes = pass.list(PersistentVolume.allManaged)
+    else { return }
+    let groups = Dictionary(grouping: transfers, by: \.value.group)
+    for transfer in transfers {
+      warn(of: transfer.value, &pass)
+      guard let group = transfer.value.group, let members = groups[group] else {
+        advance(transfer, volumes[transfer.value.volume], &pass)
+        continue
+      }
+      if transfer == members.last { advance(group, members, volumes, &pass) }
+    }
+    guard pass.situation.isLeading else { return }
+    for (name, placement) in state.placements.sorted(by: { $0.key < $1.key })
+    where volumes[name] != nil && state.transfers[name] == nil {
+      retireOldFolders(after: placement, &pass)
+    }
+  }
+
+  private func warn(of transfer: VolumeTransfer, _ pass: inout ControllerPass) {
+    let target = pass.cluster.name(of: transfer.to)
+    let isDown = pass.cluster.node(transfer.to).map(pass.cluster.setup.isDown) == true
+    let way = transfer.isRestore ? "restored on \(target)" : "moved to \(target)"
+    pass.alerts.append(
+      Alert(
+        "volume-transfer", of: transfer.claim,
+        text: pass.cluster.setup.volumes.stopsPods(of: transfer.volume)
+          ? "the pods of \(transfer.claim) wait while it is \(way)"
+          : "\(transfer.claim) gets no backups while it is \(way)",
+        fix: isDown
+          ? "bring \(target) back. If it is gone for good: muster volume move "
+            + "--cancel --force \(transfer.claim)"
+          : "wait for that"))
+  }
+
+  // MARK: A group
+
+  private mutating func advance(
+    _ group: TransferGroup, _ members: [Transfer], _ volumes: ObjectList<PersistentVolume>,
+    _ pass: inout ControllerPass
+  ) {
+    guard let claims = pass.list(PersistentVolumeClaim.all), let nodes = pass.list(Node.all),
+      let last = members.last, let way = GroupWay(group, members, in: pass.cluster)
+    else { return }
+    let firstSeen = progress[last.index]?.firstSeen ?? pass.now
+    progress[last.index, default: Progress()].firstSeen = firstSeen
+    let bound = members.compactMap { transfer -> (Transfer, PersistentVolumeClaim)? in
+      claims[transfer.value.claim].flatMap {
+        $0.spec.volumeName == transfer.value.volume ? (transfer, $0) : nil
+      }
+    }
+    let unfit = bound.filter { volumes[$0.0.value.volume]?.followsLabel != true }
+    for (transfer, claim) in unfit {
+      replace(volumes[transfer.value.volume], of: claim, for: transfer, &pass)
+    }
+    guard unfit.isEmpty else { return }
+    if [.arrived, .failed].contains(way.stage) {
+      for transfer in members { end(transfer, because: way.problem, &pass) }
+      return
+    }
+    if let obstacle = way.obstacle(in: pass.cluster) { return way.fail(obstacle, &pass) }
+    if bound.count < group.size, way.stage != .installing {
+      guard pass.hasPassed(firstSeen + Self.gatheringLimit) else { return }
+      let isWhole = members.count == group.size
+      return way.fail(
+        isWhole ? "a claim was deleted" : "its command did not get to name all claims", &pass)
+    }
+    if way.stage == .stopping {
+      let labels = members.map { PersistentVolume.labelPrefix + $0.value.volume }
+      guard !nodes.contains(where: { labels.contains(where: $0.metadata.labels.keys.contains) })
+      else { return }
+      let areFree = bound.map { endPods(of: $1, volumes[$0.value.volume], for: $0, &pass) }
+      guard !areFree.contains(false) else { return }
+    }
+    if pass.situation.isLeading { way.runStage(&pass) }
+  }
+
+  // MARK: One transfer
+
+  private mutating func advance(
+    _ transfer: Transfer, _ volume: PersistentVolume?, _ pass: inout ControllerPass
+  ) {
+    guard let claims = pass.list(PersistentVolumeClaim.all), let nodes = pass.list(Node.all)
+    else { return }
+    guard let claim = claims[transfer.value.claim], claim.spec.volumeName == transfer.value.volume
+    else { return end(transfer, because: "its claim was deleted", &pass) }
+    guard let volume, volume.followsLabel else {
+      return replace(volume, of: claim, for: transfer, &pass)
+    }
+    if let obstacle = obstacle(to: transfer.value, in: pass.cluster) {
+      return end(transfer, because: obstacle, &pass)
+    }
+    guard !nodes.contains(where: { $0.metadata.labels[volume.label] != nil }),
+      endPods(of: claim, volume, for: transfer, &pass), pass.situation.isLeading
+    else { return }
+    let reply = pass.ask(
+      "bring the data of \(claim.fullName) to \(pass.cluster.name(of: transfer.value.to))",
+      .volume(
+        .volumeJob(
+          .receive(volume: volume.fullName, transfer: transfer.index), on: transfer.value.to))
+    )
+    if case .jobEnded(let result) = reply?.result {
+      end(transfer, because: result.problem, &pass)
+    } else if let failure = reply?.failure, !transfer.value.isRestore {
+      // A restore waits for its node, which may have replaced the folder.
+      end(transfer, because: "\(failure)", &pass)
+    }
+  }
+
+  private func obstacle(to transfer: VolumeTransfer, in cluster: Cluster) -> String? {
+    var ends = [transfer.to]
+    if case .node(let source) = transfer.origin { ends.append(source) }
+    for id in ends {
+      guard let member = cluster.node(id), member.isActive, member.runs(.kubelet) else {
+        return "\(cluster.name(of: id)) has left the cluster, or runs no pods"
+      }
+      let waits = transfer.isRestore && !Member.isGone(member.name, in: cluster)
+      if cluster.setup.isDown(member), !waits { return "\(member.name) is down" }
+    }
+    return nil
+  }
+
+  private func end(_ transfer: Transfer, because problem: String?, _ pass: inout ControllerPass) {
+    let event = pass.cluster.setup.volumes.end(of: transfer, in: pass.cluster, problem: problem)
+    pass.change("record where \(transfer.value.claim) is", .record(.volume(event)))
+  }
+
+  /// Puts an object that follows the label in the place of one that does not. The claim is Lost for
+  /// a moment, which running pods do not notice.
+  private mutating func replace(
+    _ old: PersistentVolume?, of claim: PersistentVolumeClaim, for transfer: Transfer,
+    _ pass: inout ControllerPass
+  ) {
+    let name = transfer.value.volume
+    if let old {
+      progress[transfer.index, default: Progress()].replaced = old
+      if old.metadata.isEnding {
+        pass.update(old, to: "release the old object of the volume \(name)") {
+          $0.metadata.finalizers = []
+        }
+      } else {
+        pass.change("delete the old object of the volume \(name)", .write(.delete, old))
+      }
+      return
+    }
+    var new = PersistentVolume.made(for: claim, named: name, on: transfer.value.from)
+    // A new claim has no folder yet.
+    if transfer.value.original != nil {
+      new.metadata.annotations[PersistentVolume.lostAnnotation] = "true"
+    }
+    if let replaced = progress[transfer.index]?.replaced {
+      new.spec = replaced.spec
+      new.metadata.labels = replaced.metadata.labels
+      new.metadata.annotations = replaced.metadata.annotations
+    }
+    new.spec.persistentVolumeReclaimPolicy = transfer.value.reclaimPolicy
+    new.followLabel(at: transfer.value.path)
+    pass.change("create the new object of the volume \(name)", .write(.create, new))
+  }
+
+  /// Deletes the pods of a claim that have a node.
+  /// - Returns: whether those are gone that may have mounted the volume. A pod that names its node
+  ///   itself comes back at once, but cannot mount it without the label.
+  private mutating func endPods(
+    of claim: PersistentVolumeClaim, _ volume: PersistentVolume?, for transfer: Transfer,
+    _ pass: inout ControllerPass
+  ) -> Bool {
+    guard let all = pass.list(ObjectQuery<Pod>(namespace: claim.metadata.namespace)),
+      all.unreadable.isEmpty
+    else {
+      return false
+    }
+    let target = pass.cluster.name(of: transfer.value.to)
+    let pods = all.filter { pod in
+      pod.uses(claim.fullName) && !(volume?.isLost == true && pod.onlyWaits(on: target))
+    }
+    for pod in pods {
+      let action = "delete the pod \(pod.fullName), whose volume moves"
+      if Member.isGone(pod.spec.nodeName, in: pass.cluster) {
+        pass.change(action, .write(.deleteByForce, pod))
+      } else if !pod.metadata.isEnding {
+        pass.change(action, .write(.delete, pod))
+      }
+    }
+    let present = Set(pods.map(\.metadata.uid))
+    let first = progress[transfer.index]?.users ?? present
+    progress[transfer.index, default: Progress()].users = first
+    return first.isDisjoint(with: present)
+  }
+
+  /// Once for each leader, so that a machine which was off then is asked when it is back.
+  private func retireOldFolders(
+    after placement: KubernetesSetup.Dated<VolumePlacement>, _ pass: inout ControllerPass
+  ) {
+    let cluster = pass.cluster
+    let volume = placement.value.volume
+    let former = placement.value.formerNodes.compactMap { Member.named($0, in: cluster) }
+      .filter { !cluster.setup.isDown($0) && $0.hasVolumeJobs }
+    guard !former.isEmpty, let home = Member.named(placement.value.node, in: cluster),
+      !cluster.setup.isDown(home)
+    else { return }
+    // A restored log may name a node that lacks the volume. Then the old folder is the only one.
+    let search = pass.ask(
+      "look for the volume \(volume) on \(home.name)",
+      .volume(.findFolder(volume: volume, on: home.id)))
+    guard case .folder = search?.result else { return }
+    for member in former {
+      _ = pass.ask(
+        "move the old folder of the volume \(volume) on \(member.name) to the trash",
+        .volume(.volumeJob(.retire(volume: volume, placement: placement.index), on: member.id)))
+    }
+  }
+}
+
+extension Pod {
+  /// Returns whether it has a node, and may have mounted a claim there.
+  func uses(_ claim: String) -> Bool {
+    !spec.nodeName.isEmpty && !hasFinished && claims.contains(claim)
+  }
+
+  /// Returns whether it may stay while its lost volume comes back on a node. Nothing would make it
+  /// anew, and its kubelet starts it once the folder is there.
+  func onlyWaits(on node: String) -> Bool { spec.nodeName == node && !hasController && !isReady }
+}
+
+extension Member {
+  /// Whether its release moves and saves volumes.
+  package var hasVolumeJobs: Bool { !record.isKeyless && !record.reported.precedes("0.4.0") }
+  /// Whether its release does so in groups.
+  package var hasVolumeGroups: Bool { hasVolumeJobs && !record.reported.precedes("0.5.0") }
+}
