@@ -60,7 +60,8 @@ package final class Daemon: Sendable {
     try directory.requireFinishedRestore()
     var recorded = try NodeFile.load(directory)
     var settings = try await options.resolvedOnceAvailable(recorded: recorded, logger: logger)
-    (settings.givenOptions, settings.options) = (givenOptions, options)
+    settings.givenOptions = givenOptions
+    settings.options = options
     if let old = recorded, old.name != settings.name {
       recorded = try await Formation.rename(old, settings)
       logger.notice(
@@ -99,7 +100,8 @@ package final class Daemon: Sendable {
       await stop()
       throw Failure.cannot("start", error)
     }
-    let (settings, logger) = (agent.settings, agent.logger)
+    let settings = agent.settings
+    let logger = agent.logger
     logger.info("\(settings.name) serves", metadata: ["cluster": "\(settings.clusterAddress)"])
     let isManaged = ServiceNotification.send("READY=1\nSTATUS=\(settings.name) serves")
     services.start(

@@ -70,7 +70,8 @@ final class Roles: RoleHost {
       try await startServers(node)
     case .outdateBackups:
       await agent.backups.update(of: agent.file.cluster) {
-        ($0.caRetired, $0.scheduled) = (Timestamp.now.milliseconds, nil)
+        $0.caRetired = Timestamp.now.milliseconds
+        $0.scheduled = nil
       }
     case .announce: agent.announceEndpoints()
     }

@@ -142,7 +142,8 @@ struct AgentMetrics: Sendable {
   }
 
   private func add(_ proxy: TCPProxy, to page: inout MetricsPage) {
-    let (backends, counters) = (proxy.backends.filter(\.isListed), proxy.counters)
+    let backends = proxy.backends.filter(\.isListed)
+    let counters = proxy.counters
     page.add(
       "muster_proxy_backends", .gauge, "API servers that this node's proxy knows.", backends.count)
     page.add(

@@ -36,7 +36,8 @@ package final class Listeners: Sendable {
   /// Opens the cluster port with the node's current certificate, unless it is open.
   package func openClusterPort() async throws {
     guard !isClusterPortOpen else { return }
-    let (settings, own) = (agent.settings, try TLSSettings.clusterAPI(identity: agent.identity))
+    let settings = agent.settings
+    let own = try TLSSettings.clusterAPI(identity: agent.identity)
     let tls = TLSChannelConfiguration(
       tlsConfiguration: own.configuration, customVerificationCallback: own.verify)
     let responder = Routes(agent: agent, features: features, pages: pages, isLocal: false)

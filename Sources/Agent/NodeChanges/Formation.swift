@@ -105,7 +105,8 @@ package enum Formation {
     founding index: UInt64
   ) throws {
     guard datastore.isFounded else { return }
-    var (old, known): (StoredDatastore?, UInt64) = (nil, 0)
+    var old: StoredDatastore? = nil
+    var known: UInt64 = 0
     if case .copy(let stored) = datastore { old = stored }
     if case .awaitsCopy(let revision) = datastore { known = revision }
     var objects: RestoredContent.Objects?

@@ -83,11 +83,14 @@ package enum NodeChange {
       file.role = intent.worker ? .worker : .controlPlane
       file.isArbiter = intent.arbiter
       file.joinedBy = try JoinString(parsing: intent.connection).digest
-      (file.departed, file.roleIndex) = (nil, nil)
-      (file.promisedIncarnation, file.ownRecovery) = (nil, nil)
+      file.departed = nil
+      file.roleIndex = nil
+      file.promisedIncarnation = nil
+      file.ownRecovery = nil
       file.adopt(answer)
       if let name = intent.name, name != old.name {
-        (file.earlierName, file.name) = (old.name, name)
+        file.earlierName = old.name
+        file.name = name
       }
       // After a leave or a second new name, agent.yaml still has the name from `muster init`.
       if let configured = settings.options.name?.lowercased(), configured != file.name {
@@ -95,10 +98,13 @@ package enum NodeChange {
       }
     case .removal(let departure, _): file.departed = departure
     case .promotion(let answer):
-      (file.role, file.roleIndex) = (.controlPlane, answer.index)
+      file.role = .controlPlane
+      file.roleIndex = answer.index
       file.adopt(answer)
     case .demotion(_, let index):
-      (file.role, file.roleIndex, file.isArbiter) = (.worker, index, nil)
+      file.role = .worker
+      file.roleIndex = index
+      file.isArbiter = nil
     case .arbiter(let isArbiter): file.isArbiter = isArbiter ? true : nil
     case .promise(let incarnation, let current):
       guard incarnation > max(current, old.promisedIncarnation ?? 0), incarnation < 1 << 62 else {

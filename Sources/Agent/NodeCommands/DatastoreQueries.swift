@@ -30,7 +30,8 @@ package struct DatastoreQueries: NodeOperation {
   {
     let condition = try await node.datastore.condition()
     var answer = DatastoreAnswer(state: condition.state, socket: directory.datastoreSocket)
-    (answer.urls, answer.failure) = (node.datastore.urls, condition.failure)
+    answer.urls = node.datastore.urls
+    answer.failure = condition.failure
     answer.disk = await node.datastore.diskProblem
     answer.misplacedFile = await node.datastore.misplacedFile
     answer.outvotedObjects = node.datastore.outvotedObjects
@@ -43,8 +44,10 @@ package struct DatastoreQueries: NodeOperation {
     answer.hangingWriteMilliseconds = report.hangingTime.map { Int64($0 / 1_000_000) }
     answer.isDiskTooSlow = report.isDiskTooSlow ? true : nil
     answer.leadershipMilliseconds = Int64(report.leadershipAge / 1_000_000)
-    (answer.revision, answer.compactedRevision) = (report.revision, report.compacted)
-    (answer.keys, answer.usedBytes) = (report.keys, report.size)
+    answer.revision = report.revision
+    answer.compactedRevision = report.compacted
+    answer.keys = report.keys
+    answer.usedBytes = report.size
     if !report.differing.isEmpty {
       answer.differsFrom = report.differing.map { cluster.name(of: NodeID($0)) }
     }

@@ -77,7 +77,8 @@ package struct Fencing: NodeOperation {
   /// Has all control-plane nodes look for machines.
   package func survey(_ suspects: [NodeID], in cluster: Cluster) async -> OutageWatch.Answers {
     let ids = suspects.map(\.description)
-    let (start, signs) = (now, agent.failover.signs)
+    let start = now
+    let signs = agent.failover.signs
     let peers = OutageWatch.witnesses(in: cluster, signs.value, at: start)
     return await withTaskGroup(of: (NodeID, [NodeID: Duration]?).self) { calls in
       for peer in peers {
@@ -151,7 +152,8 @@ package struct Fencing: NodeOperation {
   {
     let deadline = Deadline(after: .seconds(15))
     while true {
-      let (start, cluster) = (now, await node.cluster())
+      let start = now
+      let cluster = await node.cluster()
       let answers = await survey([member.id], in: cluster)
       let (suffices, silence, isKnown) = agent.failover.signs.withLock {
         (

@@ -50,7 +50,8 @@ package struct RecoveryQueries: NodeOperation {
   package func recoveryAnswer() async throws -> RecoveryAnswer {
     let plan = try await Recovering(agent.acting).plan()
     var facts = RecoveryFacts(named: settings.name, in: directory)
-    (facts.agent, facts.survey) = (.running, plan.survey)
+    facts.agent = .running
+    facts.survey = plan.survey
     facts.rival = agent.board.ownAlerts.first { $0.kind == Alert.rival }?.text
     if plan.finding == .works {
       let node = try agent.controlPlane("recover the cluster")

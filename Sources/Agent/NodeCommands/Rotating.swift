@@ -33,7 +33,8 @@ package struct Rotating: NodeOperation {
     }
     func record(_ step: AuthorityRotation) async throws {
       // The leader may change, or be busy with the roles.
-      let (id, deadline) = (CommandID.generate(), Deadline(after: .seconds(10)))
+      let id = CommandID.generate()
+      let deadline = Deadline(after: .seconds(10))
       while true {
         do {
           _ = try await Submitting(agent).append(

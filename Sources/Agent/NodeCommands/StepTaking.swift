@@ -22,9 +22,8 @@ package struct StepTaking: NodeOperation {
   /// - Returns: the release that it would run after an upgrade; else an empty text.
   package func check(_ plan: RolloutPlan, withFiles: Bool) async throws -> String {
     if withFiles, case .controlPlane(let node) = mode {
-      let (cluster, named) = (
-        await node.cluster(), plan.changes.compactMap { SettingKey.file($0.value) }
-      )
+      let cluster = await node.cluster()
+      let named = plan.changes.compactMap { SettingKey.file($0.value) }
       try await Configuring(agent).fetch(cluster.setup.files.union(named), in: cluster)
     }
     if plan.task == .reboot, !ServiceNotification.isRunBySystemd {
@@ -104,7 +103,8 @@ package struct StepTaking: NodeOperation {
     guard ServiceNotification.isRunBySystemd else {
       throw Failure("systemd does not run the agent, which would not come back")
     }
-    let (path, rollout) = (directory.identity + "/reboot", "\(file.cluster) \(turn.rollout) ")
+    let path = directory.identity + "/reboot"
+    let rollout = "\(file.cluster) \(turn.rollout) "
     let mark = rollout + (try await LocalMachine.text(of: "/proc/sys/kernel/random/boot_id") ?? "")
     let noted = try directory.read(path).map { String(decoding: $0, as: UTF8.self) } ?? ""
     if noted.hasPrefix(rollout), noted != mark { return nil }

@@ -57,7 +57,9 @@ package struct Submitting: NodeOperation {
     guard notice.cluster == file.cluster, let ownID = file.nodeID, let hash = Digest(notice.hash)
     else { throw Failure("it is no backup of this node's cluster", .damaged) }
     await agent.backups.update(of: notice.cluster) {
-      ($0.newest, $0.incomplete, $0.caRetired) = (Timestamp.now.milliseconds, nil, nil)
+      $0.newest = Timestamp.now.milliseconds
+      $0.incomplete = nil
+      $0.caRetired = nil
     }
     let taken = BackupTaken(
       node: ownID, index: notice.index, hash: hash,

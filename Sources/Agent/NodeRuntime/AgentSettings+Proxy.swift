@@ -12,7 +12,8 @@ extension AgentSettings {
     var options = ProxyOptions()
     options.isForbiddenUnready = kubernetes != nil
     if kubernetes != nil {
-      (options.checkInterval, options.keepsCheckConnections) = (.seconds(1), true)
+      options.checkInterval = .seconds(1)
+      options.keepsCheckConnections = true
       options.readinessPage = ProxyOptions.ownReadinessPage
     }
     return options

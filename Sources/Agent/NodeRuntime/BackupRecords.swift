@@ -38,7 +38,10 @@ package struct BackupLedger: Codable, Sendable {
     var next = self
     next.newest = newest ?? older.newest
     next.caRetired = caRetired ?? older.caRetired
-    if incomplete == nil { (next.incomplete, next.doubt) = (older.incomplete, older.doubt) }
+    if incomplete == nil {
+      next.incomplete = older.incomplete
+      next.doubt = older.doubt
+    }
     return next
   }
 

@@ -207,7 +207,9 @@ package actor HeldAddresses {
   package func clear(keepsServices: Bool) async {
     while isBusy, !Task.isCancelled { try? await Task.sleep(for: .milliseconds(20)) }
     let old = holdings.values
-    (leases, holdings, isResigning) = (AddressLeases(), [:], false)
+    leases = AddressLeases()
+    holdings = [:]
+    isResigning = false
     noted = nil
     for holding in old where !keepsServices || holding.service == nil {
       holding.address.remove()

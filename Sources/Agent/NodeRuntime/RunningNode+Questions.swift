@@ -126,7 +126,8 @@ extension RunningNode {
 
   /// Returns nil until the node has its cluster's log.
   package func backupStatus(_ node: ControlPlane) async -> BackupStatus? {
-    let (cluster, ledger) = (await node.cluster(), backups.ledger(of: file.cluster))
+    let cluster = await node.cluster()
+    let ledger = backups.ledger(of: file.cluster)
     guard cluster.isFormed else { return nil }
     var status = ledger.status(
       recorded: cluster.lastBackup, formed: cluster.formed,

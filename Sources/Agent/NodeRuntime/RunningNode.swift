@@ -148,7 +148,8 @@ package final class RunningNode: Sendable {
     state.withLock {
       $0.settings.name = file.name
       $0.settings.isArbiter = file.role == .controlPlane && file.isArbiter == true
-      let (before, folder) = ($0.settings.kubernetes, $0.settings.dataDirectory.managedPrograms)
+      let before = $0.settings.kubernetes
+      let folder = $0.settings.dataDirectory.managedPrograms
       $0.settings.use(programs: folder)
       if $0.settings.kubernetes != before {
         $0.settings.kubernetesRelease = folder?.split(separator: "/").last.flatMap {

@@ -59,7 +59,10 @@ struct BackupScheduler: Keeper {
     guard !Task.isCancelled else { return }
     await records.update(of: cluster) {
       $0.failure = retry?.reason
-      if retry == nil { ($0.scheduled, $0.folder) = (start.milliseconds, schedule.folder) }
+      if retry == nil {
+        $0.scheduled = start.milliseconds
+        $0.folder = schedule.folder
+      }
     }
   }
 }

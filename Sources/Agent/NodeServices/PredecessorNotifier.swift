@@ -66,7 +66,8 @@ struct PredecessorNotifier: NodeService {
   /// - Returns: whether it still runs as a member of the old cluster.
   private func tell(_ machine: Succession.FormerMember) async -> Bool {
     guard let theirs = Address(machine.address), let key = Digest(machine.key) else { return false }
-    let (node, proof) = (NodeAddress(machine.name, at: theirs, key: key), predecessor.proof)
+    let node = NodeAddress(machine.name, at: theirs, key: key)
+    let proof = predecessor.proof
     var notice = SuccessionNotice(proof: proof, name: name, address: address.description)
     do {
       if try await client.call(API.succession(notice), at: node, timeout: .seconds(5))

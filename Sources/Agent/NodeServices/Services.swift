@@ -82,9 +82,10 @@ package struct Services: Sendable {
 
   /// For as long as a control-plane node runs.
   package func ofControlPlane(_ node: ControlPlane) -> [(any NodeService)?] {
-    let (state, file, settings, client) = (
-      node.appliedState, agent.file, agent.settings, agent.client
-    )
+    let state = node.appliedState
+    let file = agent.file
+    let settings = agent.settings
+    let client = agent.client
     // Without that file, the machines of an earlier cluster are only not invited.
     let predecessor = (try? Succession.load(agent.directory)).flatMap {
       $0.proof.cluster == file.cluster ? $0 : nil

@@ -68,8 +68,12 @@ package enum Host: Hashable, Comparable, Sendable, CustomStringConvertible {
     let (first, second): (UInt64, UInt64)
     switch self {
     case .name: return nil
-    case .ipv4(let value): (first, second) = (UInt64(value >> 24), UInt64(value >> 16 & 255))
-    case .ipv6(let high, _): (first, second) = (high >> 56, high >> 48 & 255)
+    case .ipv4(let value):
+      first = UInt64(value >> 24)
+      second = UInt64(value >> 16 & 255)
+    case .ipv6(let high, _):
+      first = high >> 56
+      second = high >> 48 & 255
     }
     if isUnspecified { return "it is the unspecified address" }
     if self == .ipv4(.max) { return "it is the broadcast address" }

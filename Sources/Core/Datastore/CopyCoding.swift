@@ -13,8 +13,11 @@
 extension Record {
   /// Reads a record with a value. Its part among the records of its revision is 0.
   package init(message: ArraySlice<UInt8>) throws(MalformedMessage) {
-    var (key, value): (Key, ArraySlice<UInt8>) = ([], [])
-    var (created, modified, version): (UInt64, UInt64, UInt64) = (0, 0, 0)
+    var key: Key = []
+    var value: ArraySlice<UInt8> = []
+    var created: UInt64 = 0
+    var modified: UInt64 = 0
+    var version: UInt64 = 0
     var lease: LeaseID = 0
     var reader = ProtobufReader(message)
     while let field = try reader.next() {

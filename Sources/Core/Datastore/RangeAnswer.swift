@@ -21,7 +21,9 @@ package struct RangeAnswer: Sendable {
     to request: RangeRequest, _ selection: Selection, from store: Store, header: ResponseHeader,
     reading size: Int
   ) throws {
-    (self.store, omitsValues, ids) = (store, request.omitsValues, selection.ids[...])
+    self.store = store
+    omitsValues = request.omitsValues
+    ids = selection.ids[...]
     var writer = ProtobufWriter()
     writer.add(header)
     writer.add(selection.summary)
@@ -52,7 +54,8 @@ package struct RangeAnswer: Sendable {
   }
 
   private mutating func addRecords(to writer: inout ProtobufWriter, reading size: Int) throws {
-    let (empty, omitsValues) = ([UInt8](), omitsValues)
+    let empty = [UInt8]()
+    let omitsValues = omitsValues
     var read = 0
     while read < size, let id = ids.popFirst() {
       let left = ids.count + 1

@@ -59,7 +59,8 @@ struct RecentRecords: Sendable {
   mutating func removeAll(through last: RecordID) {
     let count = place(atOrAfter: RecordID(last.revision, last.part + 1))
     let kept = newest.indices.filter { newest[$0] >= count }
-    (keys, newest) = (kept.map { keys[$0] }, kept.map { newest[$0] - count })
+    keys = kept.map { keys[$0] }
+    newest = kept.map { newest[$0] - count }
     records = Array(records[count...])
     size = records.reduce(0) { $0 + $1.size }
   }
@@ -79,7 +80,8 @@ struct RecentRecords: Sendable {
 
   /// Returns the place of the first record from `id` on.
   func place(atOrAfter id: RecordID) -> Int {
-    var (low, high) = (0, records.count)
+    var low = 0
+    var high = records.count
     while low < high {
       let middle = (low + high) / 2
       if records[middle].id < id { low = middle + 1 } else { high = middle }
@@ -89,7 +91,8 @@ struct RecentRecords: Sendable {
 
   /// Returns the position in `keys` of the first key that does not come before `key`.
   func position(of key: Key) -> Int {
-    var (low, high) = (0, keys.count)
+    var low = 0
+    var high = keys.count
     while low < high {
       let middle = (low + high) / 2
       if keys[middle].precedes(key) { low = middle + 1 } else { high = middle }

@@ -94,7 +94,8 @@ package struct Record: Hashable, Sendable {
   /// onto as many pages as they need.
   /// - Parameter bytes: Those of its key and its value.
   package static func countedSize(ofBytes bytes: Int) -> Int {
-    let (page, size) = (4096, bytes + 50)
+    let page = 4096
+    let size = bytes + 50
     let together = max(2, page * 9 / 10 / size)
     return (together * size + page - 1) / page * page / together
   }
@@ -107,7 +108,9 @@ package struct RecordOutline: Sendable {
   package var valueSize: Int
 
   package init(_ fields: RecordFields, _ keySize: Int, _ valueSize: Int) {
-    (self.fields, self.keySize, self.valueSize) = (fields, keySize, valueSize)
+    self.fields = fields
+    self.keySize = keySize
+    self.valueSize = valueSize
   }
 }
 

@@ -33,7 +33,8 @@ extension StoreRequest {
   package static func numbers(
     _ bytes: ArraySlice<UInt8>
   ) throws(MalformedMessage) -> (Int64, Int64) {
-    var (first, second): (Int64, Int64) = (0, 0)
+    var first: Int64 = 0
+    var second: Int64 = 0
     var reader = ProtobufReader(bytes)
     while let field = try reader.next() {
       switch field.number {
@@ -55,9 +56,12 @@ extension ProtobufReader.Value {
 
 extension RangeRequest {
   package init(message: ArraySlice<UInt8>) throws(MalformedMessage) {
-    var (key, end): (Key, Key) = ([], [])
-    var (direction, target): (UInt64, UInt64) = (0, 0)
-    var (modified, created): ([Revision], [Revision]) = ([0, 0], [0, 0])
+    var key: Key = []
+    var end: Key = []
+    var direction: UInt64 = 0
+    var target: UInt64 = 0
+    var modified: [Revision] = [0, 0]
+    var created: [Revision] = [0, 0]
     self.init(keys: KeyRange([]))
     var reader = ProtobufReader(message)
     while let field = try reader.next() {
@@ -117,7 +121,8 @@ extension PutRequest {
 
 extension DeleteRequest {
   package init(message: ArraySlice<UInt8>) throws(MalformedMessage) {
-    var (key, end): (Key, Key) = ([], [])
+    var key: Key = []
+    var end: Key = []
     var returnsPrevious = false
     var reader = ProtobufReader(message)
     while let field = try reader.next() {
@@ -175,8 +180,11 @@ extension Operation {
 
 extension Comparison {
   fileprivate init(message: ArraySlice<UInt8>) throws(MalformedMessage) {
-    var (key, end): (Key, Key) = ([], [])
-    var (relation, target, number): (UInt64, UInt64, Int64) = (0, 0, 0)
+    var key: Key = []
+    var end: Key = []
+    var relation: UInt64 = 0
+    var target: UInt64 = 0
+    var number: Int64 = 0
     var value: ArraySlice<UInt8> = []
     var reader = ProtobufReader(message)
     while let field = try reader.next() {

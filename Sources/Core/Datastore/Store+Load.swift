@@ -28,7 +28,8 @@ extension Store {
     finish(writer)
     if part.revision > 0 {
       revision = max(revision, part.revision, compacted)
-      (compacted, copy) = (revision, 0)
+      compacted = revision
+      copy = 0
     }
     return .loaded
   }
@@ -58,8 +59,13 @@ extension Store {
     // Clients that know the replaced records must read everything again, so the copy gets a
     // revision after theirs if its own is lower.
     if !isLoading, revision > 1 { compacted = revision + 1 }
-    (revision, copy, keyCount, digest) = (0, number, 0, 0)
-    (recent, leases, changedLeases) = (RecentRecords(), [:], [])
+    revision = 0
+    copy = number
+    keyCount = 0
+    digest = 0
+    recent = RecentRecords()
+    leases = [:]
+    changedLeases = []
     disk = NoDurableRecords()
     replacements += 1
   }

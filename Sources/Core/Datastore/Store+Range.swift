@@ -33,7 +33,9 @@ extension Store {
     let revision = request.revision == 0 ? self.revision : request.revision
     let limit = request.limit > 0 ? request.limit : .max
     let wanted = request.onlyCounts ? 0 : request.isInOrderOfKeys ? limit : .max
-    var (ids, count, seen) = ([RecordID](), 0, 0)
+    var ids = [RecordID]()
+    var count = 0
+    var seen = 0
     try forEachKey(in: request.keys) { _, pointer in
       seen += 1
       guard seen <= maxKeys else { throw TooManyKeys() }
@@ -47,9 +49,8 @@ extension Store {
     selection.summary.hasMore = count > limit && !request.onlyCounts
     guard !request.isInOrderOfKeys else { return selection }
     let arranged = try arrange(ids, for: request)
-    (selection.ids, selection.summary.hasMore) = (
-      Array(arranged.prefix(limit)), arranged.count > limit
-    )
+    selection.ids = Array(arranged.prefix(limit))
+    selection.summary.hasMore = arranged.count > limit
     return selection
   }
 
@@ -91,7 +92,8 @@ extension Store {
   package func snapshot() throws -> Store {
     var snapshot = self
     snapshot.disk = try disk.snapshot()
-    (snapshot.leases, snapshot.changedLeases) = ([:], [])
+    snapshot.leases = [:]
+    snapshot.changedLeases = []
     return snapshot
   }
 }

@@ -16,7 +16,8 @@ package struct Store: Sendable {
   var disk: any DurableRecords
   var wholeDisk: any DurableRecords
   /// How often a copy has replaced everything here, and on the disk.
-  var (replacements, replacementsOnDisk) = (0, 0)
+  var replacements = 0
+  var replacementsOnDisk = 0
   /// How many keys have a value.
   package internal(set) var keyCount = 0
   /// The sum of the digests of all keys that have a value. A write changes it by two records, so
@@ -49,9 +50,12 @@ package struct Store: Sendable {
   package init(disk: any DurableRecords = NoDurableRecords(), summary: Summary = Summary()) throws {
     self.disk = disk
     wholeDisk = disk
-    (revision, compacted, copy) = (summary.revision, summary.compacted, summary.copy)
+    revision = summary.revision
+    compacted = summary.compacted
+    copy = summary.copy
     for (id, terms) in summary.leases { leases[id] = Lease(terms: terms) }
-    var (keyCount, attached): (Int, [RecordPointer]) = (0, [])
+    var keyCount: Int = 0
+    var attached: [RecordPointer] = []
     var undigested: [RecordID] = []
     try disk.forEachKey(in: KeyRange([], end: [0])) { _, pointer in
       if !pointer.isDeletion { keyCount += 1 }
@@ -200,7 +204,9 @@ package struct Store: Sendable {
   /// Returns everything that the disk lacks. `flushed` must follow before the next call.
   package mutating func takeFlush() -> Flush {
     var summary = Summary()
-    (summary.revision, summary.compacted, summary.copy) = (revision, compacted, copy)
+    summary.revision = revision
+    summary.compacted = compacted
+    summary.copy = copy
     summary.digest = digest
     let changed = changedLeases.map { (id: LeaseID) in (id, self.leases[id]?.terms) }
     let leases = Dictionary(uniqueKeysWithValues: changed)
@@ -217,7 +223,10 @@ package struct Store: Sendable {
   package mutating func flushed(_ flush: Flush) {
     // A copy that began during the flush replaces all records on the disk.
     guard flush.replacements == replacements else { return }
-    if flush.replacesAll { (replacementsOnDisk, disk) = (replacements, wholeDisk) }
+    if flush.replacesAll {
+      replacementsOnDisk = replacements
+      disk = wholeDisk
+    }
     if let last = flush.records.last { recent.removeAll(through: last.id) }
   }
 

@@ -38,7 +38,8 @@ package struct ObjectList<Object: APIObject>: Sequence, Sendable {
 
   /// Returns how many names come before one.
   private func place(of name: String) -> Int {
-    var (low, high) = (0, names.count)
+    var low = 0
+    var high = names.count
     while low < high {
       let middle = (low + high) / 2
       if names[middle] < name { low = middle + 1 } else { high = middle }

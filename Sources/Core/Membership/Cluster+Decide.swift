@@ -91,7 +91,8 @@ extension Cluster {
 
   /// Returns the result of a command that was executed before; nil for a new one.
   private func priorDecision(_ context: DecisionContext) throws(Refusal) -> Decision? {
-    let (id, fingerprint) = (context.request.id, context.fingerprint)
+    let id = context.request.id
+    let fingerprint = context.fingerprint
     if let departure, departure.attribution.command == id {
       guard departure.attribution.fingerprint == fingerprint else {
         throw .commandReused(id, first: departure.index)

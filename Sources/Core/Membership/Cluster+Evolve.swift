@@ -169,7 +169,8 @@ extension Cluster {
 extension Cluster {
   private mutating func apply(_ recorded: RecordedEvent) {
     // Separate constants, since a closure that captures `recorded` would copy the whole event.
-    let (time, index) = (recorded.envelope.time, recorded.index)
+    let time = recorded.envelope.time
+    let index = recorded.index
     switch recorded.envelope.event {
     case .clusterFormed(let formed):
       id = formed.cluster

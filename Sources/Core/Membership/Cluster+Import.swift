@@ -27,7 +27,8 @@ extension Cluster {
     members = MemberTable(isIndexed: recentCommands.isEnabled)
     revokeAllTokens(recorded)
     restartConsensus(with: imported.first.id, at: recorded.index)
-    (recovery, rotation) = (nil, nil)
+    recovery = nil
+    rotation = nil
     setup.succeed(imported, at: recorded.index, time)
     id = imported.cluster
     incarnation += 1
@@ -48,7 +49,9 @@ extension Cluster {
 
   /// Ends all changes in progress. The datastore goes on with the objects that `voter` has.
   mutating func restartConsensus(with voter: NodeID, at index: UInt64) {
-    (leader, joint, departure) = (nil, nil, nil)
+    leader = nil
+    joint = nil
+    departure = nil
     if datastore != nil { datastore = DatastoreFounding(index: index, voters: [voter]) }
   }
 }

@@ -76,7 +76,9 @@ extension Cluster {
     for id in [recovered.voter] + recovered.followers {
       members.update(id) {
         $0.datastoreRole = id == recovered.voter ? .voter : nil
-        ($0.suspectedSince, $0.replicaLostSince, $0.voteLentTo) = (nil, nil, nil)
+        $0.suspectedSince = nil
+        $0.replicaLostSince = nil
+        $0.voteLentTo = nil
       }
     }
     // A lost event may have used up or revoked any of them.

@@ -26,7 +26,9 @@ package struct Histogram: Hashable, Sendable {
     sum += duration
     // One stall delays everything that waits meanwhile, and counts once.
     guard start >= recentEnd else { return }
-    (recent[0], recent[1], recentEnd) = (recent[1], duration, end)
+    recent[0] = recent[1]
+    recent[1] = duration
+    recentEnd = end
   }
 
   /// Returns how long each of the last two durations was at least; 0 if the last one ended more

@@ -8,7 +8,8 @@ package func nearest(_ asked: String, in names: [String]) -> [String] {
 
 /// Returns the Levenshtein distance of two texts.
 private func distance(_ a: String, _ b: String) -> Int {
-  let (a, b) = (Array(a.utf8), Array(b.utf8))
+  let a = Array(a.utf8)
+  let b = Array(b.utf8)
   var row = Array(0...b.count)
   for (i, letter) in a.enumerated() {
     var corner = row[0]

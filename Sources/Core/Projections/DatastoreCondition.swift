@@ -54,8 +54,11 @@ package struct DatastoreCondition: Codable, Hashable, Sendable {
     package let fix: String?
 
     package init(_ kind: Kind, on node: String? = nil, _ text: String, fix: String? = nil) {
-      (self.kind, level) = (kind.rawValue, kind.level)
-      (self.node, self.text, self.fix) = (node, text, fix)
+      self.kind = kind.rawValue
+      level = kind.level
+      self.node = node
+      self.text = text
+      self.fix = fix
     }
 
     /// Returns whether the problem is of one of these kinds.

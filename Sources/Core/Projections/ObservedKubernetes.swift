@@ -42,7 +42,8 @@ extension Member {
 extension NodeTable {
   /// Says which Nodes are not Ready and why, in one sentence for each reason.
   package var reasons: [String] {
-    var (names, order): ([String: [String]], [String]) = ([:], [])
+    var names: [String: [String]] = [:]
+    var order: [String] = []
     for row in rows {
       guard let reason = row.reason else { continue }
       if names[reason] == nil { order.append(reason) }

@@ -110,7 +110,9 @@ package struct RecoveryFacts: Equatable, Sendable {
   package var problem: DatastoreCondition.Problem?
 
   package init(name: String, path: String) {
-    (self.name, self.path, movedPath) = (name, path, path + ".old")
+    self.name = name
+    self.path = path
+    movedPath = path + ".old"
     moveNode = "mv -T \(path) \(movedPath)"
     moveObjects = "mv -T \(path)/log/datastore \(path)/datastore.old"
   }

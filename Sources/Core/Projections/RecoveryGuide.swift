@@ -20,8 +20,11 @@ package struct RecoveryGuide: Codable, Equatable, Sendable {
     _ found: String, lost: [String] = [], type command: String?, on place: String? = nil,
     _ note: String? = nil
   ) {
-    (self.found, self.lost, self.command) = (found, lost, command)
-    (self.place, self.note) = (place, note)
+    self.found = found
+    self.lost = lost
+    self.command = command
+    self.place = place
+    self.note = note
   }
 
   /// Decides what to do.

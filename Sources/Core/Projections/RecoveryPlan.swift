@@ -11,7 +11,10 @@ package struct Holdings: Codable, Equatable, Sendable {
     package var term: UInt64
     package var index: UInt64
 
-    package init(term: UInt64, index: UInt64) { (self.term, self.index) = (term, index) }
+    package init(term: UInt64, index: UInt64) {
+      self.term = term
+      self.index = index
+    }
 
     package static func < (a: Self, b: Self) -> Bool { (a.term, a.index) < (b.term, b.index) }
   }
@@ -24,7 +27,9 @@ package struct Holdings: Codable, Equatable, Sendable {
     package var text: String
 
     package init(index: UInt64, hash: String, text: String) {
-      (self.index, self.hash, self.text) = (index, hash, text)
+      self.index = index
+      self.hash = hash
+      self.text = text
     }
   }
 
@@ -88,7 +93,9 @@ package struct RecoveryPlan: Equatable, Sendable {
     guard let member = tail.controlPlane.first(where: { $0.id == node }),
       case .holds(let holdings)? = responses[node]
     else { return nil }
-    (cluster, own, self.responses) = (tail, Survivor(member: member, holdings: holdings), responses)
+    cluster = tail
+    own = Survivor(member: member, holdings: holdings)
+    self.responses = responses
     hasMajority = [applied.voters, applied.outgoingVoters].allSatisfy { voters in
       voters.isEmpty || voters.count { responses[$0]?.holdings?.log != nil } > voters.count / 2
     }
@@ -223,7 +230,8 @@ package struct RecoveryPlan: Equatable, Sendable {
   /// What a guide needs to know of the cluster.
   package var survey: RecoveryFacts.Survey {
     var survey = RecoveryFacts.Survey(finding)
-    (survey.losses, survey.datastore) = (losses, datastoreQuorum)
+    survey.losses = losses
+    survey.datastore = datastoreQuorum
     survey.hasLeader = own.holdings.hasLeader
     survey.silent = event.lost.map(cluster.name).sorted()
     survey.turnedAway = cluster.lostNodes.map(\.name)
@@ -273,7 +281,8 @@ package struct RecoveryPlan: Equatable, Sendable {
   package var losses: [String] {
     var losses: [String] = []
     for other in survivors where other.member.id != own.member.id {
-      let (name, events) = (other.member.name, other.holdings.events)
+      let name = other.member.name
+      let events = other.holdings.events
       if let first = events.first, events.count == Int(Holdings.eventLimit) {
         losses.append("events of \(name) before \(first.index), if they differ too")
       }

@@ -11,7 +11,9 @@ package struct RolloutView: Sendable {
 
   /// - Parameter health: nil for a replayed state.
   package init(_ rollout: Rollout, in cluster: Cluster, health: ObservedHealth?) {
-    (self.rollout, self.cluster, self.health) = (rollout, cluster, health)
+    self.rollout = rollout
+    self.cluster = cluster
+    self.health = health
   }
 
   /// Returns whether the observer hears from a member.

@@ -110,7 +110,8 @@ extension TrackedMember.Feedback {
     case .heartbeatResponse:
       self = .heartbeatAnswered
     case .appendResponse(let response) where response.rejected:
-      let (hint, term) = (response.hint, response.hintTerm)
+      let hint = response.hint
+      let term = response.hintTerm
       let refined = term == 0 ? hint : log.lastPossibleMatch(index: hint, term: term)
       self = .rejected(response.index, hint: refined)
     case .appendResponse(let response) where response.index <= log.lastIndex:

@@ -57,7 +57,8 @@ struct LeaderState: Sendable {
       barrier = index
     }
     // A proposal above the limit must pass at some time, so it passes when it is alone.
-    let (bytes, limit) = (entries.payloadBytes, options.maxUncommittedBytes)
+    let bytes = entries.payloadBytes
+    let limit = options.maxUncommittedBytes
     let fits = min(bytes, uncommittedBytes) == 0 || uncommittedBytes.addingSaturated(bytes) <= limit
     return fits ? nil : .tailFull(limit: limit)
   }

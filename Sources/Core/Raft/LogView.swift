@@ -74,7 +74,8 @@ struct LogView: Sendable {
   /// Appends a leader's new entries, and gives them their indexes and its term.
   mutating func append(_ entries: [Entry], term: Term) {
     for var entry in entries {
-      (entry.index, entry.term) = (lastIndex + 1, term)
+      entry.index = lastIndex + 1
+      entry.term = term
       tail.append(entry)
     }
     writes.record(added: entries.count)

@@ -28,9 +28,11 @@ extension Machine {
   mutating func open(_ tally: VoteTally, isTransfer: Bool = false) {
     let soughtTerm = term + (tally.isUnanimous ? Self.unanimousTermIncrement : 1)
     if tally.isPreVote {
-      (roleState, leader) = (.candidate(tally), nil)
+      roleState = .candidate(tally)
+      leader = nil
     } else {
-      (term, vote) = (soughtTerm, id)
+      term = soughtTerm
+      vote = id
       assume(.candidate(tally))
     }
     let request = Message.Vote(
@@ -76,7 +78,8 @@ extension Machine {
     if options.sendsCommitToCandidates, candidateLags || request.isUnanimous,
       let commitTerm = log.term(at: log.committed)
     {
-      (response.commit, response.commitTerm) = (log.committed, commitTerm)
+      response.commit = log.committed
+      response.commitTerm = commitTerm
     }
     outbox.post(.voteResponse(response), to: candidate, term: grants ? soughtTerm : term)
     guard grants else { return }

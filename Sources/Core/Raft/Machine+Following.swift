@@ -3,7 +3,10 @@
 extension Machine {
   /// Becomes a follower that knows no leader, and enters `newTerm` if that is higher.
   mutating func stepDown(into newTerm: Term = 0) {
-    if newTerm > term { (term, vote) = (newTerm, 0) }
+    if newTerm > term {
+      term = newTerm
+      vote = 0
+    }
     assume(.follower)
   }
 

@@ -18,7 +18,10 @@ package struct TrackedGroup: Sendable {
     self.configuration = configuration
     members = configuration.members.map { id in
       var member = TrackedMember(id: id, next: lastIndex + 1, isActive: id == leader)
-      if id == leader { (member.match, member.flow) = (lastIndex, .replicate(AppendWindow())) }
+      if id == leader {
+        member.match = lastIndex
+        member.flow = .replicate(AppendWindow())
+      }
       return member
     }
   }

@@ -50,9 +50,12 @@ struct TrackedMember: Sendable {
 
     case (.acknowledged(let index, _), .probe) where index >= match,
       (.acknowledged(let index, canContinue: true), .snapshot) where index > match:
-      (match, next, flow) = (index, index + 1, .replicate(AppendWindow()))
+      match = index
+      next = index + 1
+      flow = .replicate(AppendWindow())
     case (.acknowledged(let index, _), _) where index > match:
-      (match, next) = (index, max(next, index + 1))
+      match = index
+      next = max(next, index + 1)
       flow.withWindow { $0.acknowledge(through: index) }
 
     case (.rejected(let index, _), .replicate) where index > match:
@@ -133,7 +136,8 @@ struct TrackedMember: Sendable {
       }
     case .snapshot(let snapshot):
       announcedCommit = snapshot.index
-      (next, flow) = (snapshot.index + 1, .snapshot(snapshot.index))
+      next = snapshot.index + 1
+      flow = .snapshot(snapshot.index)
     case .heartbeat(let heartbeat):
       announcedCommit = heartbeat.commit
     default:

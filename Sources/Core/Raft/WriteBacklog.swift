@@ -44,7 +44,10 @@ struct WriteBacklog: Sendable {
 
   /// Returns the snapshot and the number of entries that the host must now write.
   mutating func take() -> (snapshot: Snapshot?, entryCount: Index) {
-    defer { (writing, owed) = (entryCount, 0) }
+    defer {
+      writing = entryCount
+      owed = 0
+    }
     guard case .owed(let snapshot) = origin else { return (nil, owed) }
     origin = .writing(snapshot)
     return (snapshot, owed)

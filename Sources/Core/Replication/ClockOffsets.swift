@@ -75,7 +75,8 @@ struct ClockOffsets: Sendable {
     var ahead = voters.compactMap { $0 == own ? 0 : offsets[$0]?.ahead }
     guard ahead.count > 1, ahead.count > voters.count / 2 else { return skew = nil }
     ahead.sort()
-    let (low, high) = (ahead[(ahead.count - 1) / 2], ahead[ahead.count / 2])
+    let low = ahead[(ahead.count - 1) / 2]
+    let high = ahead[ahead.count / 2]
     // Of two middle values, the one closer to this node's clock counts.
     let median = low.magnitude < high.magnitude ? low : high
     skew = -median

@@ -93,7 +93,8 @@ extension Replica {
         return message
       }
       // With an empty log the candidate is rejected.
-      (vote.lastIndex, vote.lastTerm) = (0, 0)
+      vote.lastIndex = 0
+      vote.lastTerm = 0
       var message = message
       message.body = .vote(vote)
       return message

@@ -99,7 +99,8 @@ package struct Replica: Sendable {
     self.log = log
     // Late answers to an earlier start's requests must match none of these numbers.
     requests.nextForward = options.raft.seed
-    let (node, name) = (options.node, options.name)
+    let node = options.node
+    let name = options.name
     raft = Machine(
       options: options.raft, configuration: cluster.configuration, hardState: hardState,
       applied: cluster.lastIndex, log: log,

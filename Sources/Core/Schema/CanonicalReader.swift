@@ -249,13 +249,18 @@ private struct CanonicalReader {
   /// parses.
   private mutating func ipv4() -> Host? {
     guard consume(0x0a), let stop = fieldEnd() else { return nil }
-    var (value, octet, digits, dots) = (UInt32(0), UInt32(0), 0, 0)
+    var value = UInt32(0)
+    var octet = UInt32(0)
+    var digits = 0
+    var dots = 0
     while position < stop {
       let byte = bytes[position]
       position += 1
       if byte == UInt8(ascii: "."), digits > 0, dots < 3 {
         value = value << 8 | octet
-        (octet, digits, dots) = (0, 0, dots + 1)
+        octet = 0
+        digits = 0
+        dots = dots + 1
       } else if (48...57).contains(byte), digits == 0 || octet > 0 {
         octet = octet * 10 + UInt32(byte - 48)
         digits += 1

@@ -235,7 +235,8 @@ extension PackedReader {
     let endpointIndex = try number()
     var nodes: [Member] = []
     for place in try records() { nodes.append(try record(place)) }
-    let (departed, tokens) = (try records(), try records())
+    let departed = try records()
+    let tokens = try records()
     try certificates(&nodes)
     let sessions = commands ? try self.sessions() : RecentCommands(isEnabled: false)
     return Cluster(

@@ -8,11 +8,23 @@ extension WireEnvelope.OneOf_Event {
   init(_ event: FailoverEvent) {
     switch event {
     case .down(let node, let since):
-      self = .nodeDown(.with { ($0.node, $0.since) = (node.rawValue, since.milliseconds) })
+      self = .nodeDown(
+        .with {
+          $0.node = node.rawValue
+          $0.since = since.milliseconds
+        })
     case .fenced(let node, let outage):
-      self = .nodeFenced(.with { ($0.node, $0.outage) = (node.rawValue, outage) })
+      self = .nodeFenced(
+        .with {
+          $0.node = node.rawValue
+          $0.outage = outage
+        })
     case .up(let node, let fence):
-      self = .nodeUp(.with { ($0.node, $0.fence) = (node.rawValue, fence) })
+      self = .nodeUp(
+        .with {
+          $0.node = node.rawValue
+          $0.fence = fence
+        })
     case .addressAssigned(let holder):
       self = .addressAssigned(
         .with {

@@ -148,14 +148,16 @@ extension Raft.Message.Append {
 
   /// Throws unless each entry follows the one before.
   private func checkSequence() throws(MalformedData) {
-    var (index, term) = (previousIndex, previousTerm)
+    var index = previousIndex
+    var term = previousTerm
     for entry in entries {
       guard entry.index == index + 1, entry.term >= term else {
         throw .invalid(
           "Append.entries",
           why: "go from (\(index), term \(term)) to (\(entry.index), term \(entry.term))")
       }
-      (index, term) = (entry.index, entry.term)
+      index = entry.index
+      term = entry.term
     }
   }
 }

@@ -33,7 +33,8 @@ struct PackedWriter {
   /// Writes seven bits per byte, the lowest first.
   mutating func put(_ value: UInt64) {
     reserve(10)
-    var (rest, end) = (value, count)
+    var rest = value
+    var end = count
     var span = buffer.mutableSpan
     while rest >= 0x80 {
       span[end] = UInt8(truncatingIfNeeded: rest) | 0x80

@@ -63,7 +63,9 @@ extension PackedReader {
   }
 
   mutating func departed() throws(MalformedData) -> DepartedNode {
-    let (key, node, name) = (try digest(), NodeID(try fixed()), try text())
+    let key = try digest()
+    let node = NodeID(try fixed())
+    let name = try text()
     let how: DepartedNode.How
     switch try number() {
     case 0: how = .left
@@ -94,7 +96,8 @@ extension PackedReader {
     return roles
   }
 
-  private static let (controlPlane, worker): ([NodeRole], [NodeRole]) = ([.controlPlane], [.worker])
+  private static let controlPlane: [NodeRole] = [.controlPlane]
+  private static let worker: [NodeRole] = [.worker]
 
   mutating func token() throws(MalformedData) -> Token {
     let raw = try fixed()
@@ -106,7 +109,9 @@ extension PackedReader {
     }
     guard let uses = UInt32(exactly: try number()) else { throw invalid("has too many uses") }
     let expires = try flag() ? try time() : nil
-    let (index, time, actor) = (try number(), try time(), try text())
+    let index = try number()
+    let time = try time()
+    let actor = try text()
     var redemptions: SharedArray<Token.Redemption> = []
     for _ in 0..<(try count()) {
       redemptions.append(

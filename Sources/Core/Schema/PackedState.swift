@@ -81,7 +81,8 @@ package enum StoredState {
     out.put(Kind.difference)
     out.put(base.state.index)
     // The inserted bytes and the copied range after them that are not written yet.
-    var (inserted, copied) = (0..<0, 0..<0)
+    var inserted = 0..<0
+    var copied = 0..<0
     func put() {
       out.put(inserted.count)
       out.put(raw: state.bytes[inserted])
@@ -108,7 +109,8 @@ package enum StoredState {
           inserted = inserted.lowerBound..<record.endIndex
         } else {
           put()
-          (inserted, copied) = (record.indices, 0..<0)
+          inserted = record.indices
+          copied = 0..<0
         }
         expected += 1
       }
@@ -181,7 +183,8 @@ package enum StoredState {
     guard end > 0 else { throw .invalid("Checkpoint", why: "is cut short") }
     var tail = PackedReader(stored, end..<stored.count, "Checkpoint")
     var input = PackedReader(stored, 0..<end, "Checkpoint")
-    let (kind, sum) = (try input.number(), try tail.fixed())
+    let kind = try input.number()
+    let sum = try tail.fixed()
     switch kind {
     case Kind.whole, Kind.newest:
       return StoredContent(kind: kind, bytes: stored, place: input.rest, sum: sum)
@@ -210,7 +213,8 @@ extension PackedReader {
     bytes.reserveCapacity(base.count + rest.count)
     while !isAtEnd {
       bytes += try raw(try count())
-      let (from, count) = (try number(), try number())
+      let from = try number()
+      let count = try number()
       guard from <= UInt64(base.count), count <= UInt64(base.count) - from, count > 0 || from == 0
       else { throw invalid("copies bytes that its base does not have") }
       let start = base.startIndex + Int(from)

@@ -83,7 +83,9 @@ extension RolloutPlan {
     components = try wire.components.map { name throws(MalformedData) in
       try named(name, "RolloutBegun.components")
     }
-    (changes, folder, isForced) = ([Setting](wire.changes), wire.folder, wire.forced)
+    changes = [Setting](wire.changes)
+    folder = wire.folder
+    isForced = wire.forced
   }
 }
 
@@ -135,11 +137,13 @@ extension SetupEvent {
   }
 
   func checkLimits() throws(MalformedData) {
-    var (settings, texts): ([Setting], [String]) = ([], [])
+    var settings: [Setting] = []
+    var texts: [String] = []
     switch self {
     case .settingsRecorded(let list), .flagsReported(_, let list): settings = list
     case .rolloutBegun(let plan):
-      (settings, texts) = (plan.changes, [plan.folder] + plan.components.map(\.rawValue))
+      settings = plan.changes
+      texts = [plan.folder] + plan.components.map(\.rawValue)
     case .rolloutAdvanced(let position): texts = [position.problem]
     case .userAdded(let user): texts = [user.name] + user.namespaces
     case .userRevoked(let name): texts = [name]
@@ -214,7 +218,8 @@ extension PackedReader {
         Ancestor(ClusterID(try number()), upTo: try number(), at: try time(), goesOn: try flag()))
     }
     for _ in 0..<(try count()) {
-      let (index, size) = (try number(), try count())
+      let index = try number()
+      let size = try count()
       switch try SetupEvent(bare: try WireEnvelope(parsing: Array(try raw(size)))) {
       case .settingsRecorded(let list):
         for one in list { setup.settings[one.key] = one.value.map { .init($0, at: index) } }

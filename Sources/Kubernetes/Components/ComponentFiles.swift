@@ -224,7 +224,8 @@ extension CertificateList {
     let others = KubernetesFiles(directory).certificateEnds
     let own = directory.componentCertificates.map { kind, key in
       var row = Row(name: kind.rawValue, expires: text(key.end))
-      (row.subject, row.names) = (key.subject, key.names)
+      row.subject = key.subject
+      row.names = key.names
       row.renews = kind.renewal(end: key.end, authorityEnd: others.first?.end ?? .max, on: node)
         .map(text)
       return row

@@ -85,7 +85,8 @@ struct ComponentPlan: Sendable {
   /// Without NodeRestriction, any kubelet could take over the cluster. So one more plugin does not
   /// replace it; only `--disable-admission-plugins` ends it.
   private mutating func keepRestrictions() {
-    let (name, plugin) = ("enable-admission-plugins", "NodeRestriction")
+    let name = "enable-admission-plugins"
+    let plugin = "NodeRestriction"
     var plugins = [plugin] + flags.list(name).filter { $0 != plugin }
     if flags.list("disable-admission-plugins").contains(plugin) { plugins.removeFirst() }
     if Set(plugins) != Set(flags.list(name)) {

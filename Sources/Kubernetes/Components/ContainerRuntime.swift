@@ -69,7 +69,8 @@ enum OwnRuntime {
 
   /// Returns the configuration, in the version that containerd 1 and 2 both read.
   static func configuration(programs: String, _ directory: DataDirectory) -> String {
-    let (cri, plugins) = (#"plugins."io.containerd.grpc.v1.cri""#, NetworkPlugins())
+    let cri = #"plugins."io.containerd.grpc.v1.cri""#
+    let plugins = NetworkPlugins()
     return """
       version = 2
       root = \(quoted(directory.containers))

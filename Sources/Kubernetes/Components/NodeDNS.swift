@@ -27,7 +27,9 @@ enum NodeDNS {
     let access =
       plan.machine.podAddress == nil
       ? "acl {\n    allow net \(clients) \(plan.node.address)\n    block\n  }" : ""
-    var (blocks, depth, hasRoot) = ("", 0, false)
+    var blocks = ""
+    var depth = 0
+    var hasRoot = false
     for line in zones.trimmingPrefix("\u{feff}").split(whereSeparator: \.isNewline) {
       let code = line.prefix { $0 != "#" }.filter { !$0.isWhitespace }
       // Otherwise a block would listen elsewhere, and never be asked.

@@ -142,7 +142,8 @@ package enum PodRemoval {
       return chain.hasPrefix("KUBE-") || targets.contains(chain)
         || chain.hasPrefix("CNI-HOSTPORT-") && own.count == ports.count
     }
-    var (text, chains) = ("", [Substring]())
+    var text = ""
+    var chains = [Substring]()
     for line in lines {
       let words = line.split(separator: " ")
       if line.hasPrefix("*") {

@@ -6,7 +6,8 @@ struct ResolverFile: Equatable, Sendable {
   let searchDomains: [String]
 
   init(_ text: String) {
-    var (lines, domains): ([String], [String]) = ([], [])
+    var lines: [String] = []
+    var domains: [String] = []
     for line in text.split(whereSeparator: \.isNewline) {
       let words = line.split(whereSeparator: \.isWhitespace)
       if words.first == "search" {

@@ -118,7 +118,8 @@ package struct ProgramStore: Sendable {
   ) async throws {
     let lock = try lock()
     defer { close(lock) }
-    let (folder, others) = (folder(of: set), try listed)
+    let folder = folder(of: set)
+    let others = try listed
     try writeList(of: set)
     let wanted = try missing(of: set, among: names)
     let failedReaders = Shared(0)

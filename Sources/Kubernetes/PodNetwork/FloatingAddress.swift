@@ -12,7 +12,10 @@ package struct FloatingAddress: Hashable, Sendable {
   package let host: Host
   private let link: String
 
-  package init(_ host: Host, on link: String) { (self.host, self.link) = (host, link) }
+  package init(_ host: Host, on link: String) {
+    self.host = host
+    self.link = link
+  }
 
   var bytes: [UInt8] {
     switch host {
@@ -30,7 +33,8 @@ package struct FloatingAddress: Hashable, Sendable {
   /// - Parameter lifetime: returns the seconds from now; nil to do nothing.
   /// - Returns: whether the machine has it now.
   package func hold(for lifetime: () -> Int?) throws -> Bool {
-    let (new, createOrReplace): (UInt16, UInt16) = (20, 0x500)
+    let new: UInt16 = 20
+    let createOrReplace: UInt16 = 0x500
     let isSet = try request(new, flags: createOrReplace) {
       // It is never preferred, so no connection begins from it. The label keeps muster from taking
       // it for one of the node's own.

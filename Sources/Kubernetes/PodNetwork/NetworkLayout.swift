@@ -34,7 +34,9 @@ enum NetworkEntry: Hashable, Sendable {
 
 /// Lines for `nft -f`, `bridge -batch` and `ip -batch`, to be run in this order.
 struct NetworkCommands: Equatable, Sendable {
-  var (nft, bridge, ip): ([String], [String], [String]) = ([], [], [])
+  var nft: [String] = []
+  var bridge: [String] = []
+  var ip: [String] = []
 
   private let mtu: Int?
 
@@ -53,7 +55,8 @@ struct NetworkCommands: Equatable, Sendable {
   }
 
   private mutating func append(_ entry: NetworkEntry, isAdded: Bool) {
-    let (verb, tunnel) = (isAdded ? "replace" : "del", NetworkLayout.device)
+    let verb = isAdded ? "replace" : "del"
+    let tunnel = NetworkLayout.device
     let owner = "proto \(NetworkLayout.routeProtocol)"
     switch entry {
     case .member(let host):
@@ -94,8 +97,11 @@ package struct NetworkLayout: Equatable, Sendable {
     guard let number = own.number, let host = own.host, let link = AddressRange(own.address) else {
       return nil
     }
-    (self.ranges, self.number, self.host) = (ranges, number, host)
-    (self.link, self.alwaysTunnels) = (link, alwaysTunnels)
+    self.ranges = ranges
+    self.number = number
+    self.host = host
+    self.link = link
+    self.alwaysTunnels = alwaysTunnels
   }
 
   /// The node's addresses among the pods, one of each family.
@@ -142,7 +148,8 @@ package struct NetworkLayout: Equatable, Sendable {
 
   /// The rules of each chain in muster's table of nftables, with the chain's head.
   var chains: [(name: String, head: String, rules: [String])] {
-    let (outer, tunnel) = (host.isIPv6 ? "ip6" : "ip", "udp dport \(Self.port)")
+    let outer = host.isIPv6 ? "ip6" : "ip"
+    let tunnel = "udp dport \(Self.port)"
     let masquerade = zip(ranges.whole, ranges[number]).flatMap { all, own in
       let (ip, multicast) = all.isIPv6 ? ("ip6", "ff00::/8") : ("ip", "224.0.0.0/4")
       return [

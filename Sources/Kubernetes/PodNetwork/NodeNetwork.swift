@@ -19,7 +19,9 @@ package struct NetworkWish: Equatable, Sendable {
   package var mtu: Int?
 
   package init(_ ranges: PodRanges, alwaysTunnels: Bool, plugins: NetworkPlugins) {
-    (self.ranges, self.alwaysTunnels, self.plugins) = (ranges, alwaysTunnels, plugins)
+    self.ranges = ranges
+    self.alwaysTunnels = alwaysTunnels
+    self.plugins = plugins
   }
 }
 
@@ -59,7 +61,9 @@ package struct NodeNetwork: Sendable {
   package init(_ wish: NetworkWish, of node: NodeID, in cluster: String, _ directory: DataDirectory)
     throws
   {
-    (self.directory, self.wish, self.node) = (directory, wish, node)
+    self.directory = directory
+    self.wish = wish
+    self.node = node
     saved = try Self.record(in: directory)
     let known = saved?.cluster == cluster ? saved : nil
     record = Record(
@@ -106,7 +110,8 @@ package struct NodeNetwork: Sendable {
     var counts: [NetworkEntry: Int] = [:]
     for entry in replaced.flatMap(layout.entries) { counts[entry, default: 0] -= 1 }
     for entry in change.ranges.values.flatMap(layout.entries) { counts[entry, default: 0] += 1 }
-    var (added, removed): (Set<NetworkEntry>, Set<NetworkEntry>) = ([], [])
+    var added: Set<NetworkEntry> = []
+    var removed: Set<NetworkEntry> = []
     for (entry, step) in counts where step != 0 {
       let count = entries[entry, default: 0] + step
       if entries[entry] == nil { added.insert(entry) } else if count == 0 { removed.insert(entry) }

@@ -14,9 +14,13 @@ enum TunnelSource {
 
   /// Returns nil if the device with that index has no fixed address.
   static func read(ofLink index: UInt32) throws -> Host? {
-    let (linkInfo, data, local, local6) = (18, 2, 4, 17)
+    let linkInfo = 18
+    let data = 2
+    let local = 4
+    let local6 = 17
     let options = attribute(data, in: attribute(linkInfo, in: try attributes(ofLink: index)))
-    let (short, long) = (attribute(local, in: options), attribute(local6, in: options))
+    let short = attribute(local, in: options)
+    let long = attribute(local6, in: options)
     if short.count == 4 { return .ipv4(UInt32(number(short))) }
     guard long.count == 16 else { return nil }
     return .ipv6(high: number(long.prefix(8)), low: number(long.suffix(8)))
@@ -28,7 +32,9 @@ enum TunnelSource {
     guard descriptor >= 0 else { throw failure() }
     defer { close(descriptor) }
     // Both processors that muster runs on are little-endian.
-    let (getLink, isRequest, newLink): (UInt32, UInt32, UInt8) = (18, 1 << 16, 16)
+    let getLink: UInt32 = 18
+    let isRequest: UInt32 = 1 << 16
+    let newLink: UInt8 = 16
     let request: [UInt32] = [UInt32(headerLength), getLink | isRequest, 0, 0, 0, index, 0, 0]
     guard send(descriptor, request, headerLength, 0) == headerLength else { throw failure() }
     var answer = [UInt8](repeating: 0, count: 32 << 10)

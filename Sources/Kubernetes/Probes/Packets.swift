@@ -28,7 +28,8 @@ package struct DNSQuestion: Sendable {
   /// Returns whether a datagram says that the name does not exist, or has no such record.
   func isDenied(by answer: [UInt8]) -> Bool {
     guard answer.count >= 12, answer.starts(with: id) else { return false }
-    let (code, noSuchName) = (answer[3] & 0x0f, UInt8(3))
+    let code = answer[3] & 0x0f
+    let noSuchName = UInt8(3)
     return code == noSuchName || code == 0 && !isAnswered(by: answer)
   }
 }

@@ -16,7 +16,8 @@ package struct CertifiedKey: Sendable {
       let key = try? Certificate.PrivateKey(pemDocument: blocks[blocks.count - 1]),
       key.publicKey == certificate.publicKey
     else { return nil }
-    (self.pem, self.certificate) = (pem, certificate)
+    self.pem = pem
+    self.certificate = certificate
   }
 
   /// For example `CN=kube-apiserver`.

@@ -36,7 +36,8 @@ extension NodeIdentity {
     guard let document = try? PEMDocument(pemString: text) else {
       throw IdentityError.damaged(path: path, reason: "it is not PEM")
     }
-    let (type, der) = (document.discriminator, document.derBytes)
+    let type = document.discriminator
+    let der = document.derBytes
     guard type == "CERTIFICATE" else {
       throw IdentityError.damaged(path: path, reason: "it holds a \(type), not a CERTIFICATE")
     }

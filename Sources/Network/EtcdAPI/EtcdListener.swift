@@ -50,7 +50,10 @@ private final class CallRefuser: ChannelInboundHandler {
   private let status: GRPCStatus
   private let page: EtcdPage
 
-  init(_ status: GRPCStatus, _ page: EtcdPage) { (self.status, self.page) = (status, page) }
+  init(_ status: GRPCStatus, _ page: EtcdPage) {
+    self.status = status
+    self.page = page
+  }
 
   func channelRead(context: ChannelHandlerContext, data: NIOAny) {
     let frame = unwrapInboundIn(data)

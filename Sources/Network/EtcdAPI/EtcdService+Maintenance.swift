@@ -56,7 +56,8 @@ extension EtcdService {
 
   /// The only alarm is NOSPACE. It is not stored: it tells whether the store is full right now.
   private func addAlarms(_ message: ArraySlice<UInt8>, to writer: inout ProtobufWriter) throws {
-    let (get, deactivate): (Int64, Int64) = (0, 2)
+    let get: Int64 = 0
+    let deactivate: Int64 = 2
     let action = try StoreRequest.numbers(message).0
     guard action == get || action == deactivate else {
       throw Self.unimplemented("raising an alarm: it has NOSPACE exactly while it is full")

@@ -59,11 +59,13 @@ struct CallCounts {
 
   /// Adds all counters. Those at zero are needed too: Prometheus sees no rise in a first value.
   func add(to page: inout MetricsPage) {
-    var (started, handled): ([(MetricsPage.Labels, Int)], [(MetricsPage.Labels, Int)]) = ([], [])
+    var started: [(MetricsPage.Labels, Int)] = []
+    var handled: [(MetricsPage.Labels, Int)] = []
     for name in Self.names {
       guard let counts = methods["/etcdserverpb." + name] else { continue }
       let parts = name.split(separator: "/")
-      let (service, method) = ("etcdserverpb.\(parts[0])", String(parts[1]))
+      let service = "etcdserverpb.\(parts[0])"
+      let method = String(parts[1])
       let type = Self.streams.contains(name) ? "bidi_stream" : "unary"
       started.append(
         (["grpc_method": method, "grpc_service": service, "grpc_type": type], counts.started))
@@ -81,7 +83,9 @@ struct CallCounts {
 
 extension EtcdService {
   var metrics: String {
-    let (status, header, measured) = (backend.status, backend.header, backend.measurements)
+    let status = backend.status
+    let header = backend.header
+    let measured = backend.measurements
     var page = MetricsPage()
     page.add(
       "etcd_server_has_leader", .gauge, "Whether a leader is known.", status.leader == 0 ? 0 : 1)

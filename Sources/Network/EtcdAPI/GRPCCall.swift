@@ -150,7 +150,9 @@ final class GRPCCall {
     guard connection != nil else { return }
     connection = nil
     let end = onEnd
-    (onMessage, onEnd, onDrained) = (nil, nil, nil)
+    onMessage = nil
+    onEnd = nil
+    onDrained = nil
     end?()
   }
 }

@@ -48,7 +48,8 @@ package final class GRPCClient: Sendable {
 
   private static func prepare(_ channel: any Channel, for server: Server) throws {
     let pipeline = channel.pipeline.syncOperations
-    var (authority, isEncrypted) = ("localhost", false)
+    var authority = "localhost"
+    var isEncrypted = false
     if case .address(let host, let port, let tls) = server {
       authority = host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
       if let tls {

@@ -238,7 +238,8 @@ extension NIOHTTP2Handler {
   /// grpc-go sends a ping whenever data arrives, and a busy client may cancel thousands of calls at
   /// once. A limit would protect nothing, because every client may delete all objects.
   static func grpc(_ mode: ParserMode, _ connection: ConnectionConfiguration) -> NIOHTTP2Handler {
-    var (connection, stream) = (connection, StreamConfiguration())
+    var connection = connection
+    var stream = StreamConfiguration()
     // The limits have no switch, and reserve memory for their count. So they count for no time.
     connection.controlFrameRateLimit.windowLength = .nanoseconds(-1)
     stream.streamResetFrameRateLimit.windowLength = .nanoseconds(-1)

@@ -166,7 +166,8 @@ final class Reads {
     guard running.count < Self.maxRunning else {
       return waiting.append { [self] in withSnapshot(for: call, work, then: then) }
     }
-    let (id, end) = (ObjectIdentifier(call), CallEnd())
+    let id = ObjectIdentifier(call)
+    let end = CallEnd()
     running[id] = (call, nil)
     call.onEnd = { [self] in
       end.hasCome.store(true, ordering: .relaxed)
@@ -176,7 +177,8 @@ final class Reads {
       }
     }
     do {
-      let (store, header) = (try backend.withStore { try $0.snapshot() }, backend.header)
+      let store = try backend.withStore { try $0.snapshot() }
+      let header = backend.header
       run(for: call, { try work(store, header, end) }, then: then)
     } catch {
       service.fail(call, error)

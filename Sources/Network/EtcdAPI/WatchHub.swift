@@ -221,7 +221,9 @@ final class WatchHub {
   ) -> (events: [Watcher.ID: [[UInt8]]], through: Revision) {
     let (index, maxRecords) = isLive ? (live, Int.max) : (behind, Self.step.records)
     var events: [Watcher.ID: [[UInt8]]] = [:]
-    var (through, records, bytes) = (first - 1, 0, 0)
+    var through = first - 1
+    var records = 0
+    var bytes = 0
     var deleted: [Watcher.ID: (revision: Revision, bytes: Int)] = [:]
     do {
       try backend.withStore { store in

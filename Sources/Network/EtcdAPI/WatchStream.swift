@@ -123,7 +123,8 @@ private struct WatchRequest {
   }
 
   init(message: ArraySlice<UInt8>) throws(MalformedMessage) {
-    var (key, end): (Key, Key) = ([], [])
+    var key: Key = []
+    var end: Key = []
     var reader = ProtobufReader(message)
     while let field = try reader.next() {
       switch field.number {

@@ -55,7 +55,8 @@ struct BackendTable {
   ///   - prefersChecked: whether a server that has passed a check goes before one that has had
   ///     none. An unready server greets clients too, and may take seconds to fail its first check.
   init(seed: UInt64, prefersChecked: Bool = false) {
-    (random, self.prefersChecked) = (seed, prefersChecked)
+    random = seed
+    self.prefersChecked = prefersChecked
   }
 
   subscript(id: ID) -> Backend? { backends.first { $0.id == id } }

@@ -26,12 +26,16 @@ final class HealthCheckHandler: ChannelInboundHandler {
   private static let limit = 16 << 10
 
   init(_ promise: EventLoopPromise<HealthCheckResponse>, request: String?, isKept: Bool) {
-    (self.promise, self.request, self.isKept) = (promise, request, isKept)
+    self.promise = promise
+    self.request = request
+    self.isKept = isKept
   }
 
   /// Begins another check on the same connection.
   func repeatCheck(_ promise: EventLoopPromise<HealthCheckResponse>, on channel: any Channel) {
-    (self.promise, received, isReused) = (promise, [], true)
+    self.promise = promise
+    received = []
+    isReused = true
     channel.writeAndFlush(ByteBuffer(string: request ?? "")).cascadeFailure(to: promise)
   }
 

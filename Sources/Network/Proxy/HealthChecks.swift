@@ -28,7 +28,8 @@ final class HealthChecks: Sendable {
   let follower = Mutex<AsyncStream<[ProxyOutage]>.Continuation?>(nil)
 
   init(_ shared: ProxyShared, probe: HealthProbe, seed: UInt64) {
-    (self.shared, self.probe) = (shared, probe)
+    self.shared = shared
+    self.probe = probe
     state = Mutex(State(jitter: seed))
     executor = LoopExecutor(shared.clock)
     phase = seed >> 1
@@ -108,7 +109,9 @@ final class HealthChecks: Sendable {
 
   /// Returns the time until the server's next check.
   private func runCheck(at checked: BackendTable.Backend) async -> TimeAmount {
-    let (id, began, interval) = (checked.id, shared.now, shared.options.checkInterval)
+    let id = checked.id
+    let began = shared.now
+    let interval = shared.options.checkInterval
     var failure: HealthProbe.CheckFailure?
     do { try await probe.check(checked) } catch { failure = error }
     // A cancelled check says nothing about the server.
@@ -148,7 +151,8 @@ final class HealthChecks: Sendable {
   /// Moves clients off the servers that fail while another one serves. Repeats itself while an
   /// outage is new; later, each failed check is reason enough.
   private func review() {
-    let (now, delay) = (shared.now, UInt64(shared.options.failoverDelay.nanoseconds))
+    let now = shared.now
+    let delay = UInt64(shared.options.failoverDelay.nanoseconds)
     let (replaceable, abandoned, hasNewOutage) = shared.table.withLock { table in
       (
         table.replaceable(at: now, settling: 600_000_000),

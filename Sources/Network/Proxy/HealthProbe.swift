@@ -40,7 +40,9 @@ final class HealthProbe: Sendable {
     _ shared: ProxyShared, group: any EventLoopGroup, credentials: ClientCredentials?,
     renew: (@Sendable () -> ClientCredentials?)?
   ) {
-    (self.shared, self.group, self.renew) = (shared, group, renew)
+    self.shared = shared
+    self.group = group
+    self.renew = renew
     anonymous = Self.context(ClientCredentials())
     state = Mutex(
       State(authenticated: credentials.flatMap(Self.context), token: credentials?.token))
@@ -117,7 +119,9 @@ final class HealthProbe: Sendable {
     }
     let context = Self.context(credentials)
     state.withLock {
-      ($0.authenticated, $0.token, $0.anonymousOnly) = (context, credentials.token, [])
+      $0.authenticated = context
+      $0.token = credentials.token
+      $0.anonymousOnly = []
     }
     return true
   }
@@ -183,7 +187,8 @@ final class HealthProbe: Sendable {
     let kind = shared.options.check
     let loop = group.next()
     let promise = loop.makePromise(of: HealthCheckResponse.self)
-    let (timeout, isKept) = (shared.options.checkTimeout, shared.options.keepsCheckConnections)
+    let timeout = shared.options.checkTimeout
+    let isKept = shared.options.keepsCheckConnections
     let host = backend.name.description
     let (context, token) = state.withLock { state in
       state.anonymousOnly.contains(backend.id)

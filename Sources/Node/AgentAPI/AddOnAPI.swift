@@ -50,7 +50,8 @@ extension RangeTable: Codable {
 
   package init(from decoder: any Decoder) throws {
     let wire = try Wire(from: decoder)
-    (version, isWhole) = (wire.version, wire.isWhole)
+    version = wire.version
+    isWhole = wire.isWhole
     for (number, row) in wire.ranges {
       ranges[number] = NodeID(row.node).map {
         NodeRange(node: $0, number: number, address: row.address)
@@ -74,7 +75,10 @@ package struct ProgramRequest: Codable, Sendable {
   package var offset: Int64
 
   package init(token: String?, set: String, name: String, offset: Int64) {
-    (self.token, self.set, self.name, self.offset) = (token, set, name, offset)
+    self.token = token
+    self.set = set
+    self.name = name
+    self.offset = offset
   }
 }
 

@@ -26,7 +26,10 @@ package struct ComponentsAnswer: Codable, Sendable {
     /// The end of its output when the problem arose.
     package var lastLines: [String] = []
 
-    package init(name: String, state: State) { (self.name, self.state) = (name, state) }
+    package init(name: String, state: State) {
+      self.name = name
+      self.state = state
+    }
   }
 
   /// What the probes of this node have found.
@@ -143,7 +146,10 @@ package struct CertificateList: Codable, Sendable {
     /// From when on muster replaces it, RFC 3339; nil if it does not.
     package var renews: String?
 
-    package init(name: String, expires: String) { (self.name, self.expires) = (name, expires) }
+    package init(name: String, expires: String) {
+      self.name = name
+      self.expires = expires
+    }
   }
   package var schemaVersion: Int = 1
   package var certificates: [Row]

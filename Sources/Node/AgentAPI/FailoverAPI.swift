@@ -5,7 +5,10 @@ package struct FenceRequest: Codable, Sendable {
   package var target: String
   package var reason: String
 
-  package init(target: String, reason: String) { (self.target, self.reason) = (target, reason) }
+  package init(target: String, reason: String) {
+    self.target = target
+    self.reason = reason
+  }
 }
 
 /// The leader has a node renew its floating addresses.
@@ -15,7 +18,10 @@ package struct RenewalRequest: Codable, Sendable {
   /// The indexes of grants that their holders have given up.
   package var ended: [UInt64]
 
-  package init(leader: String, ended: [UInt64]) { (self.leader, self.ended) = (leader, ended) }
+  package init(leader: String, ended: [UInt64]) {
+    self.leader = leader
+    self.ended = ended
+  }
 }
 
 /// A holder's answer.
@@ -40,7 +46,9 @@ package struct GrantList: Codable, Sendable {
     package var after: UInt64
 
     package init(address: String, index: UInt64, after: UInt64) {
-      (self.address, self.index, self.after) = (address, index, after)
+      self.address = address
+      self.index = index
+      self.after = after
     }
   }
   package var grants: [Grant]

@@ -20,12 +20,16 @@ package struct RecoveryAnswer: Codable, Sendable {
 
   /// Creates the answer for a node that has no plan.
   package init(obstacle: String, guide: RecoveryGuide) {
-    (self.obstacle, self.guide) = (obstacle, guide)
+    self.obstacle = obstacle
+    self.guide = guide
   }
 
   package init(_ plan: RecoveryPlan) {
-    (nodes, losses, text) = (plan.rows, plan.losses, plan.text)
-    (obstacle, avoidableLoss) = (plan.obstacle, plan.avoidableLoss)
+    nodes = plan.rows
+    losses = plan.losses
+    text = plan.text
+    obstacle = plan.obstacle
+    avoidableLoss = plan.avoidableLoss
   }
 
   /// Throws the refusal, if there is one.
@@ -43,7 +47,9 @@ package struct LocalRecovery: Codable, Sendable {
   package var reason: String
 
   package init(nodes: [RecoveryPlan.Row], acceptsLoss: Bool, reason: String) {
-    (self.nodes, self.acceptsLoss, self.reason) = (nodes, acceptsLoss, reason)
+    self.nodes = nodes
+    self.acceptsLoss = acceptsLoss
+    self.reason = reason
   }
 }
 
@@ -54,7 +60,8 @@ package struct LocalRejoin: Codable, Sendable {
   package var timeoutSeconds: Double
 
   package init(force: Bool, timeoutSeconds: Double) {
-    (self.force, self.timeoutSeconds) = (force, timeoutSeconds)
+    self.force = force
+    self.timeoutSeconds = timeoutSeconds
   }
 }
 
@@ -67,7 +74,9 @@ package struct LocalRotation: Codable, Sendable {
   package var reason: String
 
   package init(finish: Bool, force: Bool, reason: String) {
-    (self.finish, self.force, self.reason) = (finish, force, reason)
+    self.finish = finish
+    self.force = force
+    self.reason = reason
   }
 }
 
@@ -78,7 +87,8 @@ package struct AuthorityAnswer: Codable, Sendable {
   package var key: String?
 
   package init(certificate: String, key: String?) {
-    (self.certificate, self.key) = (certificate, key)
+    self.certificate = certificate
+    self.key = key
   }
 }
 

@@ -35,7 +35,8 @@ package struct NodeSettings: Codable, Equatable, Sendable {
 
   package init(of member: Member, in cluster: Cluster) {
     let setup = cluster.setup
-    (version, isRecorded) = ([cluster.incarnation, setup.index], setup.since != nil)
+    version = [cluster.incarnation, setup.index]
+    isRecorded = setup.since != nil
     programs = setup.programs?.description
     trashGivesWay = setup[\.trashGivesWay]
     versions = Pin.allCases.reduce(into: [String: String]()) {
@@ -63,7 +64,10 @@ package struct StepRequest: Codable, Equatable, Sendable {
   package var index: UInt64
   package var isDrained: Bool
 
-  package init(index: UInt64, isDrained: Bool) { (self.index, self.isDrained) = (index, isDrained) }
+  package init(index: UInt64, isDrained: Bool) {
+    self.index = index
+    self.isDrained = isDrained
+  }
 }
 
 /// How far a node is with its turn.
@@ -90,7 +94,8 @@ package struct RolloutRequest: Codable, Sendable {
   package var reason: String
 
   package init(_ action: Action, reason: String = "") {
-    (self.action, self.reason) = (action, reason)
+    self.action = action
+    self.reason = reason
   }
 }
 
@@ -104,7 +109,10 @@ package struct UserRequest: Codable, Sendable {
   package var namespaces: [String]?
 
   package init(name: String, role: KubernetesUser.Role, seconds: Int64, reason: String) {
-    (self.name, self.role, self.seconds, self.reason) = (name, role, seconds, reason)
+    self.name = name
+    self.role = role
+    self.seconds = seconds
+    self.reason = reason
   }
 }
 
@@ -127,7 +135,10 @@ package struct FlagList: Codable, Sendable {
     /// `muster`, `setting KEY` or `args/COMPONENT`.
     package var origin: String
 
-    package init(flag: String, origin: String) { (self.flag, self.origin) = (flag, origin) }
+    package init(flag: String, origin: String) {
+      self.flag = flag
+      self.origin = origin
+    }
   }
 
   package var schemaVersion: Int = 1

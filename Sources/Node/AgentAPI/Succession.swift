@@ -36,7 +36,8 @@ package struct Succession: Codable, Sendable {
     signedBy identity: NodeIdentity?
   ) throws {
     machines = members.map(FormerMember.init)
-    var (indexes, step): ([UInt64], UInt64) = ([history.head], 1)
+    var indexes: [UInt64] = [history.head]
+    var step: UInt64 = 1
     while step < history.head {
       indexes.append(history.head - step)
       step *= 2

@@ -12,7 +12,10 @@ package struct VolumeRequest: Codable, Equatable, Sendable {
   package var action: Action
   package var name: String
 
-  package init(_ action: Action, _ name: String) { (self.action, self.name) = (action, name) }
+  package init(_ action: Action, _ name: String) {
+    self.action = action
+    self.name = name
+  }
 }
 
 /// What `muster volume move` and `restore` ask for.

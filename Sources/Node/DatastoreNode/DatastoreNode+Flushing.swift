@@ -31,7 +31,8 @@ extension DatastoreNode {
     let isAwaited = isFlushWanted || shrinking.waiting.first?.index ?? 0 > flushedIndex
     let pause = isFlushBlocked ? Self.flush.retry : Self.flush.pause
     if isLarge || isAwaited || isFlushBlocked, now >= lastFlush + pause {
-      (lastFlush, isFlushWanted) = (now, false)
+      lastFlush = now
+      isFlushWanted = false
       flushedCompaction = replica.store.compacted
       work(replica.takeFlush(), now)
     } else if upkeep.hasWork, !isFlushBlocked {
@@ -56,8 +57,13 @@ extension DatastoreNode {
   private func work(_ flush: Store.Flush?, _ now: UInt64) {
     isFlushing = true
     let position = replica.storedPosition
-    let (records, log, loop, needed) = (records, log, loop, neededIndex(now))
-    let (before, folders, clock) = (upkeep, folders, host.clock)
+    let records = records
+    let log = log
+    let loop = loop
+    let needed = neededIndex(now)
+    let before = upkeep
+    let folders = folders
+    let clock = host.clock
     let node = NIOLoopBound(self, eventLoop: loop)
     recordThread.execute { [flushes = meter.flushes] in
       var upkeep = before
@@ -82,7 +88,9 @@ extension DatastoreNode {
     _ flush: Store.Flush?, _ index: Index, _ done: RecordUpkeep,
     _ result: Result<RecordsSize, any Error>
   ) {
-    (isFlushing, isFlushBlocked, upkeep) = (false, false, done)
+    isFlushing = false
+    isFlushBlocked = false
+    upkeep = done
     upkeep.outcome = nil
     let before = size.file
     switch result {

@@ -57,7 +57,8 @@ package struct DatastoreReport: Sendable {
 
 extension DatastoreNode {
   package var condition: DatastoreReport {
-    let (store, raft) = (replica.store, replica.raft)
+    let store = replica.store
+    let raft = replica.raft
     let now = host.clock()
     let members = raft.progress.map { progress in
       let age = now - min(now, progress.lastContact ?? 0)
@@ -100,7 +101,8 @@ extension DatastoreNode {
   /// Returns the first keys that have a value.
   package func keys(limit: Int) throws -> [String] {
     var request = RangeRequest(keys: .prefix([]))
-    (request.limit, request.omitsValues) = (limit, true)
+    request.limit = limit
+    request.omitsValues = true
     var keys: [String] = []
     _ = try replica.store.range(request) { _, key, _ in
       keys.append(String(decoding: key.array, as: UTF8.self))

@@ -79,7 +79,8 @@ extension DatastoreNode {
   /// - Returns: when they are removed.
   @discardableResult
   func replaceRecords(with new: RecordStore) -> EventLoopFuture<Void> {
-    let (old, logger) = (records, host.logger)
+    let old = records
+    let logger = host.logger
     records = new
     return copyThread.submit {
       do { try old.remove() } catch { logger.warning("\(error)") }

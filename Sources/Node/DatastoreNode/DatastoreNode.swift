@@ -93,7 +93,8 @@ package final class DatastoreNode {
     }
     log.store(Snapshot(position))
     threads = MultiThreadedEventLoopGroup(numberOfThreads: 3)
-    (recordThread, copyThread) = (threads.next(), threads.next())
+    recordThread = threads.next()
+    copyThread = threads.next()
     let now = host.clock()
     var raft = Machine.Options(id: options.node, seed: host.randomNumber())
     // The membership's heartbeats share the link, so little else may be on its way.
@@ -105,7 +106,8 @@ package final class DatastoreNode {
     flushedIndex = position.index
     flushedCompaction = summary.compacted
     lastFlush = now
-    (size, sizeLimit) = (try records.size(), options.sizeLimit)
+    size = try records.size()
+    sizeLimit = options.sizeLimit
     let node = NIOLoopBound(self, eventLoop: loop)
     appender = LogAppender(log: log, thread: threads.next(), clock: host.clock) { result in
       loop.execute { node.value.appended(result) }
@@ -241,7 +243,9 @@ package final class DatastoreNode {
       let (records, size, position, store) = try result.get()
       replaceRecords(with: records)
       guard !isStopped else { return }
-      (self.size, flushedIndex, upkeep.isCleaning) = (size, position.index, true)
+      self.size = size
+      flushedIndex = position.index
+      upkeep.isCleaning = true
       if let smaller = upkeep.smaller { recordThread.execute { smaller.discard() } }
       upkeep.smaller = nil
       replica.restore(store, at: position)
@@ -309,7 +313,8 @@ package final class DatastoreNode {
     let progress = replica.progress
     let now = host.clock()
     guard progress != reported || now >= nextReport else { return }
-    (reported, nextReport) = (progress, now + DatastoreProgress.interval)
+    reported = progress
+    nextReport = now + DatastoreProgress.interval
     host.progressed(progress)
   }
 
@@ -335,12 +340,17 @@ package final class DatastoreNode {
     timer?.cancel()
     for answer in answers.values { answer(.timedOut) }
     for read in reads.values { read(false) }
-    (answers, reads) = ([:], [:])
+    answers = [:]
+    reads = [:]
     service?.stop()
     service = nil
     let flush = storesRecords && !isFlushing && blockedJobs == nil ? replica.takeFlush() : nil
-    let (position, records, log) = (replica.storedPosition, records, log)
-    let (recordThread, copyThread, threads) = (recordThread, copyThread, threads)
+    let position = replica.storedPosition
+    let records = records
+    let log = log
+    let recordThread = recordThread
+    let copyThread = copyThread
+    let threads = threads
     // After everything that the threads still have to write.
     (appender?.thread ?? recordThread).submit {}.flatMap {
       // If this write fails, the next start applies the same requests from the log.
@@ -353,7 +363,8 @@ package final class DatastoreNode {
         promise.succeed()
         threads.shutdownGracefully { _ in }
       }
-      (shrinking.waiting, shrinking.served) = ([], [])
+      shrinking.waiting = []
+      shrinking.served = []
     }
     return promise.futureResult
   }

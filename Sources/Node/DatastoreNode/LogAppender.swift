@@ -80,7 +80,8 @@ final class LogAppender: Sendable {
       guard fault.cause == .fullDisk else { return completion(.failure(fault)) }
       state.withLock { state in
         state.jobs = jobs + state.jobs
-        (state.isScheduled, state.isBlocked) = (true, true)
+        state.isScheduled = true
+        state.isBlocked = true
       }
       thread.scheduleTask(in: Self.retryDelay) { self.run() }
     }

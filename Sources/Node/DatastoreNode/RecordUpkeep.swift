@@ -31,7 +31,10 @@ struct RecordUpkeep: Sendable {
     } catch {
       return giveUp(DatastoreFault(describing: error))
     }
-    defer { (smaller, isShrinking) = (nil, false) }
+    defer {
+      smaller = nil
+      isShrinking = false
+    }
     do {
       outcome = try smaller.map { .success(try $0.install()) }
     } catch {
@@ -48,7 +51,10 @@ struct RecordUpkeep: Sendable {
 
   mutating func giveUp(_ fault: DatastoreFault) {
     discardCopy()
-    if isShrinking { (outcome, isShrinking) = (.failure(fault), false) }
+    if isShrinking {
+      outcome = .failure(fault)
+      isShrinking = false
+    }
   }
 }
 

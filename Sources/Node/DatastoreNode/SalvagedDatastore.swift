@@ -47,7 +47,8 @@ package struct SalvagedDatastore {
       // The entry that failed may have left a part of its changes.
       return apply(log, through: min(replica.position.index, index - 1), from: &position)
     }
-    (store, position) = (replica.store, replica.position)
+    store = replica.store
+    position = replica.position
   }
 
   private mutating func noteObjects(writtenIn revisions: [Range<Revision>]) throws {

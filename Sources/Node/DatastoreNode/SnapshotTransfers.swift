@@ -60,7 +60,9 @@ extension DatastoreNode {
     outgoing[peer] = OutgoingSnapshot(
       transfer: transfer, folder: folder, lastProgress: host.clock())
     host.logger.info("sending the datastore's records to \(name(of: peer))")
-    let (records, loop, examine) = (records, loop, host.examine)
+    let records = records
+    let loop = loop
+    let examine = host.examine
     let node = NIOLoopBound(self, eventLoop: loop)
     copyThread.execute {
       let examination = Result {
@@ -103,7 +105,9 @@ extension DatastoreNode {
     guard state.sent < end else { return }
     outgoing[peer]?.isReading = true
     outgoing[peer]?.sent = end
-    let (transfer, term, start) = (state.transfer, replica.raft.term, state.sent)
+    let transfer = state.transfer
+    let term = replica.raft.term
+    let start = state.sent
     NIOThreadPool.singleton.runIfActive(eventLoop: loop) {
       try stride(from: start, to: end, by: Self.partSize).map { offset in
         let bytes = try file.read(at: offset, count: min(Self.partSize, end - offset))
@@ -221,7 +225,8 @@ extension DatastoreNode {
 
   /// Reads where the received records stand, and offers them to the replica.
   private func complete(_ state: IncomingSnapshot, from peer: PeerID, term: Term) {
-    let (folder, loop) = (folders.incoming, loop)
+    let folder = folders.incoming
+    let loop = loop
     let node = NIOLoopBound(self, eventLoop: loop)
     recordThread.execute {
       let position = Result { () throws -> DatastorePosition? in
@@ -253,7 +258,8 @@ extension DatastoreNode {
   /// Replaces the records with the received ones, then lets the log continue after them.
   func install(_ job: AppendJob) {
     incoming = nil
-    let (folders, loop) = (folders, loop)
+    let folders = folders
+    let loop = loop
     let node = NIOLoopBound(self, eventLoop: loop)
     recordThread.execute {
       let result = Result { () throws -> (RecordStore, RecordsSize, DatastorePosition, Store) in

@@ -49,7 +49,10 @@ package struct HookContext: Sendable {
   var directory: DataDirectory
 
   package init(_ file: NodeFile, _ data: DataDirectory) {
-    (cluster, id, name, role) = (file.cluster, file.node, file.name, file.role.rawValue)
+    cluster = file.cluster
+    id = file.node
+    name = file.name
+    role = file.role.rawValue
     self.directory = data
   }
 
@@ -191,7 +194,8 @@ extension HookContext {
       recorded, hash: try hash(),
       effect: recorded.effect(from: before, to: after)
     ).document
-    let (old, new) = (view(before), view(after))
+    let old = view(before)
+    let new = view(after)
     return found.map { hook, about in
       trigger(hook, index: recorded.index, about: about, event: line, before: old, after: new)
     }

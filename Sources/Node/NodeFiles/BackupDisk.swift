@@ -40,7 +40,8 @@ package struct BackupDisk {
 
   /// Remembers the disk, unless it is that of the system or of the data directory.
   package func remember() {
-    let (point, known) = (Self.mountPoint(of: folder), usedPoints)
+    let point = Self.mountPoint(of: folder)
+    let known = usedPoints
     guard point != "/", isPrintable(point), !known.contains(point),
       FileStatus(point)?.device != FileStatus(directory.path)?.device
     else { return }

@@ -23,7 +23,8 @@ extension DataDirectory {
   /// Chooses a folder in `programs`.
   package func usePrograms(_ folder: String) throws(Failure) {
     guard managedPrograms != folder else { return }
-    let (link, name) = (programs + "/current", folder.split(separator: "/").last ?? "")
+    let link = programs + "/current"
+    let name = folder.split(separator: "/").last ?? ""
     unlink(link + ".new")
     guard symlink(String(name), link + ".new") == 0, rename(link + ".new", link) == 0 else {
       throw .system("make the link", link)

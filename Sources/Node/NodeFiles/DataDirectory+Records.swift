@@ -10,7 +10,8 @@ extension DataDirectory {
   package func record<Record: Decodable>(_ type: Record.Type, in file: String, loss: String)
     throws(Failure) -> Record?
   {
-    let (name, aside) = (shellQuoted(file), shellQuoted(file + ".damaged"))
+    let name = shellQuoted(file)
+    let aside = shellQuoted(file + ".damaged")
     let advice = "Without that file, \(loss). To give it up: mv \(name) \(aside)"
     let bytes: [UInt8]?
     do { bytes = try read(file) } catch { throw Failure("\(error). \(advice)") }

@@ -38,8 +38,12 @@ package struct LogExamination: Equatable, Sendable {
 
     init(_ summary: EventLog.Summary) {
       let state = summary.tip.hardState
-      (last, term, vote) = (summary.tip.lastIndex, state.term, state.vote)
-      (commit, boot, lostThrough) = (state.commit, summary.bootNumber, 0)
+      last = summary.tip.lastIndex
+      term = state.term
+      vote = state.vote
+      commit = state.commit
+      boot = summary.bootNumber
+      lostThrough = 0
       if case .logBehind(let log, let voteFile, _) = summary.finding {
         lostThrough = max(log.commit, voteFile.commit)
       }
@@ -49,8 +53,12 @@ package struct LogExamination: Equatable, Sendable {
     init?(_ words: [Substring]) {
       let numbers = words.compactMap { UInt64($0) }
       guard numbers.count == 6 else { return nil }
-      (last, term, vote) = (numbers[0], numbers[1], numbers[2])
-      (commit, boot, lostThrough) = (numbers[3], numbers[4], numbers[5])
+      last = numbers[0]
+      term = numbers[1]
+      vote = numbers[2]
+      commit = numbers[3]
+      boot = numbers[4]
+      lostThrough = numbers[5]
     }
 
     var line: String { "claim \(last) \(term) \(vote) \(commit) \(boot) \(lostThrough)" }

@@ -49,7 +49,8 @@ package struct NodeFile: Codable, Sendable, Equatable {
     package var revision: UInt64
 
     package init(index: UInt64, revision: UInt64) {
-      (self.index, self.revision) = (index, revision)
+      self.index = index
+      self.revision = revision
     }
   }
 
@@ -160,7 +161,8 @@ extension DataDirectory {
   /// unknown.
   package func foreignLogDescription(for file: NodeFile) -> String? {
     guard let owner = try? EventLog.identity(of: log) else { return nil }
-    let (cluster, node) = (ClusterID(owner.cluster), NodeID(owner.node))
+    let cluster = ClusterID(owner.cluster)
+    let node = NodeID(owner.node)
     guard cluster != file.clusterID || node != file.nodeID else { return nil }
     return "the log in \(log) belongs to node \(node) of cluster \(cluster), but this is node "
       + "\(file.node) of cluster \(file.cluster)"

@@ -29,7 +29,8 @@ extension AgentOptions {
   package func restoring(
     _ old: NodeFile, unpacked: DataDirectory, ranKubernetes: Bool, report: (String) -> Void
   ) throws -> AgentSettings {
-    var (options, text) = (try merged(), "")
+    var options = try merged()
+    var text = ""
     if !unpacked.exists(file), let bytes = try unpacked.read(unpacked.configFile) {
       text = String(decoding: bytes, as: UTF8.self)
       let changed = overriding(text)
@@ -46,7 +47,8 @@ extension AgentOptions {
     recorded.earlierName = nil
     // The old address stays only if this machine has it.
     if (try? options.resolved(recorded: recorded)) == nil {
-      (recorded.address, recorded.isAddressChosen) = ("", nil)
+      recorded.address = ""
+      recorded.isAddressChosen = nil
     }
     let settings: AgentSettings
     do {

@@ -84,7 +84,8 @@ package struct AgentSettings: Sendable {
   /// Takes a folder that muster has fetched, unless `takesPrograms` is false.
   package mutating func use(programs folder: String?) {
     guard takesPrograms, let folder else { return }
-    (kubernetes, hasManagedPrograms) = (folder, true)
+    kubernetes = folder
+    hasManagedPrograms = true
   }
 
   private static func at(_ host: Host, _ port: Int) -> Address {

@@ -35,6 +35,7 @@ package struct BackupSchedule: Equatable, Sendable {
     guard values[2].hasPrefix("/"), isPrintable(values[2]) else {
       throw wrong("the folder must be a path that begins with /")
     }
-    (kept, folder) = (count, values[2])
+    kept = count
+    folder = values[2]
   }
 }

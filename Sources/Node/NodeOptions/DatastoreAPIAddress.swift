@@ -31,7 +31,9 @@ package struct DatastoreAPIAddress: Hashable, Sendable, CustomStringConvertible 
           + "could read all secrets of Kubernetes. Leave out http:// to serve clients with a "
           + "certificate", .usage)
     }
-    (host, port, self.isPlain) = (address.host, Int(address.port), isPlain)
+    host = address.host
+    port = Int(address.port)
+    self.isPlain = isPlain
   }
 
   /// The URL of another node with the same port.

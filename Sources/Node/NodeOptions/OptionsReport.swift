@@ -43,7 +43,8 @@ package struct OptionsReport: Codable, Sendable {
   /// Describes options that were merged with their file.
   package init(_ merged: AgentOptions, recorded: NodeFile?) {
     file = merged.file
-    (unknownKeys, ignoredFile) = (merged.unknownKeys, merged.ignoredFile)
+    unknownKeys = merged.unknownKeys
+    ignoredFile = merged.ignoredFile
     options = OptionDefinition.all.map { option in
       var row = Row(name: option.name, value: option.text(in: merged), default: option.defaultText)
       let remembered = recorded.flatMap { option.recorded?($0) }
@@ -51,12 +52,15 @@ package struct OptionsReport: Codable, Sendable {
       if option.name == "name", row.value?.lowercased() == recorded?.earlierName { row.value = nil }
       if row.value == nil {
         if let remembered, remembered != row.default {
-          (row.value, row.origin) = (remembered, .recorded)
+          row.value = remembered
+          row.origin = .recorded
         }
       } else if let location = merged.locations[option.name] {
-        (row.origin, row.location) = (.file, location)
+        row.origin = .file
+        row.location = location
       } else if merged.fromEnvironment.contains(option.name) {
-        (row.origin, row.location) = (.environment, option.variable)
+        row.origin = .environment
+        row.location = option.variable
       } else {
         row.origin = .flag
       }
@@ -72,7 +76,8 @@ package struct OptionsReport: Codable, Sendable {
     do {
       let merged = try settings.givenOptions.merged()
       let next = OptionsReport(merged, recorded: recorded)
-      (unknownKeys, ignoredFile) = (next.unknownKeys, next.ignoredFile)
+      unknownKeys = next.unknownKeys
+      ignoredFile = next.ignoredFile
       try merged.check(recorded: recorded) { state }
       for (old, new) in zip(options, next.options)
       where old.value ?? old.default != new.value ?? new.default {

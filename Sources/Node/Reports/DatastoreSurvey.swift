@@ -185,7 +185,8 @@ package struct DatastoreSurvey: Sendable {
 
   /// Returns what is wrong between a node and the datastore's leader.
   private func followerProblem(of member: Member) -> Problem? {
-    let (name, answer) = (member.name, answers[member.id])
+    let name = member.name
+    let answer = answers[member.id]
     // A node that has just joined may not answer yet, and has no vote yet.
     guard leader != nil, member.datastoreRole != nil, isPresent(member),
       answer != nil || member.datastoreRole == .voter
@@ -221,7 +222,8 @@ package struct DatastoreSurvey: Sendable {
   /// A slow disk still acknowledges writes, so it costs no majority.
   private var slowDisks: [Problem] {
     cluster.controlPlane.compactMap { member in
-      let (name, answer) = (member.name, answers[member.id])
+      let name = member.name
+      let answer = answers[member.id]
       let fix = "move other work off the disk of \(name), or use a faster one"
       if answer?.isDiskTooSlow == true {
         let text = "the disk of \(name) is far too slow: its last writes took 2 s or more"

@@ -26,7 +26,8 @@ extension Suspicion {
         try? RecordedEvent(decoding: $0)
       }
     }
-    var (low, high) = (log.firstIndex, last)
+    var low = log.firstIndex
+    var high = last
     while low < high {
       let middle = low + (high - low) / 2
       guard let time = event(middle)?.envelope.time else { return nil }

@@ -11,7 +11,8 @@ package struct BackupFolder {
   /// Ends the name of a backup that is being written, or whose writing was interrupted.
   static let partial = ".partial"
   /// End the names of a current backup, and of one that may lack changes.
-  private static let (complete, incomplete) = (".backup", ".incomplete.backup")
+  private static let complete = ".backup"
+  private static let incomplete = ".incomplete.backup"
 
   private let folder: DataDirectory
   private let prefix: String

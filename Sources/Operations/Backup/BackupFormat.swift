@@ -15,7 +15,8 @@ import Crypto
 struct BlockHeader {
   static let family = Array("muster backup ".utf8)
   static let marker = family + Array("1\n".utf8)
-  static let (saltSize, checkSize) = (16, 8)
+  static let saltSize = 16
+  static let checkSize = 8
   static let size = marker.count + saltSize + checkSize + 8
   /// More than a page of objects with the largest one at its end.
   static let maxContentSize = 8 << 20

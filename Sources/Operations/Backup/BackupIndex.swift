@@ -48,7 +48,9 @@ struct BackupIndex {
   static func header(
     in range: Range<Int>, _ read: Source
   ) throws -> (header: BlockHeader, end: Int)? {
-    let (size, step, marker) = (BlockHeader.size, 4096, BlockHeader.marker)
+    let size = BlockHeader.size
+    let step = 4096
+    let marker = BlockHeader.marker
     for offset in stride(from: range.lowerBound, through: range.upperBound - size, by: step) {
       let bytes = try read(offset..<min(offset + step + size, range.upperBound))
       for start in 0...(bytes.count - size) where bytes[start] == marker[0] {

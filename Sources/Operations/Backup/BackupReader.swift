@@ -29,7 +29,8 @@ struct BackupReader {
     guard status.kind == .file else {
       throw Failure("\(path) is not a file. Name one file that muster backup wrote", .usage)
     }
-    let (file, size) = (try ReadableFile(path), Int(status.size))
+    let file = try ReadableFile(path)
+    let size = Int(status.size)
     let beginning = try file.read(0..<min(size, 32))
     if !beginning.starts(with: BlockHeader.marker), size > Self.quickSearchSize {
       report("\(path) does not begin like a backup; searching its \(size >> 20) MiB for one")
@@ -42,7 +43,8 @@ struct BackupReader {
         "the passphrase or key is not that of \(path), and nothing was changed. Give the one "
           + "that it was taken with: --key-file FILE, or --passphrase", .identity)
     }
-    (self.file, self.key) = (file, key)
+    self.file = file
+    self.key = key
     index = try BackupIndex(size: size, key: key, file.read)
   }
 

@@ -188,7 +188,8 @@ extension CheckedBackup {
   ) throws(Failure) -> [(from: String, to: String)] {
     var moves: [(from: String, to: String)] = []
     for name in files.map(\.name) where !name.hasPrefix("identity/") {
-      let (source, place) = ("\(unpacked.path)/\(name)", "\(directory.path)/\(name)")
+      let source = "\(unpacked.path)/\(name)"
+      let place = "\(directory.path)/\(name)"
       guard directory.exists(place) else {
         moves.append((source, place))
         continue

@@ -35,7 +35,10 @@ package struct CheckedBackup {
     try reader.read(BackupPart.objects, gap: { objects.addGap() }, { try objects.add($0) })
     let lost = Set(manifest.files.filter { !reader.index.isComplete($0.name) }.map(Self.pair))
     files = manifest.files.filter { !lost.contains(Self.pair($0)) }
-    (self.path, self.reader, self.manifest, self.objects) = (path, reader, manifest, objects)
+    self.path = path
+    self.reader = reader
+    self.manifest = manifest
+    self.objects = objects
   }
 
   /// Reads a new backup back, as a restore would.

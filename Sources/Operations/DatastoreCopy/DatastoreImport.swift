@@ -62,8 +62,10 @@ package struct DatastoreImport {
   private func load(_ confirm: () async throws -> Void) async throws -> Revision {
     let copy = Random.number()
     var part = LoadRequest(copy: copy)
-    (part.isFirst, part.replacesKeys) = (true, replacesKeys)
-    var (size, loaded) = (0, 0)
+    part.isFirst = true
+    part.replacesKeys = replacesKeys
+    var size = 0
+    var loaded = 0
     for lease in file.index.leases {
       part.leases.append(lease)
       // A lease takes about 20 bytes.
@@ -77,7 +79,8 @@ package struct DatastoreImport {
         _ = try await target.load(part)
         loaded += part.records.count
         progress(loaded)
-        (part, size) = (LoadRequest(copy: copy), 0)
+        part = LoadRequest(copy: copy)
+        size = 0
       }
       part.records.append(try file.record(entry))
       size += entry.size + 8

@@ -87,7 +87,8 @@ package struct ExportIndex {
     throws
   {
     var part = LoadRequest(copy: copy)
-    (part.isFirst, part.leases) = (true, leases)
+    part.isFirst = true
+    part.leases = leases
     for entry in entries {
       if part.records.last?.id.revision != entry.revision {
         try apply(part)
@@ -110,7 +111,8 @@ private struct PieceReader {
   private var hash = SHA256()
 
   init(name: String, next: @escaping () throws(Failure) -> [UInt8]?) {
-    (self.name, self.next) = (name, next)
+    self.name = name
+    self.next = next
   }
 
   /// The SHA-256 of everything that was taken.

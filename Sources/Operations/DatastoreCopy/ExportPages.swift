@@ -62,7 +62,8 @@ package struct ExportPages {
 
   private mutating func add(_ record: Record, at offset: Int, size: Int) {
     if isInGap { gaps.append((lastKey, record.key)) }
-    (isInGap, lastKey) = (false, record.key)
+    isInGap = false
+    lastKey = record.key
     revision = max(revision, record.id.revision)
     countedSize += record.countedSize
     let lease = record.fields.lease

@@ -43,7 +43,8 @@ package final class ExportedFile {
 
   /// Opens a file that has the intact pages of an export, to `load` it.
   package init(_ pages: ExportPages, in file: ReadableFile) {
-    (self.file, index) = (file, ExportIndex(pages))
+    self.file = file
+    index = ExportIndex(pages)
   }
 
   /// Passes everything to a store in this process.

@@ -28,7 +28,8 @@ package struct RemoteDatastore: Sendable {
   package static func connect(
     to address: ServerAddress, named name: String? = nil
   ) async throws -> RemoteDatastore {
-    let (server, name) = (try address.server(), name ?? address.url)
+    let server = try address.server()
+    let name = name ?? address.url
     var datastore: RemoteDatastore
     do {
       datastore = RemoteDatastore(client: try await .connect(to: server), name: name)
@@ -129,7 +130,9 @@ package struct RemoteDatastore: Sendable {
     of keys: KeyRange, at revision: Revision, _ body: ([Record]) async throws -> Void
   ) async throws -> Revision {
     // The records may be large.
-    var (revision, limit, next) = (revision, 16, keys.start)
+    var revision = revision
+    var limit = 16
+    var next = keys.start
     while true {
       let answer: [UInt8]
       do {
@@ -161,7 +164,8 @@ package struct RemoteDatastore: Sendable {
       }
       try await body(records)
       guard hasMore, let last = records.last else { return revision }
-      (next, limit) = (last.key + [0], Self.limit(after: records.count, of: answer.count))
+      next = last.key + [0]
+      limit = Self.limit(after: records.count, of: answer.count)
     }
   }
 
@@ -195,7 +199,8 @@ package struct RemoteDatastore: Sendable {
     var request = ProtobufWriter()
     request.add(1, lease)
     do {
-      var (left, granted): (Int64, Int64) = (0, 0)
+      var left: Int64 = 0
+      var granted: Int64 = 0
       let answer = try await call("Lease/LeaseTimeToLive", request.bytes)
       var reader = ProtobufReader(answer[...])
       while let field = try reader.next() {

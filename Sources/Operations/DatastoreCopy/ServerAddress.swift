@@ -14,7 +14,9 @@ package struct ServerAddress: Sendable {
     _ url: String, authority: String? = nil, certificate: String? = nil, key: String? = nil
   ) {
     self.url = url
-    (self.authority, self.certificate, self.key) = (authority, certificate, key)
+    self.authority = authority
+    self.certificate = certificate
+    self.key = key
   }
 
   /// Reads the URL and the files.

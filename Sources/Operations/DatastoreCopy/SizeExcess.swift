@@ -11,7 +11,8 @@ package struct SizeExcess {
   /// Returns nil if they fit. Both are bytes.
   package init?(size: Int, limit: Int) {
     guard size > limit else { return nil }
-    (self.size, self.limit) = (size, limit)
+    self.size = size
+    self.limit = limit
   }
 
   package var finding: String {

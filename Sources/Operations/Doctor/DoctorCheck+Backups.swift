@@ -16,7 +16,8 @@ extension DoctorCheck {
       guard let backup = facts.backup else {
         return .skip(facts.isWorker ? "a worker takes no backups" : "the agent does not tell")
       }
-      let (report, command) = (backup.report, facts.muster("backup cluster.backup"))
+      let report = backup.report
+      let command = facts.muster("backup cluster.backup")
       guard report.needsAttention else { return .pass(report.summary) }
       return backup.failure == nil && backup.doubt == nil
         ? .warn(report.summary, fix: command) : .warn(report.summary, next: command)

@@ -9,14 +9,16 @@ extension DoctorFactCollector {
   func readOptions(_ facts: inout DoctorFacts) {
     let environment = ProcessInfo.processInfo.environment.filter { !$0.value.isEmpty }
     var given = AgentOptions()
-    (given.dataDirectory, given.config) = (directory.path, environment["MUSTER_CONFIG"])
+    given.dataDirectory = directory.path
+    given.config = environment["MUSTER_CONFIG"]
     facts.optionsFile = given.config
     do {
       try given.fill(environment: { environment[$0] })
       let options = try given.merged()
       facts.listen = options.listen
       facts.hasProxy = !(options.hasNoProxy ?? false)
-      (facts.options, facts.unknownOptions) = (options, options.warnings)
+      facts.options = options
+      facts.unknownOptions = options.warnings
     } catch {
       facts.optionsProblem = "\(error)"
     }
@@ -25,7 +27,8 @@ extension DoctorFactCollector {
   /// Checks the options. A running agent decides, because only it knows its flags.
   func checkOptions(_ facts: inout DoctorFacts, running: OptionsReport?) {
     if let running {
-      (facts.optionsProblem, facts.unknownOptions) = (running.refusal, running.warnings)
+      facts.optionsProblem = running.refusal
+      facts.unknownOptions = running.warnings
       facts.listen = running.listen
       facts.optionsFile = running.file == directory.configFile ? nil : running.file
       return

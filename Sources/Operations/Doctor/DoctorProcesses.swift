@@ -61,7 +61,8 @@ enum DoctorProcesses {
   static func listenerLines(of path: String) -> String {
     guard let file = fopen(path, "re") else { return "" }
     defer { fclose(file) }
-    var (table, buffer) = ("", [CChar](repeating: 0, count: 512))
+    var table = ""
+    var buffer = [CChar](repeating: 0, count: 512)
     while let read = fgets(&buffer, Int32(buffer.count), file) {
       let line = String(cString: read)
       guard table.isEmpty || line.contains(" 0A ") else { break }

@@ -85,7 +85,9 @@ extension Environment {
     // Table 0 lists the free pages.
     try check(mdb_cursor_open(transaction, 0, &opened), "mdb_cursor_open")
     defer { mdb_cursor_close(opened) }
-    var (key, value, pages) = (MDB_val(), MDB_val(), 0)
+    var key = MDB_val()
+    var value = MDB_val()
+    var pages = 0
     while true {
       let code = mdb_cursor_get(opened, &key, &value, MDB_NEXT)
       if code == MDB_NOTFOUND { return pages }

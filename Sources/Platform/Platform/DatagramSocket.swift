@@ -33,7 +33,8 @@ package final class DatagramSocket: Sendable {
 
   /// Returns what has come, at most 64 bytes of each and 10,000 datagrams.
   package func receive() -> [[UInt8]] {
-    var (all, buffer) = ([[UInt8]](), [UInt8](repeating: 0, count: 64))
+    var all = [[UInt8]]()
+    var buffer = [UInt8](repeating: 0, count: 64)
     while all.count < 10_000, case let count = recv(descriptor, &buffer, 64, 0), count >= 0 {
       all.append(Array(buffer[..<count]))
     }

@@ -5,7 +5,8 @@ package final class RouteNotices: Sendable {
   private let descriptor: Int32
 
   package init(isIPv6: Bool) {
-    let (netlink, type) = (Int32(16), SOCK_RAW.rawValue | SOCK_NONBLOCK.rawValue)
+    let netlink = Int32(16)
+    let type = SOCK_RAW.rawValue | SOCK_NONBLOCK.rawValue
     descriptor = socket(netlink, Int32(type | SOCK_CLOEXEC.rawValue), 0)
     // A sockaddr_nl with the groups of links, and of IPv6's or IPv4's routes.
     var address = (UInt16(netlink), UInt16(0), UInt32(0), UInt32(isIPv6 ? 0x401 : 0x41))
@@ -20,8 +21,12 @@ package final class RouteNotices: Sendable {
   /// was added by hand, a link came up, or the link with that name changed. A link that goes down
   /// loses its routes without a notice.
   package func take(of owner: UInt8, link: String) -> Bool {
-    var (message, isRelevant) = ([UInt8](repeating: 0, count: 64), false)
-    let (added, deleted, mainTable, kernel): (UInt8, UInt8, UInt8, UInt8) = (24, 25, 254, 2)
+    var message = [UInt8](repeating: 0, count: 64)
+    var isRelevant = false
+    let added: UInt8 = 24
+    let deleted: UInt8 = 25
+    let mainTable: UInt8 = 254
+    let kernel: UInt8 = 2
     let scopeOfPods: UInt8 = 254
     let byHand: [UInt8] = [3, 4]
     while case let count = recv(descriptor, &message, message.count, 0), count != 0 {

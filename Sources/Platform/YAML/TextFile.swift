@@ -42,8 +42,12 @@ package enum TextFile {
     guard bytes.count > 1 else { return bytes[...] }
     let (high, low): (Int, Int)
     switch (bytes[0], bytes[1]) {
-    case (0xff, 0xfe), (1..., 0): (high, low) = (1, 0)
-    case (0xfe, 0xff), (0, 1...): (high, low) = (0, 1)
+    case (0xff, 0xfe), (1..., 0):
+      high = 1
+      low = 0
+    case (0xfe, 0xff), (0, 1...):
+      high = 0
+      low = 1
     default: return bytes[...]
     }
     let units = stride(from: 0, to: bytes.count - 1, by: 2).map {

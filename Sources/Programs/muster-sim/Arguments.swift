@@ -62,7 +62,8 @@ struct Arguments {
     case "--without": without += features(value())
     case "--plant":
       let name = value()
-      (plant, datastoreBug) = (PlantedBug(rawValue: name), DatastoreBug(rawValue: name))
+      plant = PlantedBug(rawValue: name)
+      datastoreBug = DatastoreBug(rawValue: name)
       if plant == nil, datastoreBug == nil {
         let names = PlantedBug.allCases.map(\.rawValue) + DatastoreBug.allCases.map(\.rawValue)
         usage("--plant needs one of \(names.joined(separator: ", "))")
@@ -102,7 +103,8 @@ struct Arguments {
       ? WorldOptions.drawn(seed: seed, duration: duration)
       : WorldOptions.violent(seed: seed, duration: duration)
     options.plantedBug = plant
-    (options.hasObjects, options.datastoreBug) = (hasObjects || datastoreBug != nil, datastoreBug)
+    options.hasObjects = hasObjects || datastoreBug != nil
+    options.datastoreBug = datastoreBug
     if let absence { options.absenceShare = absence }
     return options
   }

@@ -120,7 +120,8 @@ struct ImportDatastore: AsyncParsableCommand {
 
   private func warnOfMissingKeys(in path: String) throws {
     let source = try ReadableFile(path)
-    var (names, tail): (Set<String>, [UInt8]) = ([], [])
+    var names: Set<String> = []
+    var tail: [UInt8] = []
     while let bytes = try source.next() {
       names.formUnion(SettingFiles.secretsKeyNames(in: tail + bytes))
       tail = Array((tail + bytes).suffix(64))

@@ -33,7 +33,8 @@ struct Diff: AsyncParsableCommand {
 
   func run() async throws {
     let difference: HistoryDifference
-    let (oneIsPath, otherIsPath) = (Self.isPath(one), Self.isPath(other))
+    let oneIsPath = Self.isPath(one)
+    let otherIsPath = Self.isPath(other)
     if !oneIsPath, !otherIsPath {
       let reader = try await origin.open()
       difference = try HistoryDifference(
@@ -41,7 +42,8 @@ struct Diff: AsyncParsableCommand {
         option: origin.optionText)
     } else {
       let paths = (a: oneIsPath ? one : origin.file, b: otherIsPath ? other : origin.file)
-      let (a, b) = (try await whole(paths.a), try await whole(paths.b))
+      let a = try await whole(paths.a)
+      let b = try await whole(paths.b)
       difference = try HistoryDifference(
         a.history, oneIsPath ? a.history.head : a.index(Selector(typed: one)),
         b.history, otherIsPath ? b.history.head : b.index(Selector(typed: other)),

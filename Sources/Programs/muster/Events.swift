@@ -85,7 +85,8 @@ struct Events: AsyncParsableCommand {
     if since != nil || until != nil {
       let (low, high) = try reader.indexes(
         SelectorRange(from: since, to: until, reversed: "--since and --until the other way round"))
-      (filter.from, filter.to) = (max(filter.from, low), min(filter.to, high))
+      filter.from = max(filter.from, low)
+      filter.to = min(filter.to, high)
     }
     if follow {
       // A node that is not known yet may still join.

@@ -60,7 +60,8 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
   }
 
   func run() async throws {
-    let (directory, store) = (agent.directory, ProgramStore(agent.directory))
+    let directory = agent.directory
+    let store = ProgramStore(agent.directory)
     try directory.requireReadable()
     guard directory.path != DataDirectory.defaultPath || geteuid() == 0 else {
       let words = CommandLine.arguments.dropFirst().map(shellQuoted)

@@ -54,7 +54,8 @@ enum Terminal {
 
   /// The minutes by which local time is ahead of UTC.
   static var zone: Int {
-    var (now, local) = (time(nil), tm())
+    var now = time(nil)
+    var local = tm()
     return localtime_r(&now, &local) == nil ? 0 : local.tm_gmtoff / 60
   }
 

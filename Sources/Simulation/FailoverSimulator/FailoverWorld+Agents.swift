@@ -92,13 +92,15 @@ extension FailoverWorld {
       machine.watch = OutageWatch()
       return again()
     }
-    let (start, known) = (time(of: machine), cluster)
+    let start = time(of: machine)
+    let known = cluster
     let suspects = machine.watch.suspects(
       among: machines.map(\.id), state, machine.signs, at: start)
     guard !suspects.isEmpty else { return again() }
     let witnesses = OutageWatch.witnesses(in: known, machine.signs, at: start).map(\.id)
     let peers = machines.filter { witnesses.contains($0.id) }
-    var (answers, isOver): (OutageWatch.Answers, Bool) = ([:], false)
+    var answers: OutageWatch.Answers = [:]
+    var isOver: Bool = false
     func judge() {
       guard !isOver else { return }
       isOver = true
@@ -200,7 +202,8 @@ extension FailoverWorld {
 
   private func renew(_ holder: Machine, for caller: Machine, then: @escaping () -> Void) {
     guard connects(caller, holder) else { return }
-    let (ended, stale) = (caller.ended, state)
+    let ended = caller.ended
+    let stale = state
     on(holder) {
       guard !holder.isRenewing else { return }
       holder.isRenewing = true

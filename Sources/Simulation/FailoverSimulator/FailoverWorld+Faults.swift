@@ -41,7 +41,9 @@ extension FailoverWorld {
   }
 
   func endAgent(_ machine: Machine) {
-    (machine.hasAgent, machine.run, machine.pausedUntil) = (false, machine.run + 1, 0)
+    machine.hasAgent = false
+    machine.run += 1
+    machine.pausedUntil = 0
   }
 
   func switchOff(_ machine: Machine, for length: UInt64) {

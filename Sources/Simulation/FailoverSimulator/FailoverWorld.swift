@@ -66,7 +66,9 @@ package final class FailoverWorld {
     var ended: [UInt64] = []
 
     init(_ id: NodeID, isControlPlane: Bool, clock: (UInt64, UInt64)) {
-      (self.id, self.isControlPlane, self.clock) = (id, isControlPlane, clock)
+      self.id = id
+      self.isControlPlane = isControlPlane
+      self.clock = clock
     }
   }
 
@@ -112,7 +114,8 @@ package final class FailoverWorld {
       injectFault()
       run(until: now + dice.spread(200 * millisecond, 20 * second))
     }
-    (hasFaults, extraTimeout) = (false, 0)
+    hasFaults = false
+    extraTimeout = 0
     run(until: now + 90 * second)
     requireFailover()
     requireVerdictOfLateLeader()
@@ -150,9 +153,8 @@ package final class FailoverWorld {
 
   /// Has the agent that runs on a machine now take a step, by its own clock.
   func on(_ machine: Machine, after delay: Duration = .zero, _ step: @escaping () -> Void) {
-    let (run, wait) = (
-      machine.run, UInt64(delay / .microseconds(1)) * 1_000_000 / machine.clock.rate
-    )
+    let run = machine.run
+    let wait = UInt64(delay / .microseconds(1)) * 1_000_000 / machine.clock.rate
     func attempt() {
       guard machine.run == run, machine.hasAgent else { return }
       if machine.pausedUntil > now { after(machine.pausedUntil - now, attempt) } else { step() }
@@ -182,13 +184,16 @@ package final class FailoverWorld {
   private func elect() {
     let timeout = second + extraTimeout
     if let leader, hasMajority(leader) {
-      (leader.leadsUntil, earliestElection) = (now + 2 * timeout, now + timeout)
+      leader.leadsUntil = now + 2 * timeout
+      earliestElection = now + timeout
       return
     }
     guard now > earliestElection + dice.below(second),
       let new = dice.pick(voters.filter(hasMajority))
     else { return }
-    (leader, new.leadsUntil, earliestElection) = (new, now + 2 * timeout, now + timeout)
+    leader = new
+    new.leadsUntil = now + 2 * timeout
+    earliestElection = now + timeout
   }
 
   @discardableResult

@@ -31,8 +31,11 @@ final class CoreDisk: StableLog {
     mutating func write(_ job: AppendJob) -> Bool {
       if let state = job.hardState { hardState = state }
       if let snapshot = job.snapshot {
-        (base, baseTerm, entries) = (snapshot.index, snapshot.term, [])
-        (applied, configuration) = (snapshot.index, snapshot.configuration)
+        base = snapshot.index
+        baseTerm = snapshot.term
+        entries = []
+        applied = snapshot.index
+        configuration = snapshot.configuration
       }
       guard let first = job.entries.first?.index else { return true }
       guard first > base, first <= lastIndex + 1 else { return false }
@@ -60,7 +63,8 @@ final class CoreDisk: StableLog {
         return
       }
       image.entries.removeFirst(Int(index - image.base))
-      (image.base, image.baseTerm) = (index, term)
+      image.base = index
+      image.baseTerm = term
     }
   }
 

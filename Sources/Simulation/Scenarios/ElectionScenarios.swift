@@ -147,7 +147,8 @@ enum ElectionScenarios {
       try cores.settle()
       try cores.expect(cores[1].role != .leader, "1 does not lead")
       cores.dropInFlight()
-      (cores.holds, cores.loses) = ({ _ in false }, { _ in false })
+      cores.holds = { _ in false }
+      cores.loses = { _ in false }
       try cores.advance(60)
       try cores.expect(cores.leaders.count == 1, "there is one leader in the end")
     },

@@ -106,7 +106,8 @@ enum RestoredScenarios {
         + "leader until an operator accepts that loss."
     ) { script, world in
       let gone = try script.leader()
-      let (restored, third) = (script.followers()[0], script.followers()[1])
+      let restored = script.followers()[0]
+      let third = script.followers()[1]
       let copy = world.copyDisk(of: restored)
       _ = try issueToken(script)
       world.kill(gone)

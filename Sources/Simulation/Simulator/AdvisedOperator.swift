@@ -52,7 +52,8 @@ struct AdvisedOperator {
 
   private func guide(on node: SimulatedNode, _ plan: RecoveryPlan) -> RecoveryGuide {
     var facts = RecoveryFacts(name: node.name, path: "/data")
-    (facts.agent, facts.survey) = (.running, plan.survey)
+    facts.agent = .running
+    facts.survey = plan.survey
     if plan.finding == .works, objects.nodes[node.index].replica?.leader == nil {
       facts.objects = .failed("it has no leader")
     }

@@ -64,7 +64,10 @@ struct Disasters {
     func isVoter(_ node: SimulatedNode) -> Bool { truth.configuration.isVoter(node.id.rawValue) }
     world.writeTrace("disaster: \(lost.map(\.name)) are lost")
     for node in lost { world.lose(node) }
-    for node in nodes { (node.diskFullUntil, objects.nodes[node.index].fullUntil) = (0, 0) }
+    for node in nodes {
+      node.diskFullUntil = 0
+      objects.nodes[node.index].fullUntil = 0
+    }
     world.endTroubles()
     askOperator(after: 8 * second, until: now + 28 * second, objects)
   }
@@ -197,7 +200,8 @@ struct Disasters {
       guard world.injectsFaults, !world.faultsPause else { return }
       world.objects?.count("rejoins")
       var record = world.drawRecord(.controlPlane)
-      (record.name, record.endpoints) = (member.name, member.record.endpoints)
+      record.name = member.name
+      record.endpoints = member.record.endpoints
       world.ask(.join(.init(node: record, secret: token.secrets[0].hash)))
     }
   }
@@ -271,7 +275,8 @@ struct Disasters {
       try world.beginHistory(with: own)
     } catch { world.violation = error }
     for node in followers {
-      (node.lostUpTo, node.diskBeforeLoss) = (truth.lastIndex, SimulatedDisk.Image())
+      node.lostUpTo = truth.lastIndex
+      node.diskBeforeLoss = SimulatedDisk.Image()
       world.schedule(.start(node.index), after: world.faultDice.spread(millisecond, 2 * second))
     }
     world.schedule(.start(own.index), after: 100 * millisecond)

@@ -27,7 +27,8 @@ extension Invariants {
 
   func checkDurable(_ node: SimulatedNode, applied: Index) throws(Violation) {
     guard applied > node.seen.applied else { return }
-    let (own, durable) = (node.running?.raft.term(at: applied), node.disk.syncedTerm(at: applied))
+    let own = node.running?.raft.term(at: applied)
+    let durable = node.disk.syncedTerm(at: applied)
     // A replaced entry does not count as its replacement.
     guard durable != own else { return }
     throw Violation(

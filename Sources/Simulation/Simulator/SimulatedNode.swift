@@ -131,8 +131,11 @@ package final class SimulatedNode {
   /// Empties the disk of a node that is down.
   func eraseDisk() {
     disk.install(SimulatedDisk.Image())
-    (diskBoot, peerRecords, earlierDisks) = (0, [], [])
-    (diskBeforeLoss, lostUpTo) = (nil, nil)
+    diskBoot = 0
+    peerRecords = []
+    earlierDisks = []
+    diskBeforeLoss = nil
+    lostUpTo = nil
   }
 
   init(index: Int, record: NodeRecord, clock: NodeClock, dice: SplitMix64) {

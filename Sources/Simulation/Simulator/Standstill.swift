@@ -22,7 +22,8 @@ final class Standstill {
     guard world.violation == nil, let objects = world.objects, world.truth.datastore != nil else {
       return nil
     }
-    (self.world, self.objects) = (world, objects)
+    self.world = world
+    self.objects = objects
   }
 
   var members: [SimulatedNode] {

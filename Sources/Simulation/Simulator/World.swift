@@ -123,7 +123,8 @@ package final class World {
     if let objects, objects.events.nextTime ?? .max < queue.nextTime ?? .max,
       let (time, action) = objects.events.pop()
     {
-      (now, objects.now) = (time, time)
+      now = time
+      objects.now = time
       statistics.events += 1
       action()
       return addToFingerprint(11, objects.history.newestIndex, objects.history.newestRevision, 0)

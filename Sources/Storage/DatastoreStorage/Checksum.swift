@@ -31,11 +31,14 @@ enum Checksum {
           }
           return crc
         }
-        var (crc, offset) = (~before, 0)
-        var (low, high): (UInt64, UInt64) = (0, 0)
+        var crc = ~before
+        var offset = 0
+        var low: UInt64 = 0
+        var high: UInt64 = 0
         if bytes.count >= 32, clinux_fold_crc(crc, bytes.baseAddress, bytes.count / 16, &low, &high)
         {
-          (crc, offset) = (checksum(of: high ^ UInt64(checksum(of: low))), bytes.count / 16 * 16)
+          crc = checksum(of: high ^ UInt64(checksum(of: low)))
+          offset = bytes.count / 16 * 16
         }
         while offset + 8 <= bytes.count {
           let word = bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self)

@@ -35,7 +35,8 @@ struct LogBatch {
     var checksum: UInt32
 
     init(_ term: Term, _ place: Range<Int>, in batch: [UInt8]) {
-      (self.term, bytes) = (term, place)
+      self.term = term
+      bytes = place
       checksum = Checksum.of(batch.span.extracting(place))
     }
   }
@@ -89,7 +90,8 @@ struct LogBatch {
     guard offset + Self.headerSize <= file.count,
       file.bytes(from: offset, to: offset + 8) == Self.magic
     else { return nil }
-    (self.file, self.number) = (number(8), number(16))
+    self.file = number(8)
+    self.number = number(16)
     previous = (number(24), number(32))
     hardState = HardState(term: number(40), vote: number(48), commit: number(56))
     let count = Int(number(64) >> 32)

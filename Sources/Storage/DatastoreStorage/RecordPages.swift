@@ -24,9 +24,12 @@ struct RecordPages: Sendable {
   private let file: SnapshotFile
   private let pageSize: Int
 
-  private static let (headerSize, nodeSize) = (16, 8)
-  private static let (branch, leaf) = (1, 2)
-  private static let (catalogOffset, transactionOffset) = (128, 144)
+  private static let headerSize = 16
+  private static let nodeSize = 8
+  private static let branch = 1
+  private static let leaf = 2
+  private static let catalogOffset = 128
+  private static let transactionOffset = 144
   /// More than any record has.
   private static let maxValueSize = 8 << 20
 
@@ -72,11 +75,13 @@ struct RecordPages: Sendable {
 
   /// Passes the rows that a table's root leads to, in any order.
   func forEachRow(of table: Table?, _ body: (Row) -> Void) {
-    var (pending, seen) = (table.map { [$0.root] } ?? [], Set<Int>())
+    var pending = table.map { [$0.root] } ?? []
+    var seen = Set<Int>()
     while let number = pending.popLast() {
       guard seen.insert(number).inserted else { continue }
       let page = page(number)
-      let (kind, end) = (page.number(at: 10, size: 2), page.number(at: 12, size: 2))
+      let kind = page.number(at: 10, size: 2)
+      let end = page.number(at: 12, size: 2)
       guard end <= page.count else { continue }
       for slot in stride(from: Self.headerSize, to: end, by: 2) {
         let offset = page.number(at: slot, size: 2)
@@ -89,7 +94,8 @@ struct RecordPages: Sendable {
   /// Returns everything in a page that looks like a row. It needs no intact header.
   func possibleRows(in number: Int, keySize: Int) -> [Row] {
     let page = page(number)
-    var (rows, offset): ([Row], Int) = ([], Self.headerSize)
+    var rows: [Row] = []
+    var offset: Int = Self.headerSize
     while offset + Self.nodeSize < page.count {
       if page[offset + 6] == keySize, page[offset + 7] == 0,
         let row = row(at: offset, in: page, number)

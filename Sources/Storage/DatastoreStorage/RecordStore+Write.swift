@@ -90,7 +90,8 @@ extension RecordStore {
     let start = Self.cleaningStart(cleaned ?? [], compacted)
     guard start.revision <= compacted else { return false }
     var seen: [(fields: RecordFields, key: Key)] = []
-    var (next, bytes) = (RecordID(compacted + 1), 0)
+    var next = RecordID(compacted + 1)
+    var bytes = 0
     try forEachRecord(from: start) { fields, key, value in
       guard fields.id.revision <= compacted else { return false }
       guard seen.count < Self.cleaningStep.records, bytes < Self.cleaningStep.bytes else {

@@ -49,8 +49,12 @@ package final class RecordStore: DurableRecords, Sendable {
   }
 
   private init(snapshotOf other: RecordStore) throws {
-    (directory, environment) = (other.directory, other.environment)
-    (keys, records, leases, state) = (other.keys, other.records, other.leases, other.state)
+    directory = other.directory
+    environment = other.environment
+    keys = other.keys
+    records = other.records
+    leases = other.leases
+    state = other.state
     held = try HeldRead(environment)
   }
 
@@ -66,12 +70,15 @@ package final class RecordStore: DurableRecords, Sendable {
       guard let revision = row.span.bigEndian64(at: 0), let compacted = row.span.bigEndian64(at: 8),
         let copy = row.span.bigEndian64(at: 16)
       else { throw DatastoreFault("the datastore's state is damaged") }
-      (summary.revision, summary.compacted, summary.copy) = (revision, compacted, copy)
+      summary.revision = revision
+      summary.compacted = compacted
+      summary.copy = copy
       summary.digest = row.span.bigEndian64(at: 24)
       try transaction.withCursor(on: leases) { cursor in
         var isFound = try cursor.move(to: .first)
         while isFound {
-          let (key, terms) = (cursor.key, cursor.value)
+          let key = cursor.key
+          let terms = cursor.value
           guard terms.span.isSealed(after: Checksum.of(key.span)),
             let id = key.span.bigEndian64(at: 0), let seconds = terms.span.bigEndian64(at: 4),
             let renewals = terms.span.bigEndian64(at: 12)

@@ -27,8 +27,11 @@ package final class RequestLog: StableLog, Sendable {
     var checksum: UInt32
 
     init(_ entry: LogBatch.EncodedEntry, file: UInt64, offset: Int) {
-      (term, self.file, checksum) = (entry.term, file, entry.checksum)
-      (self.offset, size) = (offset + entry.bytes.lowerBound, entry.bytes.count)
+      term = entry.term
+      self.file = file
+      checksum = entry.checksum
+      self.offset = offset + entry.bytes.lowerBound
+      size = entry.bytes.count
     }
   }
   struct State: Sendable {
@@ -174,7 +177,8 @@ package final class RequestLog: StableLog, Sendable {
   package func misplacedFile() -> String? {
     let misplaced = state.withLock { state in
       state.files.first { file in
-        var (opened, named) = (stat(), stat())
+        var opened = stat()
+        var named = stat()
         guard stat(path(file.number), &named) == 0 else { return errno == ENOENT }
         return fstat(file.descriptor, &opened) == 0
           && (opened.st_dev, opened.st_ino) != (named.st_dev, named.st_ino)

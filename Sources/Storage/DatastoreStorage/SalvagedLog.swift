@@ -28,7 +28,8 @@ package struct SalvagedLog: StableLog {
       name.hasPrefix("log-") ? UInt64(name.dropFirst(4)) : nil
     }
     for number in numbers.sorted() {
-      var (bytes, offset) = (Self.read("\(directory)/log-\(number)"), 0)
+      var bytes = Self.read("\(directory)/log-\(number)")
+      var offset = 0
       while offset < bytes.count {
         let intact = LogBatch(in: bytes.span, at: offset)
         guard let batch = intact ?? LogBatch.corrected(in: &bytes, at: offset), batch.file == number
@@ -65,7 +66,8 @@ package struct SalvagedLog: StableLog {
     kept.removeLast(Int(lastIndex - max(index, base.index)))
     if index <= base.index { termAtBase = index == base.index ? term : nil }
     for encoded in batch.entries {
-      (index, term) = (index + 1, encoded.term)
+      index = index + 1
+      term = encoded.term
       if index == base.index { termAtBase = term }
       guard index > base.index else { continue }
       guard let entry = Entry(Array(bytes[encoded.bytes]), at: index) else { return }
@@ -93,7 +95,9 @@ package struct SalvagedLog: StableLog {
 
 extension LogBatch {
   /// The places of the header's fields.
-  private static let (countPlace, sizePlace, checksumPlace) = (64, 68, 72)
+  private static let countPlace = 64
+  private static let sizePlace = 68
+  private static let checksumPlace = 72
 
   /// Corrects one damaged byte in the batch at `offset`.
   /// - Returns: nil if there is no batch, or if it has other damage.
@@ -107,8 +111,12 @@ extension LogBatch {
     let size = headerSize + number(sizePlace)
     var candidates: [(place: Int, bytes: [UInt8])] = []
     // The entries tell the size, too.
-    var (end, left) = (headerSize, number(countPlace))
-    while left > 0, end < room { (end, left) = (end + 4 + number(end), left - 1) }
+    var end = headerSize
+    var left = number(countPlace)
+    while left > 0, end < room {
+      end = end + 4 + number(end)
+      left = left - 1
+    }
     var field: [UInt8] = [0, 0, 0, 0]
     field.set(UInt32(truncatingIfNeeded: end - headerSize), at: 0)
     if end != size { candidates.append((sizePlace, field)) }

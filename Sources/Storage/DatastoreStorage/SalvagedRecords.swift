@@ -99,10 +99,12 @@ package struct SalvagedRecords: DurableRecords {
   private mutating func readKeys(
     _ table: RecordPages.Table?, _ damaged: Set<RecordID>, _ hasAllRecords: Bool
   ) -> Bool {
-    var (known, hasLongKeys): (Set<Key>, Bool) = ([], false)
+    var known: Set<Key> = []
+    var hasLongKeys: Bool = false
     let pages = pages
     pages.forEachRow(of: table) { entry in
-      let (key, row) = (entry.key, pages.bytes(at: entry.place))
+      let key = entry.key
+      let row = pages.bytes(at: entry.place)
       let isIntact = row.span.isSealed(after: Checksum.of(key.span))
       if isIntact { known.insert(key) }
       // Rows that long keys share are left to the records.

@@ -26,7 +26,9 @@ package struct SmallerRecords: Sendable {
   /// - Throws: `DatastoreFault`, also if the disk has no room for it.
   package init(of source: RecordStore, in folders: RecordFolders, reserve: Int = 32 << 20) throws {
     try Self.requireRoom(try source.size().used + reserve, in: folders)
-    (self.source, self.folders, self.reserve) = (source, folders, reserve)
+    self.source = source
+    self.folders = folders
+    self.reserve = reserve
     newest = try source.environment.read { transaction in
       try transaction.withCursor(on: source.records) { cursor in
         guard try cursor.move(to: .last) else { return nil }
@@ -97,7 +99,8 @@ package struct SmallerRecords: Sendable {
         var left = bytes
         var isFound = try cursor.move(to: first.map { .atOrAfter($0) } ?? .first)
         while isFound, left > 0 {
-          let (name, row) = (cursor.key, cursor.value)
+          let name = cursor.key
+          let row = cursor.value
           try transaction.append(row, for: name, to: new)
           try copied(name, row)
           left -= name.count + row.count

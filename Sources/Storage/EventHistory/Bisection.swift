@@ -65,8 +65,10 @@ package struct Bisection: Sendable {
       self.checkedStates = checked + 1
       return
     }
-    var (low, high) = (range.lowerBound, range.upperBound)
-    let (a, b) = (try verdict(low), try verdict(high))
+    var low = range.lowerBound
+    var high = range.upperBound
+    let a = try verdict(low)
+    let b = try verdict(high)
     guard a != .skip, b != .skip else {
       throw HistoryQueryError(
         "a binary search cannot begin: whether \(condition) holds cannot be told at "

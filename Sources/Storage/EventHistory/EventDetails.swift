@@ -25,7 +25,10 @@ package struct EventDetails: Sendable {
     let hash = try history.source.hash(at: index)
     guard try index == 0 || history.knowsState(at: index - 1) else {
       line = EventLine(try history.event(at: index), hash: hash)
-      (changes, causes, effects, views) = ([], [], [], [])
+      changes = []
+      causes = []
+      effects = []
+      views = []
       return
     }
     var shown: (EventLine, [FactChange], [EventCause], [ViewChange])?

@@ -16,7 +16,8 @@ extension RecordedEvent {
 
 extension AuthorityRotation {
   var summary: String {
-    let (new, old) = (certificate.description.prefix(12), previous.description.prefix(12))
+    let new = certificate.description.prefix(12)
+    let old = previous.description.prefix(12)
     return switch stage {
     case .trusted: "the Kubernetes CA \(new) is trusted beside \(old)"
     case .signing: "the Kubernetes CA \(new) signs, and \(old) is still trusted"
@@ -94,7 +95,8 @@ struct EventPhrasing {
   func endpointPhrase(_ event: EndpointRefreshed) -> String {
     var parts: [String] = []
     let old = before.node(event.node)
-    let (previous, current) = (old?.record.endpoints, event.endpoints)
+    let previous = old?.record.endpoints
+    let current = event.endpoints
     if previous?.cluster != current.cluster {
       parts.append("now at \(current.cluster)")
     } else {

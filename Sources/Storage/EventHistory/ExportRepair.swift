@@ -51,14 +51,18 @@ struct ExportRepair {
 
   private mutating func result(_ name: String) -> (bytes: [UInt8], damage: ExportDamage)? {
     guard var (header, offset, isProven) = header() else { return nil }
-    var (hash, next) = (header.baseHash, header.first)
-    var (frames, entries): ([UInt8], [Entry]) = ([], [])
+    var hash = header.baseHash
+    var next = header.first
+    var frames: [UInt8] = []
+    var entries: [Entry] = []
     while next <= header.last, let (value, end) = entry(at: offset, next, after: hash),
       let found = try? EntryLayout.whole.decode(value.span, at: next, after: hash)
     {
       frames += ExportFraming.bigEndian(UInt32(value.count)) + ExportFraming.bigEndian(next) + value
       if !isProven { entries.append(found.entry) }
-      (hash, offset, next) = (found.hash, end, next + 1)
+      hash = found.hash
+      offset = end
+      next = next + 1
     }
     guard next > header.first else { return nil }
     let lost = next <= header.last ? next...header.last : nil
@@ -115,7 +119,8 @@ struct ExportRepair {
 
   /// Skips the entries without proving them. Returns the last entry's hash and the seal.
   private func skim(from start: Int) -> (ChainHash, [UInt8])? {
-    var (offset, last) = (start, start)
+    var offset = start
+    var last = start
     while let size = number(at: offset, bytes: 4) {
       if size == UInt64(ExportFraming.end) {
         guard last > start, data.count >= offset + 36,

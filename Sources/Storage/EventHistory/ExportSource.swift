@@ -144,7 +144,9 @@ package struct ExportSource: HistorySource {
       do throws(EntryLayout.CorruptEntry) {
         let (entry, proven) = try EntryLayout.whole.decode(
           Array(value).span, at: index, after: hash)
-        (hash, next, offset) = (proven, next + 1, offset + 12 + size)
+        hash = proven
+        next = next + 1
+        offset = offset + 12 + size
         return entry
       } catch {
         throw damageError(error.text)
@@ -156,7 +158,8 @@ package struct ExportSource: HistorySource {
       let from = offset + after
       guard size <= file.count - from else { return nil }
       if from < start || from + size > start + piece.count {
-        (piece, start) = (try file.read(at: from, size: max(size, 1 << 18)), from)
+        piece = try file.read(at: from, size: max(size, 1 << 18))
+        start = from
       }
       guard from - start + size <= piece.count else { return nil }
       return piece[from - start..<from - start + size]

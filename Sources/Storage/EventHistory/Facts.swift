@@ -110,7 +110,8 @@ package struct Facts: Hashable, Sendable {
 
   /// The value at a path; nil if there is none.
   package subscript(_ path: String) -> String? {
-    var (low, high) = (0, all.count)
+    var low = 0
+    var high = all.count
     while low < high {
       let middle = (low + high) / 2
       if all[middle].path < path { low = middle + 1 } else { high = middle }
@@ -288,7 +289,8 @@ package struct FactChange: Hashable, Sendable {
   /// Returns the differences, sorted by path.
   package static func between(_ a: Facts, _ b: Facts) -> [FactChange] {
     var changes: [FactChange] = []
-    var (i, j) = (0, 0)
+    var i = 0
+    var j = 0
     while i < a.all.count || j < b.all.count {
       if j == b.all.count || (i < a.all.count && a.all[i].path < b.all[j].path) {
         changes.append(FactChange(path: a.all[i].path, before: a.all[i].value, after: nil))
@@ -301,7 +303,8 @@ package struct FactChange: Hashable, Sendable {
           changes.append(
             FactChange(path: a.all[i].path, before: a.all[i].value, after: b.all[j].value))
         }
-        (i, j) = (i + 1, j + 1)
+        i = i + 1
+        j = j + 1
       }
     }
     return changes

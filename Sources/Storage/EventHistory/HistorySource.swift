@@ -151,7 +151,8 @@ package struct LogSource: HistorySource {
 
   /// Returns the states from which a stored state is a difference; nil if one is missing.
   private func bases(of stored: Checkpoint) -> [[UInt8]]? {
-    var (bases, below): ([[UInt8]], Checkpoint) = ([], stored)
+    var bases: [[UInt8]] = []
+    var below: Checkpoint = stored
     while let index = (try? StoredState.base(of: below.bytes)) ?? nil {
       guard index < below.index, let base = kept(atOrBefore: index), base.index == index
       else { return nil }

@@ -14,7 +14,8 @@ final class ReadAhead: Sendable {
   }
 
   /// The number of events in a batch, and of batches that may wait.
-  private static let (size, capacity) = (256, 4)
+  private static let size = 256
+  private static let capacity = 4
 
   private let waiting = Mutex<[EventBatch]>([])
   private let isCancelled = Atomic(false)

@@ -38,7 +38,9 @@ package struct Rebuild: Sendable {
     var state = history.first == 1 ? Cluster() : try history.state(at: history.first - 1)
     let newest = try source.newestState()
     var stored = try source.storedStateIndexes().drop { $0 < history.first }
-    var (compared, unreadable, lastMatch) = (0, 0, history.first - 1)
+    var compared = 0
+    var unreadable = 0
+    var lastMatch = history.first - 1
     var difference: String?
     try history.forEachEvent(from: history.first, through: last) { recorded in
       inspect(recorded)

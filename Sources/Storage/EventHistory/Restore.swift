@@ -92,7 +92,8 @@ private struct LogCopy {
   /// - Returns: whether the entries collected so far were submitted to the log.
   mutating func append(_ entry: Entry) throws -> Bool {
     entries.append(entry)
-    (term, index) = (entry.term, entry.index)
+    term = entry.term
+    index = entry.index
     if state != nil { try EventHistory.apply(EventHistory.event(entry), to: &state!) }
     guard UInt64(entries.count) >= StoredStates.spacing else { return false }
     submit()

@@ -214,7 +214,8 @@ extension EventHistory {
   /// Returns the first index whose event is at or after a time; `head + 1` if there is none.
   /// Recorded times never go back, which allows a binary search.
   package func firstIndex(_ time: Timestamp) throws -> UInt64 {
-    var (low, high) = (first, head + 1)
+    var low = first
+    var high = head + 1
     while low < high {
       let middle = low + (high - low) / 2
       if try event(at: middle).envelope.time < time { low = middle + 1 } else { high = middle }
@@ -246,10 +247,12 @@ package struct SelectorRange: Hashable, Sendable {
   package init(_ text: String, zone: Int = 0) throws(HistoryQueryError) {
     guard let dots = text.firstRange(of: "..") else {
       self.init(from: try Selector(text, zone: zone), to: nil, reversed: "")
-      (to, isSingle) = (from, true)
+      to = from
+      isSingle = true
       return
     }
-    let (left, right) = (String(text[..<dots.lowerBound]), String(text[dots.upperBound...]))
+    let left = String(text[..<dots.lowerBound])
+    let right = String(text[dots.upperBound...])
     self.init(
       from: left.isEmpty ? nil : try Selector(left, zone: zone),
       to: right.isEmpty ? nil : try Selector(right, zone: zone),
@@ -258,7 +261,9 @@ package struct SelectorRange: Hashable, Sendable {
 
   /// Creates a range. The error for ends in the wrong order suggests `reversed`.
   package init(from: Selector?, to: Selector?, reversed: String) {
-    (self.from, self.to, self.reversed) = (from, to, reversed)
+    self.from = from
+    self.to = to
+    self.reversed = reversed
   }
 
   /// Whether the end of the range stays the same when events are added.

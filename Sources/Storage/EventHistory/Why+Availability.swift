@@ -110,7 +110,8 @@ extension EventHistory {
         ofAvailabilityAtOrBefore: change.index - 1,
         where: { $0.isHighlyAvailable && !$1.isHighlyAvailable })
     else { return nil }
-    let (lost, back) = (loss.envelope.time, change.envelope.time)
+    let lost = loss.envelope.time
+    let back = change.envelope.time
     return (
       loss,
       "high availability was lost at \(Why.position(loss.index, lost)) and was back at "

@@ -63,7 +63,8 @@ extension Why {
   }
 
   /// The number of departed nodes reported, and how many events ago they may have left.
-  fileprivate static let (departedLimit, departedHorizon): (Int, UInt64) = (3, 20_000)
+  fileprivate static let departedLimit: Int = 3
+  fileprivate static let departedHorizon: UInt64 = 20_000
 }
 
 extension EventHistory {

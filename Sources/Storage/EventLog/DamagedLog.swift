@@ -21,14 +21,16 @@ package struct DamagedLog: Sendable {
   package func forEach(
     from first: Index, through last: Index = .max, _ body: (Entry, ChainHash) throws -> Bool
   ) throws {
-    var (next, hash) = (max(first, identity.firstIndex), ChainHash?.none)
+    var next = max(first, identity.firstIndex)
+    var hash = ChainHash?.none
     while next <= last {
       var found: (entry: Entry, hash: ChainHash)?
       _ = try store.forEachEntry(from: next, to: next + 1, maxBytes: .max, after: hash) {
         found = ($0, $1)
       }
       guard let found, try body(found.entry, found.hash) else { return }
-      (next, hash) = (next + 1, found.hash)
+      next = next + 1
+      hash = found.hash
     }
   }
 

@@ -221,7 +221,8 @@ package final class EventLog: StableLog, Sendable {
       for (entry, hash) in found where try !body(entry, hash) { return }
       if let damage { throw damage }
       guard let newest = found.last else { return }
-      (next, hash) = (newest.entry.index + 1, newest.hash)
+      next = newest.entry.index + 1
+      hash = newest.hash
     }
   }
 

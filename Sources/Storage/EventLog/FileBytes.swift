@@ -23,16 +23,20 @@ package final class FileBytes: Sendable {
       throw .system("read", path)
     }
     if status.st_mode & S_IFMT == S_IFREG {
-      (storage, count) = (.file(descriptor: descriptor), Int(status.st_size))
+      storage = .file(descriptor: descriptor)
+      count = Int(status.st_size)
       return
     }
     defer { close(descriptor) }
     let all = try Self.readAll(descriptor, path)
-    (storage, count) = (.memory(all), all.count)
+    storage = .memory(all)
+    count = all.count
   }
 
   package init(_ bytes: [UInt8], name: String) {
-    (self.name, storage, count) = (name, .memory(bytes), bytes.count)
+    self.name = name
+    storage = .memory(bytes)
+    count = bytes.count
   }
 
   deinit {

@@ -19,7 +19,10 @@ struct JournaledEntries: Sendable {
   /// The block of the next batch.
   var nextBlock = 0
 
-  init(after commit: Int, from first: Index) { (self.transactionID, self.first) = (commit, first) }
+  init(after commit: Int, from first: Index) {
+    self.transactionID = commit
+    self.first = first
+  }
 
   /// The index after the last entry.
   var end: Index { first + Index(values.count) }
@@ -62,7 +65,9 @@ package final class Journal: Sendable {
     var first: Index
 
     package init(transactionID: Int, block: Int, first: Index) {
-      (self.transactionID, self.block, self.first) = (transactionID, block, first)
+      self.transactionID = transactionID
+      self.block = block
+      self.first = first
     }
   }
 
@@ -165,8 +170,11 @@ package final class Journal: Sendable {
       guard bytes.suffix(4) == check[...] else { return nil }
       func number(_ offset: Int) -> UInt64 { bytes.span.bigEndian64(at: offset) ?? 0 }
       transactionID = Int(truncatingIfNeeded: number(8))
-      (first, durableIndex, committed) = (number(16), number(24), number(32))
-      (count, size) = (Int(number(40) >> 32), Int(number(40) & 0xffff_ffff))
+      first = number(16)
+      durableIndex = number(24)
+      committed = number(32)
+      count = Int(number(40) >> 32)
+      size = Int(number(40) & 0xffff_ffff)
     }
   }
 

@@ -95,7 +95,8 @@ extension LogStore {
       try transaction.get([UInt8](bigEndian: $0), in: entries)
     }
     guard let term, let found else { throw corruptEntry(previous) }
-    (tip.lastTerm, hash) = (term, found)
+    tip.lastTerm = term
+    hash = found
     tip.lastIndex = previous
     try transaction.deleteAll(from: [UInt8](bigEndian: index), in: entries)
   }
@@ -132,10 +133,15 @@ extension LogStore {
     try transaction.put(MetaCoding.bytes(base), for: MetaKey.base, in: meta)
     tip.base = base
     if !isInLog || tip.lastIndex == base.index {
-      (tip.lastIndex, tip.lastTerm, hash) = (base.index, base.term, base.chainHash)
+      tip.lastIndex = base.index
+      tip.lastTerm = base.term
+      hash = base.chainHash
     }
     tip.hardState.commit = max(tip.hardState.commit, base.index)
-    if tip.hardState.term < base.term { (tip.hardState.term, tip.hardState.vote) = (base.term, 0) }
+    if tip.hardState.term < base.term {
+      tip.hardState.term = base.term
+      tip.hardState.vote = 0
+    }
   }
 
   /// Returns the error for a write that no log may accept. It is a bug of the caller, and final,

@@ -21,7 +21,8 @@ extension LogStore {
       let nothing = JournaledEntries(after: transaction.id, from: last + 1)
       return (nothing, try chainHash(at: last, in: transaction, nothing))
     }
-    var (found, before) = (start, hash)
+    var found = start
+    var before = hash
     try Journal.read(files.journal, into: &found) { value, index in
       guard let previous = before,
         let proven = try? layout.verify(value.span, at: index, after: previous)
@@ -48,14 +49,17 @@ extension LogStore {
   func append(
     _ batch: [LogWrite], to journal: Journal, _ tip: inout LogTip, _ hash: inout ChainHash
   ) throws(LogError) -> Bool {
-    var (end, last) = (tip, hash)
+    var end = tip
+    var last = hash
     var values: [[UInt8]] = []
     for write in batch {
       guard write.onlyAppends(to: end) else { return false }
       for entry in write.entries {
         let (value, next) = layout.encode(entry, after: last)
         values.append(value)
-        (end.lastIndex, end.lastTerm, last) = (entry.index, entry.term, next)
+        end.lastIndex = entry.index
+        end.lastTerm = entry.term
+        last = next
       }
       if let state = write.hardState { try advance(&end, to: state) }
     }
@@ -72,7 +76,8 @@ extension LogStore {
       $0.cost += cost
       $0.nextBlock = next
     }
-    (tip, hash) = (end, last)
+    tip = end
+    hash = last
     return true
   }
 
@@ -104,10 +109,12 @@ extension LogWrite {
     if let state = hardState, (state.term, state.vote) != (tip.hardState.term, tip.hardState.vote) {
       return false
     }
-    var (index, term) = (tip.lastIndex, tip.lastTerm)
+    var index = tip.lastIndex
+    var term = tip.lastTerm
     for entry in entries {
       guard entry.index == index + 1, entry.index < .max, entry.term >= term else { return false }
-      (index, term) = (entry.index, entry.term)
+      index = entry.index
+      term = entry.term
     }
     return true
   }

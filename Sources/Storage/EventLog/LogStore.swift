@@ -112,9 +112,8 @@ struct LogStore: Sendable {
       let base = try base(in: transaction)
       var (index, term) = try lastEntry(in: transaction) ?? (base.index, base.term)
       if let last = journaled.values.last {
-        (index, term) = (
-          journaled.end - 1, layout.term(in: last.span, at: journaled.end - 1) ?? term
-        )
+        index = journaled.end - 1
+        term = layout.term(in: last.span, at: journaled.end - 1) ?? term
       }
       var state = hardState
       state.commit = max(state.commit, journaled.committed)

@@ -170,7 +170,8 @@ final class LogWriter: Sendable {
     let (items, waiting, isFinished) = queue.withLock { queue in
       defer {
         queue.items.removeAll(keepingCapacity: true)
-        (queue.bytes, queue.waiting) = (0, 0)
+        queue.bytes = 0
+        queue.waiting = 0
       }
       return (queue.items, queue.waiting, queue.isFinished)
     }

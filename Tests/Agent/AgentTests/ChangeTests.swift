@@ -103,7 +103,8 @@ struct ChangeTests {
       replaces: nil, timeoutSeconds: 1)
     var intent = JoinIntent(join, certificate: [])
     let answer = answer(cluster, withKey: !worker)
-    (intent.answer, intent.node) = (answer, node)
+    intent.answer = answer
+    intent.node = node
     try intent.save(directory)
     return .join(intent, answer)
   }
@@ -111,9 +112,8 @@ struct ChangeTests {
   /// Creates the node that a case begins with.
   private func prepare(_ which: Case, _ settings: AgentSettings) async throws {
     guard which != .firstStart else { return }
-    let (runner, directory) = (
-      ChangeRunner(Self.first, logger: quietLogger), settings.dataDirectory
-    )
+    let runner = ChangeRunner(Self.first, logger: quietLogger)
+    let directory = settings.dataDirectory
     try await runner.run(.firstStart(Self.first), settings)
     try KubernetesFiles(directory).store(
       certificate: Self.authorities[0].certificatePEM, key: Self.authorities[0].privateKeyPEM)
@@ -230,7 +230,8 @@ struct ChangeTests {
       expected = try picture(settings)
       #expect(expected != before)
     }
-    var (steps, hasCrashed) = (0, true)
+    var steps = 0
+    var hasCrashed = true
     while hasCrashed {
       steps += 1
       try await withDataDirectory { settings in
@@ -249,7 +250,8 @@ struct ChangeTests {
   @Test("A repeated leave begins its datastore above the revision that the first run noted")
   func notedRevision() async throws {
     try await withDataDirectory { settings in
-      let (directory, noted) = (settings.dataDirectory, UInt64(1) << 61)
+      let directory = settings.dataDirectory
+      let noted = UInt64(1) << 61
       try await prepare(.leave, settings)
       try directory.write([], to: directory.datastoreMark)
       var intent = LeaveIntent(cluster: Self.first.cluster, departed: true)
@@ -294,7 +296,8 @@ struct ChangeTests {
   func failedPreparation() async throws {
     try await withDataDirectory { settings in
       try await prepare(.recovery, settings)
-      let (before, starts) = (try picture(settings), Shared(0))
+      let before = try picture(settings)
+      let starts = Shared(0)
       let host = Agent { if case .startNode = $0 { starts.withLock { $0 += 1 } } }
       // The log does not end with this state.
       let envelope = Envelope(

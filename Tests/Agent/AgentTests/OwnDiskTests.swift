@@ -78,7 +78,8 @@ struct OwnDiskTests {
     for crash in crashes {
       let directory = crash.directory
       try Formation.settle(directory)
-      let (log, kept) = (try crash.texts(directory.log), directory.retiredData + "/log-a")
+      let log = try crash.texts(directory.log)
+      let kept = directory.retiredData + "/log-a"
       outcomes.insert(log)
       #expect(try crash.texts(kept).allSatisfy { $0 == (log[0] == "new" ? "old" : nil) })
       #expect(!directory.hasUnfinishedChange)

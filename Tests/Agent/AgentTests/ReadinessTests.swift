@@ -12,7 +12,8 @@ struct ReadinessTests {
     over seconds: UInt64, recorded: Bool = false, isReady: (UInt64) -> Bool
   ) -> [UInt64] {
     var readiness = ReadinessDebouncer()
-    var (logged, changes) = (recorded, [UInt64]())
+    var logged = recorded
+    var changes = [UInt64]()
     for second in stride(from: UInt64(0), to: seconds, by: 2) {
       let now = (second + 1000) * Self.second
       let observed = isReady(second)
@@ -54,7 +55,8 @@ struct ReadinessTests {
   func worst() {
     // The worst case always observes the opposite of what the log says.
     var readiness = ReadinessDebouncer()
-    var (logged, changes) = (false, [UInt64]())
+    var logged = false
+    var changes = [UInt64]()
     for second in stride(from: UInt64(0), to: 86_400, by: 2) {
       if readiness.observe(!logged, recorded: logged, at: second * Self.second) {
         logged.toggle()
@@ -69,7 +71,8 @@ struct ReadinessTests {
   @Test("However often muster restarts its own server, that is ready again after ten seconds")
   func restarts() {
     var readiness = ReadinessDebouncer(isSupervised: true)
-    var (logged, changes) = (false, [UInt64]())
+    var logged = false
+    var changes = [UInt64]()
     for second in stride(from: UInt64(0), to: 3600, by: 2) {
       guard readiness.observe(!logged, recorded: logged, at: second * Self.second) else { continue }
       logged.toggle()

@@ -28,7 +28,8 @@ struct ServiceTests {
       }
       func stop() async { notes.withLock { $0.append("\(name) stopped") } }
     }
-    let (stack, notes) = (ServiceStack(), Shared<[String]>([]))
+    let stack = ServiceStack()
+    let notes = Shared<[String]>([])
     stack.start([Noting(name: "a", notes: notes), nil, Noting(name: "b", notes: notes)])
     await stack.stop()
     #expect(notes.value == ["b ended", "b stopped", "a ended", "a stopped"] && stack.isEmpty)
@@ -36,7 +37,9 @@ struct ServiceTests {
 
   @Test("The service manager gets a line only when it changes")
   func serviceStatus() async {
-    let (clock, line, sent) = (TestClock(), Shared("a"), Shared<[String]>([]))
+    let clock = TestClock()
+    let line = Shared("a")
+    let sent = Shared<[String]>([])
     await running(
       ServiceStatus(
         line: { line.value }, send: { text in sent.withLock { $0.append(text) } }, clock: clock),
@@ -72,7 +75,8 @@ struct ServiceTests {
       (.failure(Failure("away", .unreachable)), nil, nil),
     ]
     for (accepted, early, late) in cases {
-      let (leave, changed) = (Leave(accepted), VersionSignal())
+      let leave = Leave(accepted)
+      let changed = VersionSignal()
       let clock = TestClock(idleAt: changed)
       await running(
         IntentSettler(intents: leave, changed: changed, clock: clock, logger: quietLogger),
@@ -88,7 +92,9 @@ struct ServiceTests {
 
   @Test("A node with a leader asks nobody; one without asks until a peer knows of its demotion")
   func membershipCheck() async {
-    let (changes, silence, notices) = (VersionSignal(), Shared(Duration.zero), Shared<[UInt64]>([]))
+    let changes = VersionSignal()
+    let silence = Shared(Duration.zero)
+    let notices = Shared<[UInt64]>([])
     let clock = TestClock(idleAt: changes)
     let nodes = TestNodes {
       SelfAnswer(
@@ -117,8 +123,10 @@ struct ServiceTests {
   @Test(
     "Two agents are found if the old address answers from another start", arguments: [true, false])
   func duplicates(_ areTwo: Bool) async throws {
-    let (clock, found) = (TestClock(), Shared(0))
-    let (record, old) = (TestLog.record(1), try #require(Address("10.0.0.9:25000")))
+    let clock = TestClock()
+    let found = Shared(0)
+    let record = TestLog.record(1)
+    let old = try #require(Address("10.0.0.9:25000"))
     let nodes = TestNodes { ["start": areTwo ? "\($0.address)" : "same"] }
     let (moves, feed) = AsyncStream<AddressChange>.makeStream()
     feed.yield(
@@ -142,7 +150,8 @@ struct ServiceTests {
        {"name": "w1", "isControlPlane": false, "address": "10.0.0.2:25000",
         "key": "\(TestLog.record(2).key)"}]}
       """
-    let (clock, times) = (TestClock(), Shared<[UInt64]>([]))
+    let clock = TestClock()
+    let times = Shared<[UInt64]>([])
     let notifier = PredecessorNotifier(
       predecessor: try JSON.decode(Succession.self, Array(text.utf8)), name: "n1",
       address: TestLog.record(1).endpoints.cluster,
@@ -158,7 +167,8 @@ struct ServiceTests {
 
   @Test("An announcement is repeated until it has an outcome, and an earlier role's is not")
   func endpoints() async {
-    let (announcements, reports) = (VersionSignal(), Shared(0))
+    let announcements = VersionSignal()
+    let reports = Shared(0)
     let clock = TestClock(idleAt: announcements)
     announcements.raise()
     let reporter = EndpointReporter(
@@ -183,7 +193,10 @@ struct ServiceTests {
       func isReady() -> Bool { state.value }
       func close() {}
     }
-    let (clock, state, recorded, reports) = (TestClock(), Shared(true), Shared(true), Shared(0))
+    let clock = TestClock()
+    let state = Shared(true)
+    let recorded = Shared(true)
+    let reports = Shared(0)
     let watch = APIServerWatch(
       endpoint: TestLog.record(1).endpoints.cluster, isSupervised: false,
       probe: Probe(state: state), recorded: { recorded.value },
@@ -207,7 +220,8 @@ struct ServiceTests {
   func componentProblems() async {
     let clock = TestClock()
     let board = ConditionBoard(clock: clock)
-    let (nodes, server) = (TestNodes { _ in "" }, TestLog.record(2))
+    let nodes = TestNodes { _ in "" }
+    let server = TestLog.record(2)
     let reporter = ConditionReporter(
       board: board,
       servers: { [NodeAddress("n2", at: server.endpoints.cluster, key: server.key)] },

@@ -34,7 +34,8 @@ struct SuccessionProofTests {
 
   @Test("is accepted by a worker only unchanged and with the signature of a server that it knows")
   func signature() throws {
-    let (known, other) = (try NodeIdentity.generate(), try NodeIdentity.generate())
+    let known = try NodeIdentity.generate()
+    let other = try NodeIdentity.generate()
     let keys: Set = [try #require(Digest(bytes: known.keyDigest))]
     #expect(!proof.isSigned(byOneOf: keys))
     var signed = proof

@@ -8,7 +8,8 @@ import Testing
 struct KubeletRestartTests {
   @Test("It is given if one of the kubelets forgets the readiness of its pods")
   func releases() {
-    let (old, new) = (KubernetesRelease("1.34.3"), KubernetesRelease("1.35.0"))
+    let old = KubernetesRelease("1.34.3")
+    let new = KubernetesRelease("1.35.0")
     #expect(KubeletRestart.note(for: [new, old])?.contains("until their next probe") == true)
     #expect(KubeletRestart.note(for: [new, nil]) == nil)
   }

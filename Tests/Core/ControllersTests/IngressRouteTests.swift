@@ -118,9 +118,8 @@ extension ControllerCase {
   func standingDenial(path: String, type: String) throws {
     var admin = Ingress("admin", hosts: ["shop.example"], path: path, type: type)
     admin[router: "middlewares"] = "shop-password@kubernetescrd"
-    let (guarded, open) = (
-      IngressPath(admin, .guarded), IngressPath(Ingress("shop", hosts: ["shop.example"]))
-    )
+    let guarded = IngressPath(admin, .guarded)
+    let open = IngressPath(Ingress("shop", hosts: ["shop.example"]))
     #expect(RouteRanking([guarded]).denials == [])
     let ranking = RouteRanking([guarded, open])
     let denial = try #require(ranking.denials.first?.priority)

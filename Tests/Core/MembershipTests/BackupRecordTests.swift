@@ -14,7 +14,8 @@ extension Command {
   @Test("A backup is recorded if a member took it of this log, and all nodes can read the event")
   func recording() throws {
     var harness = try ClusterHarness.controlPlane(3)
-    let (node, last) = (NodeID(2), harness.cluster.lastIndex)
+    let node = NodeID(2)
+    let last = harness.cluster.lastIndex
     #expect(throws: Refusal.self) { try harness.submit(.backup(by: node, upTo: last + 1)) }
     #expect(throws: Refusal.self) { try harness.submit(.backup(by: NodeID(9), upTo: last)) }
     harness.outdated = [NodeID(3)]

@@ -43,7 +43,8 @@ struct RecoveryTests {
     #expect(harness.cluster.lostNodes.map(\.name) == ["n2", "n3"])
     try harness.submit(.removeNode(.init(target: "n2", force: false)))
     var again = record(3)
-    (again.id, again.key) = (NodeID(33), key(33))
+    again.id = NodeID(33)
+    again.key = key(33)
     try harness.invite(33)
     try harness.submit(.join(.init(node: again, secret: secret(33))))
     #expect(harness.cluster.lostNodes.isEmpty)
@@ -53,7 +54,8 @@ struct RecoveryTests {
   func contradictions() throws {
     let cluster = try ClusterHarness.controlPlane(3).cluster
     func fits(_ change: (inout ClusterRecovered) -> Void) -> Bool {
-      var (event, state) = (cluster.recovery(by: NodeID(2), with: [], incarnation: 2), cluster)
+      var event = cluster.recovery(by: NodeID(2), with: [], incarnation: 2)
+      var state = cluster
       change(&event)
       let envelope = Envelope(
         time: cluster.lastTime, command: CommandID(high: 9, low: 9), fingerprint: 0, actor: "a",

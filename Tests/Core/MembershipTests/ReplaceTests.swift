@@ -26,7 +26,8 @@ import Testing
   /// Makes all nodes but these unreachable.
   private func lose(_ harness: inout ClusterHarness, allBut up: [Int]) {
     let nodes = Set(up.map { NodeID(UInt64($0)) })
-    (harness.reachable, harness.alive) = (nodes, nodes)
+    harness.reachable = nodes
+    harness.alive = nodes
   }
 
   @Test("A dead voter is replaced in one event, and a standby gets its vote")

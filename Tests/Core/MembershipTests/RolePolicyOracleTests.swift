@@ -118,9 +118,8 @@ import Testing
       return hasLent ? nil : "the leader has no vote"
     }
     let lead = Int(world.leader.rawValue) - 1
-    let (reached, wanted) = (
-      world.toleratedLosses(voters), best(places, leader: lead, wanted: policy.voters)
-    )
+    let reached = world.toleratedLosses(voters)
+    let wanted = best(places, leader: lead, wanted: policy.voters)
     if reached != wanted { return "\(reached) may be lost where \(wanted) could be" }
     let free = world.cluster.controlPlane.filter {
       !voters.contains($0.id) && world.observation.reachable.contains($0.id)

@@ -69,7 +69,9 @@ private struct SetupDice {
   func oneAtATime() throws {
     var endings: Set<RolloutPosition.Stage> = []
     for seed in 1...60 as ClosedRange<UInt64> {
-      var (harness, dice, newcomer) = (try kubernetes(), SetupDice(state: seed), 20)
+      var harness = try kubernetes()
+      var dice = SetupDice(state: seed)
+      var newcomer = 20
       try harness.set(Setting("kubelet.v", "2"), Setting("kube-apiserver.v", "2"))
       while let rollout = harness.cluster.setup.openRollout {
         let before = harness.running
@@ -134,7 +136,9 @@ private struct SetupDice {
     func key(_ n: UInt64) -> String { SettingKey.value(ofFile: Digest(words: [n, 0, 0, 0])) }
     for seed in 1...60 as ClosedRange<UInt64> {
       var harness = try kubernetes(workers: 0, first: seed % 2 == 0 ? [:] : ["secrets.key": key(0)])
-      var (dice, stored, keys) = (SetupDice(state: seed), Set<String>(), UInt64(0))
+      var dice = SetupDice(state: seed)
+      var stored = Set<String>()
+      var keys = UInt64(0)
       while keys < 3 || harness.cluster.setup.nextSecretsStage != nil
         || harness.cluster.setup.openRollout != nil
       {
@@ -221,16 +225,15 @@ private struct SetupDice {
 
   @Test("No two members share a range, each keeps its own, and no node joins without room for one")
   func nodeRanges() throws {
-    var (refusals, reuses) = (0, 0)
+    var refusals = 0
+    var reuses = 0
     for seed in 1...10 as ClosedRange<UInt64> {
       let first = ["pod-range": "10.244.0.0/25", "network": "on"]
-      var (harness, dice) = (
-        try kubernetes(servers: 1, workers: 0, first: first), SetupDice(state: seed)
-      )
+      var harness = try kubernetes(servers: 1, workers: 0, first: first)
+      var dice = SetupDice(state: seed)
       for newcomer in 20..<70 {
-        let (before, members) = (
-          harness.cluster.setup.numbers, harness.cluster.nodes.filter(\.isActive)
-        )
+        let before = harness.cluster.setup.numbers
+        let members = harness.cluster.nodes.filter(\.isActive)
         if dice.roll(3) == 0, let worker = members.dropFirst().last {
           try harness.submit(.leave(worker.id))
         }

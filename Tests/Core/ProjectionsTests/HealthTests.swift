@@ -12,8 +12,10 @@ import Testing
     for n in 2...4 { sightings[NodeID(UInt64(n))] = .init(ready: true, contactAge: 5) }
     let replicas = (1...3).map { n in
       var replica = HealthFacts.ReplicaFacts(name: "n\(n)", applied: builder.cluster.lastIndex)
-      (replica.clockAhead, replica.clockError) = (Int64(n) * 100, 2)
-      (replica.logUsage, replica.diskFree) = (0.1, 1 << 33)
+      replica.clockAhead = Int64(n) * 100
+      replica.clockError = 2
+      replica.logUsage = 0.1
+      replica.diskFree = 1 << 33
       return replica
     }
     return HealthFacts(
@@ -92,7 +94,8 @@ import Testing
       var builder = ClusterBuilder(controlPlane: 3)
       builder.suspect(2)
       builder.join(4, .worker)
-      ($0.cluster, $0.endpointIndexes[NodeID(4)]) = (builder.cluster, builder.cluster.endpointIndex)
+      $0.cluster = builder.cluster
+      $0.endpointIndexes[NodeID(4)] = builder.cluster.endpointIndex
       $0.replicas[1] = .init(name: "n2", problem: "refused")
       $0.observedHealth.healthyVoters = nodes(1, 3)
       $0.observedHealth.observations[NodeID(2)]?.ready = false
@@ -102,7 +105,8 @@ import Testing
       says: "n3 differs from the others at index"
     ) { $0.divergent = ["n3"] },
     Case(testDescription: "clocks apart", fails: ["clocks"], says: "n3 is 1005 ms ahead of n1") {
-      ($0.replicas[0].clockAhead, $0.replicas[2].clockAhead) = (0, 1005)
+      $0.replicas[0].clockAhead = 0
+      $0.replicas[2].clockAhead = 1005
     },
     Case(testDescription: "a full disk", fails: ["space"], says: "n2 has 63 MiB left") {
       $0.replicas[1].diskFree = 63 << 20

@@ -19,7 +19,8 @@ import Testing
             node: member.id, endpoints: member.record.endpoints,
             apiserverReady: member.isControlPlane, version: version)))
     }
-    (cluster, now) = (builder.cluster, builder.now)
+    cluster = builder.cluster
+    now = builder.now
   }
 
   private func reports(

@@ -15,7 +15,9 @@ struct RecoveryGuideTests {
       _ found: String, lost: String? = nil, _ command: String?,
       _ change: (inout RecoveryFacts) -> Void
     ) {
-      (self.found, self.lost, self.command) = (found, lost, command)
+      self.found = found
+      self.lost = lost
+      self.command = command
       change(&facts)
     }
 
@@ -25,7 +27,8 @@ struct RecoveryGuideTests {
       _ change: (inout RecoveryFacts) -> Void = { _ in }
     ) {
       self.init(found, lost: lost, command) { facts in
-        (facts.agent, facts.survey) = (.running, .init(finding))
+        facts.agent = .running
+        facts.survey = .init(finding)
         facts.survey?.losses = ["the plan's loss"]
         change(&facts)
       }
@@ -38,7 +41,10 @@ struct RecoveryGuideTests {
 
   static let stopped: [Row] = [
     Row("its log is intact", start) { _ in },
-    Row("its datastore is damaged", start) { ($0.objects, $0.peers) = (.damaged, ["n2"]) },
+    Row("its datastore is damaged", start) {
+      $0.objects = .damaged
+      $0.peers = ["n2"]
+    },
     Row("datastore is damaged", lost: "damaged objects", start) { $0.objects = .damaged },
     Row("folder is missing", lost: "after the backup", move) { $0.objects = .missing },
     Row("does not answer", "muster doctor") { $0.agent = .silent },
@@ -49,7 +55,8 @@ struct RecoveryGuideTests {
     },
     Row("cannot be examined", "muster doctor") { $0.log = .unknown("x") },
     Row("the log is damaged: x", "muster repair --yes") {
-      ($0.log, $0.peers) = (.damaged("x", intactThrough: 0), ["n2"])
+      $0.log = .damaged("x", intactThrough: 0)
+      $0.peers = ["n2"]
     },
     Row("no other node has it", lost: "after 3", "muster repair --yes --keep-prefix") {
       $0.log = .damaged("x", intactThrough: 3)
@@ -61,26 +68,43 @@ struct RecoveryGuideTests {
       $0.log = .unusable("y")
     },
     Row("intact up to revision 5", lost: "events", "muster datastore export saved-objects") {
-      ($0.log, $0.revision) = (.unusable("y"), 5)
+      $0.log = .unusable("y")
+      $0.revision = 5
     },
     Row("same node: z", lost: "n2 did not get", "muster leave --local") {
-      ($0.log, $0.peers) = (.unusable("z"), ["n2"])
+      $0.log = .unusable("z")
+      $0.peers = ["n2"]
     },
-    Row("n1 does not run", start) { ($0.standing, $0.log) = (.worker, .unusable("x")) },
+    Row("n1 does not run", start) {
+      $0.standing = .worker
+      $0.log = .unusable("x")
+    },
     Row("of n1 does not run", start) { $0.standing = .turnedAway(keptRevision: nil) },
   ]
 
   static let outside: [Row] = [
     Row("recovered without n1", lost: "3 changes", "muster rejoin") {
-      ($0.agent, $0.standing, $0.revision) = (.running, .turnedAway(keptRevision: 2), 5)
+      $0.agent = .running
+      $0.standing = .turnedAway(keptRevision: 2)
+      $0.revision = 5
     },
     Row("was recovered without", lost: "revision 5", "muster rejoin") {
-      ($0.agent, $0.standing, $0.revision) = (.running, .turnedAway(keptRevision: nil), 5)
+      $0.agent = .running
+      $0.standing = .turnedAway(keptRevision: nil)
+      $0.revision = 5
     },
-    Row("no member", "muster leave") { ($0.agent, $0.standing) = (.running, .departed("x")) },
-    Row("reaches no leader", "muster recover") { ($0.agent, $0.standing) = (.running, .worker) },
+    Row("no member", "muster leave") {
+      $0.agent = .running
+      $0.standing = .departed("x")
+    },
+    Row("reaches no leader", "muster recover") {
+      $0.agent = .running
+      $0.standing = .worker
+    },
     Row("has a leader", nil) {
-      ($0.agent, $0.standing, $0.reachesLeader) = (.running, .worker, true)
+      $0.agent = .running
+      $0.standing = .worker
+      $0.reachesLeader = true
     },
     Row("does not have it", "muster recover") { $0.agent = .running },
   ]

@@ -17,7 +17,8 @@ struct RecoveryPlanTests {
   private func holds(_ change: (inout Holdings) -> Void = { _ in }) -> RecoveryPlan.Response {
     var holdings = Holdings(incarnation: 1)
     holdings.log = .init(term: 1, index: cluster.lastIndex)
-    (holdings.objects, holdings.revision) = (.init(term: 1, index: 50), 70)
+    holdings.objects = .init(term: 1, index: 50)
+    holdings.revision = 70
     change(&holdings)
     return .holds(holdings)
   }
@@ -38,7 +39,8 @@ struct RecoveryPlanTests {
   @Test("It is refused while a leader is known anywhere, or a majority can elect one")
   func refusals() throws {
     let led = holds { $0.hasLeader = true }
-    let (stalled, connected) = (holds { $0.isStalled = true }, worker { $0.hasLeader = true })
+    let stalled = holds { $0.isStalled = true }
+    let connected = worker { $0.hasLeader = true }
     #expect(try plan([2: holds()]).obstacle == nil)
     #expect(try plan([1: led]).obstacle?.contains("has a quorum") == true)
     let last = RecoveryPlan(
@@ -55,14 +57,23 @@ struct RecoveryPlanTests {
   func avoidableLosses() throws {
     let events = holds { $0.log?.index += 1 }
     let objects = holds { $0.objects = .init(term: 2, index: 40) }
-    let mixed = holds { ($0.log, $0.objects) = (.init(term: 2, index: 1), nil) }
-    let empty = holds { ($0.objects, $0.revision) = (nil, nil) }
+    let mixed = holds {
+      $0.log = .init(term: 2, index: 1)
+      $0.objects = nil
+    }
+    let empty = holds {
+      $0.objects = nil
+      $0.revision = nil
+    }
     #expect(try plan([2: holds()]).avoidableLoss == nil)
     #expect(try plan([2: events]).avoidableLoss?.hasPrefix("n2 has newer events. Run") == true)
     #expect(try plan([2: objects]).avoidableLoss?.hasPrefix("n2 has newer objects") == true)
     #expect(try plan([2: mixed]).avoidableLoss?.hasPrefix("n1 has the newest objects") == true)
     #expect(try plan([1: empty]).avoidableLoss?.contains("Restore a backup") == true)
-    let ended = holds { ($0.objects, $0.datastore) = (nil, .broken) }
+    let ended = holds {
+      $0.objects = nil
+      $0.datastore = .broken
+    }
     #expect(try plan([1: ended]).avoidableLoss?.contains("Restart its agent") == true)
   }
 
@@ -73,12 +84,16 @@ struct RecoveryPlanTests {
     var part = DatastorePart(isBroken: false)
     part.voterGroups = [voters.map { NodeID($0).description }]
     change(&part)
-    return holds { ($0.hasLeader, $0.datastore) = (true, part) }
+    return holds {
+      $0.hasLeader = true
+      $0.datastore = part
+    }
   }
 
   @Test("If only the datastore has lost its majority, a recovery needs --accept-loss")
   func onlyDatastore() throws {
-    let (fit, restored) = (led { _ in }, led { $0.abstains = true })
+    let fit = led { _ in }
+    let restored = led { $0.abstains = true }
     let stuck = try plan([1: fit, 2: fit, 3: restored])
     #expect(stuck.obstacle == nil && stuck.avoidableLoss?.contains("without n4 and n5") == true)
     #expect(stuck.losses.contains { $0.contains("only n4 and n5 had") })

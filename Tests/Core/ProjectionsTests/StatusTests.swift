@@ -73,7 +73,8 @@ import Testing
       let screen = Screen(width: width, isColoured: isColoured)
       return report.text(on: screen) + report.nodes.text(wide: false, on: screen)
     }
-    let (plain, coloured) = (text(isColoured: false), text(isColoured: true))
+    let plain = text(isColoured: false)
+    let coloured = text(isColoured: true)
     for line in plain.split(separator: "\n") { #expect(line.count <= width) }
     for part in ["◆ n1 *", "● rack", "x-07", "✕ n3", "5 min ago", "muster remove-node n3"] {
       #expect(plain.contains(part))

@@ -66,7 +66,10 @@ import Testing
     store.update { $0.entries.removeLast(2) }
     #expect(log.entries(from: 2, maxSize: .max)?.map(\.index) == [2])
     #expect(log.entries(from: 3, maxSize: .max) == nil)
-    store.update { ($0.baseIndex, $0.entries) = (4, []) }
+    store.update {
+      $0.baseIndex = 4
+      $0.entries = []
+    }
     #expect(log.entries(from: 4, maxSize: .max) == nil)
   }
 
@@ -163,7 +166,8 @@ import Testing
   func appendWindow(seed: UInt64) {
     var random = SplitMix64(seed: seed)
     var options = Machine.Options(id: 1, seed: seed)
-    (options.maxInflightMessages, options.maxInflightBytes) = (5, 100)
+    options.maxInflightMessages = 5
+    options.maxInflightBytes = 100
     var window = AppendWindow()
     var list: [(Index, Int)] = []
     var next: Index = 1

@@ -72,7 +72,8 @@ import Testing
       #expect(machine.commitIndex <= machine.lastIndex)
       #expect(machine.term >= term)
       #expect(machine.term < 1 << 62)
-      (commit, term) = (machine.commitIndex, machine.term)
+      commit = machine.commitIndex
+      term = machine.term
     }
   }
 

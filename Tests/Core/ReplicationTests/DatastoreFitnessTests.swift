@@ -48,7 +48,8 @@ struct DatastoreFitnessTests {
   private func watch(after writes: [UInt64]) -> (AppendWatch, UInt64) {
     let ack = AppendAck(
       term: 1, lastIndex: 0, lastTerm: 0, snapshotIndex: 0, toSelf: [], positions: [])
-    var (watch, now) = (AppendWatch(), Self.second)
+    var watch = AppendWatch()
+    var now = Self.second
     for seconds in writes {
       for mustSync in [false, true, true] {
         let job = AppendJob(

@@ -28,7 +28,9 @@ import Testing
     }
     let cluster = Cluster(
       id: ClusterID(1), incarnation: 1, formed: Timestamp(milliseconds: 0), nodes: members)
-    var (watch, signs, found) = (OutageWatch(), SignsOfLife(at: .zero), Set<NodeID>())
+    var watch = OutageWatch()
+    var signs = SignsOfLife(at: .zero)
+    var found = Set<NodeID>()
     if isReachable { signs.reachable = Set(members.map(\.id)) }
     for now in (0..<30).map({ Duration.seconds($0) }) {
       for id in members.map(\.id) where !silent.contains(id.rawValue) || now == .zero {

@@ -85,7 +85,8 @@ struct CheckpointTests {
 
   private var fullSetup: KubernetesSetup {
     var setup = KubernetesSetup()
-    (setup.since, setup.settings) = (3, ["a": .init("1", at: 3), "b": .init("", at: 5)])
+    setup.since = 3
+    setup.settings = ["a": .init("1", at: 3), "b": .init("", at: 5)]
     setup.firstSettings = ["a": "1", "c": "2"]
     setup.rollout = Rollout(Samples.plan, at: 7)
     setup.rollout?.position = Samples.position

@@ -28,7 +28,8 @@ struct Proto {
   }
 
   private static func varint(_ value: UInt64) -> [UInt8] {
-    var (rest, out) = (value, [UInt8]())
+    var rest = value
+    var out = [UInt8]()
     while rest >= 0x80 {
       out.append(UInt8(truncatingIfNeeded: rest) | 0x80)
       rest >>= 7

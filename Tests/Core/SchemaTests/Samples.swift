@@ -179,7 +179,8 @@ enum Samples {
 
   static let plan = {
     var plan = RolloutPlan(changing: [Setting("api-names", nil), Setting("kubelet.v", "2")])
-    (plan.folder, plan.isForced) = ("/opt/kubernetes/1.35", true)
+    plan.folder = "/opt/kubernetes/1.35"
+    plan.isForced = true
     return plan
   }()
   static let position = RolloutPosition(

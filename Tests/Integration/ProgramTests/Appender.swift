@@ -89,7 +89,8 @@ private struct TokenRequest {
 
   init() {
     let now = UInt64(Date().timeIntervalSince1970 * 1000)
-    let (high, low) = (now << 16 | UInt64.random(in: 0...0xffff), UInt64.random(in: 0...UInt64.max))
+    let high = now << 16 | UInt64.random(in: 0...0xffff)
+    let low = UInt64.random(in: 0...UInt64.max)
     id = [high, low].map {
       String(repeating: "0", count: 16 - String($0, radix: 16).count)
         + String($0, radix: 16)

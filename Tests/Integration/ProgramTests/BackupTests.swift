@@ -49,7 +49,8 @@ extension Program {
     @Test("A restore brings back history, objects, files and workers, and replaces nothing")
     func wholeCluster() async throws {
       try await withSandbox { sandbox in
-        let (old, worker) = (try await sandbox.startNode("n1"), try await sandbox.startNode("w1"))
+        let old = try await sandbox.startNode("n1")
+        let worker = try await sandbox.startNode("w1")
         try await old.admit(worker, worker: true)
         try await fill(old)
         let own = ["kubernetes/sa.key", "args/kubelet", "agent.yaml", "hooks.d/a"]
@@ -61,10 +62,12 @@ extension Program {
         #expect(try await worker.run("backup", file).code == 6)
         try await old.succeed("backup", file, "--key-file", "-", input: key)
         #expect(try await old.run("backup", file).err.contains("exists already"))
-        let (events, objects) = (try await old.events(), try await contents(old))
+        let events = try await old.events()
+        let objects = try await contents(old)
         let taken = try #require(events.map(\.type).firstIndex(of: "backup.taken"))
 
-        let (new, other) = (sandbox.addNode("n2", (old.address, [])), sandbox.addNode("n3"))
+        let new = sandbox.addNode("n2", (old.address, []))
+        let other = sandbox.addNode("n3")
         try await other.start()
         for (node, reason) in [(old, "older"), (new, "runs on n1"), (other, "another cluster")] {
           let refused = try await restore(file, on: node)
@@ -79,7 +82,8 @@ extension Program {
         let restored = try await restore(file, on: new)
         try #require(restored.code == 0, "\(restored)")
         try await new.start()
-        let (after, history) = (try await contents(new), try await new.events().map(\.hash))
+        let after = try await contents(new)
+        let history = try await new.events().map(\.hash)
         let isEqual = after.records == objects.records
         #expect(isEqual && after.revision > objects.revision + 1_000_000)
         #expect(history.contains(events[taken / 2].hash))
@@ -101,7 +105,8 @@ extension Program {
     @Test("A damaged backup gives up only what it names")
     func damage() async throws {
       try await withSandbox { sandbox in
-        let (old, new) = (try await sandbox.startNode("n1"), sandbox.addNode("n2"))
+        let old = try await sandbox.startNode("n1")
+        let new = sandbox.addNode("n2")
         try await fill(old)
         let objects = try await contents(old).records
         old.kill()
@@ -145,7 +150,8 @@ extension Program {
         try await old.succeed("backup", file, "--key-file", "-", input: key)
         old.kill()
 
-        let (first, second) = (sandbox.addNode("n2"), sandbox.addNode("n3"))
+        let first = sandbox.addNode("n2")
+        let second = sandbox.addNode("n3")
         // The restore fails at its last step, after it has put the CA in its place.
         try write("", to: first.data + "/args")
         #expect(try await restore(file, on: first, "--address", first.address).code == 1)
@@ -197,7 +203,8 @@ extension Program {
     @Test("No backup goes to the disk below one that is not mounted")
     func unmounted() async throws {
       try await withSandbox { sandbox in
-        let (node, folder) = (try await sandbox.startNode("n1"), sandbox.folder.path + "/disk")
+        let node = try await sandbox.startNode("n1")
+        let folder = sandbox.folder.path + "/disk"
         try write(key, to: node.data + "/backup.key")
         try write("", to: folder + "/mine")
         guard mount("tmpfs", folder, "tmpfs", 0, "size=8m") == 0 else {
@@ -214,7 +221,8 @@ extension Program {
     @Test("Scheduled backups say why they fail, go on by themselves, and replace old ones")
     func schedule() async throws {
       try await withSandbox { sandbox in
-        let (node, folder) = (sandbox.addNode("n1"), sandbox.folder.path + "/backups")
+        let node = sandbox.addNode("n1")
+        let folder = sandbox.folder.path + "/backups"
         try write("backup: every 1s, keep 1, to \(folder)\n", to: node.data + "/agent.yaml")
         try write(key, to: node.data + "/backup.key")
         try await node.start()

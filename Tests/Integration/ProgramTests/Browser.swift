@@ -28,7 +28,8 @@ final class Browser {
     let executable = try #require(Self.executable)
     let profile = folder.appendingPathComponent("browser-\(UUID().uuidString)").path
     try FileManager.default.createDirectory(atPath: profile, withIntermediateDirectories: true)
-    let (commandPipe, answerPipe) = (profile + "/commands", profile + "/answers")
+    let commandPipe = profile + "/commands"
+    let answerPipe = profile + "/answers"
     try #require(mkfifo(commandPipe, 0o600) == 0 && mkfifo(answerPipe, 0o600) == 0)
     process.executableURL = URL(fileURLWithPath: "/bin/sh")
     // The browser reads commands from descriptor 3, and writes answers to descriptor 4.

@@ -250,7 +250,9 @@ extension Program {
           sandbox.addNode(name).flags = ["--log-level", "trace"]
         }
         for node in sandbox.nodes { try await node.start() }
-        let (first, second, worker) = (sandbox.nodes[0], sandbox.nodes[1], sandbox.nodes[2])
+        let first = sandbox.nodes[0]
+        let second = sandbox.nodes[1]
+        let worker = sandbox.nodes[2]
         var strings = [try await first.invitation("--uses", "2")]
         try await second.succeed("join", strings[0])
         strings.append(try await second.invitation("--worker"))

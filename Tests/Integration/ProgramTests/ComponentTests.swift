@@ -50,7 +50,8 @@ extension Program {
     @Test("Unusable programs and a taken port are named, and the node stays a member")
     func badInput() async throws {
       try await withSandbox { sandbox in
-        let (node, folder) = (sandbox.addNode("n1"), sandbox.folder.path + "/1.34.0")
+        let node = sandbox.addNode("n1")
+        let folder = sandbox.folder.path + "/1.34.0"
         node.flags = ["--kubernetes", folder, "--metrics", "\(node.address):10259"]
         try await node.start()
         try await node.waitUntil("status", says: "\(folder) has no kube-apiserver")
@@ -98,7 +99,8 @@ extension Program {
         let answer = try await w1.post("", to: n1, "/v1/kubernetes/certificates/scheduler")
         #expect(answer.contains("a worker gets no certificate"))
 
-        let (next, far) = (try sandbox.standIns("1.34.0"), try sandbox.standIns("1.35.0"))
+        let next = try sandbox.standIns("1.34.0")
+        let far = try sandbox.standIns("1.35.0")
         for (node, folder) in [(w1, next), (n1, far)] {
           #expect(try await node.run("kubernetes", "upgrade", "--from", folder).code == 6)
         }
@@ -143,7 +145,8 @@ extension Program {
     func arbiter() async throws {
       try await withSandbox { sandbox in
         let nodes = try await sandbox.startCluster(2)
-        let (n1, n2) = (nodes[0], nodes[1])
+        let n1 = nodes[0]
+        let n2 = nodes[1]
         let n3 = try await sandbox.startNode("n3", running: "1.34.0")
         try await n3.succeed("join", try await n1.invitation(), "--arbiter")
         try await n1.waitUntil("status", says: "high-availability: yes")

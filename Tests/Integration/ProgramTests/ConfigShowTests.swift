@@ -42,7 +42,8 @@ extension Program {
     @Test("doctor and config show refuse the files that the agent refuses, in its words")
     func refusals() async throws {
       try await withSandbox { sandbox in
-        let (node, worker) = (try await sandbox.startNode("n1"), try await sandbox.startNode("w1"))
+        let node = try await sandbox.startNode("n1")
+        let worker = try await sandbox.startNode("w1")
         try await node.admit(worker, worker: true)
         let file = node.data + "/agent.yaml"
         func verdicts(_ line: String) async throws -> (CommandResult, CommandResult) {

@@ -247,7 +247,8 @@ extension Program {
         let last = try await nodes[0].status().index
         try await eventually("n2 has all of it") { try await nodes[1].status().index == last }
         #expect(try await nodes[1].stop() == 0)
-        let (path, sound) = (nodes[1].data, sandbox.folder.appendingPathComponent("sound").path)
+        let path = nodes[1].data
+        let sound = sandbox.folder.appendingPathComponent("sound").path
         try FileManager.default.copyItem(atPath: path, toPath: sound)
         let equal = try await nodes[0].run("diff", path, sound)
         #expect(equal.code == 0 && equal.out.contains("one history, equal by hash"), "\(equal)")

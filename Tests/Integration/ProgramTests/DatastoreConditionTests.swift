@@ -42,7 +42,8 @@ extension ProgramInTrouble {
     @Test("Other nodes name a full disk, until it has room again")
     func fullDisk() async throws {
       try await withSandbox { sandbox in
-        let (first, full) = (try await sandbox.startNode("n1"), sandbox.addNode("n2"))
+        let first = try await sandbox.startNode("n1")
+        let full = sandbox.addNode("n2")
         try FileManager.default.createDirectory(
           atPath: full.data, withIntermediateDirectories: false)
         guard mount("tmpfs", full.data, "tmpfs", 0, "size=40m,mode=0700") == 0 else {

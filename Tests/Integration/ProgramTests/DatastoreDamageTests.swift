@@ -73,7 +73,8 @@ extension ProgramInTrouble {
         try await write(50, to: node)
         let before = try await objects(node)
         #expect(try await node.stop() == 0)
-        let (folder, kept) = (node.data + "/log/datastore", node.data + "/kept")
+        let folder = node.data + "/log/datastore"
+        let kept = node.data + "/kept"
         try FileManager.default.copyItem(atPath: folder, toPath: kept)
         for isLost in [false, true] {
           if isLost {
@@ -152,7 +153,8 @@ extension ProgramInTrouble {
         let node = try await sandbox.startNode("n1")
         try await write(3, to: node)
         let before = try await objects(node)
-        let (folder, aside) = (node.data + "/log/datastore", node.data + "/aside")
+        let folder = node.data + "/log/datastore"
+        let aside = node.data + "/aside"
         try FileManager.default.moveItem(atPath: folder, toPath: aside)
         try await eventually("health fails") {
           try await node.run("health").out.contains("was moved, deleted or replaced")

@@ -53,7 +53,8 @@ extension ProgramInTrouble {
       let writes = Writes()
       try await withThrowingTaskGroup(of: Void.self) { group in
         for node in nodes {
-          let (name, socket) = (node.name, node.data + "/datastore.sock")
+          let name = node.name
+          let socket = node.data + "/datastore.sock"
           group.addTask { await writes.write(name, to: socket) }
         }
         try await eventually("clients write") { writes.all.count > 200 }

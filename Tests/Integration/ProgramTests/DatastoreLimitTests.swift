@@ -9,7 +9,8 @@ extension ProgramInTrouble {
     @Test("Objects above the limit are not loaded, and the command that is named makes them fit")
     func raised() async throws {
       try await withSandbox { sandbox in
-        let (old, new) = (try await sandbox.startNode("n1"), try await sandbox.startNode("n2"))
+        let old = try await sandbox.startNode("n1")
+        let new = try await sandbox.startNode("n2")
         let value = String(repeating: "v", count: 1 << 20)
         for number in 0..<17 { try await old.putObject("/large/\(number)", value) }
         let file = sandbox.folder.appending(path: "objects").path

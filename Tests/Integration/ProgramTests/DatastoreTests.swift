@@ -35,7 +35,8 @@ extension Program {
         request.add(1, [0].span)
         request.add(2, [0].span)
         let answer = try await client.call("/etcdserverpb.KV/Range", request.bytes)
-        var (records, revision): ([Record], UInt64) = ([], 0)
+        var records: [Record] = []
+        var revision: UInt64 = 0
         var reader = ProtobufReader(answer[...])
         while let field = try reader.next() {
           if field.number == 2 { records.append(try Record(message: try field.value.bytes)) }
@@ -68,7 +69,8 @@ extension Program {
         let file = sandbox.folder.appending(path: "backup").path
         try await old.succeed("datastore", "export", file)
 
-        let (second, third) = (try await sandbox.startNode("n2"), try await sandbox.startNode("n3"))
+        let second = try await sandbox.startNode("n2")
+        let third = try await sandbox.startNode("n3")
         try await second.succeed("datastore", "import", file)
         try await third.succeed("datastore", "copy", "--from", url)
         for node in [second, third] {
@@ -136,7 +138,8 @@ extension Program {
       "The datastore begins after the last upgrade, and clients never find an empty one instead")
     func upgradeAndLeave() async throws {
       try await withSandbox { sandbox in
-        let (n1, n2) = (try await sandbox.startNode("n1"), try await sandbox.startNode("n2"))
+        let n1 = try await sandbox.startNode("n1")
+        let n2 = try await sandbox.startNode("n2")
         try await n1.admit(n2)
         // After a restart, n1 does not know which version n2 runs.
         n2.kill()

@@ -142,7 +142,8 @@ extension Program {
       try await withSandbox { sandbox in
         let nodes = try await sandbox.startCluster(4)
         for node in nodes[1...2] { node.kill() }
-        let (leaver, other) = (nodes[0], nodes[3])
+        let leaver = nodes[0]
+        let other = nodes[3]
         try await eventually("n1 knows no leader") { try await leaver.status().leader == nil }
         let leave = try leaver.startCommand("leave", "--timeout", "5m")
         try await eventually("n4 shows the pending leave") {

@@ -6,7 +6,8 @@ import Testing
 extension Sandbox {
   /// Returns a folder with programs that lead to stand-ins, also from a copy.
   func release(_ release: String) throws -> String {
-    let (target, path) = (try standIns(release), folder.path + "/release-" + release)
+    let target = try standIns(release)
+    let path = folder.path + "/release-" + release
     mkdir(path, 0o700)
     for name in ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet"] {
       // Longer than one answer between nodes.
@@ -79,7 +80,8 @@ extension Program {
     @Test("A bare node gets the programs from its cluster before it joins, and for an upgrade")
     func fromCluster() async throws {
       try await withSandbox { sandbox in
-        let (n1, w1) = (sandbox.addNode("n1"), sandbox.addNode("w1"))
+        let n1 = sandbox.addNode("n1")
+        let w1 = sandbox.addNode("w1")
         for node in [n1, w1] {
           try node.setFlags("--container-runtime-endpoint=unix:///dev/null", of: "kubelet")
         }
@@ -93,7 +95,8 @@ extension Program {
         let kubelet = n1.data + "/programs/current/kubelet"
         let original = try Data(contentsOf: URL(filePath: kubelet))
         try (original + Data("#".utf8)).write(to: URL(filePath: kubelet))
-        let (invitation, before) = (try await n1.invitation("--worker"), try await w1.status())
+        let invitation = try await n1.invitation("--worker")
+        let before = try await w1.status()
         let refused = try await w1.run("join", invitation, "--worker")
         #expect(refused.code == 65 && refused.err.contains("another digest"), "\(refused)")
         #expect(try await w1.status().cluster == before.cluster)

@@ -124,7 +124,9 @@ extension ProgramInTrouble {
         _ id: String, _ level: String = "fail",
         _ change: @escaping @Sendable (String) throws -> Void
       ) {
-        (self.id, self.level, self.change) = (id, level, change)
+        self.id = id
+        self.level = level
+        self.change = change
       }
     }
 

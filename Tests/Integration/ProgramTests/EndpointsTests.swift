@@ -95,7 +95,8 @@ extension Program {
     func refresh() async throws {
       try await withSandbox { sandbox in
         let server = try FakeAPIServer(sandbox)
-        let (file, own) = (sandbox.folder.path + "/provider.yaml", sandbox.addNode("proxy").address)
+        let file = sandbox.folder.path + "/provider.yaml"
+        let own = sandbox.addNode("proxy").address
         func lists(_ hosts: String...) -> Bool {
           (try? String(contentsOfFile: file, encoding: .utf8)) == provider(hosts)
         }
@@ -138,7 +139,8 @@ extension Program {
     func pinned() async throws {
       try await withSandbox { sandbox in
         let server = try FakeAPIServer(sandbox)
-        let (file, own) = (sandbox.folder.path + "/provider.yaml", sandbox.addNode("proxy").address)
+        let file = sandbox.folder.path + "/provider.yaml"
+        let own = sandbox.addNode("proxy").address
         try provider([server.address]).write(toFile: file, atomically: true, encoding: .utf8)
         try server.setEndpoints("127.99.99.1")
         let arguments = ["apiserver-proxy", "--provider", file, "--listen", own + ":16443"]

@@ -169,7 +169,8 @@ extension Program {
     @Test("The printed address serves etcdctl, and pages with both versions of HTTP")
     func secondAddress() async throws {
       try await withSandbox { sandbox in
-        let (node, url) = (sandbox.addNode("n1"), "https://\(Sandbox.makeAddress()):2379")
+        let node = sandbox.addNode("n1")
+        let url = "https://\(Sandbox.makeAddress()):2379"
         node.flags = ["--datastore-api", url]
         try await node.start()
         let folder = sandbox.folder.path + "/client"
@@ -216,7 +217,8 @@ extension Program {
           return outcome.code == 0 && hashes.count == 3 && Set(hashes).count == 1
         }
 
-        var (leader, other): (Node?, [String]) = (nil, [])
+        var leader: Node? = nil
+        var other: [String] = []
         // The datastore may just move the leader by itself.
         try await eventually("move-leader says what to use instead") {
           let status = try await etcdctl("endpoint", "status").map {
@@ -237,7 +239,8 @@ extension Program {
     /// - Parameter followers: Their ids.
     private func checkMetrics(_ nodes: [Node], leader: Node, followers: [String]) async throws {
       let others = nodes.filter { $0 !== leader }
-      let (node, etcdctl) = (others[0], try Etcdctl([others[0]]))
+      let node = others[0]
+      let etcdctl = try Etcdctl([others[0]])
       let handled = #"grpc_server_handled_total{grpc_code="OutOfRange",grpc_method="Range""#
       #expect(try await etcdctl.run(["get", "a", "--rev", "9"]).code == 1)
       #expect(try await node.etcdMetric(handled) == 1)

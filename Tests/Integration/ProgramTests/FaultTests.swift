@@ -79,7 +79,8 @@ extension ProgramInTrouble {
         var parts = expiring.split(separator: "/").map(String.init)
         let right = try #require(nodes.first { $0.name != old.name })
         let own = try await right.invitation().split(separator: "/").map(String.init)
-        (parts[0], parts[2]) = (own[0], own[2])
+        parts[0] = own[0]
+        parts[2] = own[2]
         try await joiner.succeed("join", parts.joined(separator: "/"))
         try set(old, 0)
         try await expectRightTimes(right)
@@ -194,9 +195,8 @@ extension ProgramInTrouble {
           }
         } catch {
           for node in nodes {
-            let (status, events) = (
-              try await node.run("status"), try await node.run("events", "-n", "40")
-            )
+            let status = try await node.run("status")
+            let events = try await node.run("events", "-n", "40")
             Issue.record("\(node.name):\n\(status.out)\(status.err)\(events.out)")
           }
           throw error
@@ -222,7 +222,8 @@ extension ProgramInTrouble {
       defer { network.remove() }
       try await withSandbox { sandbox in
         let machines = try await cluster(sandbox, network, workers: 1)
-        let (nodes, worker) = (Array(machines.prefix(3)), machines[3])
+        let nodes = Array(machines.prefix(3))
+        let worker = machines[3]
         let off = try #require(try await leader(of: nodes))
         let others = nodes.filter { $0 !== off }
         let number = try #require(nodes.firstIndex { $0 === off }) + 1

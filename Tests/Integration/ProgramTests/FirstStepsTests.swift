@@ -110,7 +110,8 @@ extension Program {
     @Test("A node that has joined under two other names still starts with its first options")
     func renamedTwice() async throws {
       try await withSandbox { sandbox in
-        let (n1, w1) = (try await sandbox.startNode("n1"), try await sandbox.startNode("w1"))
+        let n1 = try await sandbox.startNode("n1")
+        let w1 = try await sandbox.startNode("w1")
         try await w1.succeed("join", try await n1.invitation(), "--worker", "--name=second")
         try await w1.succeed("leave")
         try await n1.succeed("remove-node", "second")
@@ -150,7 +151,8 @@ extension Program {
     @Test("The options of init last, and hold for a machine that joins without them")
     func initAndJoin() async throws {
       try await withSandbox { sandbox in
-        let (n1, n2) = (sandbox.addNode("n1"), sandbox.addNode("n2"))
+        let n1 = sandbox.addNode("n1")
+        let n2 = sandbox.addNode("n2")
         for node in [n1, n2] {
           try node.setFlags("--container-runtime-endpoint=unix:///dev/null", of: "kubelet")
           // As under systemd, the agent gets neither a name nor an address.

@@ -70,7 +70,8 @@ extension ProgramInTrouble {
     func standbyLeaves() async throws {
       try await withSandbox { sandbox in
         let nodes = try await sandbox.startCluster(2)
-        let (voter, standby) = (nodes[0], nodes[1])
+        let voter = nodes[0]
+        let standby = nodes[1]
         try await put("/first", on: standby)
         try snapshot(voter)
         try await put("/later", on: standby)

@@ -58,7 +58,8 @@ extension ProgramInTrouble {
         try await cluster.start()
         try await eventually("the first hook has run") { cluster.lastHandledIndex > 0 }
         #expect(try await cluster.stop() == 0)
-        let (file, whole) = (cluster.data + "/hooks.json", cluster.hookLedger)
+        let file = cluster.data + "/hooks.json"
+        let whole = cluster.hookLedger
         try "{".write(toFile: file, atomically: true, encoding: .utf8)
         try await cluster.start()
         try await cluster.admit(try await sandbox.startNode("w1"), worker: true)

@@ -65,7 +65,8 @@ extension ProgramInTrouble {
         try await eventually("the old nodes have a leader of their own") {
           try await old[1].run("status", "--wait-ready", "--timeout", "1s").code == 0
         }
-        let (newStatus, oldStatus) = (try await m1.status(), try await old[1].status())
+        let newStatus = try await m1.status()
+        let oldStatus = try await old[1].status()
         #expect(
           newStatus.nodes.map(\.name) == ["m1", "m2"]
             && oldStatus.nodes.map(\.name) == ["n1", "n2", "n3"])

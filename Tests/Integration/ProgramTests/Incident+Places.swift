@@ -62,7 +62,8 @@ extension ProgramInTrouble.IncidentTests {
     try await withSandbox { sandbox in
       let n1 = try await sandbox.startNode("n1")
       let before = try await n1.invitation()
-      let (index, string) = (try await n1.status().index, before)
+      let index = try await n1.status().index
+      let string = before
 
       // The agent waits for an address that its machine does not have, and writes nothing before.
       for (number, address) in ["192.0.2.99", "no-such-host.invalid"].enumerated() {
@@ -77,7 +78,8 @@ extension ProgramInTrouble.IncidentTests {
 
       // An address where no node answers, like one of a load balancer or of another network.
       let node = sandbox.addNode("n2")
-      let (reachable, nowhere) = (node.address, Sandbox.makeAddress())
+      let reachable = node.address
+      let nowhere = Sandbox.makeAddress()
       node.address = nowhere
       node.flags = ["--listen", reachable]
       try await node.start()
@@ -126,7 +128,8 @@ extension ProgramInTrouble.IncidentTests {
       try await eventually("the worker lists both API servers") {
         [n1, n2].allSatisfy { (try? list())?.contains("- address: \($0.address):16443") == true }
       }
-      let (before, config) = (try list(), try await worker.succeed("config"))
+      let before = try list()
+      let config = try await worker.succeed("config")
       #expect(config != own && config.contains("https://\(worker.address):16443"))
       n1.kill()
       n2.kill()

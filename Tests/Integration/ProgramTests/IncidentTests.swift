@@ -31,7 +31,8 @@ extension ProgramInTrouble {
     func replacedMachine() async throws {  // #2465 #2212 #3694 #4311 #1828 #3227
       try await withSandbox { sandbox in
         let nodes = try await sandbox.startCluster(3)
-        let (n1, n3) = (nodes[0], nodes[2])
+        let n1 = nodes[0]
+        let n3 = nodes[2]
         n3.kill()
         try FileManager.default.removeItem(atPath: n3.data)
         try await n3.start()

@@ -64,7 +64,8 @@ extension Program {
     func openStreams() async throws {
       try await withSandbox { sandbox in
         let n1 = try await sandbox.startNode("n1")
-        let (n2, w1) = (try await sandbox.startNode("n2"), try await sandbox.startNode("w1"))
+        let n2 = try await sandbox.startNode("n2")
+        let w1 = try await sandbox.startNode("w1")
         try await n1.admit(n2)
         try await n1.admit(w1, worker: true)
         func open(_ node: Node, _ path: String) throws -> Tool {

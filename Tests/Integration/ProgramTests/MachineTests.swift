@@ -57,7 +57,8 @@ extension Program {
     @Test("A restart replaces no unchanged file, so that it succeeds with a full disk")
     func restart() async throws {
       try await withSandbox { sandbox in
-        let (node, worker) = (try await sandbox.startNode("n1"), try await sandbox.startNode("w1"))
+        let node = try await sandbox.startNode("n1")
+        let worker = try await sandbox.startNode("w1")
         try await node.admit(worker, worker: true)
         for node in [node, worker] {
           #expect(try await node.stop() == 0)
@@ -74,7 +75,8 @@ extension Program {
     @Test("A worker finds its cluster without worker.json, and can leave without its agent")
     func workerFile() async throws {
       try await withSandbox { sandbox in
-        let (node, worker) = (try await sandbox.startNode("n1"), sandbox.addNode("w1"))
+        let node = try await sandbox.startNode("n1")
+        let worker = sandbox.addNode("w1")
         worker.flags = ["--failure-domain", "rack 7"]
         try await worker.start()
         try await node.admit(worker, worker: true)

@@ -155,7 +155,8 @@ struct ManualPage {
 
   /// Splits a command line at spaces outside quotes, up to a comment.
   static func words(_ line: Substring) -> [String] {
-    var (words, isQuoted) = ([""], false)
+    var words = [""]
+    var isQuoted = false
     for character in line {
       switch character {
       case "\"": isQuoted.toggle()

@@ -127,7 +127,8 @@ extension Program {
     func leaderLost(_ signal: Int32) async throws {
       try await withSandbox { sandbox in
         let n1 = try await startNodeForMicroK8s(sandbox, "n1")
-        let (n2, n3) = (sandbox.addNode("n2"), sandbox.addNode("n3"))
+        let n2 = sandbox.addNode("n2")
+        let n3 = sandbox.addNode("n3")
         n2.flags = ["--accept-microk8s"]
         for node in [n2, n3] {
           try await node.start()

@@ -56,7 +56,9 @@ final class MixedCluster {
 
   private init(_ version: InstalledVersion, in sandbox: Sandbox) async throws {
     let voters = ["n1", "n2", "n3"].map { sandbox.addNode($0) }
-    (self.sandbox, self.voters, worker) = (sandbox, voters, sandbox.addNode("w1"))
+    self.sandbox = sandbox
+    self.voters = voters
+    worker = sandbox.addNode("w1")
     for node in sandbox.nodes { try await node.start(version) }
     for node in sandbox.nodes.dropFirst() {
       try await voters[0].admit(node, worker: node.name == "w1")

@@ -44,7 +44,8 @@ extension Program {
     @Test("Agents serve every metric that the alerts and the dashboard use, described and typed")
     func everyMetricIsServed() async throws {
       try await withSandbox { sandbox in
-        let (node, worker) = (sandbox.addNode("n1"), sandbox.addNode("w1"))
+        let node = sandbox.addNode("n1")
+        let worker = sandbox.addNode("w1")
         for node in [node, worker] {
           node.flags = ["--metrics", "\(node.address):25001"]
           if node === worker { node.flags += ["--kubernetes", sandbox.folder.path] }
@@ -106,7 +107,8 @@ extension Program {
     @Test("An address that is taken is reported, and the agent serves without it")
     func takenPort() async throws {
       try await withSandbox { sandbox in
-        let (first, second) = (sandbox.addNode("n1"), sandbox.addNode("n2"))
+        let first = sandbox.addNode("n1")
+        let second = sandbox.addNode("n2")
         for node in [first, second] {
           node.flags = ["--metrics", "\(first.address):25001"]
           try await node.start()

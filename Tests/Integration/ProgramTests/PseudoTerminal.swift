@@ -11,7 +11,8 @@ final class PseudoTerminal {
 
   init() throws {
     master = open("/dev/ptmx", O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC)
-    var (locked, number) = (Int32(0), UInt32(0))
+    var locked = Int32(0)
+    var number = UInt32(0)
     // TIOCSPTLCK and TIOCGPTN are macros that Swift does not import.
     guard master >= 0, ioctl(master, 0x4004_5431, &locked) == 0,
       ioctl(master, 0x8004_5430, &number) == 0

@@ -82,7 +82,8 @@ extension Program {
     func follows() async throws {
       try await withSandbox { sandbox in
         try await createCertificate(sandbox.folder)
-        let (n1, n2) = (sandbox.addNode("n1"), sandbox.addNode("n2"))
+        let n1 = sandbox.addNode("n1")
+        let n2 = sandbox.addNode("n2")
         let servers = [try APIServerStub(beside: n1), try APIServerStub(beside: n2)]
         defer { for server in servers { server.end() } }
         try await n1.start()

@@ -62,7 +62,9 @@ extension ProgramInTrouble {
     func lastNode() async throws {
       try await withSandbox { sandbox in
         let nodes = try await sandbox.startCluster(3)
-        let (n1, n2, n3) = (nodes[0], nodes[1], nodes[2])
+        let n1 = nodes[0]
+        let n2 = nodes[1]
+        let n3 = nodes[2]
         let worker = try await sandbox.startNode("w1")
         try await n1.admit(worker, worker: true)
         try await n2.datastore().put("kept", "before")
@@ -70,7 +72,8 @@ extension ProgramInTrouble {
         let refused = try await n3.run("recover", "--yes")
         #expect(refused.code == 3 && refused.err.contains("nothing was changed"), "\(refused)")
         #expect(refused.out.hasPrefix("Found: the cluster has a quorum and works"), "\(refused)")
-        let (stale, before) = (try await n3.invitation(), try await n3.status())
+        let stale = try await n3.invitation()
+        let before = try await n3.status()
         let secrets = try ["kubernetes/ca.key", "identity/node.key", "kubeconfig"].map(n3.file)
         for node in [n1, n2] { node.kill() }
 
@@ -120,7 +123,8 @@ extension ProgramInTrouble {
         let nodes = try [("n1", "log"), ("n2", "log/datastore")].map { name, folder in
           try sandbox.addNode(name, withDiskAt: folder)
         }
-        let (n1, n2) = (nodes[0], nodes[1])
+        let n1 = nodes[0]
+        let n2 = nodes[1]
         for node in nodes { try await node.start() }
         try await n1.admit(n2)
         try await n1.datastore().put("key", "shared")
@@ -143,7 +147,8 @@ extension ProgramInTrouble {
         #expect(FileManager.default.fileExists(atPath: n1.data + ".disk/datastore/log-1"))
         #expect(FileManager.default.fileExists(atPath: n2.data + ".disk/log-1"))
 
-        let (key, cluster) = (try n2.file("kubernetes/ca.key"), try await n2.status().cluster)
+        let key = try n2.file("kubernetes/ca.key")
+        let cluster = try await n2.status().cluster
         try await n2.succeed("leave", "--local", "--force")
         let left = try #require(n2.archived("log-\(cluster)-before-leave-"))
         #expect(try String(contentsOfFile: left + "/ca.key", encoding: .utf8) == key)
@@ -249,7 +254,8 @@ extension ProgramInTrouble {
         for node in gone { node.kill() }
         for node in rest { try await node.waitForPlan(0, "Afterwards") }
         let commands = try rest.map { try $0.startCommand("recover", "--yes", "--accept-loss") }
-        var (codes, told): ([Int32], String) = ([], "")
+        var codes: [Int32] = []
+        var told: String = ""
         for command in commands {
           let result = try await command.result()
           codes.append(result.code)
@@ -270,7 +276,8 @@ extension ProgramInTrouble {
     func apart() async throws {
       try await withSandbox { sandbox in
         let nodes = try await sandbox.startCluster(3)
-        let (n1, n2) = (nodes[0], nodes[1])
+        let n1 = nodes[0]
+        let n2 = nodes[1]
         let worker = try await sandbox.startNode("w1")
         try await n1.admit(worker, worker: true)
         try await worker.waitForServers(nodes)

@@ -93,7 +93,8 @@ extension Program {
     func exports(release: String) async throws {
       let recording = try ReleaseRecording(Self.fixtures.appending(path: release))
       try await withSandbox { sandbox in
-        let (node, history) = (sandbox.addNode("m1"), recording.path("history.muster"))
+        let node = sandbox.addNode("m1")
+        let history = recording.path("history.muster")
         let hashes = recording.events.map(\.hash)
         try await node.succeed("verify", "--file", history)
         let read = try await node.succeed("events", "--file", history, "-o", "json")
@@ -119,7 +120,8 @@ extension Program {
 
     /// Checks that n3 is still an arbiter: it votes, and is no API server.
     private func checkArbiter(_ nodes: [String: Node]) async throws {
-      let (node, arbiter) = (try #require(nodes["n1"]), try #require(nodes["n3"]))
+      let node = try #require(nodes["n1"])
+      let arbiter = try #require(nodes["n3"])
       #expect(try await node.status().masters.contains("\(arbiter.address):19001"))
       #expect(try await arbiter.run("kubernetes", "status").err.contains("n3 is an arbiter"))
       let servers = try await node.succeed("provider")
@@ -156,7 +158,8 @@ extension Program {
       #expect(tokens.contains("active"), "\(tokens)")
       try await node.succeed("verify", "--cluster")
       try await node.succeed("maintenance", "exit", "n4")
-      let (worker, demoted) = (try #require(nodes["w1"]), try #require(nodes["n5"]))
+      let worker = try #require(nodes["w1"])
+      let demoted = try #require(nodes["n5"])
       #expect(try await worker.succeed("nodes").contains("n5"))
       #expect(try await demoted.succeed("nodes").contains("w1"))
     }
@@ -223,7 +226,8 @@ struct ReleaseRecording {
     decoder.keyDecodingStrategy = .convertFromSnakeCase
     let answer = try decoder.decode(
       RangeAnswer.self, from: Data(contentsOf: folder.appending(path: "objects.json")))
-    (objects, revision) = (answer.kvs, answer.header.revision)
+    objects = answer.kvs
+    revision = answer.header.revision
     events = try Self.events(
       in: String(contentsOf: folder.appending(path: "history.jsonl"), encoding: .utf8))
   }

@@ -124,7 +124,8 @@ extension Program {
         let name = try #require(try await nodes[0].status().leader)
         let leader = try #require(nodes.first { $0.name == name })
         let others = nodes.filter { $0.name != name }
-        let (away, other) = (others[0], others[1])
+        let away = others[0]
+        let other = others[1]
         let agent = try #require(away.agent)
         try await eventually("it is demoted while it is paused") {
           kill(agent.id, SIGCONT)

@@ -26,7 +26,8 @@ final class Sandbox {
   /// Returns an address that differs from those of this process's last thousand nodes. Nodes of
   /// another process are unlikely to have it.
   static func makeAddress() -> String {
-    let (pid, number) = (Int(getpid()), nextNumber())
+    let pid = Int(getpid())
+    let number = nextNumber()
     let block = (pid >> 8 + 32 * (number / 250)) & 127
     return "127.\(64 + block).\(pid & 255).\(1 + number % 250)"
   }

@@ -25,7 +25,8 @@ extension Program {
         let node = try await sandbox.startNode("n1", running: "1.34.0")
         let keys = try await node.file("encryption-provider-config", of: "kube-apiserver")
         try #require(keys.contains("secretbox"))
-        let (old, history) = (node.data + ".old", sandbox.folder.path + "/history")
+        let old = node.data + ".old"
+        let history = sandbox.folder.path + "/history"
         try await node.succeed("export", history)
         try await node.succeed("stop")
         node.kill()
@@ -56,7 +57,8 @@ extension Program {
         try await n1.admit(w1, worker: true)
         try await w1.readyComponents()
 
-        let (policy, list) = (sandbox.folder.path + "/policy", sandbox.folder.path + "/list")
+        let policy = sandbox.folder.path + "/policy"
+        let list = sandbox.folder.path + "/list"
         try "rules".write(toFile: policy, atomically: true, encoding: .utf8)
         try "\u{feff}# all\r\nkubelet.node-labels = a=$(b); c\r\n".write(
           toFile: list, atomically: true, encoding: .utf8)
@@ -173,7 +175,8 @@ extension Program {
         }
         #expect(kept == [], "a node that has left keeps no key")
 
-        let (backup, key) = (sandbox.folder.path + "/backup", sandbox.folder.path + "/key")
+        let backup = sandbox.folder.path + "/backup"
+        let key = sandbox.folder.path + "/key"
         try "a long enough passphrase".write(toFile: key, atomically: true, encoding: .utf8)
         try await node.succeed("backup", backup, "--key-file", key)
         try await node.succeed("kubernetes", "stop")

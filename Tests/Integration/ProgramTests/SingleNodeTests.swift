@@ -47,7 +47,8 @@ extension Program {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
         try await node.succeed("add-node", "--token-ttl", "5m")
-        let (before, cluster) = (try await node.events(), try await node.status().cluster)
+        let before = try await node.events()
+        let cluster = try await node.status().cluster
         node.kill()
         #expect(try await node.run("status").code == 1)
         let offline = try await node.events()

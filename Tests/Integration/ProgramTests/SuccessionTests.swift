@@ -95,9 +95,8 @@ extension ProgramInTrouble {
     @Test("A worker accepts the older list of a control plane that was restored from a backup")
     func restored() async throws {
       try await withSandbox { sandbox in
-        let (server, worker) = (
-          try await sandbox.startNode("n1"), try await sandbox.startNode("w1")
-        )
+        let server = try await sandbox.startNode("n1")
+        let worker = try await sandbox.startNode("w1")
         try await server.admit(worker, worker: true)
         _ = try await server.stop()
         let backup = server.data + ".backup"

@@ -35,7 +35,9 @@ final class TestNetwork {
 
   /// Creates a namespace with the address 10.77.0.`number`. `launcher` runs a program in it.
   func add(_ number: Int) throws -> (address: String, launcher: [String]) {
-    let (name, link, address) = ("\(prefix)\(number)", "v\(number)", "10.77.0.\(number)")
+    let name = "\(prefix)\(number)"
+    let link = "v\(number)"
+    let address = "10.77.0.\(number)"
     let isCreated =
       Self.ip("netns", "add", name)
       && runInHub("link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", name)

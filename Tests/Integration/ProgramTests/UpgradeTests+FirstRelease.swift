@@ -8,7 +8,9 @@ extension ProgramInTrouble.UpgradeTests {
   func recovery() async throws {
     try await withSandbox { sandbox in
       let nodes = ["n1", "n2", "n3", "n4", "w1"].map { sandbox.addNode($0) }
-      let (n1, old, worker) = (nodes[0], nodes[3], nodes[4])
+      let n1 = nodes[0]
+      let old = nodes[3]
+      let worker = nodes[4]
       for node in nodes {
         try await node.start(node === n1 ? .new : .firstRelease)
         if node !== n1 { try await n1.admit(node, worker: node === worker) }

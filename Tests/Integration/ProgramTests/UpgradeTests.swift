@@ -39,7 +39,9 @@ extension ProgramInTrouble {
     /// A Kubernetes of 0.2.0 is not hardened unasked, and records the ranges that it has.
     func kubernetes() async throws {
       try await withSandbox { sandbox in
-        let (n1, n2, w1) = (sandbox.addNode("n1"), sandbox.addNode("n2"), sandbox.addNode("w1"))
+        let n1 = sandbox.addNode("n1")
+        let n2 = sandbox.addNode("n2")
+        let w1 = sandbox.addNode("w1")
         for node in sandbox.nodes {
           node.flags = ["--kubernetes", try sandbox.standIns("1.34.0")]
           try node.setFlags("--container-runtime-endpoint=unix:///dev/null", of: "kubelet")
@@ -74,7 +76,9 @@ extension ProgramInTrouble {
     /// Kubelets outlast an upgrade and the way back, and either version rolls settings out.
     func settings(release: InstalledVersion) async throws {
       try await withSandbox { sandbox in
-        let (n1, n2, w1) = (sandbox.addNode("n1"), sandbox.addNode("n2"), sandbox.addNode("w1"))
+        let n1 = sandbox.addNode("n1")
+        let n2 = sandbox.addNode("n2")
+        let w1 = sandbox.addNode("w1")
         for node in sandbox.nodes {
           node.flags = ["--kubernetes", try sandbox.standIns("1.34.0")]
           try node.setFlags("--container-runtime-endpoint=unix:///dev/null", of: "kubelet")
@@ -128,7 +132,8 @@ extension ProgramInTrouble {
     func noRefusals(release: InstalledVersion) async throws {
       try await MixedCluster.run(.new) { cluster in
         let nodes = try await cluster.voters(leaderAt: 0)
-        let (new, old) = (nodes[0], nodes[2])
+        let new = nodes[0]
+        let old = nodes[2]
         try await cluster.install(release, on: old)
         try await cluster.writeObjects(through: [new, old])
         for node in [new, old] { try await backUp(node) }
@@ -146,7 +151,8 @@ extension ProgramInTrouble {
     func joins(release: InstalledVersion, isHostOld: Bool) async throws {
       try await MixedCluster.run(isHostOld ? release : .new) { cluster in
         let other = isHostOld ? .new : release
-        let (host, hasDatastore) = (cluster.voters[0], release != .firstRelease)
+        let host = cluster.voters[0]
+        let hasDatastore = release != .firstRelease
         try await cluster.install(other, on: cluster.voters[2])
         if hasDatastore { try await cluster.writeObjects(through: cluster.voters) }
         for name in ["n4", "w2"] {

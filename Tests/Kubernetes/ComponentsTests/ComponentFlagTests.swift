@@ -82,9 +82,8 @@ import Testing
 @Suite struct SecretsKeyTests {
   @Test("A key keeps its name among others, and is found by it in an export")
   func names() throws {
-    let (one, other) = (
-      String(repeating: "A", count: 43) + "=", String(repeating: "E", count: 43) + "="
-    )
+    let one = String(repeating: "A", count: 43) + "="
+    let other = String(repeating: "E", count: 43) + "="
     let alone = try SettingFiles.secretsKeys(in: Array("\(one)\n".utf8))[0].name
     #expect(
       alone.dropFirst(7) == SettingFiles.digest(of: Array("\(one)\n".utf8)).description.prefix(16))

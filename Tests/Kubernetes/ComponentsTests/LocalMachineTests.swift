@@ -48,7 +48,8 @@ import Volumes
       """
     let call = Task { try await LocalMachine.run(["python3", "-c", script], .patient) }
     let processes = try await readyProcesses()
-    let (child, tracer) = (processes[0], processes[1])
+    let child = processes[0]
+    let tracer = processes[1]
     call.cancel()
     await #expect(throws: CancellationError.self) { try await call.value }
     #expect(FileStatus("/proc/\(child)") != nil)

@@ -39,7 +39,8 @@ struct QuickStartTests {
   @Test("A program that is still being fetched starts when it arrives, and restarts no other")
   func arrival() async throws {
     try await SupervisorBench.run { bench in
-      let (directory, folder) = (bench.node.directory, try bench.folder("1.34.0"))
+      let directory = bench.node.directory
+      let folder = try bench.folder("1.34.0")
       let list = "1.34.0 amd64 kube-scheduler=\(Digest(words: [1, 2, 3, 4]))"
       try directory.write(Array(list.utf8), to: folder + "/list")
       try directory.remove(folder + "/containerd")

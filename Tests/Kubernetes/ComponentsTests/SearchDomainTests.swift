@@ -67,7 +67,10 @@ struct SearchDomainTests {
       answer[7] = records
       return question.isDenied(by: answer)
     }
-    let (fine, serverFailure, noSuchName, refused): (UInt8, UInt8, UInt8, UInt8) = (0, 2, 3, 5)
+    let fine: UInt8 = 0
+    let serverFailure: UInt8 = 2
+    let noSuchName: UInt8 = 3
+    let refused: UInt8 = 5
     #expect(isDenied(code: noSuchName, records: 0) && isDenied(code: fine, records: 0))
     #expect(!isDenied(code: fine, records: 1))
     #expect(!isDenied(code: serverFailure, records: 0) && !isDenied(code: refused, records: 0))

@@ -176,9 +176,8 @@ struct SupervisorTests {
       try await bench.change(.stop)
       await bench.supervisor.end()
       _ = bench.machine.takeEvents()
-      let (directory, file) = (
-        bench.node.directory, bench.node.directory.components + "/state.json"
-      )
+      let directory = bench.node.directory
+      let file = bench.node.directory.components + "/state.json"
       let whole = try #require(try directory.read(file))
       try directory.write(Array("{".utf8), to: file)
 

@@ -41,7 +41,8 @@ struct KubernetesVersionTests {
 
   @Test("Two servers use the index alone only for the same state")
   func plain() throws {
-    var (one, other) = (KubernetesVersions(), KubernetesVersions())
+    var one = KubernetesVersions()
+    var other = KubernetesVersions()
     #expect(try assignVersion(to: ready, at: 15, by: &one).number == 15)
     #expect(try assignVersion(to: secondNotReady, at: 15, by: &other).readinessTime == Self.now)
   }

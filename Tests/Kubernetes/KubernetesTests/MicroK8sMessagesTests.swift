@@ -99,14 +99,12 @@ struct MicroK8sMessagesTests {
   func nonsense() throws {
     let valid = try recorded("join.request")
     for length in 0..<valid.count - 2 {
-      let (joined, signed) = (
-        Result { () throws(MicroK8sRefusal) in
-          try MicroK8sJoinRequest(body: Array(valid[..<length]))
-        },
-        Result { () throws(MicroK8sRefusal) in
-          try MicroK8sSigningRequest(body: Array(valid[..<length]))
-        }
-      )
+      let joined = Result { () throws(MicroK8sRefusal) in
+        try MicroK8sJoinRequest(body: Array(valid[..<length]))
+      }
+      let signed = Result { () throws(MicroK8sRefusal) in
+        try MicroK8sSigningRequest(body: Array(valid[..<length]))
+      }
       guard case .failure(let one) = joined, case .failure(let other) = signed else {
         Issue.record("the first \(length) bytes were accepted")
         continue

@@ -40,7 +40,8 @@ import Testing
   @Test("The second family goes through the tunnel, to the MAC that the peer gives its own")
   func dualStack() throws {
     let pods = "10.244.0.0/16,fd00:10:244::/56"
-    let (own, peer) = (try layout(nodes[0], pods), try layout(nodes[1], pods))
+    let own = try layout(nodes[0], pods)
+    let peer = try layout(nodes[1], pods)
     #expect(peer.addresses.map(\.description) == ["10.244.50.0", "fd00:10:244:32::"])
     #expect(tunnelled(own, nodes[1]) == [false, true])
     let entries = own.entries(for: nodes[1])

@@ -28,7 +28,8 @@ extension DatastoreAPI {
         let client = try await GRPCClient.connect(to: .socket(path: datastore.socket))
         var request = ProtobufWriter()
         request.add(1, "a")
-        let (method, bytes) = ("/etcdserverpb.KV/Range", request.bytes)
+        let method = "/etcdserverpb.KV/Range"
+        let bytes = request.bytes
         for _ in 0..<5 {
           await #expect(throws: GRPCStatus.answerTooLarge) {
             try await client.call(method, bytes, maxBytes: 1000)

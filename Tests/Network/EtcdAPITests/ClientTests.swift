@@ -69,7 +69,8 @@ extension DatastoreAPI {
           let fields = RecordFields(
             id: RecordID(2), created: 2, version: 1, lease: 0, previous: nil)
           copy.records = [Record(fields: fields, key: Array("a".utf8), value: [])]
-          (copy.isFirst, copy.revision) = (true, 4)
+          copy.isFirst = true
+          copy.revision = 4
           let loader = try await GRPCClient.connect(to: .socket(path: datastore.socket))
           _ = try await loader.call("/muster.Datastore/Load", copy.encoded())
         } else {

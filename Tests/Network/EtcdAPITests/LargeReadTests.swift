@@ -41,7 +41,8 @@ extension DatastoreAPI {
         for start in stride(from: 0, to: 300, by: 100) {
           try await client.putTogether(Array(Self.keys[start..<start + 100]))
         }
-        var (listed, revision): ([String], Revision) = ([], 0)
+        var listed: [String] = []
+        var revision: Revision = 0
         while listed.count < Self.keys.count {
           let from = listed.last.map { $0 + "\0" } ?? "k"
           let answer = try await page(client, from: from, limit: limit, at: revision)

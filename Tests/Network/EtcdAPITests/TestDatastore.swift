@@ -46,7 +46,8 @@ final class TestDatastore: Sendable {
   ) async throws {
     let folder = NSTemporaryDirectory() + "/etcd-api-tests-" + UUID().uuidString
     let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-    let (loop, clock) = (group.next(), clock)
+    let loop = group.next()
+    let clock = clock
     try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
     let host = DatastoreHost(
       send: { frames, _ in parts.send(frames) }, failed: { reason, _ in parts.failed(reason) },
@@ -84,7 +85,8 @@ final class TestDatastore: Sendable {
   func secondService(
     behind backend: @escaping @Sendable (DatastoreNode) -> any EtcdBackend = { $0 }
   ) async throws -> SecondService {
-    let (loop, path) = (loop, folder + "/second")
+    let loop = loop
+    let path = folder + "/second"
     let service = try await loop.submit { [node] in
       NIOLoopBound(EtcdService(backend: backend(node.value)), eventLoop: loop)
     }.get()

@@ -128,7 +128,9 @@ extension DatastoreAPI {
       try await withDatastore { datastore, client in
         for value in ["2", "3"] { try await client.put("a", value) }
         var copy = LoadRequest(copy: 2)
-        (copy.isFirst, copy.replacesKeys, copy.revision) = (true, true, 1)
+        copy.isFirst = true
+        copy.replacesKeys = true
+        copy.revision = 1
         let loader = try await GRPCClient.connect(to: .socket(path: datastore.socket))
         _ = try await loader.call("/muster.Datastore/Load", copy.encoded())
         await loader.close()
@@ -146,7 +148,8 @@ extension DatastoreAPI {
         try await writeMuch(client)
         async let changes: Void = writeSingly(client)
         let watch = try await WatchCall(datastore.socket, .create(from: 2), .askForProgress)
-        var (last, notifications): (Revision, Int) = (1, 0)
+        var last: Revision = 1
+        var notifications: Int = 0
         while last < Self.lastRevision || notifications == 0 {
           let answer = try await watch.next()
           last = try answer.changes.last ?? last

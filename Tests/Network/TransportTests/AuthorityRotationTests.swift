@@ -11,14 +11,16 @@ struct AuthorityRotationTests {
   private let signing: KubernetesAuthority
 
   init() throws {
-    (old, new) = (try .generate(), try .generateSuccessor())
+    old = try .generate()
+    new = try .generateSuccessor()
     trusted = try old.trusting(new)
     signing = try #require(trusted.signing(with: new.fingerprint))
   }
 
   @Test("Tokens are signed with the key of the signing CA, and verified with both")
   func serviceAccounts() throws {
-    let (first, second) = (try old.serviceAccountKey(), try new.serviceAccountKey())
+    let first = try old.serviceAccountKey()
+    let second = try new.serviceAccountKey()
     #expect(first != second)
     #expect(try trusted.serviceAccountKey() == (first.0, first.1 + second.1))
     #expect(try signing.serviceAccountKey() == (second.0, second.1 + first.1))

@@ -42,7 +42,8 @@ import Testing
   @Test("a CA made by openssl is accepted unchanged", .enabled(if: hasOpenSSL, "needs openssl"))
   func foreign() throws {
     let scratch = try Scratch()
-    let (key, certificate) = (scratch.file("ca.key"), scratch.file("ca.crt"))
+    let key = scratch.file("ca.key")
+    let certificate = scratch.file("ca.crt")
     let steps = [
       ["ecparam", "-name", "prime256v1", "-genkey", "-out", key],
       ["req", "-x509", "-new", "-key", key, "-subj", "/CN=a", "-text", "-out", certificate],
@@ -56,7 +57,8 @@ import Testing
 
   @Test("of two certificates in ca.crt the one that matches the key signs, and both are trusted")
   func renewal() async throws {
-    let (old, new) = (try KubernetesAuthority.generate(), try KubernetesAuthority.generate())
+    let old = try KubernetesAuthority.generate()
+    let new = try KubernetesAuthority.generate()
     for both in [
       old.certificatePEM + new.certificatePEM,
       "the next one:\n" + new.certificatePEM + "\n" + old.certificatePEM,

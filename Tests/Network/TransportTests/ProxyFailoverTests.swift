@@ -19,7 +19,8 @@ import Testing
 
   /// Records a check that takes a second.
   private mutating func check(_ server: Int, _ failure: BackendOutage.Kind?, at start: UInt64) {
-    let (id, end) = (ids[server], (start + 1) * second)
+    let id = ids[server]
+    let end = (start + 1) * second
     table.checked(id, failure: failure, began: start * second, at: end)
     _ =
       failure == nil
@@ -127,9 +128,8 @@ import Testing
   private func watch(_ address: HostPort) async throws -> (any Channel, Recorder<Received>) {
     var configuration = TLSConfiguration.makeClientConfiguration()
     configuration.certificateVerification = .none
-    let (context, recorder) = (
-      try NIOSSLContext(configuration: configuration), Recorder<Received>()
-    )
+    let context = try NIOSSLContext(configuration: configuration)
+    let recorder = Recorder<Received>()
     let channel = try await ClientBootstrap(group: loops).channelInitializer { channel in
       channel.eventLoop.makeCompletedFuture {
         try channel.pipeline.syncOperations.addHandlers([
@@ -148,8 +148,10 @@ import Testing
     let server = APIServer()
     let (listener, address) = try await server.start()
     var options = ProxyOptions()
-    (options.checkInterval, options.checkTimeout) = (.milliseconds(10), .seconds(60))
-    (options.keepsCheckConnections, options.connectTimeout) = (true, .seconds(60))
+    options.checkInterval = .milliseconds(10)
+    options.checkTimeout = .seconds(60)
+    options.keepsCheckConnections = true
+    options.connectTimeout = .seconds(60)
     let notices = Recorder<ProxyNotice>()
     let proxy = TCPProxy(
       group: loops, backends: [address], options: options, log: { notices.record($0) })
@@ -168,7 +170,8 @@ import Testing
     let server = APIServer()
     let (listener, address) = try await server.start()
     var options = ProxyOptions()
-    (options.checkTimeout, options.connectTimeout) = (.seconds(60), .seconds(60))
+    options.checkTimeout = .seconds(60)
+    options.connectTimeout = .seconds(60)
     options.keepsCheckConnections = true
     let shared = ProxyShared(options: options, seed: 1, clock: loops.next()) { _ in }
     let backend = shared.table.withLock { table in
@@ -187,11 +190,15 @@ import Testing
   @Test(
     "An unready server loses its clients although it sends, unless it shuts down or is the best")
   func failover() async throws {
-    let (first, second) = (APIServer(), APIServer())
-    let (one, two) = (try await first.start(), try await second.start())
+    let first = APIServer()
+    let second = APIServer()
+    let one = try await first.start()
+    let two = try await second.start()
     var options = ProxyOptions()
-    (options.checkInterval, options.checkTimeout) = (.milliseconds(100), .seconds(60))
-    (options.failoverDelay, options.connectTimeout) = (.milliseconds(200), .seconds(60))
+    options.checkInterval = .milliseconds(100)
+    options.checkTimeout = .seconds(60)
+    options.failoverDelay = .milliseconds(200)
+    options.connectTimeout = .seconds(60)
     let proxy = TCPProxy(group: loops, backends: [one.address], options: options)
     let (client, recorder) = try await watch(try await proxy.listen(on: loopback))
     proxy.setBackends([one.address, two.address])

@@ -22,7 +22,10 @@ private final class SplitNode: Sendable {
     let identity = try NodeIdentity.generate()
     self.identity = identity
     members.keys.withLock { $0[identity.keyDigest] = id }
-    let (loop, sideLoop, texts, events) = (group.next(), group.next(), texts, events)
+    let loop = group.next()
+    let sideLoop = group.next()
+    let texts = texts
+    let events = events
     self.loop = loop
     @Sendable func record(_ payload: [UInt8]) {
       texts.record(String(decoding: payload, as: UTF8.self))
@@ -68,7 +71,8 @@ private final class SplitNode: Sendable {
 
   @Test("Frames on the side link keep their order, and overtake no frame of the main link")
   func order() async throws {
-    let (one, two) = (try SplitNode(1, members), try SplitNode(2, members))
+    let one = try SplitNode(1, members)
+    let two = try SplitNode(2, members)
     await one.dial(2, two.identity, at: try await two.links.listen(on: loopback))
     await one.useSideLink(to: two, 2)
     let greetings = two.texts.facts.count
@@ -99,7 +103,8 @@ private final class SplitNode: Sendable {
 
   @Test("A peer of release 0.5.0 gets neither stamps nor a side link, and is understood")
   func olderPeer() async throws {
-    let (new, old) = (try SplitNode(1, members), try LinkNode(2, members))
+    let new = try SplitNode(1, members)
+    let old = try LinkNode(2, members)
     await new.dial(2, old.identity, at: try await old.links.listen(on: loopback))
     new.links.send([frame("a")], to: 2)
     new.links.sendAside([Array("b".utf8)], to: 2)

@@ -78,7 +78,8 @@ struct DirectoryTests {
 
   @Test("A member's introduction admits a new node, and a worker cannot introduce itself")
   func chain() throws {
-    let (member, newcomer) = (try NodeIdentity.generate(), try NodeIdentity.generate())
+    let member = try NodeIdentity.generate()
+    let newcomer = try NodeIdentity.generate()
     let memberKey = try #require(Digest(bytes: member.keyDigest))
     let newKey = try #require(Digest(bytes: newcomer.keyDigest))
     let first = self.member(1, memberKey, .controlPlane, since: 1)

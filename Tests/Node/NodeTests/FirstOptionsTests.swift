@@ -78,7 +78,8 @@ import Testing
 
   @Test("A range must not overlap a network of the machine")
   func overlap() throws {
-    let (given, host) = (try flags("pod-range: 10.0.128.0/17"), try Host(parsing: "10.0.0.1"))
+    let given = try flags("pod-range: 10.0.128.0/17")
+    let host = try Host(parsing: "10.0.0.1")
     let network = try #require(AddressRange("10.0.0.0/16"))
     try given.checkRanges(at: host, beside: [])
     #expect(throws: Failure.self) { try given.checkRanges(at: host, beside: [network]) }

@@ -40,7 +40,8 @@ import Testing
     for number in file.indices {
       let others = Self.blocks.enumerated().filter { $0.offset != number }.map(\.element)
       for place in file[number].indices {
-        var (changed, shorter) = (file, file)
+        var changed = file
+        var shorter = file
         changed[number][place] ^= 1
         shorter[number].remove(at: place)
         // At its ends, a block may get the same byte from its neighbour.
@@ -56,7 +57,9 @@ import Testing
   @Test("Two damaged copies complete each other; a block of another backup does not")
   func copies() async throws {
     var file = try await written(copies: 2)
-    (file[0], file[3], file[5]) = ([], [], [])
+    file[0] = []
+    file[3] = []
+    file[5] = []
     let found = try read(file.joined())
     #expect(found.blocks == Self.blocks && found.isComplete)
     file[4] = try await written()[0]

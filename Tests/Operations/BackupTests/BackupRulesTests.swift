@@ -101,7 +101,8 @@ import Testing
 
   @Test("A log that lacks the rotation in a node's files gets each missing stage once")
   func rotation() throws {
-    let (old, new) = (try KubernetesAuthority.generate(), try KubernetesAuthority.generate())
+    let old = try KubernetesAuthority.generate()
+    let new = try KubernetesAuthority.generate()
     let trusting = try old.trusting(new)
     let signing = try #require(trusting.signing(with: new.fingerprint))
     let steps = signing.unrecordedSteps(after: nil)
@@ -135,7 +136,9 @@ import Testing
   @Test("The options of a restore replace those in the backup's agent.yaml, and nothing else")
   func options() {
     var given = AgentOptions()
-    (given.address, given.extraAddresses, given.clusterPort) = ("::1", ["a", "b"], 1)
+    given.address = "::1"
+    given.extraAddresses = ["a", "b"]
+    given.clusterPort = 1
     #expect(
       given.overriding("# mine\naddress: 10.0.0.1\nextra-address:\n- x\n- y\nname: n1\n")
         == "# mine\naddress: \"::1\"\nextra-address: [\"a\", \"b\"]\nname: n1\n")

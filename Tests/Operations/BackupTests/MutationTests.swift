@@ -23,7 +23,9 @@ import Testing
   init() throws {
     secret = try BackupSecret(Array(String(repeating: "a", count: 64).utf8), origin: "the key")
     var part = LoadRequest(copy: 2)
-    (part.isFirst, part.revision, part.leases) = (true, 9, [.init(id: 7, seconds: 60)])
+    part.isFirst = true
+    part.revision = 9
+    part.leases = [.init(id: 7, seconds: 60)]
     part.records = (2...5).map { (number: UInt64) in
       Record(
         fields: RecordFields(
@@ -81,7 +83,8 @@ import Testing
 
   @Test("An export is refused before anything changes, or is loaded to its end")
   func exports() throws {
-    var (random, loaded) = (SplitMix64(seed: 1), 0)
+    var random = SplitMix64(seed: 1)
+    var loaded = 0
     let original = Array(pages.joined().dropLast(ExportFormat.digestSize))
     for _ in 0..<1500 {
       let bytes = mutated(original, &random)
@@ -95,7 +98,8 @@ import Testing
 
   @Test("The content of a backup is refused, or is loaded to its end")
   func content() async throws {
-    var (random, loaded) = (SplitMix64(seed: 2), 0)
+    var random = SplitMix64(seed: 2)
+    var loaded = 0
     for round in 0..<600 {
       var parts = [manifest] + pages
       parts[round % parts.count] = mutated(parts[round % parts.count], &random)

@@ -10,7 +10,9 @@ import Testing
 @Suite("The datastore's condition")
 struct DatastoreSurveyTests {
   typealias Kind = DatastoreCondition.Kind
-  private static let (n1, n2, n3) = (NodeID(1), NodeID(2), NodeID(3))
+  private static let n1 = NodeID(1)
+  private static let n2 = NodeID(2)
+  private static let n3 = NodeID(3)
 
   /// Returns what `observer` finds in three healthy voters, of which n1 leads both groups.
   private func survey(by observer: NodeID = Self.n2, isFounded: Bool = true) -> DatastoreSurvey {
@@ -25,8 +27,11 @@ struct DatastoreSurveyTests {
       answers: [:])
     var answer = DatastoreAnswer(state: isFounded ? .running : .absent, socket: "")
     if isFounded {
-      (answer.leader, answer.leadershipMilliseconds, answer.revision) = ("n1", 60_000, 7)
-      (answer.usedBytes, answer.limitBytes) = (10, 100)
+      answer.leader = "n1"
+      answer.leadershipMilliseconds = 60_000
+      answer.revision = 7
+      answer.usedBytes = 10
+      answer.limitBytes = 100
     }
     for id in ids {
       survey.answers[id] = answer
@@ -169,7 +174,8 @@ struct DatastoreSurveyTests {
 
   @Test("Backups are never sent to datastore import, which takes exports")
   func adviceOnBackups() {
-    var (empty, damaged) = (survey(), survey())
+    var empty = survey()
+    var damaged = survey()
     empty.answers[Self.n1]?.state = .empty
     damaged.answers[Self.n1]?.disk = .damaged
     for fix in [empty, damaged].map(\.condition.problems.first?.fix) {
@@ -181,7 +187,8 @@ struct DatastoreSurveyTests {
   @Test("Without its log, the doctor does not say that no other node has the objects")
   func unknownPeers() {
     var facts = DoctorTests.healthyFacts()
-    (facts.state, facts.datastoreDamage) = (nil, "log/datastore is missing")
+    facts.state = nil
+    facts.datastoreDamage = "log/datastore is missing"
     for log in [.absent, .unusable("index 4: hash")] as [ReadResult<DoctorFacts.LogFacts>] {
       facts.log = log
       #expect(!Diagnosis(facts).findings.contains { $0.finding.contains("no other node has") })

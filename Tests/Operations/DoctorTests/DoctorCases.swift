@@ -76,12 +76,18 @@ extension DoctorTests {
     DoctorCase("BAK-01", .warn) { $0.backup?.failure = "there is no folder /mnt/backups" },
     DoctorCase("DIR-01", .fail) { $0.files = [] },
     DoctorCase("DIR-01", .fail) { $0.files[0].kind = .file },
-    DoctorCase("DIR-01", .fail) { ($0.accessProblem, $0.isHung) = ("the disk hangs", true) },
+    DoctorCase("DIR-01", .fail) {
+      $0.accessProblem = "the disk hangs"
+      $0.isHung = true
+    },
     DoctorCase("DIR-02", .fail) { $0.files[0].mode = 0o755 },
     DoctorCase("DIR-03", .fail) { $0.files[1].mode = 0o644 },
     DoctorCase("DIR-04", .fail) { $0.files[2].owner = 33 },
     DoctorCase("DIR-05", .fail) { $0.directory = "/" + String(repeating: "d", count: 100) },
-    DoctorCase("DIR-06", .warn) { ($0.agent, $0.socketAnswers) = (nil, false) },
+    DoctorCase("DIR-06", .warn) {
+      $0.agent = nil
+      $0.socketAnswers = false
+    },
     DoctorCase("DIR-06", .fail) { $0.socketAnswers = false },
     DoctorCase("DIR-06", .fail) { facts in facts.files.removeAll { $0.path == "agent.sock" } },
     DoctorCase("DIR-07", .warn) {

@@ -62,7 +62,8 @@ struct ArchiveTests {
 
   private func withGap() throws -> (node: Recorder, peer: Recorder, Store) {
     var store = try Store()
-    let (node, peer) = (try Recorder(), try Recorder())
+    let node = try Recorder()
+    let peer = try Recorder()
     for each in [node, peer] { try each.addBase(of: store) }
     for number in 2...12 {
       try store.set("pods/a/x", object("\(number)"))
@@ -118,7 +119,8 @@ struct ArchiveTests {
     var store = try Store()
     try store.set("secrets/a/plain", object("swordfish"))
     try store.set("secrets/a/leak", Array("k8s:enc:secretbox:v1:k:first".utf8)[...])
-    let (node, peer) = (try Recorder(), try Recorder())
+    let node = try Recorder()
+    let peer = try Recorder()
     for each in [node, peer] { try each.addBase(of: store) }
     try store.set("secrets/a/plain", object("marlin"))
     try store.set("secrets/a/leak", Array("k8s:enc:secretbox:v1:k:second".utf8)[...])

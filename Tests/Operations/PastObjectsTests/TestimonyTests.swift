@@ -44,7 +44,8 @@ struct TestimonyTests {
       _ user: String, _ verb: String = "patch", name: String = "web", group: String = "apps",
       code: Int = 200, query: String = "", at second: Int = 10
     ) -> String {
-      let (start, end) = (time(second - 1).rfc3339, time(second + 1).rfc3339)
+      let start = time(second - 1).rfc3339
+      let end = time(second + 1).rfc3339
       return #"{"requestURI":"/x\#(query)","verb":"\#(verb)","user":{"username":"\#(user)"},"#
         + #""objectRef":{"resource":"deployments","namespace":"a","name":"\#(name)","#
         + #""apiGroup":"\#(group)"},"responseStatus":{"code":\#(code)},"#

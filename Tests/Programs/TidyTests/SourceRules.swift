@@ -160,7 +160,8 @@ enum SourceRules {
 
   /// Returns the last line of the function declared at `start`; nil if it has no body.
   private static func end(of start: Int, in lines: [SourceFile.Line]) -> Int? {
-    var (parentheses, braces) = (0, 0)
+    var parentheses = 0
+    var braces = 0
     for line in lines[start...] {
       let code = line.code.drop { $0 == " " }
       if line.number > lines[start].number, parentheses == 0, braces == 0,

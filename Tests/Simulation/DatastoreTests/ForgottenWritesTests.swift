@@ -67,7 +67,9 @@ import Testing
     "An old copy and a node that missed writes wait for the one that has them", arguments: seeds)
   func waits(seed: UInt64) throws {
     let (world, places) = try world(seed)
-    let (leader, restored, behind) = (places[0], places[1], places[2])
+    let leader = places[0]
+    let restored = places[1]
+    let behind = places[2]
     let copy = world.copyFiles(restored)
     world.crash(behind)
     try write(world, leader, times: 5)
@@ -151,13 +153,17 @@ import Testing
     [0, 2])
   func twoHistories(seed: UInt64, rank: Int) throws {
     let (world, places) = try world(seed)
-    let (leader, restored, behind) = (places[2 - rank], places[1], places[rank])
-    let (copy, history) = (world.copyFiles(restored), world.history)
+    let leader = places[2 - rank]
+    let restored = places[1]
+    let behind = places[rank]
+    let copy = world.copyFiles(restored)
+    let history = world.history
     world.crash(behind)
     try write(world, leader, times: 8)
     world.crash(leader)
     // No node that runs can know of these writes, so the others rightly go on without them.
-    (world.history, world.nodes[leader].isOdd) = (history, true)
+    world.history = history
+    world.nodes[leader].isOdd = true
     restore(world, restored, to: copy)
     world.startIfDown(behind)
     try write(world, behind, times: Int(seed * 2))

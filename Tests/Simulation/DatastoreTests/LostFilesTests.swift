@@ -37,7 +37,8 @@ import Testing
     world.crash(place)
     world.nodes[place].log = SimulatedLog()
     world.nodes[place].records = SimulatedRecords(founders: world.roles[0])
-    (world.nodes[place].isDoubtful, world.nodes[place].hasLostFiles) = (true, true)
+    world.nodes[place].isDoubtful = true
+    world.nodes[place].hasLostFiles = true
   }
 
   private func leads(_ world: DatastoreWorld) -> Bool {

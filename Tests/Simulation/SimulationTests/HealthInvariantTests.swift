@@ -16,7 +16,8 @@ struct HealthInvariantTests {
     let script = try ScriptedWorld(seed: seed, size: 3, faultInjection: tamper)
     let world = script.world
     let old = try script.leader()
-    let (away, third) = (script.followers()[0], script.followers()[1])
+    let away = script.followers()[0]
+    let third = script.followers()[1]
     world.kill(away)
     try script.wait(until: "it is suspected") { $0.truth.node(away.id)?.isSuspected == true }
     world.restart(away)

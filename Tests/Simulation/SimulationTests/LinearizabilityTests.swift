@@ -130,9 +130,15 @@ import Testing
       }
       let (id, action): (TokenID?, InvitationModel.Action)
       switch operation.request.command {
-      case .issueToken(let issued): (id, action) = (issued.id, .issue(uses: Int(issued.uses)))
-      case .revokeToken(let revoked): (id, action) = (revoked, .revoke)
-      case .join(let join): (id, action) = (tokens[join.secret], .redeem)
+      case .issueToken(let issued):
+        id = issued.id
+        action = .issue(uses: Int(issued.uses))
+      case .revokeToken(let revoked):
+        id = revoked
+        action = .revoke
+      case .join(let join):
+        id = tokens[join.secret]
+        action = .redeem
       default: continue
       }
       guard let id else { continue }

@@ -5,7 +5,8 @@ import Testing
 @Suite struct ObjectsTests {
   private func run(_ seed: UInt64, _ bug: DatastoreBug? = nil, seconds: UInt64 = 30) -> World {
     var options = WorldOptions.drawn(seed: seed, duration: seconds * second)
-    (options.hasObjects, options.datastoreBug) = (true, bug)
+    options.hasObjects = true
+    options.datastoreBug = bug
     return World.run(options)
   }
 

@@ -36,16 +36,19 @@ struct ScriptedPlantedBugTests {
   ) throws -> SimulatedNode {
     let world = script.world
     let old = try script.leader()
-    let (follower, isolated) = (script.followers()[0], script.followers()[1])
+    let follower = script.followers()[0]
+    let isolated = script.followers()[1]
     let last = follower.lastIndex + 5
     world.isolate(isolated)
-    (old.diskSlowUntil, follower.diskSlowUntil) = (.max, .max)
+    old.diskSlowUntil = .max
+    follower.diskSlowUntil = .max
     for _ in 0..<5 { world.ask(.issueToken(world.drawToken(uses: 1)), at: old.id) }
     world.run(for: second) { _ in follower.lastIndex >= last }
     // A full disk makes sure that the crash loses the write in progress.
     old.diskFullUntil = .max
     world.kill(old)
-    (old.diskSlowUntil, old.diskFullUntil) = (0, 0)
+    old.diskSlowUntil = 0
+    old.diskFullUntil = 0
     world.restoreLinks()
     then(follower)
     world.restart(old)
@@ -82,7 +85,8 @@ struct ScriptedPlantedBugTests {
   @Sendable private static func forgotten(_ script: ScriptedWorld) throws {
     let world = script.world
     let leader = try script.leader()
-    let (restored, gone) = (script.followers()[0], script.followers()[1])
+    let restored = script.followers()[0]
+    let gone = script.followers()[1]
     let copy = world.copyDisk(of: restored)
     try script.expect(script.isCommitted(.issueToken(world.drawToken(uses: 1))), "it is issued")
     try script.settle()

@@ -17,7 +17,9 @@ import Testing
         let numbers = words.map { UInt64($0) ?? 0 }
         switch (words.first, words.count) {
         case ("v", 3): values[numbers[1]] = numbers[2]
-        case ("o", 3): (index, revision) = (numbers[1], numbers[2])
+        case ("o", 3):
+          index = numbers[1]
+          revision = numbers[2]
         case ("a", 2): acknowledged = numbers[1]
         default: Issue.record("datastore-load printed: \(line)")
         }
@@ -81,7 +83,8 @@ import Testing
     let writer = try load(entries: .max >> 1, fileSize: 256 << 10)
     while writer.process.isRunning, Report(writer.output).acknowledged < 100 { usleep(1000) }
     let reader = Process()
-    (reader.executableURL, reader.arguments) = (writer.process.executableURL, [directory.log])
+    reader.executableURL = writer.process.executableURL
+    reader.arguments = [directory.log]
     try reader.run()
     reader.waitUntilExit()
     #expect(reader.terminationStatus == SIGKILL)

@@ -71,7 +71,8 @@ struct DurableImage {
   }
 
   private mutating func apply(_ request: DiskRequest) {
-    let (file, offset) = (request.file, request.offset)
+    let file = request.file
+    let offset = request.offset
     switch request.kind {
     case .write, .durableWrite:
       extend(file, to: offset + request.bytes.count)

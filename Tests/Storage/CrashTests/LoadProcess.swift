@@ -91,7 +91,9 @@ struct LoadReport {
       guard let kind = words.first else { continue }
       let numbers = words.map { UInt64($0) ?? 0 }
       switch (kind, words.count) {
-      case ("o", 3): (boot, behind) = (numbers[1], Int(numbers[2]))
+      case ("o", 3):
+        boot = numbers[1]
+        behind = Int(numbers[2])
       case ("s", 7):
         endings[Int(numbers[1])] = Ending(
           index: numbers[2], hash: String(words[3]), term: numbers[4], vote: numbers[5],

@@ -16,7 +16,8 @@ import Testing
 
   private mutating func put(_ key: Key, _ value: [UInt8] = [], lease: LeaseID = 0) throws {
     var request = PutRequest(key: key)
-    (request.value, request.lease) = (value[...], lease)
+    request.value = value[...]
+    request.lease = lease
     _ = try store.apply(.operation(.put(request)))
   }
 
@@ -107,7 +108,8 @@ import Testing
     var steps = 1
     while try records.clean() {
       steps += 1
-      var (count, sum) = (0, 0)
+      var count = 0
+      var sum = 0
       _ = try store.range(RangeRequest(keys: .prefix([1]))) { _, _, value in
         count += 1
         sum += Int(value[0])

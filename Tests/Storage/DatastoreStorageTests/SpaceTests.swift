@@ -25,7 +25,8 @@ import Testing
   private mutating func put(_ keys: Range<Int>, bytes: Int = 100, lease: LeaseID = 0) throws {
     for number in keys {
       var request = PutRequest(key: Array("/\(number)".utf8))
-      (request.value, request.lease) = (ArraySlice(repeating: 1, count: bytes), lease)
+      request.value = ArraySlice(repeating: 1, count: bytes)
+      request.lease = lease
       _ = try store.apply(.operation(.put(request)))
     }
   }

@@ -63,7 +63,8 @@ struct StoredDatastoreTests {
 
   @Test("has all that the node had, and a new cluster goes on with it at a later revision")
   func survives() throws {
-    let (old, new) = (try TemporaryFolder(), try TemporaryFolder())
+    let old = try TemporaryFolder()
+    let new = try TemporaryFolder()
     var voter = try Voter(in: old.path)
     try voter.put("a")
     try voter.flush()
@@ -88,12 +89,14 @@ struct StoredDatastoreTests {
 
   @Test("never goes on at a revision that an earlier restore or recovery gave out")
   func revisions() {
-    var (now, seen): (Int64, Revision) = (1_800_000_000_000, 40)
+    var now: Int64 = 1_800_000_000_000
+    var seen: Revision = 40
     // The same backup twice, a recovery of the result, and the backup again.
     for isRecovery in [false, false, true, false] {
       let first = DatastoreSuccession.firstRevision(after: isRecovery ? seen - 500 : 40, at: now)
       #expect(first > seen && first < 1 << 53)
-      (now, seen) = (now + 5000, first + 100_000)
+      now = now + 5000
+      seen = first + 100_000
     }
     for wrong in [0, -1, now - 86_400_000, .max] {
       #expect(DatastoreSuccession.firstRevision(after: seen, at: wrong) == seen + 1_000_000_000)
@@ -126,7 +129,8 @@ struct StoredDatastoreTests {
   @Test("loses nothing by one damaged byte of its log, and by more only what follows")
   func damagedLog() throws {
     let folder = try TemporaryFolder()
-    let (all, url) = (try fill(folder.path), URL(filePath: folder.path + "/log-1"))
+    let all = try fill(folder.path)
+    let url = URL(filePath: folder.path + "/log-1")
     let log = try Data(contentsOf: url).prefix(16 * 4096)
     let end = try #require(log.firstRange(of: Data("value of new-2".utf8))).upperBound
     let batch = end / 4096 * 4096..<end
@@ -149,7 +153,8 @@ struct StoredDatastoreTests {
   @Test("loses at most one object by a damaged byte of its records, and names it")
   func damagedRecords() throws {
     let folder = try TemporaryFolder()
-    let (all, url) = (try fill(folder.path), URL(filePath: folder.path + "/records-1/data.mdb"))
+    let all = try fill(folder.path)
+    let url = URL(filePath: folder.path + "/records-1/data.mdb")
     let records = try Data(contentsOf: url)
     var counts: Set<Int> = []
     // The name is in the table of the keys, in the record, and in its value.
@@ -206,7 +211,8 @@ struct StoredDatastoreTests {
     #expect(store.awaitsCopy)
     #expect(try store.apply(.grantLease(1, seconds: 5)) == .refused(.loading))
     var copy = LoadRequest(copy: 77)
-    (copy.isFirst, copy.revision) = (true, 12)
+    copy.isFirst = true
+    copy.revision = 12
     #expect(try store.apply(.load(copy)) == .loaded)
     // Clients that know the old objects must read everything again.
     #expect(!store.isLoading && store.revision > 40 && store.compacted == store.revision)

@@ -22,7 +22,8 @@ struct FindingTests {
     for (a, i, b, j) in [(part, 9, whole, 14), (whole, 14, part, 9), (whole, 14, part, 3)]
       as [(EventHistory, UInt64, EventHistory, UInt64)]
     {
-      let (low, high) = (min(i, j), max(i, j))
+      let low = min(i, j)
+      let high = max(i, j)
       let difference = try HistoryDifference(a, i, b, j)
       #expect(indexes(difference.events) == Array(low + 1...high))
       let moments = try HistoryDifference(whole, i, j)

@@ -155,7 +155,8 @@ struct OutageTests {
     let calm = story.cluster
     story.now = story.now.adding(seconds: 20)
     try story.request(.suspect(NodeID(2)), actor: "n1")
-    let (found, state) = (story.cluster.lastTime, story.cluster)
+    let found = story.cluster.lastTime
+    let state = story.cluster
     func silent(_ seconds: Int64) throws -> [NodeID] {
       try story.history.hindsight(of: calm, at: found.adding(seconds: -seconds)).unreachableVoters
         .map(\.node)

@@ -46,7 +46,8 @@ struct RoleHistoryTests {
   @Test("Blame and why name the events of a changed role, and facts show it at once")
   func told() throws {
     let story = try story()
-    let (head, demoted) = (story.history.head, try last(.nodeDemoted, story))
+    let head = story.history.head
+    let demoted = try last(.nodeDemoted, story)
     let promoted = try last(.nodePromoted, story)
     func origin(_ path: String, at index: UInt64) throws -> UInt64? {
       try Blame.lines(story.history, at: index, path: path).first?.origin.recorded.index

@@ -48,7 +48,8 @@ import Testing
     #expect(try range("-2s..") == [story.history.head - 1, story.history.head])
     #expect(try range("-2h..-1s") == [1, story.history.head])
     // There is no event between two consecutive ones.
-    let (low, high) = (try range("03:12:02.2..03:12:02.8")[0], try range("..03:12:02.8")[1])
+    let low = try range("03:12:02.2..03:12:02.8")[0]
+    let high = try range("..03:12:02.8")[1]
     #expect(low == high + 1)
     #expect(try range("HEAD~1..") == [story.history.head - 1, story.history.head])
   }

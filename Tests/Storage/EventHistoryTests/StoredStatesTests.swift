@@ -99,7 +99,8 @@ struct StoredStatesTests {
       }
       let source = LogSource(damaged)
       #expect(source.newestState() == nil)
-      let (stored, rebuilt) = (try source.storedStateIndexes(), try Rebuild(history))
+      let stored = try source.storedStateIndexes()
+      let rebuilt = try Rebuild(history)
       let readable = try stored.filter { try source.checkpoint(atOrBefore: $0)?.lastIndex == $0 }
       // Differences from the damaged state cannot be read either.
       #expect(readable.count + 1 < stored.count)
@@ -168,7 +169,10 @@ struct StoredStatesTests {
   @Test("Permanent states take little space and are close to each other, however the state grows")
   func cost() throws {
     for tokensAtOnce in [0, 1, 5, 20, 40] {
-      var (states, kept, bytes, written) = (StoredStates(), UInt64(0), 0, UInt64(0))
+      var states = StoredStates()
+      var kept = UInt64(0)
+      var bytes = 0
+      var written = UInt64(0)
       var tokens: [Token] = []
       let last: UInt64 = 60_000
       for index in stride(from: 500, through: last, by: 500) {

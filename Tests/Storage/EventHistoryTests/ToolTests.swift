@@ -212,7 +212,8 @@ import Testing
     var foreign = MemorySource(entries)
     foreign.cluster = ClusterID(8)
     #expect(throws: HistoryQueryError.self) { try Fork(story.history, EventHistory(foreign)) }
-    var (one, two) = (try HistoryBuilder.sample(), try HistoryBuilder.sample())
+    var one = try HistoryBuilder.sample()
+    var two = try HistoryBuilder.sample()
     try one.importCluster(201, as: ClusterID(20))
     try two.importCluster(202, as: ClusterID(21))
     let ends = try Fork(story.history, one.history)

@@ -96,7 +96,8 @@ struct WhyTests {
     for state in story.states where state.isFormed {
       let chain = try chain(story, "endpoints", at: state.lastIndex)
       for (index, words) in chain {
-        let (before, after) = (story.listed(Int(index) - 1), story.listed(Int(index)))
+        let before = story.listed(Int(index) - 1)
+        let after = story.listed(Int(index))
         for part in words where part.hasSuffix(" listed from here on") {
           let moved =
             part.contains(" is not ") ? before.subtracting(after) : after.subtracting(before)
@@ -195,7 +196,8 @@ struct WhyTests {
   @Test("A changed setting appears in diff, and bisect finds the change")
   func changedSetting() throws {
     let story = try story()
-    let (head, changed) = (story.history.head, try last(.policyChanged, story))
+    let head = story.history.head
+    let changed = try last(.policyChanged, story)
     let difference = try HistoryDifference(story.history, changed - 1, head)
     #expect(difference.text.contains("~ policy.voters: 3 → 1\n"), "\(difference.text)")
     let expectation = try Expectation("policy.voters=3")
@@ -259,7 +261,8 @@ struct WhyTests {
   @Test("A lost replica is reported during the loss and afterwards")
   func replica() throws {
     let story = try story()
-    let (lost, back) = (try last(.replicaLost, story), try last(.replicaRefetched, story))
+    let lost = try last(.replicaLost, story)
+    let back = try last(.replicaRefetched, story)
     let during = try Why(story.history, "n2", at: lost)
     let time = try story.history.event(at: lost).envelope.time.rfc3339
     #expect(

@@ -54,7 +54,8 @@ import Testing
     let path = directory.log + "/data.mdb"
     let data = try Data(contentsOf: URL(fileURLWithPath: path))
     // Find a branch page, and in it the first key of a leaf.
-    let (size, keys) = (4096, 200...1_900 as ClosedRange<Index>)
+    let size = 4096
+    let keys = 200...1_900 as ClosedRange<Index>
     let places = stride(from: 0, to: data.count, by: size).filter { data[$0 + 10] == 1 }
     let found = places.lazy.flatMap { page in
       keys.lazy.compactMap { index -> (place: Int, index: Index)? in

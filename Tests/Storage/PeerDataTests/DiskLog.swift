@@ -68,7 +68,8 @@ final class DiskLog: TraceLog {
   /// nil if nothing is.
   func problem() throws -> String? {
     if let error = writeError.withLock({ $0 }) ?? log.failure { return error.description }
-    let (tip, entries) = (log.tip, allEntries)
+    let tip = log.tip
+    let entries = allEntries
     log.close()
     let again = try EventLog.open(directory: folder, mode: .readOnly, expecting: identity)
     defer { again.close() }

@@ -144,18 +144,22 @@ enum Renderer {
   }
 
   static func message(_ message: Message, indent: String = "") -> String {
-    var (logTerm, index): (Term, Index) = (0, 0)
+    var logTerm: Term = 0
+    var index: Index = 0
     var from = message.from
     var tail = ""
     switch message.body {
     case .append(let append):
-      (logTerm, index) = (append.previousTerm, append.previousIndex)
+      logTerm = append.previousTerm
+      index = append.previousIndex
       tail = commit(append.commit) + inline(append.entries, indent)
     case .appendResponse(let response):
-      (logTerm, index) = (response.hintTerm, response.index)
+      logTerm = response.hintTerm
+      index = response.index
       if response.rejected { tail = " Rejected (Hint: \(response.hint))" }
     case .vote(let vote):
-      (logTerm, index) = (vote.lastTerm, vote.lastIndex)
+      logTerm = vote.lastTerm
+      index = vote.lastIndex
     case .voteResponse(let response):
       if response.rejected { tail = " Rejected (Hint: 0)" }
     case .heartbeat(let heartbeat):

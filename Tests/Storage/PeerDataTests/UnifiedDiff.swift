@@ -30,11 +30,13 @@ enum UnifiedDiff {
       }
     }
     var result: [String] = []
-    var (i, j) = (0, 0)
+    var i = 0
+    var j = 0
     while i < old.count || j < new.count {
       if i < old.count, j < new.count, old[i] == new[j] {
         result.append(" " + old[i])
-        (i, j) = (i + 1, j + 1)
+        i = i + 1
+        j = j + 1
       } else if j == new.count || (i < old.count && length[i + 1][j] >= length[i][j + 1]) {
         result.append("-" + old[i])
         i += 1

@@ -31,7 +31,8 @@ import Testing
       parts[parts.count - 1].records.append(
         Record(fields: fields, key: key.array, value: value.array[...]))
     }
-    (parts[0].isFirst, parts[0].replacesKeys) = (true, replacing)
+    parts[0].isFirst = true
+    parts[0].replacesKeys = replacing
     parts[0].leases = store.leases.map { .init(id: $0, seconds: $1.terms.seconds) }
     var end = LoadRequest(copy: copy)
     end.revision = store.revision
@@ -72,7 +73,8 @@ import Testing
 
   @Test("A copy has the records, revisions and leases of its source, and goes on after them")
   func isEqual() throws {
-    var (source, copy) = (try Self.source(), try Store())
+    var source = try Self.source()
+    var copy = try Store()
     for part in try Self.parts(of: source) {
       #expect(try Self.load(part, into: &copy) == .loaded)
     }
@@ -90,7 +92,8 @@ import Testing
   @Test("Until a copy is complete, clients are refused, and another copy can replace it")
   func isRefused() throws {
     let source = try Self.source()
-    let (parts, others) = (try Self.parts(of: source), try Self.parts(of: source, copy: 2))
+    let parts = try Self.parts(of: source)
+    let others = try Self.parts(of: source, copy: 2)
     var store = try Store()
     for part in parts.dropLast() { _ = try Self.load(part, into: &store) }
     #expect(throws: StoreRefusal.loading) { try store.read(.all) }

@@ -70,7 +70,8 @@ private struct ModelRun {
     }
     guard try smaller?.step(bytes: 6000) == true, let new = try smaller?.install() else { return }
     try #require(try new.size().counted == records.size().counted)
-    (smaller, shrinks) = (nil, shrinks + 1)
+    smaller = nil
+    shrinks = shrinks + 1
     // A crash may come before the old file is removed.
     if generator.chance(25) {
       new.close()
@@ -87,7 +88,8 @@ private struct ModelRun {
     smaller = nil
     defer { #expect((try? records.size().counted) == (try? records.countAll())) }
     records = try RecordStore(directory: try RecordFolders(in: folder.path).current)
-    let (restored, digest) = (try records.restored(), store.digest)
+    let restored = try records.restored()
+    let digest = store.digest
     if var summary = restored?.summary {
       let stored = summary.digest
       summary.digest = nil

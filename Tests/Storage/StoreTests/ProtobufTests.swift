@@ -109,7 +109,8 @@ struct SentRecord: Equatable {
   @Test("A value of the wrong type is refused")
   func wrongType() throws {
     var reader = ProtobufReader([0x08, 1, 0x0a, 1, 65])
-    let (number, bytes) = (try #require(try reader.next()), try #require(try reader.next()))
+    let number = try #require(try reader.next())
+    let bytes = try #require(try reader.next())
     #expect(throws: MalformedMessage.self) { try number.value.bytes }
     #expect(throws: MalformedMessage.self) { try bytes.value.number }
   }

@@ -71,7 +71,11 @@ import Testing
   func filters() throws {
     #expect(try store.read(.all) { $0.modified = 7...Revision.max } == ["b=8 3/8/2", "d=9 5/7/2"])
     #expect(try store.read(.all) { $0.created = 4...5 } == ["c=3 4/4/1", "d=9 5/7/2"])
-    #expect(try store.read(.all) { ($0.created, $0.modified) = (0...4, 3...7) } == ["c=3 4/4/1"])
+    #expect(
+      try store.read(.all) {
+        $0.created = 0...4
+        $0.modified = 3...7
+      } == ["c=3 4/4/1"])
     var request = RangeRequest(keys: .all)
     request.modified = 0...6
     request.limit = 2

@@ -57,11 +57,15 @@ import Testing
       Comparison(keys: .key("a"), .equal, .value(key("value")[...])),
     ]
     var put = PutRequest(key: key("a"))
-    (put.value, put.lease, put.returnsPrevious) = (key("new")[...], 7, true)
+    put.value = key("new")[...]
+    put.lease = 7
+    put.returnsPrevious = true
     let deletion = DeleteRequest(keys: KeyRange(key("b"), end: key("c")))
     transaction.success = [.put(put), .delete(deletion)]
     var range = RangeRequest(keys: .key("a"))
-    (range.limit, range.revision, range.modified) = (10, 2, 0...9)
+    range.limit = 10
+    range.revision = 2
+    range.modified = 0...9
     range.order = .init(.value, isDescending: true)
     transaction.failure = [.range(range)]
     if depth > 0 { transaction.failure.append(.transaction(expected(depth: depth - 1))) }

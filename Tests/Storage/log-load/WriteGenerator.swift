@@ -15,7 +15,8 @@ struct WriteGenerator {
 
   init(seed: UInt64, tip: LogTip, hash: ChainHash) {
     random = SplitMix64(seed: seed)
-    (self.tip, self.hash) = (tip, hash)
+    self.tip = tip
+    self.hash = hash
     durableCommit = tip.hardState.commit
     tail[tip.lastIndex] = (hash, tip.lastTerm)
   }
@@ -30,7 +31,8 @@ struct WriteGenerator {
     } else if state.vote == 0, chance(30) {
       state.vote = number(1...3)
     }
-    let (lowest, highest) = (max(state.commit, tail.keys.min() ?? 0), tip.lastIndex)
+    let lowest = max(state.commit, tail.keys.min() ?? 0)
+    let highest = tip.lastIndex
     if chance(10), lowest < highest { cut(to: number(lowest...highest)) }
     // Only new entries can cut the log, so the same write must have some.
     let count = tip.lastIndex < highest ? number(1...9) : chance(10) ? 0 : number(1...9)
@@ -49,20 +51,24 @@ struct WriteGenerator {
 
   private mutating func cut(to index: Index) {
     guard let place = tail[index] else { return }
-    (tip.lastIndex, tip.lastTerm, hash) = (index, place.term, place.hash)
+    tip.lastIndex = index
+    tip.lastTerm = place.term
+    hash = place.hash
     tail = tail.filter { $0.key <= index }
   }
 
   private mutating func append(to write: inout LogWrite, _ term: Term) {
     let sizes = [0, 20, 300, 300, 300, 2500, 12_000]
     let size = sizes[Int(number(0...UInt64(sizes.count - 1)))]
-    let (first, step) = (number(0...255), number(0...255))
+    let first = number(0...255)
+    let step = number(0...255)
     let payload = (0..<UInt64(size)).map { UInt8(truncatingIfNeeded: first + $0 * step) }
     let entry = Entry(
       index: tip.lastIndex + 1, term: max(term, tip.lastTerm), payload: payload)
     write.entries.append(entry)
     hash = hash.extended(by: entry)
-    (tip.lastIndex, tip.lastTerm) = (entry.index, entry.term)
+    tip.lastIndex = entry.index
+    tip.lastTerm = entry.term
     tail[entry.index] = (hash, entry.term)
   }
 

@@ -33,7 +33,8 @@ extension Routes {
         try await Removing(agent.acting).remove($0.body, actor: $0.actor, timeout: $0.query.timeout)
       },
       answer(API.changePolicy) { call in
-        let (body, actor) = (try await call.body, try call.actor)
+        let body = try await call.body
+        let actor = try call.actor
         guard let id = body.command.flatMap({ CommandID($0) }) else {
           throw Failure.missingCommandID
         }
@@ -116,7 +117,8 @@ extension Routes {
       perform(API.recordIncompleteBackup) { call in
         let doubt = escapedForDisplay(try await call.body.reason)
         await agent.backups.update(of: agent.file.cluster) {
-          ($0.incomplete, $0.doubt) = (Timestamp.now.milliseconds, doubt)
+          $0.incomplete = Timestamp.now.milliseconds
+          $0.doubt = doubt
         }
       },
     ]

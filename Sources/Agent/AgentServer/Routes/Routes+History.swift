@@ -65,7 +65,8 @@ extension Routes {
       ? try await NIOThreadPool.singleton.runIfActive {
         try LogExamination.run(path, isWhole: true)
       } : nil
-    var (hash, damage) = (ChainHash?.none, examination?.damage)
+    var hash = ChainHash?.none
+    var damage = examination?.damage
     do throws(LogError) {
       if requestedIndex <= applied { hash = try node.log.chainHash(at: requestedIndex) }
     } catch {
@@ -91,7 +92,8 @@ extension Routes {
     let others = members.filter { member in !unreachable.contains { $0.name == member.name } }
     let lowest = first.compactMap { $0.answer?.applied }.min() ?? 0
     let verifications = verify ? await queryReplicas(others, at: lowest, verify: true) : []
-    var (replies, attempts) = (first, 0)
+    var replies = first
+    var attempts = 0
     var answer: ReplicasAnswer
     // Nodes report the views of their current state. While events arrive continuously, it can take
     // several attempts until all report the same index.

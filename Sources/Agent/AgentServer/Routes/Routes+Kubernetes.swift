@@ -43,7 +43,8 @@ extension Routes {
           of: release, on: call.member.id, as: call.member.role) ?? ""
       },
       perform(API.alerts) { call in
-        let (id, alerts) = (try call.member.id, try await call.body)
+        let id = try call.member.id
+        let alerts = try await call.body
         guard case .controlPlane(let node) = agent.mode, case let cluster = await node.cluster(),
           let sender = cluster.node(id)
         else { return }

@@ -109,9 +109,8 @@ extension Routes {
         }
       },
       serve(API.datastore) { call in
-        let (node, queries) = (
-          try agent.controlPlane("tell about the datastore"), DatastoreQueries(agent)
-        )
+        let node = try agent.controlPlane("tell about the datastore")
+        let queries = DatastoreQueries(agent)
         let answer = try await queries.datastoreAnswer(node, asksLeader: !call.query.flag(.own))
         let format = call.query[.format] ?? "json"
         let pretty = format == "pretty" ? answer.text(await queries.datastoreCondition(node)) : ""

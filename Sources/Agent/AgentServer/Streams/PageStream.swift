@@ -96,7 +96,8 @@ struct PageStream: Sendable {
     var recorder = TimelineRecorder()
     var last = after
     var archived: ArchivePosition?
-    var (datastore, due) = (DatastoreCondition(), ContinuousClock.now)
+    var datastore = DatastoreCondition()
+    var due = ContinuousClock.now
     // The response has begun, so a refusal can only end the stream.
     while !Task.isCancelled, isCurrent, (try? await checkPermission()) != nil {
       // Each event causes a pulse, but not a question to all other nodes.
@@ -158,7 +159,8 @@ struct PageStream: Sendable {
     let (cluster, health) = await node.observed()
     var report = StatusReport(cluster, now: .now, observedHealth: health, basis: .confirmed)
     report.add(agent.board.alerts, datastore: datastore)
-    let (availability, rows) = (report.highAvailability, report.nodes.rows)
+    let availability = report.highAvailability
+    let rows = report.nodes.rows
     let isVoter = cluster.voters.contains(health.observer)
     let linked = node.appliedState.links.peers(respondingOnly: isVoter)
     let missing = rows.filter { row in

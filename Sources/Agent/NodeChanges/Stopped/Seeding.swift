@@ -203,7 +203,8 @@ package struct Seeding {
             "cannot begin a cluster with \(origin): it names cluster \(history.source.cluster), "
               + "but its events belong to cluster \(state.id)", .damaged)
         }
-        (beginning.source, beginning.time) = (state.id.description, state.lastTime.rfc3339)
+        beginning.source = state.id.description
+        beginning.time = state.lastTime.rfc3339
         members = state.nodes.filter { $0.isActive && !$0.record.isKeyless }
         hadDatastore = state.datastore != nil
         settingFiles = state.setup.files

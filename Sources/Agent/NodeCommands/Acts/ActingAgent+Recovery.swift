@@ -78,7 +78,8 @@ extension ActingAgent: RecoveryAccess {
     }
     holdings.events = try await NIOThreadPool.singleton.runIfActive { try Self.newestEvents(log) }
     if let objects = await node.datastore.storedEnd() {
-      (holdings.objects, holdings.revision) = (objects.log, objects.revision)
+      holdings.objects = objects.log
+      holdings.revision = objects.revision
     }
     return holdings
   }

@@ -11,7 +11,8 @@ struct InputBatcher {
   private static let maxDelay: UInt64 = 5_000_000
 
   /// The number of jobs with entries that are not durable yet, and since when there are any.
-  private var (writing, since) = (0, UInt64(0))
+  private var writing = 0
+  private var since = UInt64(0)
   private var requests: [ReplicaInput] = []
   /// When the waiting commit indexes must be written.
   private var commitsDue = UInt64.max

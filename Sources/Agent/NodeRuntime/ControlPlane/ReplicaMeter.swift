@@ -13,6 +13,7 @@ package struct ReplicaMeter: Sendable {
 
   mutating func follow(leader: NodeID?, term: UInt64) {
     guard leader != nil, term != lastTerm else { return }
-    (lastTerm, leaderChanges) = (term, leaderChanges + 1)
+    lastTerm = term
+    leaderChanges = leaderChanges + 1
   }
 }

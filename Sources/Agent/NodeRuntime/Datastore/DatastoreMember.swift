@@ -59,7 +59,9 @@ package final class DatastoreMember: Sendable {
 
   func attach(_ links: SplitLinks, _ appliedState: AppliedState, _ driver: ReplicaDriver) {
     membership.withLock {
-      ($0.links, $0.appliedState, $0.driver) = (links, appliedState, driver)
+      $0.links = links
+      $0.appliedState = appliedState
+      $0.driver = driver
     }
     startIfFounded()
   }
@@ -129,7 +131,8 @@ package final class DatastoreMember: Sendable {
       options.sizeLimit = membership.withLock { $0.sizeLimit }
       options.progressInterval = Double(context.settings.watchProgress)
       let node = try DatastoreNode(options, host: host, on: loop)
-      (state.value.node, state.value.failure) = (node, nil)
+      state.value.node = node
+      state.value.failure = nil
       // It has promised nothing yet. From now on, missing files are lost ones.
       try directory.write([], to: directory.datastoreMark)
       for input in wiring.firstInputs { node.step(input) }

@@ -231,8 +231,12 @@ package final class WorkerNode: HookEndpointsSource {
   private func noticed(_ notice: ProxyNotice) {
     let (server, isDown): (HostPort, Bool)
     switch notice {
-    case .down(let address, _): (server, isDown) = (address, true)
-    case .up(let address): (server, isDown) = (address, false)
+    case .down(let address, _):
+      server = address
+      isDown = true
+    case .up(let address):
+      server = address
+      isDown = false
     default: return
     }
     let isUnwatched = endpoints.servers.contains { $0.unwatched == server.description }

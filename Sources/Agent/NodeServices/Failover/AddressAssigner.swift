@@ -32,7 +32,8 @@ struct AddressAssigner: NodeService {
   }
 
   func run() async {
-    let (reports, news) = (Shared(Reports()), VersionSignal())
+    let reports = Shared(Reports())
+    let news = VersionSignal()
     // A renewal never waits for a move.
     async let renewals: Void = keepRenewing(reports, news)
     while await clock.tick(every: AddressPlacement.lookInterval) {
@@ -50,7 +51,8 @@ struct AddressAssigner: NodeService {
 
   private func keepRenewing(_ reports: Shared<Reports>, _ news: VersionSignal) async {
     while !Task.isCancelled {
-      let (version, index) = (news.version, log.applied.version)
+      let version = news.version
+      let index = log.applied.version
       if isLeading() { await renew(reports, news) } else { reports.replace(by: Reports()) }
       if await hasWork || reports.withLock({ !$0.former.isEmpty }) {
         let isWaiting = reports.withLock { $0.answers.values.contains(where: \.isWaiting) }
@@ -63,7 +65,9 @@ struct AddressAssigner: NodeService {
   }
 
   private func renew(_ reports: Shared<Reports>, _ news: VersionSignal) async {
-    let (cluster, start, signs) = (await log.cluster(), clock.time, memory.signs.value)
+    let cluster = await log.cluster()
+    let start = clock.time
+    let signs = memory.signs.value
     let holders = cluster.setup.failover.holders.values.map(\.value)
     let (former, answers) = reports.withLock {
       $0.former = $0.former.filter { $1 > start && !signs.missesAgent($0, at: start) }
@@ -114,7 +118,8 @@ struct AddressAssigner: NodeService {
     var alerts: [Alert] = []
     for host in Set(wanted.keys).union(state.holders.keys).sorted() {
       let old = state.holders[host]
-      let (known, now) = (reports.value, clock.time)
+      let known = reports.value
+      let now = clock.time
       let answer = old?.value.node.flatMap { known.answers[$0] }
       let problem = answer?.declined[host.description]
       var move = AddressHolder(address: host, node: nil, after: old?.index ?? 0)

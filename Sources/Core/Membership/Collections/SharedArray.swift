@@ -78,7 +78,8 @@ package struct SharedArray<Element: Sendable>: Sendable {
   /// Returns the group that contains the element at `index`.
   fileprivate func group(at index: Int) -> [Element] {
     if index >= treeCount { return tail }
-    var (node, level) = (root, height)
+    var node = root
+    var level = height
     while case .branch(let nodes) = node {
       node = nodes[Node.child(index, level)]
       level -= 1

@@ -14,11 +14,15 @@ package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
       let (number, isIPv6) = (try? Host(parsing: String(parts[0])))?.number,
       case let rest = (isIPv6 ? 128 : 32) - bits, rest >= 0
     else { return nil }
-    (self.isIPv6, self.bits, first) = (isIPv6, bits, (number >> rest) << rest)
+    self.isIPv6 = isIPv6
+    self.bits = bits
+    first = (number >> rest) << rest
   }
 
   private init(first: UInt128, bits: Int, isIPv6: Bool) {
-    (self.first, self.bits, self.isIPv6) = (first, bits, isIPv6)
+    self.first = first
+    self.bits = bits
+    self.isIPv6 = isIPv6
   }
 
   /// Creates the range that has one IP address and no other; nil for a name.

@@ -12,7 +12,9 @@ package struct NodeRange: Hashable, Sendable {
   package var address: String
 
   package init(node: NodeID, number: Int?, address: String) {
-    (self.node, self.number, self.address) = (node, number, address)
+    self.node = node
+    self.number = number
+    self.address = address
   }
 
   package var host: Host? { AddressRange.host(in: address) }

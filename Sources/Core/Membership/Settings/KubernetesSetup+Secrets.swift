@@ -19,7 +19,8 @@ extension KubernetesSetup {
 
   /// The second or third rollout of a new key; nil if none is due.
   package var nextSecretsStage: RolloutPlan? {
-    let (key, previous) = (self[SettingKey.secretsKey], self[SettingKey.previousSecretsKey])
+    let key = self[SettingKey.secretsKey]
+    let previous = self[SettingKey.previousSecretsKey]
     if key != nil, previous != nil {
       return RolloutPlan(changing: [Setting(SettingKey.previousSecretsKey, nil)])
     }

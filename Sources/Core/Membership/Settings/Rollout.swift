@@ -14,7 +14,9 @@ package struct Rollout: Hashable, Sendable {
   package var positionIndex: UInt64
 
   package init(_ plan: RolloutPlan, at index: UInt64) {
-    (self.plan, self.index, positionIndex) = (plan, index, index)
+    self.plan = plan
+    self.index = index
+    positionIndex = index
     position = RolloutPosition(after: 0, stage: .running)
   }
 
@@ -56,7 +58,8 @@ package struct Rollout: Hashable, Sendable {
 
   /// Returns the position after the current step has succeeded.
   package func advanced(in cluster: Cluster) -> RolloutPosition {
-    let (all, current) = (steps(in: cluster), position.step.map(rank))
+    let all = steps(in: cluster)
+    let current = position.step.map(rank)
     guard isReverting else {
       let next = all.first { step in current.map { rank(step) > $0 } ?? true }
       return moved(to: next == nil ? .finished : .running, next, because: "")

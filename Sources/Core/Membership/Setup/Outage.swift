@@ -13,7 +13,10 @@ package struct Outage: Hashable, Sendable {
   /// The index of `node.fenced`; nil while the machine may still run.
   package var fence: UInt64?
 
-  package init(since: Timestamp, index: UInt64) { (self.since, self.index) = (since, index) }
+  package init(since: Timestamp, index: UInt64) {
+    self.since = since
+    self.index = index
+  }
 }
 
 /// Who may hold a floating address.
@@ -25,7 +28,9 @@ package struct AddressHolder: Hashable, Sendable {
   package var after: UInt64
 
   package init(address: Host, node: NodeID?, after: UInt64) {
-    (self.address, self.node, self.after) = (address, node, after)
+    self.address = address
+    self.node = node
+    self.after = after
   }
 }
 

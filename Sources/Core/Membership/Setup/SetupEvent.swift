@@ -59,7 +59,9 @@ package struct RolloutStep: Hashable, Sendable {
   package var component: Component?
 
   package init(node: NodeID, joinIndex: UInt64, component: Component?) {
-    (self.node, self.joinIndex, self.component) = (node, joinIndex, component)
+    self.node = node
+    self.joinIndex = joinIndex
+    self.component = component
   }
 }
 
@@ -81,7 +83,10 @@ package struct RolloutPosition: Hashable, Sendable {
   package var problem: String
 
   package init(after: UInt64, stage: Stage, step: RolloutStep? = nil, problem: String = "") {
-    (self.after, self.stage, self.step, self.problem) = (after, stage, step, problem)
+    self.after = after
+    self.stage = stage
+    self.step = step
+    self.problem = problem
   }
 }
 
@@ -98,7 +103,10 @@ package struct KubernetesUser: Hashable, Sendable {
   package var namespaces: [String] = []
 
   package init(id: UInt64, name: String, role: Role, expires: Timestamp) {
-    (self.id, self.name, self.role, self.expires) = (id, name, role, expires)
+    self.id = id
+    self.name = name
+    self.role = role
+    self.expires = expires
   }
 }
 

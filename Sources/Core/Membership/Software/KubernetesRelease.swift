@@ -11,7 +11,8 @@ package struct KubernetesRelease: Hashable, Sendable, CustomStringConvertible {
     guard parts.count == 3, parts[0] == "1", let minor = UInt16(parts[1]),
       let patch = UInt16(parts[2].prefix(while: \.isNumber))
     else { return nil }
-    (self.minor, self.patch) = (Int(minor), Int(patch))
+    self.minor = Int(minor)
+    self.patch = Int(patch)
   }
 
   package var description: String { "1.\(minor).\(patch)" }

@@ -28,8 +28,10 @@ package struct ProgramSet: Hashable, Sendable, CustomStringConvertible {
     _ release: KubernetesRelease, for architecture: String, from source: String,
     digests: [String: Digest]
   ) {
-    (self.release, self.architecture) = (release, architecture)
-    (self.source, self.digests) = (source, digests)
+    self.release = release
+    self.architecture = architecture
+    self.source = source
+    self.digests = digests
   }
 
   /// Parses `RELEASE ARCHITECTURE NAME=DIGEST ... from SOURCE`.

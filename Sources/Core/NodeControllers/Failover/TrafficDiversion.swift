@@ -64,7 +64,8 @@ struct TrafficDiversion: Sendable {
       services.contains(slice.service) && slice.endpoints.contains { $0.isReady && !isLost($0) }
     }
     let served = Set(serving.map(\.destination))
-    var (spared, needed) = (Set<String>(), Set<String>())
+    var spared = Set<String>()
+    var needed = Set<String>()
     for slice in hit {
       for endpoint in slice.endpoints where isLost(endpoint) {
         guard let pod = slice.pod(of: endpoint) else { continue }

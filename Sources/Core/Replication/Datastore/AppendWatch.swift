@@ -37,7 +37,10 @@ struct AppendWatch: Sendable {
   }
 
   mutating func finishedOldest(at now: UInt64) {
-    if now > start { (lastWrite, start) = (now - start, now) }
+    if now > start {
+      lastWrite = now - start
+      start = now
+    }
     guard let job = unfinished.popFirst(), job != .other, let time = lastWrite.take(), job == .sync
     else { return }
     guard time >= Self.slowWrite else { return slowCount = 0 }

@@ -106,7 +106,8 @@ extension ProtobufWriter {
 extension [PeerID: LogPlace] {
   /// Adds an encoded promise.
   mutating func add(message: ArraySlice<UInt8>) throws(MalformedMessage) {
-    var (node, place) = (PeerID(0), LogPlace())
+    var node = PeerID(0)
+    var place = LogPlace()
     var reader = ProtobufReader(message)
     while let field = try reader.next() {
       switch field.number {

@@ -72,7 +72,8 @@ package struct DatastorePosition: Equatable, Sendable {
       case 7: configuration.learners.append(try field.value.number)
       case 8: configuration.learnersNext.append(try field.value.number)
       case 9:
-        var (node, session) = (PeerID(0), Session(id: 0))
+        var node = PeerID(0)
+        var session = Session(id: 0)
         var reader = ProtobufReader(try field.value.bytes)
         while let field = try reader.next() {
           switch field.number {

@@ -12,7 +12,8 @@ extension DatastoreReplica {
       } catch {
         return halt("entry \(entry.index) of the datastore cannot be applied: \(error)")
       }
-      (position.index, position.term) = (entry.index, entry.term)
+      position.index = entry.index
+      position.term = entry.term
       comparison.record(appliedObjects)
     }
     stepRaft(.applied(last.index))

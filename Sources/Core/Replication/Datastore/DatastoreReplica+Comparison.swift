@@ -122,7 +122,8 @@ extension DatastoreReplica {
     let agreed = Quorum.committed(raft.configuration) {
       $0 == node ? position.index : comparison.agreeing[$0]
     }
-    (note.differingStart, note.differsAt) = (comparison.starts[peer] ?? 0, index)
+    note.differingStart = comparison.starts[peer] ?? 0
+    note.differsAt = index
     note.isOutvoted = isLeader && agreed >= index
   }
 }

@@ -13,7 +13,8 @@ extension DatastoreReplica {
     effects.leadershipChanged = true
     // The new leader may lack requests that the old one received.
     submissions.mustResend = !submissions.sent.isEmpty
-    (submissions.retryAt, submissions.sessionDue) = (0, 0)
+    submissions.retryAt = 0
+    submissions.sessionDue = 0
     reads.restart()
     endingLeases = []
     // A lease never ends early: the new leader gives each its full time.

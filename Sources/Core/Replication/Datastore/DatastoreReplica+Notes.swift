@@ -140,7 +140,10 @@ extension DatastoreReplica {
   /// This node's log lacks what it had once.
   private mutating func admitLoss(of place: LogPlace) {
     peers.ownPromise = max(peers.ownPromise, place)
-    if trust.abstainingSince == nil { (effects.hasForgotten, trust.hasForgotten) = (true, true) }
+    if trust.abstainingSince == nil {
+      effects.hasForgotten = true
+      trust.hasForgotten = true
+    }
     startAbstaining()
     stepRaft(.adoptTerm(place.term))
   }
@@ -150,7 +153,8 @@ extension DatastoreReplica {
     guard let end = peers.waitEnd,
       now >= end || raft.leader != nil || otherMembers.isSubset(of: peers.heard)
     else { return }
-    (peers.waitEnd, peers.awaited) = (nil, [])
+    peers.waitEnd = nil
+    peers.awaited = []
     if raft.leader == nil, raft.configuration.voters == [node] { stepRaft(.campaign) }
   }
 }

@@ -128,7 +128,8 @@ extension DatastoreReplica {
     var progress = DatastoreProgress(
       rolesIndex: current ? roles?.index ?? 0 : 0, caughtUp: isLeader ? caughtUp.map(\.id) : nil,
       condition: condition)
-    (progress.begunIndex, progress.isRepeated) = (position.rolesIndex, true)
+    progress.begunIndex = position.rolesIndex
+    progress.isRepeated = true
     return progress
   }
 

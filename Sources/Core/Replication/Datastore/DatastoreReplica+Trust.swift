@@ -41,7 +41,9 @@ extension DatastoreReplica {
   package var part: DatastorePart {
     let hangs = hangingTime != nil && !isDiskFull
     var part = DatastorePart(isBroken: hangs || isDiskTooSlow && leader == nil)
-    (part.abstains, part.hasLeader, part.index) = (raft.abstains, leader != nil, position.index)
+    part.abstains = raft.abstains
+    part.hasLeader = leader != nil
+    part.index = position.index
     let groups = [raft.configuration.voters, raft.configuration.outgoing].filter { !$0.isEmpty }
     part.voterGroups = groups.map { $0.map { NodeID($0).description } }
     return part
@@ -75,7 +77,8 @@ extension DatastoreReplica {
     if raft.leader != nil {
       trust.leaderlessSince = nil
     } else if trust.leaderlessSince == nil {
-      (trust.leaderlessSince, trust.wasUnanimous) = (now, false)
+      trust.leaderlessSince = now
+      trust.wasUnanimous = false
       trust.nextElection = now + 2 * electionTimeout
     }
     if trust.leaderlessSince != nil, now >= trust.nextElection {
@@ -141,7 +144,9 @@ extension DatastoreReplica {
   }
 
   private mutating func endAbstention() {
-    (trust.abstainingSince, trust.hasLostObjects, trust.hasForgotten) = (nil, false, false)
+    trust.abstainingSince = nil
+    trust.hasLostObjects = false
+    trust.hasForgotten = false
     stepRaft(.abstain(false))
   }
 }

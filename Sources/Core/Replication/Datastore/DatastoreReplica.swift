@@ -141,7 +141,8 @@ package struct DatastoreReplica: Sendable {
     log: any StableLog, at now: UInt64
   ) {
     var options = options
-    (options.forwardsProposals, options.savesMessages) = (true, true)
+    options.forwardsProposals = true
+    options.savesMessages = true
     options.useReplicaTimers()
     node = options.id
     electionTimeout = options.electionTimeout

@@ -54,7 +54,8 @@ package enum DatastoreSuccession {
   package static func position(of node: PeerID, founding: UInt64) -> DatastorePosition {
     var position = DatastorePosition(
       configuration: Configuration(voters: [node]), rolesIndex: founding)
-    (position.index, position.term) = (1, 1)
+    position.index = 1
+    position.term = 1
     return position
   }
 }

@@ -26,7 +26,8 @@ package struct DatastoreWiring: Sendable {
   /// - Returns: The roles, if they changed.
   package mutating func follow(_ cluster: Cluster) -> DatastoreRoles? {
     guard let founding = cluster.datastore else { return nil }
-    (self.founding, lastIndex) = (founding, cluster.lastIndex)
+    self.founding = founding
+    lastIndex = cluster.lastIndex
     let now = cluster.configuration
     let learners = (now.learners + now.learnersNext).sorted()
     guard roles?.voters != now.voters || roles?.learners != learners else { return confirmRoles() }
@@ -37,7 +38,8 @@ package struct DatastoreWiring: Sendable {
   /// Takes the leader from the membership, and whether it has amnesia. A sole voter also abstains
   /// while it waits for its peers after a start. That is no doubt: nothing would end it.
   package mutating func followLeadership(of replica: Replica) {
-    (leader, isDoubtful) = (replica.leader, replica.amnesiaCheck.abstentionReason != nil)
+    leader = replica.leader
+    isDoubtful = replica.amnesiaCheck.abstentionReason != nil
     if !isStarted { loggedMembers = replica.isLeader ? replica.raft.possibleMembers : [] }
   }
 

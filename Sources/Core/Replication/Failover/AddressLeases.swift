@@ -17,7 +17,9 @@ package struct AddressGrant: Hashable, Sendable {
   package var after: UInt64
 
   package init(address: Host, index: UInt64, after: UInt64) {
-    (self.address, self.index, self.after) = (address, index, after)
+    self.address = address
+    self.index = index
+    self.after = after
   }
 }
 

@@ -121,7 +121,8 @@ final class SplitPeers: Sendable {
       let isAside = { (frame: LinkFrame) in
         frame.group == SplitLinks.sideGroup || frame.group == SplitLinks.stampGroup
       }
-      let (own, aside) = (frames.filter { !isAside($0) }, frames.filter(isAside))
+      let own = frames.filter { !isAside($0) }
+      let aside = frames.filter(isAside)
       if !own.isEmpty { onEvent(.frames(peer: peer, own)) }
       if !aside.isEmpty { afterOwner { self.pass(aside, of: peer, &$0) } }
     case .opened(let peer, let direction):

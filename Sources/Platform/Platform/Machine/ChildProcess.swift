@@ -41,7 +41,8 @@ package enum ChildProcess {
   ) -> Int32? {
     let arguments = words.map { strdup($0) } + [nil]
     let variables = environment.map { strdup($0) } + [nil]
-    var (child, code) = (pid_t(), Int32())
+    var child = pid_t()
+    var code = Int32()
     switch separation {
     case .ownGroup(let files, let errors):
       code = clinux_spawn(

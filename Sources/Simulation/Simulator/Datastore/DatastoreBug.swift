@@ -46,7 +46,10 @@ extension DatastoreWorld {
     let forgets =
       bug == .forgetsPromises || bug == .forgetsDoubt
       || bug == .trustsShortLog && nodes[place].hasShortLog
-    if forgets { (note.promises, note.applied.place.term) = ([:], 0) }
+    if forgets {
+      note.promises = [:]
+      note.applied.place.term = 0
+    }
     if forgets || bug == .comparesNothing { note.applied.place.index = 0 }
     return note
   }

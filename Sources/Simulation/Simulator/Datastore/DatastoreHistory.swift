@@ -50,7 +50,8 @@ struct DatastoreHistory {
 extension DatastoreHistory {
   /// Begins the history after a recovery or a restore. Clients remember the revisions they saw.
   init(_ values: [Record], at revision: Revision, after earlier: DatastoreHistory) {
-    (first, acknowledged) = (revision, earlier.acknowledged)
+    first = revision
+    acknowledged = earlier.acknowledged
     for record in values {
       firstValues[record.key] = (
         record.id.revision, Change(record.fields, record.key.span, record.value.span)
@@ -124,7 +125,8 @@ extension DatastoreWorld {
   /// Compares everything that can be read from a replica, as after a start or a snapshot.
   func compareAll(_ place: Int) {
     guard let store = nodes[place].replica?.store, !nodes[place].isOdd else { return }
-    (nodes[place].comparedRevision, nodes[place].comparedIndex) = (store.revision, .max)
+    nodes[place].comparedRevision = store.revision
+    nodes[place].comparedIndex = .max
     do {
       try compareValues(of: store, at: store.revision)
       if store.compacted > 0 { try compareValues(of: store, at: store.compacted) }

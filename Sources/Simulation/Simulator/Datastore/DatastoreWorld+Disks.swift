@@ -30,7 +30,8 @@ extension DatastoreWorld {
     nodes[place].log = SimulatedLog()
     nodes[place].log.state.withLock { $0 = copy.log }
     nodes[place].records = SimulatedRecords(copy.records)
-    (nodes[place].isDoubtful, nodes[place].hasLostFiles) = (copy.isDoubtful, copy.hasLostFiles)
+    nodes[place].isDoubtful = copy.isDoubtful
+    nodes[place].hasLostFiles = copy.hasLostFiles
   }
 
   /// Removes the entries that the records lack from the log of a node that is down.
@@ -50,8 +51,10 @@ extension DatastoreWorld {
   func removeFiles(_ place: Int) {
     nodes[place].log = SimulatedLog()
     nodes[place].records = SimulatedRecords(founders: roles[0])
-    (nodes[place].isOdd, nodes[place].oldCopy) = (false, nil)
-    (nodes[place].isDoubtful, nodes[place].hasLostFiles) = (false, false)
+    nodes[place].isOdd = false
+    nodes[place].oldCopy = nil
+    nodes[place].isDoubtful = false
+    nodes[place].hasLostFiles = false
   }
 
   /// Removes the files of a node that is down, and its knowledge of the founders.
@@ -79,7 +82,8 @@ extension DatastoreWorld {
     count("outvoted")
     crash(place)
     removeFiles(place)
-    (nodes[place].isDoubtful, nodes[place].hasLostFiles) = (true, true)
+    nodes[place].isDoubtful = true
+    nodes[place].hasLostFiles = true
     start(place)
   }
 

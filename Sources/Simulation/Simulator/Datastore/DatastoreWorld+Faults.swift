@@ -35,7 +35,8 @@ extension DatastoreWorld {
   }
 
   private func causeFault() {
-    let (place, other) = (dice.below(nodes.count), dice.below(nodes.count))
+    let place = dice.below(nodes.count)
+    let other = dice.below(nodes.count)
     switch dice.below(100) {
     case ..<3:
       // A power failure.

@@ -156,7 +156,8 @@ extension DatastoreWorld {
       count("restored")
       let records = SimulatedRecords(copy)
       nodes[place].records = records
-      (nodes[place].isWriting, nodes[place].isFlushing) = (false, false)
+      nodes[place].isWriting = false
+      nodes[place].isFlushing = false
       do {
         nodes[place].replica?.restore(
           try Store(disk: records, summary: copy.summary),

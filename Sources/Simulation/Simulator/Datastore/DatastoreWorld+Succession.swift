@@ -30,7 +30,8 @@ extension DatastoreWorld {
 
   /// Returns what the files of a node have, and checks that no committed write of them is missing.
   func recoveredRecords(of place: Int) -> Export? {
-    let (state, log) = (nodes[place].records.state, nodes[place].log)
+    let state = nodes[place].records.state
+    let log = nodes[place].log
     do {
       let (store, _, halt) = DatastoreSuccession.replay(
         log, log.hardState, onto: try Store(disk: SimulatedRecords(state), summary: state.summary),
@@ -49,7 +50,8 @@ extension DatastoreWorld {
   func export(_ place: Int) -> Export? {
     guard let source = nodes[place].replica?.store else { return nil }
     var part = LoadRequest(copy: 2)
-    (part.isFirst, part.revision) = (true, source.revision)
+    part.isFirst = true
+    part.revision = source.revision
     part.leases = source.leases.map { .init(id: $0.key, seconds: $0.value.terms.seconds) }
     do {
       _ = try source.forEachReadable { part.records.append($0) }
@@ -73,12 +75,12 @@ extension DatastoreWorld {
     var flush = DatastoreSuccession.lastFlush(
       of: &export.store, at: NodeClock.wall(at: now).milliseconds)
     if bug == .reusesRevisions {
-      (flush.summary.revision, flush.summary.compacted) = (
-        export.store.revision, export.store.revision
-      )
+      flush.summary.revision = export.store.revision
+      flush.summary.compacted = export.store.revision
     }
     records.write(flush, at: DatastoreSuccession.position(of: nodes[place].id, founding: founding))
-    (nodes[place].records, nodes[place].hasFiles) = (records, true)
+    nodes[place].records = records
+    nodes[place].hasFiles = true
     var values: [Record] = []
     _ = try? export.store.forEachReadable { values.append($0) }
     history = DatastoreHistory(values, at: flush.summary.revision, after: history)

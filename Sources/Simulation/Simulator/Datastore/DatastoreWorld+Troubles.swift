@@ -87,7 +87,8 @@ extension World {
   func endTroubles() {
     guard let objects else { return }
     for node in nodes {
-      (objects.nodes[node.index].trouble, node.diskHangsUntil) = (nil, 0)
+      objects.nodes[node.index].trouble = nil
+      node.diskHangsUntil = 0
       restartIfDatastoreEnded(node)
     }
   }

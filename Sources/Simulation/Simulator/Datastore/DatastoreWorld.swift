@@ -101,7 +101,9 @@ final class DatastoreWorld {
 
   /// Creates a datastore that runs alone.
   init(seed: UInt64, bug: DatastoreBug? = nil) {
-    (self.seed, self.bug, world) = (seed, bug, nil)
+    self.seed = seed
+    self.bug = bug
+    world = nil
     dice = SplitMix64(seed: seed)
     let count = 3 + dice.below(3)
     let hasLearner = dice.chance(percent: 50)
@@ -118,7 +120,9 @@ final class DatastoreWorld {
 
   /// Creates the datastore of a world. It has no nodes and no founders yet.
   init(seed: UInt64, bug: DatastoreBug?, in world: World) {
-    (self.seed, self.bug, self.world) = (seed, bug, world)
+    self.seed = seed
+    self.bug = bug
+    self.world = world
     dice = SplitMix64(seed: seed, stream: 6)
     roles = [DatastoreRoles(index: 0, voters: [], learners: [])]
     watcher = SimulatedWatcher(self)
@@ -216,8 +220,11 @@ final class DatastoreWorld {
       return fail("\(place + 1) cannot start: \(error)")
     }
     nodes[place].starts += 1
-    (nodes[place].jobs, nodes[place].arrivedCopies) = ([], [:])
-    (nodes[place].isWriting, nodes[place].isFlushing, nodes[place].willRun) = (false, false, false)
+    nodes[place].jobs = []
+    nodes[place].arrivedCopies = [:]
+    nodes[place].isWriting = false
+    nodes[place].isFlushing = false
+    nodes[place].willRun = false
     nodes[place].nextTimer = .max
     nodes[place].isBlocked = false
     compareAll(place)
@@ -247,7 +254,8 @@ final class DatastoreWorld {
     if nodes[place].trouble?.kind == .pause { nodes[place].trouble = nil }
     note("\(place + 1) crashes")
     count("crashes")
-    (nodes[place].replica, nodes[place].progress) = (nil, nil)
+    nodes[place].replica = nil
+    nodes[place].progress = nil
     if nodes[place].isWriting, !nodes[place].isBlocked, !hadEnded {
       for job in nodes[place].jobs.prefix(dice.below(nodes[place].jobs.count + 1)) {
         guard job.snapshot == nil else { break }
@@ -283,7 +291,8 @@ final class DatastoreWorld {
     if replica.deadline <= now { replica.step(.tick, at: now) }
     let effects = replica.takeEffects()
     if !replica.raft.abstains, world == nil || nodes[place].jobs.isEmpty {
-      (nodes[place].isDoubtful, nodes[place].hasLostFiles) = (false, false)
+      nodes[place].isDoubtful = false
+      nodes[place].hasLostFiles = false
     } else if effects.hasForgotten || world != nil && replica.raft.abstains {
       nodes[place].isDoubtful = true
     }
@@ -323,7 +332,8 @@ final class DatastoreWorld {
     var progress = progress()
     if bug == .overlooksHangingSyncs, has(.hangingSyncs, place) { progress.condition = .fit }
     guard progress != nodes[place].progress || now >= nodes[place].nextReport else { return }
-    (nodes[place].progress, nodes[place].nextReport) = (progress, now + DatastoreProgress.interval)
+    nodes[place].progress = progress
+    nodes[place].nextReport = now + DatastoreProgress.interval
     world.post(.datastore(progress), to: world.nodes[place])
     guard let roles = world.nodes[place].running?.wiring.follow(progress) else { return }
     after(0, on: place) { [unowned self] in input(.roles(roles), to: place) }

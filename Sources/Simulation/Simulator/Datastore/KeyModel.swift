@@ -19,9 +19,15 @@ struct KeyModel: SequentialModel {
   func step(_ state: Int?, _ action: Action, _ answer: Answer?) -> Int?? {
     let (expected, next): (Int?, Int?)
     switch action {
-    case .create(let value): (expected, next) = (nil, value)
-    case .update(let old, let new): (expected, next) = (old, new)
-    case .delete(let old): (expected, next) = (old, nil)
+    case .create(let value):
+      expected = nil
+      next = value
+    case .update(let old, let new):
+      expected = old
+      next = new
+    case .delete(let old):
+      expected = old
+      next = nil
     case .read:
       if case .found(let value) = answer, value != state { return .none }
       return .some(state)

@@ -54,7 +54,11 @@ final class SimulatedClient {
   }
 
   /// Forgets its operations, whose effects a recovery or a restore may have taken back.
-  func forgetOperations() { (operations, outcomes, leaseEnd) = ([:], [:], 0) }
+  func forgetOperations() {
+    operations = [:]
+    outcomes = [:]
+    leaseEnd = 0
+  }
 
   /// Records that the datastore begins with these objects.
   func assume(_ values: [Record]) {
@@ -95,7 +99,8 @@ final class SimulatedClient {
     }
     request.addMessage(2, encoded: operation.bytes[...])
     request.addMessage(3) { $0.addMessage(1) { $0.add(1, key.span) } }
-    let (start, newest) = (world.now, world.history.acknowledged)
+    let start = world.now
+    let newest = world.history.acknowledged
     world.submit(.transaction, request, to: number) { [unowned self] answer in
       var found: KeyModel.Answer?
       switch answer {
@@ -129,7 +134,8 @@ final class SimulatedClient {
   }
 
   private func read(_ key: Key) {
-    let (start, newest) = (world.now, world.history.acknowledged)
+    let start = world.now
+    let newest = world.history.acknowledged
     world.confirm(number) { [unowned self] isCurrent in
       defer { actLater() }
       guard isCurrent, let store = world.nodes[number].replica?.store else { return }
@@ -208,7 +214,8 @@ final class SimulatedClient {
         if isDone { leaseEnd = max(leaseEnd, end) }
       }
     case ..<8:
-      (hasLease, leaseEnd) = (false, 0)
+      hasLease = false
+      leaseEnd = 0
       // The same id may get a new lease at once.
       let grantsAgain = world.dice.chance(percent: 50)
       submitLease(.revokeLease, isLast: !grantsAgain) { _ in }

@@ -59,7 +59,8 @@ final class SimulatedLog: StableLog {
   /// Continues the log after a snapshot.
   func restart(after snapshot: Snapshot) {
     state.withLock { state in
-      (state.base, state.entries) = ((snapshot.index, snapshot.term), [])
+      state.base = (snapshot.index, snapshot.term)
+      state.entries = []
       state.snapshot = snapshot
     }
   }
@@ -163,7 +164,8 @@ final class SimulatedRecords: DurableRecords {
 
 extension [Record] {
   fileprivate func firstPlace(atOrAfter id: RecordID) -> Int {
-    var (low, high) = (0, count)
+    var low = 0
+    var high = count
     while low < high {
       let middle = (low + high) / 2
       if self[middle].id < id { low = middle + 1 } else { high = middle }

@@ -110,7 +110,8 @@ extension KeeperLaws {
   }
 
   private static let formerWorker = KeeperLaws(description: "a former worker") { node in
-    let (directory, store) = (node.directory, ProgramStore(node.directory))
+    let directory = node.directory
+    let store = ProgramStore(node.directory)
     let set = try #require(ProgramSet("1.34.3 amd64 kubectl=\(Digest(words: [1, 2, 3, 4]))"))
     let folder = store.folder(of: set)
     try directory.write(Array(set.description.utf8), to: folder + "/list")

@@ -49,7 +49,8 @@ struct KeeperLoopTests {
   func hanging() async throws {
     let clock = ManualClock()
     let board = ConditionBoard(clock: clock)
-    let (signal, passes) = (VersionSignal(), VersionSignal())
+    let signal = VersionSignal()
+    let passes = VersionSignal()
     let stuck = Scripted { _ in
       passes.raise()
       await VersionSignal().wait(above: 0)

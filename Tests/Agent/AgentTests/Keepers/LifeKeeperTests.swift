@@ -33,9 +33,10 @@ struct LifeKeeperTests {
   @Test("A failed backup is tried again after growing pauses, and a good one after the period")
   func backups() async throws {
     try await withDataDirectory { settings in
-      let (clock, log, changed, times) = (
-        BenchClock(), TestLog(), VersionSignal(), Shared<[UInt64]>([])
-      )
+      let clock = BenchClock()
+      let log = TestLog()
+      let changed = VersionSignal()
+      let times = Shared<[UInt64]>([])
       let records = BackupRecords(settings.dataDirectory, raising: changed)
       let scheduler = BackupScheduler(
         schedule: try BackupSchedule(parsing: "every 1h, keep 3, to /backups"), records: records,
@@ -57,7 +58,8 @@ struct LifeKeeperTests {
   @Test("An unreadable ledger of backups is reported and kept, and counts once it can be read")
   func unreadableBackupLedger() async throws {
     try await withDataDirectory { settings in
-      let (directory, file) = (settings.dataDirectory, settings.dataDirectory.backupLedger)
+      let directory = settings.dataDirectory
+      let file = settings.dataDirectory.backupLedger
       try directory.write(Array("{".utf8), to: file)
       let records = BackupRecords(directory, raising: VersionSignal())
       let bench = KeeperBench([LedgerWatch(directory: directory, backups: records)])
@@ -75,7 +77,8 @@ struct LifeKeeperTests {
 
   @Test("A node follows a rotation at once after its start, and else leaves the command 15 minutes")
   func authority() async {
-    let (log, adoptions) = (TestLog(), Shared(0))
+    let log = TestLog()
+    let adoptions = Shared(0)
     let rotation = AuthorityRotation(
       stage: .trusted, certificate: Digest(words: [1, 1, 1, 1]),
       previous: Digest(words: [2, 2, 2, 2]), expires: Timestamp(milliseconds: 9))
@@ -95,10 +98,11 @@ struct LifeKeeperTests {
   @Test("A worker asks until it gets the new CA, and drops the old one when that is retired")
   func workerAuthority() async throws {
     try await withDataDirectory { settings in
-      let (old, new) = (try KubernetesAuthority.generate(), try KubernetesAuthority.generate())
-      let (files, changes, theirs) = (
-        KubernetesFiles(settings.dataDirectory), VersionSignal(), Shared(old.certificatePEM)
-      )
+      let old = try KubernetesAuthority.generate()
+      let new = try KubernetesAuthority.generate()
+      let files = KubernetesFiles(settings.dataDirectory)
+      let changes = VersionSignal()
+      let theirs = Shared(old.certificatePEM)
       let rotation = AuthorityRotation(
         stage: .trusted, certificate: try #require(Digest(new.fingerprint)),
         previous: try #require(Digest(old.fingerprint)), expires: Timestamp(milliseconds: 9))
@@ -127,7 +131,8 @@ struct LifeKeeperTests {
   @Test(
     "A lost node that still answers is a rival until it is silent; without one, nothing is asked")
   func rivals() async {
-    let (log, answers) = (TestLog(), Shared(true))
+    let log = TestLog()
+    let answers = Shared(true)
     let nodes = TestNodes { _ in
       answers.value ? SelfAnswer(standing: .member, cluster: ClusterID(7).description) : nil
     }
@@ -149,7 +154,9 @@ struct LifeKeeperTests {
 
   @Test("A node fetches its settings until it has them, and again only when they change")
   func follower() async {
-    let (changes, index, calls) = (VersionSignal(), Shared<UInt64>(1), Shared(0))
+    let changes = VersionSignal()
+    let index = Shared<UInt64>(1)
+    let calls = Shared(0)
     let follower = SettingsFollower(
       changes: changes, index: { index.value },
       refresh: {

@@ -42,7 +42,9 @@ package enum FileTargets {
   /// Searches a backup of sealed blocks, cut blocks and other bytes. No whole block may be missed.
   package static func backup(_ input: [UInt8]) {
     let key = SymmetricKey(data: [UInt8](repeating: 1, count: 32))
-    var (file, wholeBytes, names) = ([UInt8](), 0, Set<String>())
+    var file = [UInt8]()
+    var wholeBytes = 0
+    var names = Set<String>()
     for (kind, content) in pieces(of: input) {
       guard kind % 4 > 0, let box = try? ChaChaPoly.seal(content, using: key) else {
         file += content
@@ -66,7 +68,8 @@ package enum FileTargets {
   }
 
   private static func pieces(of input: [UInt8]) -> [(kind: UInt8, content: [UInt8])] {
-    var (rest, pieces) = (input[...], [(kind: UInt8, content: [UInt8])]())
+    var rest = input[...]
+    var pieces = [(kind: UInt8, content: [UInt8])]()
     while let kind = rest.popFirst(), let length = rest.popFirst() {
       pieces.append((kind, Array(rest.prefix(Int(length)))))
       rest = rest.dropFirst(Int(length))
