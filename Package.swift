@@ -92,7 +92,7 @@ let layers: [Target] = [
       "DequeModule",
     ]),
   // One type for each kind of Kubernetes's objects, and queries and writes as values.
-  library("Sources/Core/KubernetesObjects", ["HashTreeCollections"]),
+  library("Sources/Core/KubernetesObjects", ["PlainText", "HashTreeCollections"]),
   // What NetworkPolicies allow each pod, as addresses and ports. Never knows a firewall.
   library(
     "Sources/Core/NetworkPolicies", ["Basics", "KubernetesObjects", "Membership", "PlainText"]),
@@ -106,12 +106,6 @@ let layers: [Target] = [
       "TraefikReports",
     ]),
   // What Kubernetes should have, given the log. Each of these five targets has one subject.
-  library(
-    "Sources/Core/NodeControllers",
-    [
-      "Basics", "ControllerKit", "KubernetesObjects", "Membership", "PlainText", "Projections",
-      "Replication",
-    ]),
   library(
     "Sources/Core/AddOnControllers",
     [
@@ -127,6 +121,12 @@ let layers: [Target] = [
   library(
     "Sources/Core/VolumeRules",
     ["Basics", "ControllerKit", "KubernetesObjects", "Membership", "PlainText", "Projections"]),
+  library(
+    "Sources/Core/NodeControllers",
+    [
+      "Basics", "ControllerKit", "KubernetesObjects", "Membership", "PlainText", "Projections",
+      "Replication", "VolumeRules",
+    ]),
   library(
     "Sources/Core/IngressRules",
     [
@@ -331,9 +331,9 @@ let layers: [Target] = [
     "Sources/Agent/NodeKit",
     [
       "AgentAPI", "Basics", "Components", "ControllerKit", "ControllerLoop", "Datastore",
-      "Distribution", "KubernetesClient", "KubernetesObjects", "Membership", "NodeFiles",
-      "NodeOptions", "PlainText", "Platform", "Projections", "Proxy", "Transport", "Logging",
-      "NIOCore",
+      "Distribution", "KubernetesClient", "KubernetesObjects", "Membership", "NodeControllers",
+      "NodeFiles", "NodeOptions", "PlainText", "Platform", "Projections", "Proxy", "Transport",
+      "Logging", "NIOCore",
     ]),
   // The features. Each has its routes, keepers and commands, and knows neither `RunningNode` nor
   // another feature.
@@ -354,9 +354,10 @@ let layers: [Target] = [
   library(
     "Sources/Agent/NetworkFeature",
     [
-      "AddOnControllers", "AgentAPI", "Basics", "Components", "ControllerLoop", "KubernetesClient",
-      "KubernetesObjects", "Membership", "NetworkPolicies", "NodeFiles", "NodeKit", "NodeOptions",
-      "Platform", "PodNetwork", "Probes", "Projections", "Logging", "NIOCore",
+      "AddOnControllers", "AgentAPI", "Basics", "Components", "ControllerKit", "ControllerLoop",
+      "KubernetesClient", "KubernetesObjects", "Membership", "NetworkPolicies", "NodeFiles",
+      "NodeKit", "NodeOptions", "Platform", "PodNetwork", "Probes", "Projections", "Logging",
+      "NIOCore",
     ]),
   library(
     "Sources/Agent/SoftwareFeature",
@@ -405,13 +406,13 @@ let layers: [Target] = [
   library(
     "Sources/Agent/AgentServer",
     [
-      "AgentAPI", "Basics", "Certificates", "Components", "ControllerLoop", "DatastoreNode",
-      "EventHistory", "EventLog", "Hooks", "KubernetesAPI", "Lifecycle", "Membership", "MicroK8s",
-      "Monitoring", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime",
-      "ObjectArchive", "ObjectHistoryFeature", "PlainText", "Platform", "Projections", "Proxy",
-      "Replication", "Reports", "Schema", "StorageFeature", "Transport", "Crypto", "HTTPTypes",
-      "Hummingbird", "HummingbirdCore", "HummingbirdTLS", "Logging", "NIOCore", "NIOHTTP1",
-      "NIOHTTPTypes", "NIOPosix", "NIOSSL", "ServiceLifecycle",
+      "AgentAPI", "Basics", "Certificates", "Components", "ControllerKit", "ControllerLoop",
+      "DatastoreNode", "EventHistory", "EventLog", "Hooks", "KubernetesAPI", "Lifecycle",
+      "Membership", "MicroK8s", "Monitoring", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
+      "NodeRuntime", "ObjectArchive", "ObjectHistoryFeature", "PlainText", "Platform",
+      "Projections", "Proxy", "Replication", "Reports", "Schema", "StorageFeature", "Transport",
+      "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore", "HummingbirdTLS", "Logging",
+      "NIOCore", "NIOHTTP1", "NIOHTTPTypes", "NIOPosix", "NIOSSL", "ServiceLifecycle",
     ]),
   // The jobs in the background, and `Services`, which lists them.
   library(
@@ -420,10 +421,10 @@ let layers: [Target] = [
       "AgentAPI", "Basics", "Certificates", "Components", "ControllerKit", "ControllerLoop",
       "Controllers", "Datastore", "Distribution", "EtcdAPI", "Hooks", "KubernetesClient",
       "KubernetesObjects", "Lifecycle", "LoadBalancerRules", "Membership", "NetworkFeature",
-      "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "ObjectHistoryFeature",
-      "Platform", "PodNetwork", "Projections", "Proxy", "Replication", "Schema", "SiteFeature",
-      "SoftwareFeature", "StorageFeature", "Transport", "Volumes", "WorkerProxy", "AsyncHTTPClient",
-      "Logging", "NIOCore", "NIOHTTP1", "NIOSSL",
+      "NodeCommands", "NodeControllers", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime",
+      "ObjectHistoryFeature", "Platform", "PodNetwork", "Projections", "Proxy", "Replication",
+      "Schema", "SiteFeature", "SoftwareFeature", "StorageFeature", "Transport", "Volumes",
+      "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1", "NIOSSL",
     ]),
   // Options, signals and wiring. Only `muster agent` imports it.
   library(
@@ -456,14 +457,14 @@ let layers: [Target] = [
   library(
     "Sources/Operations/SettingInput",
     [
-      "Backup", "Components", "Membership", "NodeOptions", "PlainText", "Platform", "Volumes",
-      "YAML", "SwiftASN1",
+      "Backup", "Basics", "Components", "Membership", "NodeOptions", "PlainText", "Platform",
+      "Volumes", "YAML", "SwiftASN1",
     ]),
   // Shows objects as they were, and plans an undo. Never runs in the agent.
   library(
     "Sources/Operations/PastObjects",
     [
-      "CLinux", "Certificates", "Components", "Datastore", "EtcdAPI", "KubernetesObjects",
+      "Basics", "CLinux", "Certificates", "Components", "Datastore", "EtcdAPI", "KubernetesObjects",
       "Membership", "NodeFiles", "ObjectArchive", "PlainText", "Platform", "Projections", "NIOCore",
       "NIOPosix",
     ]),

@@ -56,14 +56,14 @@ package final class Daemon: Sendable {
       try LogOutput.logger(level: options.logLevel, format: options.logFormat)
     }
     for warning in options.warnings { logger.warning("\(warning)") }
-    try Formation.settle(directory)
+    try InitialNodeFiles.settle(directory)
     try directory.requireFinishedRestore()
     var recorded = try NodeFile.load(directory)
     var settings = try await options.resolvedOnceAvailable(recorded: recorded, logger: logger)
     settings.givenOptions = givenOptions
     settings.options = options
     if let old = recorded, old.name != settings.name {
-      recorded = try await Formation.rename(old, settings)
+      recorded = try await InitialNodeFiles.rename(old, settings)
       logger.notice(
         """
         \(old.name) is \(settings.name) now, in a new cluster of its own; its old log is in archive/
@@ -127,7 +127,7 @@ package final class Daemon: Sendable {
     while let change = try NodeChange.interrupted(agent.file, agent.settings) {
       try await agent.apply(change)
       guard case .join(_, let answer) = change else { continue }
-      try await Joining(agent.acting).waitForLog(answer, timeout: .seconds(60))
+      try await JoinOperation(agent.acting).waitForLog(answer, timeout: .seconds(60))
     }
     if case .starting = agent.mode { try await roles.startNode() }
     agent.changes.end()

@@ -35,7 +35,7 @@ final class Roles: RoleHost {
     agent.features.replace(by: features)
     let listeners = Listeners(agent, features: features)
     self.listeners = listeners
-    notify = { notice in agent.tasks.start { await NoticeFollowing(agent).follow(notice) } }
+    notify = { notice in agent.tasks.start { await NoticeFollower(agent).follow(notice) } }
     services = Services(agent, features: features, notify: notify) { listeners.isClusterPortOpen }
     agent.attach(self)
   }
@@ -138,7 +138,7 @@ final class Roles: RoleHost {
     await agent.hooks.stop()
     let directory = agent.directory
     do {
-      guard HookFolder.exists(directory), var ledger = try HookLedger.load(directory),
+      guard HookDirectory.exists(directory), var ledger = try HookLedger.load(directory),
         ledger.cluster == agent.file.cluster
       else { return }
       if let list = ledger.list, let now = try WorkerState.load(directory)?.list {

@@ -4,6 +4,7 @@
 
 import AgentAPI
 import Components
+import ControllerKit
 import ControllerLoop
 import DatastoreNode
 import EventLog

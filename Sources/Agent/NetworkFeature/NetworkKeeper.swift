@@ -22,7 +22,7 @@ struct NetworkKeeper: Keeper {
 
   /// What the settings of one version ask for.
   private var version: UInt64?
-  private var wish: NetworkWish?
+  private var wish: NetworkSpec?
   /// Nil until the machine is known to be fit for that.
   private var network: NodeNetwork?
   /// The last one that was given up, and not removed.
@@ -86,7 +86,7 @@ struct NetworkKeeper: Keeper {
   }
 
   /// Returns what only the operator can mend.
-  private mutating func keep(_ wish: NetworkWish, _ pass: inout KeeperPass) async throws -> String?
+  private mutating func keep(_ wish: NetworkSpec, _ pass: inout KeeperPass) async throws -> String?
   {
     if network == nil {
       pass.again(after: Self.obstacleInterval)

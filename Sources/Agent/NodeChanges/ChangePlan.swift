@@ -2,7 +2,7 @@
 // end well in this one.
 //
 // Nothing is rolled back. If power fails, the next start does two things before a role runs:
-//   1. `Daemon.run` has `Formation.settle` move a complete `identity.new` or `log.new` into place.
+//   1. `Daemon.run` has `InitialNodeFiles.settle` move a complete `identity.new` or `log.new` into place.
 //   2. `Daemon.start` runs the plan of `NodeChange.interrupted` again: a `join.json` with an answer
 //      or a `leave.json` with `departed`, which are the points of no return. Without these, the old
 //      role starts, and `IntentSettler` asks the cluster what became of the request.
@@ -129,7 +129,7 @@ extension NodeChange {
       purpose: "join", steps: steps + [.remove(directory.joinIntent)], hasIntent: true)
   }
 
-  /// `Leaving` has written `leave.json` with `departed` before this begins.
+  /// `LeaveOperation` has written `leave.json` with `departed` before this begins.
   private static func leave(
     _ intent: LeaveIntent, _ farewell: HookTrigger?, _ file: NodeFile, _ settings: AgentSettings
   ) -> ChangePlan {

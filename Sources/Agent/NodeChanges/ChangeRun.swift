@@ -20,7 +20,7 @@ struct ChangeRun {
 
   var archivedLog: String?
   var keptRevision: UInt64?
-  var datastore = Formation.FirstDatastore.later
+  var datastore = InitialNodeFiles.FirstDatastore.later
 
   private var directory: DataDirectory { settings.dataDirectory }
 
@@ -40,10 +40,10 @@ struct ChangeRun {
       }
     case .commit: try commit(into: directory.identity, isOptional)
     case .commitIdentity: try commit(into: directory.newIdentity, isOptional)
-    case .settle: try Formation.settle(directory)
+    case .settle: try InitialNodeFiles.settle(directory)
     case .remove(let path): try directory.remove(path)
     case .removeTree(let path): try directory.removeTree(path)
-    case .removeIdentity(let folder): try Formation.removeIdentity(folder, directory)
+    case .removeIdentity(let folder): try InitialNodeFiles.removeIdentity(folder, directory)
     case .removeNewLog: try directory.removeNewLog()
     case .requireRoomToArchive: try directory.requireRoomToArchive()
     case .archiveLog(let cluster, let cause, let keepsAuthority):
@@ -53,7 +53,7 @@ struct ChangeRun {
     case .createEmptyLog(let unlessLog):
       if unlessLog, directory.hasContent(directory.log) { return }
       try directory.removeTree(directory.newLog)
-      try Formation.createLog(directory, for: try next, events: [])
+      try InitialNodeFiles.createLog(directory, for: try next, events: [])
     case .createLogLacking(let index):
       try directory.removeNewLog()
       let (cluster, node) = try runner.file.identity()
@@ -71,13 +71,13 @@ struct ChangeRun {
       try intent?.save(directory)
       datastore = .awaitsCopy(after: revision)
     case .formCluster(let folder):
-      try Formation.form(try next, settings, identity: folder, datastore: datastore)
+      try InitialNodeFiles.form(try next, settings, identity: folder, datastore: datastore)
     case .fill(let fill): try fill()
     case .storeMembership(let answer, let withAuthority):
       if withAuthority, let certificate = answer.kubernetesCA {
         try KubernetesFiles(directory).store(certificate: certificate, key: answer.kubernetesKey)
       }
-      try IntroductionLetter(members: answer.members, chain: answer.introductions).save(directory)
+      try StoredIntroductions(members: answer.members, chain: answer.introductions).save(directory)
     case .storeBundle(let answer): try storeBundle(from: answer)
     case .storeWorkerState(let bytes):
       try directory.write(try bytes(), to: directory.workerState)
@@ -135,7 +135,7 @@ struct ChangeRun {
   }
 
   /// Copies the authorities that this node gives up to `archive/`. The new key stays out of it.
-  private func archiveAuthorities(except new: KubernetesAuthority) throws {
+  private func archiveAuthorities(except new: KubernetesCA) throws {
     let own = try KubernetesFiles(directory).authority()
     for retired in own.parts where retired.fingerprint != new.fingerprint {
       let folder = directory.newArchivePath("ca-retired")

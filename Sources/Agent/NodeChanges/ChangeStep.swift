@@ -15,7 +15,7 @@ enum ChangeStep {
   case commit
   /// Writes node.json into `identity.new`, which makes that identity complete, and the change.
   case commitIdentity
-  /// Brings the other files into line with node.json: `Formation.settle`.
+  /// Brings the other files into line with node.json: `InitialNodeFiles.settle`.
   case settle
 
   case remove(String)
@@ -49,7 +49,7 @@ enum ChangeStep {
   /// Has the node run from a folder in `programs/`.
   case usePrograms(String)
   case removeAuthority
-  case replaceAuthority(KubernetesAuthority, archivesRetired: Bool)
+  case replaceAuthority(KubernetesCA, archivesRetired: Bool)
   /// Tells `hooks.json` of the change before it happens, so that no crash loses its hooks.
   case recordForHooks(HookRecord)
 }

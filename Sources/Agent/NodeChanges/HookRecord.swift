@@ -3,7 +3,7 @@
 package import AgentAPI
 import EventHistory
 package import Hooks
-package import Membership
+import Membership
 import NodeFiles
 package import PlainText
 

@@ -2,6 +2,7 @@
 // each, and `ChangeRunner` carries them out.
 
 package import AgentAPI
+import Basics
 package import Certificates
 import EventHistory
 package import Hooks
@@ -38,7 +39,7 @@ package enum NodeChange {
   case recovery(RecoveredLog)
   /// Another node has recovered the cluster, and this one is still a member.
   case following(RecoveryMark, JoinAnswer)
-  case newAuthority(KubernetesAuthority, AuthorityRotation.Stage)
+  case newAuthority(KubernetesCA, CARotation.Stage)
   /// Saves the address and the ports, for later starts without these options.
   case address
 

@@ -1,3 +1,4 @@
+import Basics
 import Datastore
 import DatastoreNode
 import EventHistory
@@ -64,7 +65,7 @@ package struct RecoveredLog: Sendable {
       hasObjects
       ? try StoredDatastore.open(directory.datastore, in: directory, orElse: "Nothing was changed")
       : nil
-    try Formation.create(
+    try InitialNodeFiles.create(
       objects.map { .copy(of: $0) } ?? .awaitsCopy(after: 0), directory,
       for: NodeID(log.identity.node), founding: index)
     try directory.requireRoomToArchive()

@@ -31,7 +31,7 @@ extension DataDirectory {
     // The archived Secrets may be encrypted with them.
     if let archived, keepsAuthority || change == .join {
 
-      for name in try PathReading.names(in: settingFiles) {
+      for name in try PathReader.names(in: settingFiles) {
         try write(try read("\(settingFiles)/\(name)") ?? [], to: "\(archived)/files/\(name)")
       }
     }

@@ -42,15 +42,15 @@ package struct AgentAccess: NodeAccess {
   }
 
   package func append(_ event: SetupEvent, actor: String, reason: String) async throws {
-    try await Configuring(agent).append(event, actor: actor, reason: reason)
+    try await SettingsInstaller(agent).append(event, actor: actor, reason: reason)
   }
 
   package func refreshSettings() async throws -> NodeSettings {
-    try await Configuring(agent).refresh()
+    try await SettingsInstaller(agent).refresh()
   }
 
   package func settingFile(_ digest: Digest) async throws -> [UInt8] {
-    let configuring = Configuring(agent)
+    let configuring = SettingsInstaller(agent)
     try await configuring.fetch([digest], in: agent.controlPlane("read settings").cluster())
     guard let bytes = configuring.files.read(digest) else {
       throw Failure("cannot read \(configuring.files.path(digest))")
@@ -59,6 +59,6 @@ package struct AgentAccess: NodeAccess {
   }
 
   package func beginKubernetes(from folder: String) {
-    Provisioning(agent).beginKubernetes(from: folder)
+    NodeProvisioner(agent).beginKubernetes(from: folder)
   }
 }

@@ -5,7 +5,7 @@ import EventLog
 import Hooks
 import Lifecycle
 import Logging
-package import Membership
+import Membership
 import NodeChanges
 import NodeFiles
 package import NodeRuntime

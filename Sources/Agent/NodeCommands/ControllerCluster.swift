@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Components
 package import ControllerKit
 import ControllerLoop
@@ -34,13 +35,13 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
     [node.applied, node.appliedState.contactChanges, agent.failover.newlyMissing]
   }
   package var isLeading: Bool { node.hasLeader && node.appliedState.leader == file.nodeID }
-  package var signs: SignsOfLife { agent.failover.signs.value }
+  package var signs: LastContacts { agent.failover.signs.value }
 
   package func cluster() async -> Cluster { await node.cluster() }
   package func confirm() async -> Bool { await node.confirm(within: Self.confirmationLimit) }
 
   package func record(_ event: SetupEvent) async throws {
-    _ = try await Submitting(agent).append(
+    _ = try await CommandSubmitter(agent).append(
       .setUp(event), id: .generate(), actor: settings.name, timeout: Self.appendLimit)
   }
 
@@ -62,12 +63,13 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
       }
       guard let address else { throw Failure("no name server answers", .timedOut) }
       return .resolved(address)
-    case .connect(let host, let port): return .accepts(await Fencing(agent).accepts(host, port))
+    case .connect(let host, let port):
+      return .accepts(await MachineFencer(agent).accepts(host, port))
     case .connectToService(let host, let port):
       guard await cluster().node(named: settings.name)?.runs(.apiserver) == true else {
         return .accepts(true)
       }
-      return .accepts(await Fencing(agent).accepts(host, port))
+      return .accepts(await MachineFencer(agent).accepts(host, port))
     case .readKubeletAuthority:
       let (certificates, root) = try directory.kubeletAuthority()
       return .authority(certificates: certificates, root: root)

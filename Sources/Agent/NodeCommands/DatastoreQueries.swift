@@ -1,4 +1,5 @@
 package import AgentAPI
+import Basics
 import Components
 import DatastoreNode
 import Membership

@@ -154,7 +154,7 @@ package struct FloatingAddresses: NodeOperation {
   }
 
   package func reachesAPI(at address: Address) async -> Bool {
-    await Fencing(agent).accepts(address.host, address.port)
+    await MachineFencer(agent).accepts(address.host, address.port)
   }
 
   /// Waits until the API answers at its floating address, for some seconds.

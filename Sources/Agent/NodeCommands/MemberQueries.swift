@@ -1,7 +1,7 @@
 package import AgentAPI
 package import Basics
 import Lifecycle
-package import Membership
+import Membership
 import NodeFiles
 import NodeKit
 import NodeOptions

@@ -3,7 +3,7 @@ import Basics
 import Certificates
 import EventHistory
 import Logging
-package import Membership
+import Membership
 package import MicroK8s
 package import NIOCore
 import NodeFiles
@@ -94,7 +94,7 @@ package struct MicroK8sAdmission: NodeOperation {
         "not possible to join: the certificates of a MicroK8s worker cannot be revoked. Install "
           + "muster on it, or have the agent of \(settings.name) started with --accept-microk8s")
     }
-    var names = KubernetesAuthority.serverNames
+    var names = KubernetesCA.serverNames
     for key in [SettingKey.apiNames, SettingKey.apiAddress] {
       names += (cluster.setup[key] ?? "").split(separator: ",").map(String.init)
     }

@@ -1,7 +1,7 @@
 package import AgentAPI
 package import Basics
 import Lifecycle
-package import Membership
+import Membership
 import NodeChanges
 import NodeFiles
 import NodeKit
@@ -48,7 +48,7 @@ package struct RecoveryQueries: NodeOperation {
 
   /// Asks the members, and returns what a recovery here would do and what the operator should do.
   package func recoveryAnswer() async throws -> RecoveryAnswer {
-    let plan = try await Recovering(agent.acting).plan()
+    let plan = try await RecoverOperation(agent.acting).plan()
     var facts = RecoveryFacts(named: settings.name, in: directory)
     facts.agent = .running
     facts.survey = plan.survey
@@ -75,7 +75,7 @@ package struct RecoveryQueries: NodeOperation {
 
   /// Returns what this node has, for the owner of a key.
   /// - Throws: `APIError` unless that is a control-plane node, or was one before a recovery.
-  package func holdings(for key: Digest) async throws -> Holdings {
+  package func holdings(for key: Digest) async throws -> NodeInventory {
     switch mode {
     case .departed: throw APIError.forbidden
     case .starting: throw APIError.busyRecovering
@@ -104,7 +104,7 @@ package struct RecoveryQueries: NodeOperation {
       throw APIError("this node was removed or replaced", code: .notAllowed, .refused)
     }
     guard !isCheck else { return "" }
-    return try await Inviting(agent).connectionString(
+    return try await InvitationIssuer(agent).connectionString(
       for: .controlPlane, seconds: 300, actor: member.name)
   }
 }

@@ -12,18 +12,20 @@ package protocol AgentFeature: Sendable {
   /// Returns new keepers for a lifetime that begins.
   func keepers(for lifetime: KeeperLifetime) -> [any Keeper]
   /// Returns what this control-plane node would lack if another one went away.
-  func lacks(comparedWith member: Member, in cluster: Cluster) async throws -> [Lack]
+  func lacks(comparedWith member: Member, in cluster: Cluster) async throws -> [MissingArtifact]
   /// Runs an errand of its own controllers; returns nil for any other.
   func run(_ errand: Errand, on log: any ClusterLog) async throws -> ErrandResult?
 }
 
 extension AgentFeature {
-  package func lacks(comparedWith member: Member, in cluster: Cluster) async throws -> [Lack] { [] }
+  package func lacks(comparedWith member: Member, in cluster: Cluster) async throws
+    -> [MissingArtifact]
+  { [] }
   package func run(_ errand: Errand, on log: any ClusterLog) async throws -> ErrandResult? { nil }
 }
 
 /// Something that the cluster needs, and that this node does not have.
-package struct Lack: Sendable {
+package struct MissingArtifact: Sendable {
   /// Like `the image shop:1`. It is the same on all nodes.
   package let title: String
   package let fetch: @Sendable () async throws -> Void

@@ -1,6 +1,6 @@
 package import AgentAPI
-import Basics
-package import Membership
+package import Basics
+import Membership
 
 /// Serves the routes of features. It checks a route's access before it calls the handler.
 package protocol RouteServer {

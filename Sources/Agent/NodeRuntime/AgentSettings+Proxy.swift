@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Components
 package import Membership
 import NIOCore

@@ -1,6 +1,6 @@
 import AgentAPI
 package import Basics
-package import Membership
+import Membership
 import NodeFiles
 package import NodeOptions
 import Platform

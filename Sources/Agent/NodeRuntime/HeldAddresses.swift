@@ -2,7 +2,7 @@ package import AgentAPI
 package import Basics
 import Components
 import Logging
-package import Membership
+import Membership
 import NodeFiles
 import NodeOptions
 import Platform
@@ -155,7 +155,7 @@ package actor HeldAddresses {
   private func adopt(_ context: NodeContext) async {
     guard noted == nil else { return }
     var text = ""
-    do { text = try PathReading.text(of: Self.file(context)) ?? "" } catch {
+    do { text = try PathReader.text(of: Self.file(context)) ?? "" } catch {
       context.logger.warning("Services keep their addresses only if a majority grants it: \(error)")
     }
     let hosts = text.split(whereSeparator: \.isNewline).compactMap { AddressPool.host(String($0)) }

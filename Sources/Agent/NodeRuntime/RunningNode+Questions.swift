@@ -6,7 +6,7 @@ package import Components
 import ControllerLoop
 import EventHistory
 package import Hooks
-package import Membership
+import Membership
 import NodeChanges
 import NodeFiles
 import NodeKit

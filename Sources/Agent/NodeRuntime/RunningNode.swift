@@ -72,7 +72,7 @@ package final class RunningNode: Sendable {
   package let invitations = Shared(InvitationDrafts())
   /// What is known to hold or to fail.
   package let board = ConditionBoard(clock: SystemClock())
-  package let failover = FailoverMemory()
+  package let failover = FailoverObservations()
   /// The work that the leader has given this node.
   package let jobs: JobTable
   package let succession = Shared(SuccessionState())

@@ -9,7 +9,7 @@ extension NodeAccess {
   /// Creates all features of an agent.
   package func makeFeatures() -> [any AgentFeature] {
     [
-      Networking(self), Software(self), Storage(self), Sites(self),
+      PodNetworkFeature(self), Software(self), Storage(self), IngressTools(self),
       ObjectHistory(self, volumes: VolumeCalls(self).perform),
     ]
   }

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Lifecycle
 import Logging
 import Membership

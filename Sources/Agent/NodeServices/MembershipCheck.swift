@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import NodeRuntime
 import Platform
 import Projections

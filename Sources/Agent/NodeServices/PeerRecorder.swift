@@ -37,7 +37,7 @@ struct PeerRecorder: Keeper {
   }
 
   private func record(_ peers: [MemberAddress]) throws {
-    var letter = try IntroductionLetter.load(directory)
+    var letter = try StoredIntroductions.load(directory)
     guard letter.members != peers else { return }
     letter.members = peers
     try letter.save(directory)

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Logging
 import Membership
 import NodeKit

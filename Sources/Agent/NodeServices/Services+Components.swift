@@ -28,7 +28,8 @@ extension Services {
         OwnFlagsReporter(
           changes: supervisor.changes, flags: { await supervisor.ownFlags },
           report: {
-            try await Configuring(agent).append(.flagsReported(id, $0), actor: agent.settings.name)
+            try await SettingsInstaller(agent).append(
+              .flagsReported(id, $0), actor: agent.settings.name)
           })
       },
       OwnNodeWatch(
@@ -59,7 +60,7 @@ extension Services {
   /// Follows the settings of Kubernetes. A control-plane node without components keeps their files,
   /// since it may be the only one to survive.
   private func settingsFollower() -> (any Keeper)? {
-    let configuring = Configuring(agent)
+    let configuring = SettingsInstaller(agent)
     switch agent.mode {
     case .worker(let worker):
       guard agent.componentNode != nil else { return nil }
@@ -92,9 +93,10 @@ extension Services {
           clock: clock)
       },
       ServiceAddressHolder(look: FloatingAddresses(agent).keepServiceAddresses, clock: clock),
-      ComebackReporter(
+      StartPermitRequester(
         prerequisites: supervisor.prerequisites, isAwaited: { await supervisor.awaitsComeback },
-        changes: supervisor.changes, comeBack: { try await Fencing(agent).comeBack() }, clock: clock
+        changes: supervisor.changes, comeBack: { try await MachineFencer(agent).comeBack() },
+        clock: clock
       ),
     ]
     if case .controlPlane(let node) = agent.mode {

@@ -6,8 +6,9 @@ import Controllers
 import Hooks
 import Lifecycle
 import Logging
-package import Membership
+import Membership
 import NodeCommands
+import NodeControllers
 import NodeFiles
 package import NodeKit
 import NodeOptions
@@ -119,7 +120,7 @@ package struct Services: Sendable {
           state: agent.succession, isListening: isListening,
           takeRejectedConnection: { state.takeRejectedConnection() },
           invitation: {
-            try await Inviting(agent).connectionString(
+            try await InvitationIssuer(agent).connectionString(
               for: .worker, seconds: 600, actor: settings.name)
           },
           client: client, clock: clock, logger: logger)
@@ -143,12 +144,12 @@ package struct Services: Sendable {
 
   private func keepers(of node: ControlPlane) -> [(any Keeper)?] {
     [
-      RivalWatch(log: node, client: agent.client, hosts: agent.settings.peers),
-      AuthorityFollower(
+      SplitBrainWatch(log: node, client: agent.client, hosts: agent.settings.peers),
+      CAFollower(
         ownID: agent.file.nodeID, log: node,
-        resume: { try await Rotating(agent).resumeRotation(node) },
+        resume: { try await CARotator(agent).resumeRotation(node) },
         adopt: {
-          try await Rotating(agent).adoptFiles()
+          try await CARotator(agent).adoptFiles()
           await reloadComponents()
         }),
       agent.file.nodeID.map { PeerRecorder(ownID: $0, log: node, directory: agent.directory) },
@@ -159,7 +160,7 @@ package struct Services: Sendable {
 
   /// For as long as a worker runs.
   package func ofWorker(_ worker: WorkerNode) -> [(any NodeService)?] {
-    let authority = WorkerAuthorityFollower(
+    let authority = WorkerCAFollower(
       notice: { worker.endpoints.rotation }, listChanges: worker.listChanges,
       fetch: { try await worker.ask(API.authority).certificate },
       directory: agent.directory,
@@ -223,10 +224,11 @@ package struct Services: Sendable {
     return RolloutDriver(
       log: node,
       leading: { await node.driver.withReplica(\.isLeader) ? await node.observed() : nil },
-      ask: StepTaking(agent).ask, drain: { await Administering(agent).drain($0, for: .turn) },
-      rewriteSecrets: Administering(agent).rewriteSecrets,
-      beginWithSecrets: { try await RollingOut(agent.acting).beginWithSecrets(actor: name) },
-      append: { try await Configuring(agent).append(.rolloutAdvanced($0), actor: name) },
+      ask: RolloutStepRunner(agent).ask,
+      drain: { await KubernetesAdministrator(agent).drain($0, for: .turn) },
+      rewriteSecrets: KubernetesAdministrator(agent).rewriteSecrets,
+      beginWithSecrets: { try await RolloutOperation(agent.acting).beginWithSecrets(actor: name) },
+      append: { try await SettingsInstaller(agent).append(.rolloutAdvanced($0), actor: name) },
       clock: clock)
   }
 

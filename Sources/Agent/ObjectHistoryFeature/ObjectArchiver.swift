@@ -30,7 +30,7 @@ struct ObjectArchiver: Keeper {
   /// The folder in `history` that belongs to this cluster.
   let folderName: String
   let log: any ControlPlaneAccess
-  let host: Archiving
+  let host: ArchiveService
   var lasting = Memory()
 
   var signals: [VersionSignal] { [shared.requests] + (lasting.report.isKept ? [] : [log.applied]) }
@@ -110,7 +110,7 @@ struct ObjectArchiver: Keeper {
       {
         try discard(&memory)
       }
-      memory.report.isKept = try PathReading.exists(directory.objectHistory)
+      memory.report.isKept = try PathReader.exists(directory.objectHistory)
       memory.report.hasForgotten = !memory.report.isKept
       memory.report.problem =
         member.record.isArbiter
@@ -218,7 +218,7 @@ struct ObjectArchiver: Keeper {
     let disk = try LocalMachine.space(at: directory.path)
     let limit = setting.onDisk(
       size: disk.size, free: disk.free, used: catalog.size,
-      freePercent: VolumeFolders.evictionPercent + 3)
+      freePercent: VolumeDirectories.evictionPercent + 3)
     if catalog.size > limit.bytes, limit.bytes > 0 {
       await trimShares(&memory, toFit: limit.bytes)
       catalog = memory.writer?.catalog ?? catalog

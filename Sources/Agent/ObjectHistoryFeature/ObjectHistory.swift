@@ -5,6 +5,7 @@ import NodeFiles
 package import NodeKit
 import NodeOptions
 package import ObjectArchive
+import PlainText
 import Platform
 import Reports
 
@@ -19,8 +20,10 @@ package struct ObjectHistory: AgentFeature {
     self.volumes = volumes
   }
 
-  private var archiving: Archiving { Archiving(agent: agent, shared: shared) }
-  private var undoing: Undoing { Undoing(agent: agent, shared: shared, volumes: volumes) }
+  private var archiving: ArchiveService { ArchiveService(agent: agent, shared: shared) }
+  private var undoing: UndoOperation {
+    UndoOperation(agent: agent, shared: shared, volumes: volumes)
+  }
 
   /// Returns the changes after a position for the history page, as JSON; nil if there are none.
   package func timeline(after known: ArchivePosition?) async throws -> (
@@ -51,7 +54,9 @@ package struct ObjectHistory: AgentFeature {
     }
   }
 
-  package func lacks(comparedWith member: Member, in cluster: Cluster) async throws -> [Lack] {
+  package func lacks(comparedWith member: Member, in cluster: Cluster) async throws
+    -> [MissingArtifact]
+  {
     // A node that is gone has nothing left to give.
     guard let limit = cluster.setup[\.history], !agent.settings.isArbiter, !member.record.isArbiter,
       !member.isSuspected
@@ -63,7 +68,7 @@ package struct ObjectHistory: AgentFeature {
       ? theirs.segments : own.wanted(of: theirs, within: limit, at: agent.clock.wall)
     guard !missing.isEmpty else { return [] }
     return [
-      Lack("the history of objects") {
+      MissingArtifact("the history of objects") {
         shared.wantsBackfill.replace(by: true)
         if let problem = try await archiving.update().problem { throw Failure(problem) }
       }
@@ -82,7 +87,9 @@ package struct ObjectHistory: AgentFeature {
         return shared.reader.value?.catalog.segments.filter { $0.extent.through > after } ?? []
       },
       server.answer(API.archiveBlocks) { try await archiving.blocks($0.body) },
-      server.answer(API.testify) { try await archiving.testify($0.body(upTo: Inquiry.sizeLimit)) },
+      server.answer(API.testify) {
+        try await archiving.testify($0.body(upTo: AuthorQuery.sizeLimit))
+      },
       server.answer(API.volumeTrace) {
         try await undoing.node(of: $0.query[.volume] ?? "", annotated: $0.query[.node] ?? "")
       },

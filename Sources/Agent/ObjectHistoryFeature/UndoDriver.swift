@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Logging
 import Membership
 import NodeKit
@@ -16,7 +17,7 @@ struct UndoDriver: Keeper {
   let duty = "finish the undo"
   let spacing = Duration.milliseconds(100)
   let log: any ControlPlaneAccess
-  let undoing: Undoing
+  let undoing: UndoOperation
   /// The index of the open undo, and since when this node knows it.
   var seen = (index: 0 as UInt64, since: Duration.zero)
 

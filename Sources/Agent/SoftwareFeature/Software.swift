@@ -19,7 +19,7 @@ package struct Software: AgentFeature {
     case .components(let components):
       [
         LocalImageKeeper(components: components),
-        SharedImageKeeper(components: components, source: TarballSupply(agent)),
+        SharedImageKeeper(components: components, source: TarballDistributor(agent)),
         ProgramSweeper(store: ProgramStore(agent.directory), settings: agent.refreshSettings),
       ] + (programCompleter().map { [$0] } ?? [])
     case .noComponents: programFetcher().map { [$0] } ?? []
@@ -27,28 +27,36 @@ package struct Software: AgentFeature {
     }
   }
 
-  package func lacks(comparedWith member: Member, in cluster: Cluster) async throws -> [Lack] {
+  package func lacks(comparedWith member: Member, in cluster: Cluster) async throws
+    -> [MissingArtifact]
+  {
     guard !agent.settings.isArbiter else { return [] }
     let store = ProgramStore(agent.directory)
     let tarballs = Tarball.all(in: cluster.setup.settings.mapValues(\.value))
     var lacks = tarballs.filter { !TarballStore(agent.directory).has($0.value) }.map {
       key, tarball in
       let image = key.trimmingPrefix(SettingKey.image)
-      return Lack(key == SettingKey.cniPlugins ? "the CNI plugins" : "the image \(image)") {
-        try await TarballSupply(agent).fetch(tarball)
+      return MissingArtifact(
+        key == SettingKey.cniPlugins ? "the CNI plugins" : "the image \(image)"
+      ) {
+        try await TarballDistributor(agent).fetch(tarball)
       }
     }
     if let set = cluster.setup.programs, agent.settings.takesPrograms,
       try !store.all.contains(where: { $0.release == set.release })
     {
       lacks.append(
-        Lack("the programs of Kubernetes") { _ = try await ProgramSupply(agent).folder(of: set) })
+        MissingArtifact("the programs of Kubernetes") {
+          _ = try await ProgramDistributor(agent).folder(of: set)
+        })
     }
     let uses = [(Pin.restic, SettingKey.backupTarget), (.lego, SettingTable.rows.acmeEmail.name)]
     for (pin, key) in uses
     where try cluster.setup[key] != nil && store.path(ofAny: store.tools(pin)) == nil {
       lacks.append(
-        Lack("the program \(pin.rawValue)") { _ = try await ToolSupply(agent).program(pin) })
+        MissingArtifact("the program \(pin.rawValue)") {
+          _ = try await ToolDistributor(agent).program(pin)
+        })
     }
     return lacks
   }
@@ -61,7 +69,7 @@ package struct Software: AgentFeature {
     return ProgramCompleter(
       store: ProgramStore(agent.directory), directoryOption: agent.directory.option,
       knowsServers: { await node.cluster().node(id)?.isControlPlane == true },
-      fetch: ProgramSupply(agent).obtain)
+      fetch: ProgramDistributor(agent).obtain)
   }
 
   private func programFetcher() -> (any Keeper)? {
@@ -84,23 +92,23 @@ package struct Software: AgentFeature {
     }
     return ProgramFetcher(
       signals: [changes], wanted: wanted, directoryOption: agent.directory.option,
-      fetch: ProgramSupply(agent).obtain, begin: agent.beginKubernetes)
+      fetch: ProgramDistributor(agent).obtain, begin: agent.beginKubernetes)
   }
 
   package func routes<Server: RouteServer>(on server: Server) -> [Server.Served] {
     [
-      server.answer(API.program, ProgramSupply(agent).chunk),
-      server.answer(API.completePrograms) { _ in try await ProgramSupply(agent).complete() },
-      server.answer(API.fetchKubectl) { _ in try await ProgramSupply(agent).fetchKubectl() },
+      server.answer(API.program, ProgramDistributor(agent).chunk),
+      server.answer(API.completePrograms) { _ in try await ProgramDistributor(agent).complete() },
+      server.answer(API.fetchKubectl) { _ in try await ProgramDistributor(agent).fetchKubectl() },
       server.answer(API.tool) { call in
-        try await ToolSupply(agent).chunk(
+        try await ToolDistributor(agent).chunk(
           of: call.query[.name] ?? "", at: Int64(clamping: call.query.number(.offset) ?? 0))
       },
       server.answer(API.tarball) { call in
         guard let digest = call.pathVariable("digest").flatMap({ Digest($0) }) else {
           throw Failure("the path has no digest", .usage)
         }
-        return try await TarballSupply(agent).chunk(
+        return try await TarballDistributor(agent).chunk(
           of: digest, at: Int64(clamping: call.query.number(.offset) ?? 0))
       },
     ]

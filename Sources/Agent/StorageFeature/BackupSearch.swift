@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Logging
 import Membership
 import NodeKit
@@ -16,7 +17,7 @@ struct BackupSearch: FeatureOperation {
 
   /// Returns the backups of a volume, the newest first. Those of other clusters come last.
   func backups(of volume: String) async throws -> [StoredBackup] {
-    _ = try VolumeFolders(directory).path(of: volume)
+    _ = try VolumeDirectories(directory).path(of: volume)
     let repository = try await VolumeCalls(agent).repository(of: volume, in: cluster.setup)
     try await repository.requireSharedFolder()
     let all = try await repository.backups()

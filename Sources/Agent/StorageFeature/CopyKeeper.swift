@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Logging
 import Membership
 import NodeKit
@@ -16,15 +17,15 @@ struct CopyKeeper: Keeper, FeatureOperation {
   var nextQuestion = Duration.zero
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
-    let folders = VolumeFolders(directory)
+    let folders = VolumeDirectories(directory)
     pass.again(after: .seconds(5))
-    try await StandingCopies(folders).tidy(at: pass.clock.wall)
-    for folder in try await TransferFolder.all(in: folders)
+    try await PersistentCopies(folders).tidy(at: pass.clock.wall)
+    for folder in try await TransferDirectory.all(in: folders)
     where try await agent.place(of: folder.volume).way?.group != folder.group {
       try await folder.remove()
     }
     guard pass.clock.time >= nextQuestion else { return }
-    try await StandingCopies(folders).remove(where: isOptedOut)
+    try await PersistentCopies(folders).remove(where: isOptedOut)
     nextQuestion = pass.clock.time + .seconds(300)
   }
 

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import ControllerKit
 import ControllerLoop
 import KubernetesClient
@@ -8,6 +9,7 @@ import NodeKit
 import PlainText
 import Platform
 import Projections
+import VolumeRules
 
 /// The claims that get their first volume from a restore. Each names that volume from the start, so
 /// no pod ever gets an empty one in its place.
@@ -61,7 +63,7 @@ struct NewClaims: FeatureOperation {
   }
 
   /// Adds what becomes of these claims to their plans. A trial's volume is never retained.
-  func completing(_ plans: [TransferPlanning.Planned]) -> [TransferPlanning.Planned] {
+  func completing(_ plans: [TransferPlanner.Planned]) -> [TransferPlanner.Planned] {
     var plans = plans
     for (place, plan) in plans.enumerated() {
       guard let (claim, present) = claims.first(where: { $0.0.fullName == plan.transfer.claim })
@@ -85,7 +87,7 @@ struct NewClaims: FeatureOperation {
     return plans
   }
 
-  func create(for plans: [TransferPlanning.Planned]) async throws {
+  func create(for plans: [TransferPlanner.Planned]) async throws {
     for (var claim, present) in claims {
       let plan = plans.first { $0.transfer.claim == claim.fullName }
       claim.metadata.annotations[Self.annotation] = plan?.transfer.original

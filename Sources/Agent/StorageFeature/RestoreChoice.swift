@@ -5,6 +5,7 @@ import Membership
 import PlainText
 import Platform
 import Projections
+import VolumeRules
 
 /// Chooses the backups for a restore, and says what they mean for each claim.
 struct RestoreChoice {

@@ -11,7 +11,7 @@ package struct Storage: AgentFeature {
 
   package init(_ agent: any NodeAccess) { self.agent = agent }
 
-  private var folders: VolumeFolders { VolumeFolders(agent.directory) }
+  private var folders: VolumeDirectories { VolumeDirectories(agent.directory) }
 
   package func keepers(for lifetime: KeeperLifetime) -> [any Keeper] {
     switch lifetime {
@@ -55,9 +55,11 @@ package struct Storage: AgentFeature {
       },
       server.answer(API.volumeList) { try await VolumeQueries(agent).list($0.query[.claim]) },
       server.progress(API.changeVolumes) {
-        try await VolumeMoving(agent).run($0, actor: $1, report: $2)
+        try await TransferOperation(agent).run($0, actor: $1, report: $2)
       },
-      server.progress(API.backUp) { try await BackingUp(agent).run($0, actor: $1, report: $2) },
+      server.progress(API.backUp) {
+        try await BackupOperation(agent).run($0, actor: $1, report: $2)
+      },
     ]
   }
 
@@ -69,14 +71,14 @@ package struct Storage: AgentFeature {
         try await folders.inventory(of: $0.query[.volume], at: .now)
       },
       server.answer(API.volumeJob) {
-        try await VolumeWork(agent).take($0.body(upTo: JobRequest.sizeLimit))
+        try await VolumeJobRunner(agent).take($0.body(upTo: JobRequest.sizeLimit))
       },
       server.answer(API.volumePlace) {
         try await agent.place(of: $0.query[.volume] ?? "")
       },
-      server.answer(API.volumeDigest) { try await VolumeSending(agent).digest($0) },
-      server.stream(API.volumeContent) { try await VolumeSending(agent).archive($0) },
-      server.stream(API.volumeChanges) { try await VolumeSending(agent).changes($0) },
+      server.answer(API.volumeDigest) { try await VolumeSender(agent).digest($0) },
+      server.stream(API.volumeContent) { try await VolumeSender(agent).archive($0) },
+      server.stream(API.volumeChanges) { try await VolumeSender(agent).changes($0) },
     ]
   }
 

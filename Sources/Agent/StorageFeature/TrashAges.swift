@@ -19,7 +19,7 @@ struct TrashAges: Sendable {
   private var file: String { directory.path + "/trash-ages.json" }
 
   /// Adds the time since the last call, and forgets the folders that have gone.
-  mutating func count(_ entries: [VolumeFolders.TrashEntry], at now: Duration) async throws {
+  mutating func count(_ entries: [VolumeDirectories.TrashEntry], at now: Duration) async throws {
     if lastCount == nil, let text = try await LocalMachine.text(of: file) {
       // With a damaged file, the folders only stay longer.
       saved = (try? JSON.decode([String: Int64].self, Array(text.utf8))) ?? [:]
@@ -34,7 +34,7 @@ struct TrashAges: Sendable {
   }
 
   /// Returns whether a folder has been there for a week.
-  func hasExpired(_ entry: VolumeFolders.TrashEntry) -> Bool {
+  func hasExpired(_ entry: VolumeDirectories.TrashEntry) -> Bool {
     ages[entry.path] == Self.keptSeconds
   }
 

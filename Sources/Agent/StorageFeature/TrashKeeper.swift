@@ -11,7 +11,7 @@ struct TrashKeeper: Keeper {
   let condition: ConditionID = "trash"
   let duty = "tidy the folders of the volumes"
   let longestPass = Duration.seconds(3600)
-  let folders: VolumeFolders
+  let folders: VolumeDirectories
   var ages: TrashAges
   /// Returns the setting `trash-gives-way`. It is asked before each deletion.
   let givesWay: @Sendable () async -> Bool
@@ -21,7 +21,7 @@ struct TrashKeeper: Keeper {
   private static let sweepInterval = Duration.seconds(3600)
   /// After a restore, the leader needs this long to take volumes back out of the trash.
   private static let startDelay = Duration.seconds(600)
-  private static let evictionPercent = VolumeFolders.evictionPercent
+  private static let evictionPercent = VolumeDirectories.evictionPercent
   private static let givingWayPercent = evictionPercent + 2
   /// A trash below this percentage of the disk is not worth a word, nor the loss of its volumes.
   private static let notablePercent = 1
@@ -36,9 +36,9 @@ struct TrashKeeper: Keeper {
     var isSecured = false
     var nextSweep = Duration.zero
     /// What has begun to leave early, and is not in the record yet.
-    var unrecorded: VolumeFolders.TrashEntry?
+    var unrecorded: VolumeDirectories.TrashEntry?
     /// The size of the trash, for as long as it has these entries.
-    var measured: (entries: [VolumeFolders.TrashEntry], size: Int) = ([], 0)
+    var measured: (entries: [VolumeDirectories.TrashEntry], size: Int) = ([], 0)
   }
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
@@ -78,7 +78,7 @@ struct TrashKeeper: Keeper {
   private mutating func giveWay(_ pass: KeeperPass) async throws {
     // A copy for backups goes first, since it can be made again.
     if try await crowdedDisk(below: Self.givingWayPercent) != nil, await givesWay(),
-      try await StandingCopies(folders).giveWay()
+      try await PersistentCopies(folders).giveWay()
     {
       return
     }
@@ -108,7 +108,7 @@ struct TrashKeeper: Keeper {
   /// Returns the disk if less than that percentage is free, and the trash takes a notable part.
   private mutating func crowdedDisk(below percent: Int) async throws -> DiskSpace? {
     let disk = try await LocalMachine.read(folders.trash) { path in
-      try PathReading.exists(path) ? LocalMachine.space(at: path) : nil
+      try PathReader.exists(path) ? LocalMachine.space(at: path) : nil
     }
     guard let disk, disk.free < disk.size / 100 * percent else { return nil }
     let entries = try await folders.trashEntries()

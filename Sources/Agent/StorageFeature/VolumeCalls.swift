@@ -1,4 +1,5 @@
 package import AgentAPI
+import Basics
 import Components
 import KubernetesClient
 import KubernetesObjects
@@ -9,6 +10,7 @@ package import NodeKit
 import PlainText
 import Platform
 package import Projections
+import VolumeRules
 import Volumes
 
 /// What a control-plane node asks of the nodes that have volumes.
@@ -23,7 +25,7 @@ package struct VolumeCalls: FeatureOperation {
   /// Has a node act on a volume's folder, and returns its path; empty if there is none.
   package func perform(_ request: VolumeRequest, on member: Member) async throws -> String {
     let path = try await agent.call(API.volume(request), at: member, timeout: .seconds(5)) {
-      try await VolumeFolders(directory).perform(request, at: .now)
+      try await VolumeDirectories(directory).perform(request, at: .now)
     }
     if request.action == .make { try Self.check(path, endsIn: request.name, from: member.name) }
     return path
@@ -46,7 +48,7 @@ package struct VolumeCalls: FeatureOperation {
     let timeout = Duration.seconds([nil, VolumeInventory.onlyNames].contains(volume) ? 8 : 620)
     let inventory = try await agent.call(route ?? API.volumeInventory, at: member, timeout: timeout)
     {
-      try await VolumeFolders(directory).inventory(of: volume, at: .now)
+      try await VolumeDirectories(directory).inventory(of: volume, at: .now)
     }
     try Self.check(inventory.folder, from: member.name)
     return inventory
@@ -69,13 +71,13 @@ package struct VolumeCalls: FeatureOperation {
     while true {
       switch job {
       case .saveVolumes(let round, _), .saveCluster(let round):
-        request.terms = BackupTerms(for: names, round: round, in: cluster, at: .now)
+        request.terms = BackupJobContext(for: names, round: round, in: cluster, at: .now)
         request.terms?.shapes = shapes
       case .transfer, .receive, .retire: break
       }
       do {
         let result = try await agent.call(API.volumeJob(request), at: member, timeout: .seconds(15))
-        { try await VolumeWork(agent).take(request) }
+        { try await VolumeJobRunner(agent).take(request) }
         if let result { return result }
         silence = Deadline(after: Self.silenceLimit)
       } catch  where error.exitStatus.mayPass {
@@ -151,7 +153,7 @@ package struct VolumeCalls: FeatureOperation {
   /// Opens a repository on this node.
   func repository(of name: String, in setup: KubernetesSetup) async throws -> ResticRepository {
     let access = try await access(to: [name], in: setup)
-    let program = try await ToolSupply(agent).program(.restic)
+    let program = try await ToolDistributor(agent).program(.restic)
     var repository = try ResticRepository(name, with: access, program: program, in: directory)
     repository.hasCache = false
     return repository

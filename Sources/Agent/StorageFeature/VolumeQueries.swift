@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import KubernetesClient
 import KubernetesObjects
 import Logging
@@ -7,6 +8,7 @@ package import NodeKit
 import PlainText
 import Platform
 package import Projections
+import VolumeRules
 import Volumes
 
 /// Answers `muster volume list`, and what `status` and `what-if` say about volumes.
@@ -152,7 +154,7 @@ package struct VolumeQueries: FeatureOperation {
     guard !cluster.setup.isDown(member), member.hasVolumeJobs else { return nil }
     let target = await TimeLimit.run(.seconds(2)) { () -> String? in
       do {
-        let check = try await TransferPlanning(agent).check(claims, in: cluster)
+        let check = try await TransferPlanner(agent).check(claims, in: cluster)
         return try check.bestTarget(except: member.name).name
       } catch {
         logger.debug("no node is known to take the volumes of \(member.name): \(error)")

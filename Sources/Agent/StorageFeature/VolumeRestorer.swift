@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import ControllerKit
 import ControllerLoop
 import KubernetesClient
@@ -11,6 +12,7 @@ import NodeOptions
 import PlainText
 import Platform
 import Projections
+import VolumeRules
 
 /// Finishes a `muster restore` from a target: each volume comes back from its backup once a machine
 /// with the name of its node has joined, and lacks it. That happens once, and replaces nothing.
@@ -49,7 +51,7 @@ struct VolumeRestorer: Keeper, FeatureOperation {
     else { return }
     let nodes = Set(try await agent.kubernetes.list(Node.all).map(\.fullName))
     // The volumes of one pod have to come back together, and are found one after another.
-    for group in try await TransferPlanning(agent).check(open.map(\.claim), in: cluster).groups
+    for group in try await TransferPlanner(agent).check(open.map(\.claim), in: cluster).groups
     where group.allSatisfy({
       $0.isLookedFor(in: cluster) && nodes.contains($0.node(in: cluster))
         && cluster.setup.volumes.transfers[$0.fullName] == nil
@@ -126,7 +128,7 @@ struct VolumeRestorer: Keeper, FeatureOperation {
       change.originals = saved.map(\.fullName)
     }
     change.reason = "the cluster was restored"
-    var moving = VolumeMoving(agent)
+    var moving = TransferOperation(agent)
     moving.recordsPlans = true
     try await moving.run(change, actor: settings.name) { line in
       if let text = line.progress ?? line.output { logger.notice("\(text)") }

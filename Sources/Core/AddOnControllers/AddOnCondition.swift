@@ -1,4 +1,4 @@
-import ControllerKit
+package import ControllerKit
 import Membership
 package import Projections
 
@@ -23,7 +23,9 @@ package struct AddOnCondition: Sendable {
   package private(set) var setupIndex: UInt64 = 0
   private var failingSince: Duration?
 
-  mutating func note(_ new: Finding?, _ pass: inout ControllerPass) {
+  package init() {}
+
+  package mutating func note(_ new: Finding?, _ pass: inout ControllerPass) {
     finding = new
     setupIndex = pass.cluster.setup.index
     switch new {

@@ -1,9 +1,8 @@
 package import ControllerKit
 
-/// The controllers of the small add-ons, and the one that watches admission webhooks.
+/// The controllers of DNS, NetworkPolicies and metrics-server.
 package let addOnControllers: [any Controller] = [
   DNSController(),
   NetworkPolicyController(),
   MetricsServerController(),
-  WebhookController(),
 ]

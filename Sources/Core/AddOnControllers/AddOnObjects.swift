@@ -1,34 +1,39 @@
-import ControllerKit
-import KubernetesObjects
+package import ControllerKit
+package import KubernetesObjects
 import Membership
-import PlainText
-import Projections
+package import PlainText
+package import Projections
 
 /// The objects of an add-on that runs as pods in `kube-system`.
 ///
 /// muster creates those that are missing. It writes an existing one only if its own fields for that
 /// have changed, as with a new release. An operator's edits of its DaemonSet last even then.
-struct AddOnObjects {
-  static let namespace = "kube-system"
+package struct AddOnObjects {
+  package static let namespace: String = "kube-system"
   private static let versionAnnotation = "muster/version"
   private static let recordAnnotation = "muster/fields"
   /// Those with which operators keep applications off the control plane.
-  static let serverTolerations: JSONValue = .array(
+  package static let serverTolerations: JSONValue = .array(
     [KubernetesNames.controlPlaneLabel, "CriticalAddonsOnly"].map {
       ["key": .string($0), "operator": "Exists"]
     })
   private static let rbac = "rbac.authorization.k8s.io"
 
   /// Like `muster-ingress`.
-  let name: String
-  let isWanted: Bool
+  package let name: String
+  package let isWanted: Bool
+
+  package init(name: String, isWanted: Bool) {
+    self.name = name
+    self.isWanted = isWanted
+  }
 
   /// The labels of its pods.
-  var selector: JSONValue { ["app.kubernetes.io/name": .string(name)] }
+  package var selector: JSONValue { ["app.kubernetes.io/name": .string(name)] }
 
   /// Keeps one object.
   /// - Parameter version: what its fields depend on, if they differ each time that they are made.
-  func keep<Kind: ManifestKind>(
+  package func keep<Kind: ManifestKind>(
     _: Kind.Type, named name: String, in namespace: String = "", labels: [String: String] = [:],
     annotations: [String: String] = [:], version: JSONValue? = nil, _ fields: JSONValue,
     _ pass: inout ControllerPass
@@ -43,21 +48,21 @@ struct AddOnObjects {
     }
   }
 
-  static func rule(_ verbs: JSONValue, on resources: JSONValue, in group: JSONValue = "")
+  package static func rule(_ verbs: JSONValue, on resources: JSONValue, in group: JSONValue = "")
     -> JSONValue
   {
     ["apiGroups": [group], "resources": resources, "verbs": verbs]
   }
 
   /// Keeps the account of its pods, with their rights.
-  func keepAccount(rules: JSONValue, _ pass: inout ControllerPass) {
+  package func keepAccount(rules: JSONValue, _ pass: inout ControllerPass) {
     keep(Kinds.ServiceAccount.self, named: name, in: Self.namespace, [:], &pass)
     keep(Kinds.ClusterRole.self, named: name, ["rules": rules], &pass)
     keep(Kinds.ClusterRoleBinding.self, named: name, binding(to: "ClusterRole", name), &pass)
   }
 
   /// Keeps further rights of its pods, while a part of the add-on needs them.
-  func keepRights(
+  package func keepRights(
     for part: String, if isNeeded: Bool, rules: JSONValue, _ pass: inout ControllerPass
   ) {
     let role = "\(name)-\(part)"
@@ -67,12 +72,12 @@ struct AddOnObjects {
   }
 
   /// Returns the objects of a part of the add-on.
-  func only(if isNeeded: Bool) -> AddOnObjects {
+  package func only(if isNeeded: Bool) -> AddOnObjects {
     AddOnObjects(name: name, isWanted: isWanted && isNeeded)
   }
 
   /// Returns the fields of a binding that gives its pods a role.
-  func binding(to kind: JSONValue, _ role: String) -> JSONValue {
+  package func binding(to kind: JSONValue, _ role: String) -> JSONValue {
     let account: JSONValue = [
       "kind": "ServiceAccount", "name": .string(name), "namespace": .string(Self.namespace),
     ]
@@ -84,7 +89,7 @@ struct AddOnObjects {
 
   /// Returns the fields of its DaemonSet, whose one container has no privileges.
   /// - Parameter pod: further fields of the pods' template.
-  func daemonSet(container: JSONValue, pod: JSONValue) -> JSONValue {
+  package func daemonSet(container: JSONValue, pod: JSONValue) -> JSONValue {
     let security: JSONValue = [
       "runAsNonRoot": true, "runAsUser": 65532, "runAsGroup": 65532,
       "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true,
@@ -106,7 +111,8 @@ struct AddOnObjects {
 
   /// Keeps its DaemonSet, and returns how far its pods are; nil while that is not known.
   /// - Parameter earlier: the fields of release 0.4.0, which left no record of them.
-  func keepPods(_ fields: JSONValue, earlier: JSONValue, _ pass: inout ControllerPass) -> AddOnPods?
+  package func keepPods(_ fields: JSONValue, earlier: JSONValue, _ pass: inout ControllerPass)
+    -> AddOnPods?
   {
     var conflicts: [String] = []
     let planned = pass.changes.count
@@ -144,7 +150,7 @@ struct AddOnObjects {
   }
 
   /// Returns an alert whose advice shows the pods.
-  func alert(_ text: String, _ pass: ControllerPass) -> Alert {
+  package func alert(_ text: String, _ pass: ControllerPass) -> Alert {
     Alert(
       "add-on", of: name, text: escapedForDisplay(text),
       fix: "\(pass.kubectl) -n \(Self.namespace) describe pods -l app.kubernetes.io/name=\(name)")

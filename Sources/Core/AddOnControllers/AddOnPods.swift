@@ -1,23 +1,23 @@
-import ControllerKit
-import KubernetesObjects
+package import ControllerKit
+package import KubernetesObjects
 import Membership
 import PlainText
 
 /// How far the pods of an add-on follow its DaemonSet.
-struct AddOnPods {
+package struct AddOnPods {
   private static let failures = ["CrashLoopBackOff", "ImagePullBackOff", "InvalidImageName"]
 
-  let hasReady: Bool
+  package let hasReady: Bool
   /// Whether a pod with the present template is ready.
-  let hasCurrent: Bool
+  package let hasCurrent: Bool
   /// The pods with that template that are ready.
-  let ready: [Manifest<Kinds.Pod>]
+  package let ready: [Manifest<Kinds.Pod>]
   /// Why such a pod does not run; nil unless one has failed.
-  let failure: String?
+  package let failure: String?
 
   /// Returns nil while the pods are not known.
   /// - Parameter isWritten: whether the DaemonSet has the fields that muster wants.
-  init?(of name: String, isWritten: Bool, _ pass: inout ControllerPass) {
+  package init?(of name: String, isWritten: Bool, _ pass: inout ControllerPass) {
     let query = ObjectQuery<Manifest<Kinds.Pod>>(
       namespace: AddOnObjects.namespace, labels: ["app.kubernetes.io/name": name])
     let sets = pass.list(Manifest<Kinds.DaemonSet>.named(name, in: AddOnObjects.namespace))
@@ -55,7 +55,7 @@ struct AddOnPods {
   }
 
   /// Returns nil if the pods are as they should be.
-  func finding(about title: String, _ objects: AddOnObjects, _ pass: ControllerPass)
+  package func finding(about title: String, _ objects: AddOnObjects, _ pass: ControllerPass)
     -> AddOnCondition.Finding?
   {
     guard hasReady else { return .fails(objects.alert("no pod of \(title) is ready", pass)) }

@@ -1,3 +1,4 @@
+import Basics
 import ControllerKit
 import KubernetesObjects
 import Membership
@@ -114,9 +115,4 @@ struct DNSController: Controller {
     }
     return isResolved ? endpoints : nil
   }
-}
-
-extension KubernetesSetup {
-  /// Whether Kubernetes may have objects of add-ons. Other clusters need no watches for them.
-  package var hasHadAddOns: Bool { AddOn.allCases.contains { expected($0) != nil } }
 }

@@ -301,3 +301,8 @@ private func split(_ text: String, onFirst mark: String) -> (Substring, Substrin
   }
   return (text[...], nil)
 }
+
+extension Host {
+  /// Whether it is an IPv6 address, and neither an IPv4 address nor a name.
+  package var isIPv6: Bool { if case .ipv6 = self { true } else { false } }
+}

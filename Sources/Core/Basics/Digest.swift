@@ -1,4 +1,4 @@
-package import PlainText
+import PlainText
 
 /// A SHA-256 value, 32 bytes.
 package struct Digest: Hashable, Comparable, Sendable, CustomStringConvertible {

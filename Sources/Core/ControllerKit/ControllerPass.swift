@@ -1,23 +1,23 @@
-import Basics
-import KubernetesObjects
-import Membership
+package import Basics
+package import KubernetesObjects
+package import Membership
 import PlainText
-import Projections
+package import Projections
 
 /// One look of a controller at the cluster: what it reads, and what it wants.
 package struct ControllerPass {
-  let situation: Situation
+  package let situation: Situation
   private let replies: [Errand: ErrandReply]
   private let attempts: [String: Attempts]
 
-  private(set) var changes: [PlannedChange] = []
+  package private(set) var changes: [PlannedChange] = []
   /// Problems that the controller sees. Failed changes need none: they get theirs by themselves.
-  var alerts: [Alert] = []
+  package var alerts: [Alert] = []
   private(set) var queries: Set<AnyObjectQuery> = []
   private(set) var standingQueries: Set<AnyObjectQuery> = []
   private(set) var errands: Set<Errand> = []
   /// Whether all that the controller asked for was known.
-  private(set) var isComplete = true
+  package private(set) var isComplete = true
   private(set) var wakeTime: Duration?
 
   init(_ situation: Situation, replies: [Errand: ErrandReply], attempts: [String: Attempts]) {
@@ -28,12 +28,12 @@ package struct ControllerPass {
 
   // MARK: Reading
 
-  var cluster: Cluster { situation.cluster }
-  var now: Duration { situation.now }
+  package var cluster: Cluster { situation.cluster }
+  package var now: Duration { situation.now }
 
   /// How advice begins a command of kubectl. It names a node if some member cannot run that, as an
   /// arbiter or a worker.
-  var kubectl: String {
+  package var kubectl: String {
     let servers = cluster.apiServers
     let present = servers.first {
       $0.maintenance == nil && cluster.setup.failover.outages[$0.id] == nil
@@ -46,7 +46,7 @@ package struct ControllerPass {
 
   /// Returns the objects that match a query; nil while they are not known. They are watched for as
   /// long as passes ask for them, and each change causes a new pass.
-  mutating func list<Object>(_ query: ObjectQuery<Object>) -> ObjectList<Object>? {
+  package mutating func list<Object>(_ query: ObjectQuery<Object>) -> ObjectList<Object>? {
     let list = listIfKnown(query)
     if list == nil { isComplete = false }
     return list
@@ -54,14 +54,14 @@ package struct ControllerPass {
 
   /// Does the same for objects on which no alert depends. After a nil from `list`, the alerts of
   /// the last complete pass stay.
-  mutating func listIfKnown<Object>(_ query: ObjectQuery<Object>) -> ObjectList<Object>? {
+  package mutating func listIfKnown<Object>(_ query: ObjectQuery<Object>) -> ObjectList<Object>? {
     let list = situation.objects[query]
     if queries.insert(query.erased).inserted, let list { warnOfUnreadable(in: list) }
     return list
   }
 
   /// Has objects watched that a later pass will need at once. Their changes cause no pass.
-  mutating func keepAtHand(_ query: ObjectQuery<some APIObject>) {
+  package mutating func keepAtHand(_ query: ObjectQuery<some APIObject>) {
     standingQueries.insert(query.erased)
   }
 
@@ -82,7 +82,7 @@ package struct ControllerPass {
   /// - Parameters:
   ///   - interval: after this time the errand runs again, and the old reply serves meanwhile.
   ///   - earliest: replies from before this time do not count.
-  mutating func ask(
+  package mutating func ask(
     _ action: String, _ errand: Errand, every interval: Duration? = nil,
     since earliest: Duration = .zero
   ) -> ErrandReply? {
@@ -97,7 +97,7 @@ package struct ControllerPass {
   }
 
   /// Returns the IP address of a host, or its name if it has none; nil while that is not known.
-  mutating func resolve(_ host: Host) -> Host? {
+  package mutating func resolve(_ host: Host) -> Host? {
     guard case .name(let name) = host else { return host }
     guard let reply = ask("resolve \(name)", .resolve(host), every: .seconds(30)) else {
       return nil
@@ -107,20 +107,20 @@ package struct ControllerPass {
   }
 
   /// Returns whether a time has come. If not, there is another pass then.
-  mutating func hasPassed(_ time: Duration) -> Bool {
+  package mutating func hasPassed(_ time: Duration) -> Bool {
     if now < time { wake(at: time) }
     return now >= time
   }
 
   /// Asks for another pass at a time, even if nothing changes until then.
-  mutating func wake(at time: Duration) { wakeTime = min(wakeTime ?? time, time) }
+  package mutating func wake(at time: Duration) { wakeTime = min(wakeTime ?? time, time) }
 
   // MARK: Changing
 
   /// Adds a change, and returns why the last attempt at it failed; nil if none has.
   /// - Parameter action: completes "Kubernetes refuses to ...", and is the same in every pass.
   @discardableResult
-  mutating func change(_ action: String, steps: [PlannedChange.Step]) -> ChangeFailure? {
+  package mutating func change(_ action: String, steps: [PlannedChange.Step]) -> ChangeFailure? {
     guard !steps.isEmpty else { return nil }
     let change = PlannedChange(action: action, steps: steps)
     changes.append(change)
@@ -128,13 +128,13 @@ package struct ControllerPass {
   }
 
   @discardableResult
-  mutating func change(_ action: String, _ step: PlannedChange.Step) -> ChangeFailure? {
+  package mutating func change(_ action: String, _ step: PlannedChange.Step) -> ChangeFailure? {
     change(action, steps: [step])
   }
 
   /// Adds an update of an object, unless `edit` leaves it as it is.
   @discardableResult
-  mutating func update<Object: APIObject>(
+  package mutating func update<Object: APIObject>(
     _ object: Object, to action: String, _ edit: (inout Object) -> Void
   ) -> ChangeFailure? {
     var edited = object
@@ -144,7 +144,7 @@ package struct ControllerPass {
 
   /// Does the same for the status, which Kubernetes takes only in a request of its own.
   @discardableResult
-  mutating func updateStatus<Object: APIObject>(
+  package mutating func updateStatus<Object: APIObject>(
     of object: Object, to action: String, _ edit: (inout Object) -> Void
   ) -> ChangeFailure? {
     var edited = object
@@ -155,7 +155,7 @@ package struct ControllerPass {
   /// Creates, updates or deletes one object of muster's. An object of that name which muster has
   /// not made is left alone.
   /// - Parameter edit: sets the fields that muster owns, in a new or the existing object.
-  mutating func keep<Object: APIObject>(
+  package mutating func keep<Object: APIObject>(
     _ type: Object.Type, named name: String, in namespace: String = "", if isWanted: Bool,
     _ edit: (inout Object) -> Void
   ) {

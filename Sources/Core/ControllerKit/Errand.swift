@@ -7,7 +7,7 @@ package import TraefikReports
 package enum Errand: Hashable, Sendable {
   /// The feature that owns one of these two kinds runs it.
   case volume(VolumeErrand)
-  case site(SiteErrand)
+  case site(IngressErrand)
   /// Runs the operator's program that switches a machine off.
   case switchOff(NodeID, outage: UInt64)
   /// Asks for the ports that the programs of a machine use.
@@ -63,11 +63,11 @@ package enum ErrandResult: Equatable, Sendable {
 }
 
 /// What became of the attempts at an errand.
-struct ErrandReply: Sendable {
+package struct ErrandReply: Sendable {
   /// The last answer, which a later failure does not remove.
-  var result: ErrandResult?
+  package var result: ErrandResult?
   /// Why the last attempt failed; nil if it has not.
-  var failure: ChangeFailure?
+  package var failure: ChangeFailure?
   /// When the last attempt ended.
-  var time: Duration
+  package var time: Duration
 }

@@ -2,7 +2,7 @@ package import Basics
 package import Membership
 
 /// What the controllers of the ingress and its certificates need from their machine.
-package enum SiteErrand: Hashable, Sendable {
+package enum IngressErrand: Hashable, Sendable {
   /// Asks which keys a Secret has. The cache has no content of users' Secrets.
   case listKeys(ofSecret: String, namespace: String, version: String)
   /// Asks when the certificate in such a Secret is valid.

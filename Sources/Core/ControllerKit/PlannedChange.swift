@@ -12,7 +12,7 @@ package struct PlannedChange: Sendable {
     /// Appends an event to the log.
     case record(SetupEvent)
 
-    static func write(_ verb: ObjectWrite.Verb, _ object: any APIObject) -> Step {
+    package static func write(_ verb: ObjectWrite.Verb, _ object: any APIObject) -> Step {
       .write(ObjectWrite(verb, object))
     }
   }

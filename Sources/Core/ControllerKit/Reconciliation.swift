@@ -124,17 +124,18 @@ package struct Reconciliation: Sendable {
   package var latestFailure: ChangeFailure? { wanted.compactMap { attempts[$0.id]?.failure }.first }
 
   /// The changes that fail again and again, sorted by their actions.
-  package var lastingFailures: [LastingFailure] {
-    let all = attempts.values.compactMap { attempts -> LastingFailure? in
+  package var lastingFailures: [PersistentFailure] {
+    let all = attempts.values.compactMap { attempts -> PersistentFailure? in
       guard attempts.isLasting, let cause = attempts.failure else { return nil }
-      return LastingFailure(action: attempts.action, cause: cause, isQuestion: attempts.isQuestion)
+      return PersistentFailure(
+        action: attempts.action, cause: cause, isQuestion: attempts.isQuestion)
     }
     return all.sorted { $0.action < $1.action }
   }
 }
 
 /// Something that a controller has failed to do for a while.
-package struct LastingFailure: Sendable {
+package struct PersistentFailure: Sendable {
   package let action: String
   package let cause: ChangeFailure
   /// Whether a machine only fails to answer. Reports say anyway that it is out of contact, and it

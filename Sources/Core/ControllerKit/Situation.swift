@@ -8,14 +8,14 @@ package struct Situation: Sendable {
   package var cluster: Cluster
   package var objects: CachedObjects
   package var isLeading: Bool
-  package var signs: SignsOfLife
+  package var signs: LastContacts
   /// The monotonic time.
   package var now: Duration
   /// The time of day, for fields of objects.
   package var wallTime: Timestamp
 
   package init(
-    cluster: Cluster, objects: CachedObjects, isLeading: Bool, signs: SignsOfLife, now: Duration,
+    cluster: Cluster, objects: CachedObjects, isLeading: Bool, signs: LastContacts, now: Duration,
     wallTime: Timestamp
   ) {
     self.cluster = cluster

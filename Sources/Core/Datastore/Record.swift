@@ -8,7 +8,7 @@ package typealias Revision = UInt64
 package typealias LeaseID = Int64
 
 /// How long a lease lasts.
-package struct LeaseTerms: Hashable, Sendable {
+package struct LeaseLifetime: Hashable, Sendable {
   /// Its time after it was granted or renewed.
   package var seconds: Int64
   package var renewals: UInt64

@@ -14,7 +14,7 @@ extension Store {
     if let refusal = refusal(of: part) { return .refused(refusal) }
     if part.isFirst { begin(part.copy) }
     for lease in part.leases where leases[lease.id] == nil {
-      leases[lease.id] = Lease(terms: LeaseTerms(seconds: lease.seconds))
+      leases[lease.id] = Lease(terms: LeaseLifetime(seconds: lease.seconds))
       changedLeases.insert(lease.id)
     }
     var writer = Writer(revision: revision)

@@ -28,7 +28,7 @@ package struct Store: Sendable {
   var changedLeases: Set<LeaseID> = []
 
   package struct Lease: Hashable, Sendable {
-    package var terms: LeaseTerms
+    package var terms: LeaseLifetime
     /// The newest records of its keys.
     package var records: Set<RecordID> = []
   }
@@ -40,7 +40,7 @@ package struct Store: Sendable {
     package var copy: UInt64 = 0
     /// Nil if it has to be computed from the records, as for files of 0.2.0.
     package var digest: UInt64?
-    package var leases: [LeaseID: LeaseTerms] = [:]
+    package var leases: [LeaseID: LeaseLifetime] = [:]
 
     package init() {}
   }
@@ -101,7 +101,7 @@ package struct Store: Sendable {
       return .compacted
     case .grantLease(let id, let seconds):
       guard leases[id] == nil else { return .refused(.leaseExists) }
-      leases[id] = Lease(terms: LeaseTerms(seconds: seconds))
+      leases[id] = Lease(terms: LeaseLifetime(seconds: seconds))
       changedLeases.insert(id)
       return .lease(id, seconds: seconds)
     case .revokeLease(let id, let renewals):
@@ -190,7 +190,7 @@ package struct Store: Sendable {
     package var records: [Record]
     package var summary: Summary
     /// Leases to write, or to remove if nil.
-    package var leases: [LeaseID: LeaseTerms?]
+    package var leases: [LeaseID: LeaseLifetime?]
     /// Whether the disk has to remove everything else.
     package var replacesAll: Bool
     let replacements: Int

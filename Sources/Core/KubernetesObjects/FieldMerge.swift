@@ -1,3 +1,5 @@
+package import PlainText
+
 /// Changes the fields that muster has written into an object, and keeps an operator's edits.
 ///
 /// The object has a record of what muster last wrote: a hash of each field's path and value. An

@@ -24,7 +24,7 @@ package struct LoadBalancerController: Controller {
   package private(set) var candidates: [Host: [NodeID]]?
   /// The addresses that each Service may have from muster.
   private var given: [String: Set<Host>] = [:]
-  private var rivalries: [String: Rivalry] = [:]
+  private var rivalries: [String: LoadBalancerConflict] = [:]
   /// The Services without an address, and when the last of them was first seen.
   private var unserved: Set<String> = []
   private var lastArrival = Duration.zero
@@ -221,7 +221,7 @@ package struct LoadBalancerController: Controller {
     _ pass: inout ControllerPass
   ) {
     given[service.fullName] = Set(hosts + service.addresses)
-    rivalries[service.fullName, default: Rivalry()].own.formUnion(hosts)
+    rivalries[service.fullName, default: LoadBalancerConflict()].own.formUnion(hosts)
     let now = pass.situation.wallTime
     pass.updateStatus(of: service, to: "set the addresses of the Service \(service.fullName)") {
       $0.record(hosts, hosts.isEmpty ? standing : .served, at: now)

@@ -2,5 +2,5 @@ package import ControllerKit
 
 /// The controllers of Services of the type LoadBalancer.
 package let loadBalancerControllers: [any Controller] = [
-  LoadBalancerController(),
+  LoadBalancerController()
 ]

@@ -4,7 +4,7 @@
 package import Basics
 
 /// A step in the replacement of the Kubernetes CA.
-package struct AuthorityRotation: Hashable, Sendable {
+package struct CARotation: Hashable, Sendable {
   package enum Stage: UInt8, Sendable, CaseIterable {
     /// Both authorities are trusted, and the previous one signs.
     case trusted = 1
@@ -38,20 +38,20 @@ package struct AuthorityRotation: Hashable, Sendable {
   }
 
   /// Returns the same rotation at another stage.
-  package func at(_ stage: Stage) -> AuthorityRotation {
-    AuthorityRotation(stage: stage, certificate: certificate, previous: previous, expires: expires)
+  package func at(_ stage: Stage) -> CARotation {
+    CARotation(stage: stage, certificate: certificate, previous: previous, expires: expires)
   }
 }
 
 extension Cluster {
-  func rotate(_ step: AuthorityRotation, _ context: DecisionContext) throws(Refusal) -> Decision {
+  func rotate(_ step: CARotation, _ context: DecisionContext) throws(Refusal) -> Decision {
     if step == rotation { return already(lastIndex) }
     if let why = contradiction(step) { throw .requestInvalid(why) }
     return context.accepted(.kubernetesCARotated(step))
   }
 
   /// Returns the reason why this step cannot be the next one; nil if it can.
-  func contradiction(_ step: AuthorityRotation) -> String? {
+  func contradiction(_ step: CARotation) -> String? {
     if step.certificate == step.previous { return "the new CA is the previous one" }
     switch step.stage {
     // Nothing depends on a CA that is only trusted, so another one may take its place.

@@ -1,3 +1,5 @@
+import Basics
+
 /// An event that cannot happen in the state before it. The log or this program is wrong.
 package struct InconsistentEvent: Error, Hashable, Sendable, CustomStringConvertible {
   package var index: UInt64

@@ -31,7 +31,7 @@ package struct Cluster: Equatable, Sendable {
   /// The newest recovery of this cluster; nil if it had none.
   package internal(set) var recovery: RecoveryMark?
   /// The newest step in replacing the Kubernetes CA; nil if it was never replaced.
-  package internal(set) var rotation: AuthorityRotation?
+  package internal(set) var rotation: CARotation?
   package internal(set) var setup: KubernetesSetup
   /// The event schema that a version of muster needs to read this log, imported events included.
   package internal(set) var eventFormat: Int
@@ -60,7 +60,7 @@ package struct Cluster: Equatable, Sendable {
     departed: [DepartedNode] = [], tokens: [Token] = [], leader: NodeID? = nil, term: UInt64 = 0,
     joint: JointConfiguration? = nil, departure: Departure? = nil, policy: Policy = Policy(),
     policyIndex: UInt64 = 1, datastore: DatastoreFounding? = nil, lastBackup: Timestamp? = nil,
-    recovery: RecoveryMark? = nil, rotation: AuthorityRotation? = nil,
+    recovery: RecoveryMark? = nil, rotation: CARotation? = nil,
     setup: KubernetesSetup = KubernetesSetup(), eventFormat: Int = EventType.formatVersion,
     lastIndex: UInt64 = 0, lastTime: Timestamp = Timestamp(milliseconds: 0),
     endpointIndex: UInt64 = 0,

@@ -35,7 +35,7 @@ package indirect enum Command: Hashable, Sendable {
   /// A control-plane node wrote a backup.
   case recordBackup(BackupTaken)
   /// The next step in replacing the Kubernetes CA.
-  case rotateAuthority(AuthorityRotation)
+  case rotateAuthority(CARotation)
   /// A change of the settings or the users of Kubernetes, or a step of a rollout.
   case setUp(SetupEvent)
 

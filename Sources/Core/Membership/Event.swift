@@ -172,7 +172,7 @@ package indirect enum Event: Hashable, Sendable {
   case maintenanceExited(MaintenanceExited)
   case policyChanged(PolicyChanged)
   case certificateIssued(CertificateIssued)
-  case kubernetesCARotated(AuthorityRotation)
+  case kubernetesCARotated(CARotation)
   case backupTaken(BackupTaken)
   case clusterRecovered(ClusterRecovered)
   case datastoreFounded(DatastoreFounded)

@@ -8,16 +8,16 @@ package struct ClusterPolicy: Sendable {
   private struct Side {
     var restricted: Set<Int> = []
     /// Their `pods` are places in `Space.podSets`.
-    var allowances: [Allowance] = []
+    var allowances: [AllowRule] = []
   }
 
   /// One namespace. A rule is there once, however many pods it applies to.
   private struct Space {
     let pods: [PolicyInputs.Endpoint]
-    var sides: [PolicyTerms.Direction: Side] = [:]
-    var podSets = Numbering<Set<Int>>()
+    var sides: [ParsedPolicy.Direction: Side] = [:]
+    var podSets = ValueNumberer<Set<Int>>()
 
-    mutating func add(_ policy: PolicyTerms, _ resolver: inout RuleResolver) {
+    mutating func add(_ policy: ParsedPolicy, _ resolver: inout RuleResolver) {
       let chosen = Set(pods.indices.filter { policy.applies(to: pods[$0]) })
       guard !chosen.isEmpty else { return }
       for direction in policy.rules.keys {
@@ -28,17 +28,17 @@ package struct ClusterPolicy: Sendable {
       }
       for rule in policy.rules[.ingress] ?? [] {
         let senders = resolver.senders(in: rule, of: policy.namespace)
-        allow(Allowance.list(peers: senders, ports: rule.numberedPorts), .ingress, for: chosen)
+        allow(AllowRule.list(peers: senders, ports: rule.numberedPorts), .ingress, for: chosen)
         for (port, places) in rule.namedPorts(at: pods) {
           allow(
-            Allowance.list(peers: senders, ports: [port]), .ingress,
+            AllowRule.list(peers: senders, ports: [port]), .ingress,
             for: chosen.intersection(places))
         }
       }
     }
 
     private mutating func allow(
-      _ allowances: [Allowance], _ direction: PolicyTerms.Direction, for places: Set<Int>
+      _ allowances: [AllowRule], _ direction: ParsedPolicy.Direction, for places: Set<Int>
     ) {
       for var allowance in allowances {
         allowance.pods = podSets.number(of: places)
@@ -49,18 +49,18 @@ package struct ClusterPolicy: Sendable {
 
   /// Numbers what one node needs.
   private struct Selection {
-    var peers = Numbering<Int>()
-    var podSets = Numbering<[String]>()
-    var profiles = Numbering<[Allowance]>()
+    var peers = ValueNumberer<Int>()
+    var podSets = ValueNumberer<[String]>()
+    var profiles = ValueNumberer<[AllowRule]>()
 
     /// Returns the profile of each of some pods that is restricted in a direction.
-    mutating func profiles(of places: [Int], in space: Space, _ direction: PolicyTerms.Direction)
+    mutating func profiles(of places: [Int], in space: Space, _ direction: ParsedPolicy.Direction)
       -> [Int: Int]
     {
       guard let side = space.sides[direction] else { return [:] }
       let restricted = places.filter(side.restricted.contains)
       guard !restricted.isEmpty else { return [:] }
-      var distinct = Numbering<Allowance>()
+      var distinct = ValueNumberer<AllowRule>()
       for var allowance in side.allowances {
         let chosen =
           allowance.pods.map { restricted.filter(space.podSets.values[$0].contains) } ?? []
@@ -127,7 +127,7 @@ package struct ClusterPolicy: Sendable {
 }
 
 /// Gives each different value the next number.
-struct Numbering<Value: Hashable & Sendable> {
+struct ValueNumberer<Value: Hashable & Sendable> {
   private(set) var values: [Value] = []
   private var numbers: [Value: Int] = [:]
 

@@ -1,4 +1,4 @@
-import Basics
+package import Basics
 package import Membership
 
 /// A pod as its machine's network has it.

@@ -25,7 +25,7 @@ package struct NodePolicy: Codable, Equatable, Sendable {
   /// By the UID that the kubelet knows. A pod with a `contestedUID` is under that of its object.
   package var pods: [String: BoundPod] = [:]
   /// All that the policies of one namespace allow in one direction.
-  package var profiles: [[Allowance]] = []
+  package var profiles: [[AllowRule]] = []
   /// Sets of addresses, whose ranges do not overlap.
   package var peers: [[AddressRange]] = []
 
@@ -39,7 +39,7 @@ package struct NodePolicy: Codable, Equatable, Sendable {
   package var withoutSets: NodePolicy {
     let sets = (podSets ?? []).map(Set.init)
     var plain = self
-    var own = Numbering<[Allowance]>()
+    var own = ValueNumberer<[AllowRule]>()
     for (key, pod) in pods.sorted(by: { $0.key < $1.key }) {
       for side in [\BoundPod.ingress, \.egress] {
         guard let profile = pod[keyPath: side] else { continue }
@@ -56,7 +56,7 @@ package struct NodePolicy: Codable, Equatable, Sendable {
 }
 
 /// Allows connections with some peers, at some ports.
-package struct Allowance: Codable, Hashable, Sendable {
+package struct AllowRule: Codable, Hashable, Sendable {
   /// A place in `NodePolicy.peers`; nil for all addresses.
   package var peers: Int?
   /// Nil for all ports and protocols.
@@ -68,20 +68,20 @@ package struct Allowance: Codable, Hashable, Sendable {
 
   /// Returns one for each set of peers and each protocol.
   /// - Parameter ports: a nil among them stands for all.
-  static func list(peers: [Int?], ports: [PortRange?]) -> [Allowance] {
-    if ports.contains(nil) { return peers.map { Allowance(peers: $0) } }
-    return PortRange.Transport.allCases.flatMap { transport -> [Allowance] in
+  static func list(peers: [Int?], ports: [PortRange?]) -> [AllowRule] {
+    if ports.contains(nil) { return peers.map { AllowRule(peers: $0) } }
+    return PortRange.Transport.allCases.flatMap { transport -> [AllowRule] in
       let ranges = PortRange.union(ports.compactMap(\.self).filter { $0.transport == transport })
       guard let first = ranges.first else { return [] }
       let further = ranges.count > 1 ? Array(ranges.dropFirst()) : nil
-      return peers.map { Allowance(peers: $0, ports: first, furtherPorts: further) }
+      return peers.map { AllowRule(peers: $0, ports: first, furtherPorts: further) }
     }
   }
 
   /// One for each of its ranges of ports, for all pods.
-  var singly: [Allowance] {
-    [Allowance(peers: peers, ports: ports)]
-      + (furtherPorts ?? []).map { Allowance(peers: peers, ports: $0) }
+  var singly: [AllowRule] {
+    [AllowRule(peers: peers, ports: ports)]
+      + (furtherPorts ?? []).map { AllowRule(peers: peers, ports: $0) }
   }
 }
 

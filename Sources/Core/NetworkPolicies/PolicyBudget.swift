@@ -1,4 +1,5 @@
 import KubernetesObjects
+import PlainText
 
 /// What the policies of one namespace cost the nodes. It counts only the namespace's own objects,
 /// so no other one can use it up.

@@ -28,7 +28,7 @@ package struct PolicyInputs: Equatable, Sendable {
   /// Sorted, by namespace.
   let pods: [String: [Endpoint]]
   let namespaceLabels: [String: [String: String]]
-  let policies: [PolicyTerms]
+  let policies: [ParsedPolicy]
   let machines: [Machine]
   /// muster's DNS servers, as the pod that policies for other clusters expect; nil without them.
   let dns: Endpoint?
@@ -67,14 +67,14 @@ package struct PolicyInputs: Equatable, Sendable {
 
   /// The older policies of a namespace come first within its limits.
   private static func terms(of policies: ObjectList<NetworkPolicy>, for pods: [String: [Endpoint]])
-    -> [PolicyTerms]
+    -> [ParsedPolicy]
   {
-    var terms = policies.unreadable.values.map(PolicyTerms.init(unreadable:))
+    var terms = policies.unreadable.values.map(ParsedPolicy.init(unreadable:))
     for (namespace, own) in Dictionary(grouping: policies, by: \.metadata.namespace) {
       var budget = PolicyBudget(pods: pods[namespace] ?? [])
       for policy in own.sorted(by: { $0.metadata.creationTimestamp < $1.metadata.creationTimestamp }
       ) {
-        terms.append(PolicyTerms(policy, excess: budget.take(policy)))
+        terms.append(ParsedPolicy(policy, excess: budget.take(policy)))
       }
     }
     return terms.sorted { $0.fullName < $1.fullName }
@@ -94,12 +94,12 @@ package struct PolicyInputs: Equatable, Sendable {
   }
 
   /// Returns whether a peer of a policy in some namespace chooses a pod by labels.
-  func peer(_ peer: PolicyTerms.Selection, from namespace: String, chooses pod: Endpoint) -> Bool {
+  func peer(_ peer: ParsedPolicy.Selection, from namespace: String, chooses pod: Endpoint) -> Bool {
     self.peer(peer, from: namespace, looksInto: pod.namespace)
       && peer.pods?.matches(pod.labels) ?? true
   }
 
-  func peer(_ peer: PolicyTerms.Selection, from namespace: String, looksInto other: String) -> Bool
+  func peer(_ peer: ParsedPolicy.Selection, from namespace: String, looksInto other: String) -> Bool
   {
     guard let selector = peer.namespaces else { return other == namespace }
     return namespaceLabels[other].map(selector.matches) ?? false

@@ -48,7 +48,7 @@ package struct PolicyVerdict: Codable, Equatable, Sendable {
     let sender = try Self.end(source, in: inputs)
     let receiver = Self.local(try Self.end(name, in: inputs), to: sender, in: inputs)
     port = "\(number)/\(transport.rawValue)"
-    func side(_ own: End, _ direction: PolicyTerms.Direction, other: End) -> Side {
+    func side(_ own: End, _ direction: ParsedPolicy.Direction, other: End) -> Side {
       var side = Side(name: own.name)
       guard let pod = own.pod, pod != inputs.dns else { return side }
       side.isExempt =
@@ -92,7 +92,7 @@ package struct PolicyVerdict: Codable, Equatable, Sendable {
   }
 
   private static func rule(
-    _ rule: PolicyTerms.Rule, in namespace: String, admits other: End, _ inputs: PolicyInputs
+    _ rule: ParsedPolicy.Rule, in namespace: String, admits other: End, _ inputs: PolicyInputs
   ) -> Bool {
     if rule.allowsAllPeers { return true }
     if rule.blocks.contains(where: { other.addresses.contains(where: $0.contains) }) { return true }

@@ -5,11 +5,11 @@ import Membership
 /// Turns the peers of rules into numbered sets of addresses. Equal selectors are evaluated once.
 struct RuleResolver {
   private struct Question: Hashable {
-    var selections: [PolicyTerms.Selection]
+    var selections: [ParsedPolicy.Selection]
     var namespace: String
   }
 
-  private(set) var peers = Numbering<[AddressRange]>()
+  private(set) var peers = ValueNumberer<[AddressRange]>()
   private let inputs: PolicyInputs
   private let namespaces: [String]
   private let pods: [PolicyInputs.Endpoint]
@@ -22,23 +22,23 @@ struct RuleResolver {
   }
 
   /// Returns the sets from which a rule allows connections; a nil stands for all addresses.
-  mutating func senders(in rule: PolicyTerms.Rule, of namespace: String) -> [Int?] {
+  mutating func senders(in rule: ParsedPolicy.Rule, of namespace: String) -> [Int?] {
     let blocks = rule.blocks.map(sources)
     return sets(in: rule, of: namespace, blocks: blocks)
   }
 
   /// Returns the connections that a rule lets a pod begin.
-  mutating func egress(by rule: PolicyTerms.Rule, in namespace: String) -> [Allowance] {
+  mutating func egress(by rule: ParsedPolicy.Rule, in namespace: String) -> [AllowRule] {
     let blocks = rule.blocks.map { $0.range.subtracting($0.exceptions) }
     let receivers = sets(in: rule, of: namespace, blocks: blocks)
-    return Allowance.list(peers: receivers, ports: rule.numberedPorts)
+    return AllowRule.list(peers: receivers, ports: rule.numberedPorts)
       + toNamedPorts(by: rule, in: namespace) + toDNS(by: rule, in: namespace)
   }
 
   /// Returns one set for all blocks of a rule, one for the pods that it chooses in its own
   /// namespace, and one for those of any namespace. Rules of all namespaces share the last one.
   private mutating func sets(
-    in rule: PolicyTerms.Rule, of namespace: String, blocks: [[AddressRange]]
+    in rule: ParsedPolicy.Rule, of namespace: String, blocks: [[AddressRange]]
   ) -> [Int?] {
     if rule.allowsAllPeers { return [nil] }
     var sets: [Int?] = []
@@ -51,7 +51,7 @@ struct RuleResolver {
   }
 
   /// - Parameter namespace: empty unless the selections depend on it.
-  private mutating func set(chosenBy selections: [PolicyTerms.Selection], in namespace: String)
+  private mutating func set(chosenBy selections: [ParsedPolicy.Selection], in namespace: String)
     -> Int
   {
     let question = Question(selections: selections, namespace: namespace)
@@ -75,7 +75,7 @@ struct RuleResolver {
   }
 
   /// A block treats a node's address among the pods as it treats the node's own.
-  private func sources(in block: PolicyTerms.Block) -> [AddressRange] {
+  private func sources(in block: ParsedPolicy.Block) -> [AddressRange] {
     func aliases(where isChosen: (Host) -> Bool) -> [AddressRange] {
       inputs.machines.filter { isChosen($0.host) }.flatMap(\.amongPods)
         .compactMap { AddressRange(only: $0) }.filter { $0.isIPv6 == block.range.isIPv6 }
@@ -87,7 +87,7 @@ struct RuleResolver {
   }
 
   private func addresses(
-    of pod: PolicyInputs.Endpoint, allowedBy rule: PolicyTerms.Rule, in namespace: String
+    of pod: PolicyInputs.Endpoint, allowedBy rule: ParsedPolicy.Rule, in namespace: String
   ) -> [Host] {
     let isChosen =
       rule.allowsAllPeers
@@ -96,23 +96,24 @@ struct RuleResolver {
   }
 
   /// A name may stand for another number in each pod.
-  private mutating func toNamedPorts(by rule: PolicyTerms.Rule, in namespace: String) -> [Allowance]
+  private mutating func toNamedPorts(by rule: ParsedPolicy.Rule, in namespace: String)
+    -> [AllowRule]
   {
     rule.namedPorts(at: pods).compactMap { port, places in
       let hosts = places.flatMap { addresses(of: pods[$0], allowedBy: rule, in: namespace) }
-      return hosts.isEmpty ? nil : Allowance(peers: set(of: hosts), ports: port)
+      return hosts.isEmpty ? nil : AllowRule(peers: set(of: hosts), ports: port)
     }
   }
 
   /// A rule about port 53 means the port at which muster's DNS servers listen.
-  private mutating func toDNS(by rule: PolicyTerms.Rule, in namespace: String) -> [Allowance] {
+  private mutating func toDNS(by rule: ParsedPolicy.Rule, in namespace: String) -> [AllowRule] {
     guard let dns = inputs.dns else { return [] }
     let hosts = addresses(of: dns, allowedBy: rule, in: namespace)
     guard !hosts.isEmpty else { return [] }
     let port = UInt16(KubernetesNames.dnsPort)
     let transports: [PortRange.Transport] = [.udp, .tcp]
     return transports.filter { rule.allows(53, of: $0, at: dns) }.map {
-      Allowance(peers: set(of: hosts), ports: PortRange($0, port...port))
+      AllowRule(peers: set(of: hosts), ports: PortRange($0, port...port))
     }
   }
 }

@@ -1,9 +1,10 @@
 package import ControllerKit
 
-/// The controllers of rights, Nodes and the pods of machines that fail.
+/// The controllers of rights, Nodes, and the pods and webhooks of machines that fail.
 package let nodeControllers: [any Controller] = [
   AccessController(),
   NodeController(),
   FailoverController(),
   EndedPodController(),
+  WebhookController(),
 ]

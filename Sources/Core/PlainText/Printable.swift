@@ -66,3 +66,19 @@ private func isPrintable(_ scalar: Unicode.Scalar) -> Bool {
   default: return true
   }
 }
+
+/// Returns a line of a log without the escape sequences that colour it.
+package func withoutColours(_ line: Substring) -> String {
+  var plain = String.UnicodeScalarView()
+  var isInEscape = false
+  for scalar in line.unicodeScalars {
+    if isInEscape {
+      isInEscape = scalar != "m"
+    } else if scalar == "\u{1B}" {
+      isInEscape = true
+    } else {
+      plain.append(scalar)
+    }
+  }
+  return String(plain)
+}

@@ -1,5 +1,5 @@
 package import Basics
-package import Membership
+import Membership
 
 /// What a load balancer without a pool has to know about a machine.
 package struct MachinePorts: Equatable, Sendable {

@@ -3,7 +3,7 @@
 // advises anything that would split or stop a working cluster.
 
 package import Basics
-package import Membership
+import Membership
 import PlainText
 
 struct NextStep {

@@ -3,7 +3,7 @@
 // plane.
 
 package import Basics
-package import Membership
+import Membership
 import PlainText
 
 /// The text of a worker's provider.yaml.

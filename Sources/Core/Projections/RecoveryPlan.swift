@@ -1,11 +1,12 @@
 // What `muster recover` would do and lose, or why it must not run: a function of what the nodes
 // answered.
 
+import Basics
 package import Membership
 import PlainText
 
 /// What a node has, as it tells one that prepares a recovery.
-package struct Holdings: Codable, Equatable, Sendable {
+package struct NodeInventory: Codable, Equatable, Sendable {
   /// The end of a Raft log. The greater one is the newer.
   package struct LogEnd: Codable, Comparable, Sendable {
     package var term: UInt64
@@ -66,7 +67,7 @@ package struct Holdings: Codable, Equatable, Sendable {
 package struct RecoveryPlan: Equatable, Sendable {
   /// How a member responded.
   package enum Response: Equatable, Sendable {
-    case holds(Holdings)
+    case holds(NodeInventory)
     /// It cannot be reached, or does not know the recovering node.
     case silent
     /// It runs, and rules a recovery out for this reason.
@@ -75,7 +76,7 @@ package struct RecoveryPlan: Equatable, Sendable {
 
   private struct Survivor: Equatable {
     var member: Member
-    var holdings: Holdings
+    var holdings: NodeInventory
   }
 
   /// The state after the recovering node's whole log.
@@ -213,8 +214,8 @@ package struct RecoveryPlan: Equatable, Sendable {
 
   /// Compares what the recovering node has with what the other survivors have.
   private var comparison: Finding {
-    let none = Holdings.LogEnd(term: 0, index: 0)
-    func rank(_ node: Survivor) -> (Holdings.LogEnd, Holdings.LogEnd) {
+    let none = NodeInventory.LogEnd(term: 0, index: 0)
+    func rank(_ node: Survivor) -> (NodeInventory.LogEnd, NodeInventory.LogEnd) {
       (node.holdings.objects ?? none, node.holdings.log ?? none)
     }
     if let best = survivors.max(by: { rank($0) < rank($1) }), rank(own) < rank(best) {
@@ -260,7 +261,7 @@ package struct RecoveryPlan: Equatable, Sendable {
     package var revision: UInt64?
     package var hasNewestLog: Bool
     /// Its events that the recovering node lacks.
-    package var lostEvents: [Holdings.HeldEvent]
+    package var lostEvents: [NodeInventory.HeldEvent]
   }
 
   /// All control-plane nodes, in the order of joining.
@@ -283,7 +284,7 @@ package struct RecoveryPlan: Equatable, Sendable {
     for other in survivors where other.member.id != own.member.id {
       let name = other.member.name
       let events = other.holdings.events
-      if let first = events.first, events.count == Int(Holdings.eventLimit) {
+      if let first = events.first, events.count == Int(NodeInventory.eventLimit) {
         losses.append("events of \(name) before \(first.index), if they differ too")
       }
       losses += events.map { "event \($0.index) of \(name): \($0.text)" }
@@ -363,5 +364,5 @@ package struct RecoveryPlan: Equatable, Sendable {
 }
 
 extension RecoveryPlan.Response {
-  fileprivate var holdings: Holdings? { if case .holds(let held) = self { held } else { nil } }
+  fileprivate var holdings: NodeInventory? { if case .holds(let held) = self { held } else { nil } }
 }

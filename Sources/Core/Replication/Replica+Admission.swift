@@ -4,6 +4,7 @@
 // If an entry commits, so have all entries before it (log matching), so no decision is checked
 // twice. Requests are decided and proposed in batches.
 
+import Basics
 package import Membership
 import Raft
 import Schema

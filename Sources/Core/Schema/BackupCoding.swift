@@ -1,5 +1,6 @@
 // Encodes what the log records about backups.
 
+import Basics
 import Membership
 import SwiftProtobuf
 

@@ -2,6 +2,7 @@
 // from the log, so this format is not frozen. It begins with a version and ends with a checksum
 // that detects every flipped bit. Bytes that are not exactly as written are rejected.
 
+import Basics
 package import Membership
 
 /// The version of the format. Raise it whenever the bytes or the meaning of an event change:

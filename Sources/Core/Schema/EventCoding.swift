@@ -113,7 +113,7 @@ extension Event {
     case .policyChanged(let wire): self = .policyChanged(PolicyChanged(wire))
     case .certificateIssued(let wire): self = .certificateIssued(try CertificateIssued(wire))
     case .backupTaken(let wire): self = .backupTaken(try BackupTaken(wire))
-    case .kubernetesCaRotated(let wire): self = .kubernetesCARotated(try AuthorityRotation(wire))
+    case .kubernetesCaRotated(let wire): self = .kubernetesCARotated(try CARotation(wire))
     case .clusterRecovered(let wire): self = .clusterRecovered(try ClusterRecovered(wire))
     case .datastoreFounded(let wire): self = .datastoreFounded(try DatastoreFounded(wire))
     case .settingsRecorded(let wire): self = .setup(.settingsRecorded([Setting](wire.settings)))

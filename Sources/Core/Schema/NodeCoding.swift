@@ -1,6 +1,6 @@
 // Encodes what the log records about a machine.
 
-package import Basics
+import Basics
 import Membership
 
 extension WireAddress {

@@ -161,8 +161,8 @@ extension PackedReader {
     RecoveryMark(incarnation: try number(), index: try number())
   }
 
-  mutating func rotation() throws(MalformedData) -> AuthorityRotation {
-    AuthorityRotation(
+  mutating func rotation() throws(MalformedData) -> CARotation {
+    CARotation(
       stage: try enumCase(), certificate: try digest(), previous: try digest(), expires: try time())
   }
 

@@ -29,7 +29,7 @@ extension ClusterRecovered {
 }
 
 extension WireKubernetesCARotated {
-  init(_ event: AuthorityRotation) {
+  init(_ event: CARotation) {
     self.init()
     certificate = blob(event.certificate.bytes)
     previous = blob(event.previous.bytes)
@@ -38,7 +38,7 @@ extension WireKubernetesCARotated {
   }
 }
 
-extension AuthorityRotation {
+extension CARotation {
   init(_ wire: WireKubernetesCARotated) throws(MalformedData) {
     guard let stage = UInt8(exactly: wire.stage).flatMap(Stage.init) else {
       throw .invalid("KubernetesCARotated.stage", why: "is unknown: \(wire.stage)")

@@ -2,6 +2,7 @@
 // checked by any rule, so its texts and lists are limited here. Every request is validated, from a
 // frame or a local socket, before it can become an event.
 
+import Basics
 package import Membership
 import SwiftProtobuf
 
@@ -255,7 +256,7 @@ extension Command {
     case .issueCertificate(let wire): self = .issueCertificate(try CertificateIssued(wire))
     case .foundDatastore: self = .foundDatastore
     case .recordBackup(let wire): self = .recordBackup(try BackupTaken(wire))
-    case .rotateAuthority(let wire): self = .rotateAuthority(try AuthorityRotation(wire))
+    case .rotateAuthority(let wire): self = .rotateAuthority(try CARotation(wire))
     case .setUp(let wire): self = .setUp(try SetupEvent(bare: wire))
     case nil: throw .missing("Command.command")
     }

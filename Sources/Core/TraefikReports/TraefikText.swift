@@ -21,19 +21,3 @@ func withoutPasswords(_ error: String) -> String {
   guard let quote = error.firstRange(of: "User: ") else { return error }
   return error[..<quote.upperBound] + "(a line of the Secret)"
 }
-
-/// Returns a line of a log without the escape sequences that colour it.
-package func withoutColours(_ line: Substring) -> String {
-  var plain = String.UnicodeScalarView()
-  var isInEscape = false
-  for scalar in line.unicodeScalars {
-    if isInEscape {
-      isInEscape = scalar != "m"
-    } else if scalar == "\u{1B}" {
-      isInEscape = true
-    } else {
-      plain.append(scalar)
-    }
-  }
-  return String(plain)
-}

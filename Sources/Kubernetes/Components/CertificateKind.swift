@@ -22,13 +22,13 @@ package enum CertificateKind: String, CaseIterable, Sendable {
     /// could pose as an API server.
     case kubelet
 
-    func authority(_ root: KubernetesAuthority) throws -> KubernetesAuthority {
+    func authority(_ root: KubernetesCA) throws -> KubernetesCA {
       self == .kubernetes ? root : try root.derived(rawValue)
     }
   }
 
   private static let day: Int64 = 86_400
-  static let apiserverNames = KubernetesAuthority.serverNames + ["127.0.0.1", "::1"]
+  static let apiserverNames = KubernetesCA.serverNames + ["127.0.0.1", "::1"]
   static func kubeletNames(_ name: String, _ addresses: [Host]) -> [String] {
     Set([name] + addresses.map(\.description)).sorted()
   }
@@ -42,7 +42,7 @@ package enum CertificateKind: String, CaseIterable, Sendable {
     self == .frontProxy ? .frontProxy : self == .kubelet ? .kubelet : .kubernetes
   }
 
-  func signer(_ root: KubernetesAuthority) throws -> KubernetesAuthority {
+  func signer(_ root: KubernetesCA) throws -> KubernetesCA {
     try self == .apiserver ? root.serving : issuer.authority(root)
   }
 
@@ -60,7 +60,7 @@ package enum CertificateKind: String, CaseIterable, Sendable {
 
   /// Returns a new certificate with its key, valid for a year.
   func issue(
-    by root: KubernetesAuthority, for node: NodeID, names: [String], now: Timestamp
+    by root: KubernetesCA, for node: NodeID, names: [String], now: Timestamp
   ) throws -> String {
     try signer(root).certify(
       user(node), names: names, until: now.milliseconds / 1000 + 365 * Self.day)
@@ -70,7 +70,7 @@ package enum CertificateKind: String, CaseIterable, Sendable {
   /// - Parameter addresses: those of its kubelet's `--node-ip`.
   /// - Throws: `Failure` if it is one that only control-plane nodes may have.
   package func issue(
-    by root: KubernetesAuthority, forWorker worker: NodeRecord, addresses: [Host] = [],
+    by root: KubernetesCA, forWorker worker: NodeRecord, addresses: [Host] = [],
     now: Timestamp
   ) throws -> String {
     guard self == .kubelet || self == .node else {

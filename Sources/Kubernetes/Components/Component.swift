@@ -1,6 +1,6 @@
 package import Basics
 import FoundationEssentials
-package import Membership
+import Membership
 import NIOCore
 package import NodeFiles
 package import NodeOptions

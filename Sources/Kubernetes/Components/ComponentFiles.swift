@@ -42,7 +42,7 @@ struct ComponentFiles: Sendable {
     return hex(digest.finalize().prefix(16))
   }
 
-  private func root() throws -> KubernetesAuthority { try .load(from: directory.kubernetes) }
+  private func root() throws -> KubernetesCA { try .load(from: directory.kubernetes) }
 
   private func trusted() throws -> String {
     guard let text = try KubernetesFiles(directory).authorityPEM()?.certificate else {
@@ -57,7 +57,7 @@ struct ComponentFiles: Sendable {
     case .authority(let issuer):
       let certificates = try issuer.authority(root()).parts.map { new in
         // Each derivation has another signature.
-        let kept = try? KubernetesAuthority(certificatePEM: old, privateKeyPEM: new.privateKeyPEM)
+        let kept = try? KubernetesCA(certificatePEM: old, privateKeyPEM: new.privateKeyPEM)
         return try (kept ?? new).signerPEM()
       }
       // The Kubernetes CA signs for the kubelets of MicroK8s.
@@ -70,8 +70,8 @@ struct ComponentFiles: Sendable {
     case .kubeletConfiguration: return kubeletConfiguration
     case .encryption:
       return try SettingFiles(directory, as: node.role).encryptionConfiguration(plan.settings)
-    case .authentication: return Hardening.authentication
-    case .auditPolicy: return Hardening.auditPolicy
+    case .authentication: return HardeningProfile.authentication
+    case .auditPolicy: return HardeningProfile.auditPolicy
     case .resolver: return plan.ranges.dnsAddress.map { "nameserver \($0)\n" } ?? ""
     case .filteredResolver: return plan.machine.resolverFile.text(without: plan.machine.wildcards)
     case .runtimeConfiguration:
@@ -179,7 +179,7 @@ struct ComponentFiles: Sendable {
       cgroupDriver: \(plan.machine.usesSystemdCgroups ? "systemd" : "cgroupfs")
       failSwapOn: false
       failCgroupV1: false
-      \(plan.isHardened ? Hardening.kubelet(for: plan.machine.kubeletRole ?? node.role) : "")
+      \(plan.isHardened ? HardeningProfile.kubelet(for: plan.machine.kubeletRole ?? node.role) : "")
       """
   }
 }
@@ -190,7 +190,7 @@ extension DataDirectory {
 
   /// Returns the certificates by which kubelets are verified, and those of the Kubernetes CA.
   package func kubeletAuthority() throws -> (certificates: String, root: String) {
-    let root = try KubernetesAuthority.load(from: kubernetes)
+    let root = try KubernetesCA.load(from: kubernetes)
     let derived = try CertificateKind.Issuer.kubelet.authority(root).parts.map {
       try $0.signerPEM()
     }

@@ -1,4 +1,4 @@
-import Basics
+package import Basics
 package import Membership
 
 /// What the components of a node need from its cluster.

@@ -19,7 +19,7 @@ enum OwnRuntime {
   static let ownerFile = folder + "/owner"
 
   static func otherOwner(than directory: DataDirectory) throws -> String? {
-    let owner = try PathReading.text(of: ownerFile) ?? ""
+    let owner = try PathReader.text(of: ownerFile) ?? ""
     return owner.isEmpty || owner == directory.canonical.path ? nil : owner
   }
 
@@ -30,8 +30,8 @@ enum OwnRuntime {
     }
     let folder = directory.path + "/args/containerd.d"
     // With a later version in any of them, containerd drops the rest of its configuration.
-    for name in try PathReading.names(in: folder) where name.hasSuffix(".toml") {
-      let text = try PathReading.text(of: "\(folder)/\(name)") ?? ""
+    for name in try PathReader.names(in: folder) where name.hasSuffix(".toml") {
+      let text = try PathReader.text(of: "\(folder)/\(name)") ?? ""
       let lines = text.split(whereSeparator: \.isNewline)
       let version = lines.map { $0.filter { !$0.isWhitespace } }.first { $0.hasPrefix("version=") }
       guard version?.hasPrefix("version=2") == false else { continue }
@@ -141,7 +141,7 @@ struct RuntimeFacts: Equatable, Sendable {
 
   /// The machine's configuration of containerd; empty if it has none.
   static var file: String {
-    get throws { try PathReading.text(of: "/etc/containerd/config.toml") ?? "" }
+    get throws { try PathReader.text(of: "/etc/containerd/config.toml") ?? "" }
   }
 
   /// Asks the machine's containerd, which knows the files that its configuration imports. The

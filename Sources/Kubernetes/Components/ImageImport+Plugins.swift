@@ -11,7 +11,7 @@ extension ImageImport {
   /// Has the tarball's digest, and then the plugins that came from it.
   private var pluginNote: String { directory.containers + "/cni-plugins" }
   private func notedPlugins() throws -> [String] {
-    (try PathReading.text(of: pluginNote) ?? "").split(separator: "\n").map(String.init)
+    (try PathReader.text(of: pluginNote) ?? "").split(separator: "\n").map(String.init)
   }
 
   var pluginTarball: Digest? {
@@ -34,19 +34,19 @@ extension ImageImport {
   private func movePlugins(from staging: String, digest: Digest) throws {
     let pluginFolder = FileSystem.parent(of: staging)
     // `loopback` is never removed, since muster's own network needs it, too.
-    let missing = try PathReading.names(in: staging).filter { name in
-      guard let file = try PathReading.status(of: "\(staging)/\(name)"), name != "loopback" else {
+    let missing = try PathReader.names(in: staging).filter { name in
+      guard let file = try PathReader.status(of: "\(staging)/\(name)"), name != "loopback" else {
         return false
       }
       return try file.kind == .file && file.mode & 0o100 != 0
-        && !PathReading.exists("\(pluginFolder)/\(name)")
+        && !PathReader.exists("\(pluginFolder)/\(name)")
     }
     func note(_ head: String) throws {
       try directory.write(Array(([head] + missing).joined(separator: "\n").utf8), to: pluginNote)
     }
     try note("unfinished")
     for name in missing { try directory.move("\(staging)/\(name)", to: "\(pluginFolder)/\(name)") }
-    if try PathReading.status(of: pluginFolder + "/loopback") == nil,
+    if try PathReader.status(of: pluginFolder + "/loopback") == nil,
       directory.exists(staging + "/loopback")
     {
       try directory.move(staging + "/loopback", to: pluginFolder + "/loopback")

@@ -1,5 +1,5 @@
-import Basics
-package import Membership
+package import Basics
+import Membership
 import NodeFiles
 import PlainText
 import Platform
@@ -90,12 +90,12 @@ struct ImageImport: ImageImporter {
   /// Returns the unpacked layers that have nothing but an empty file `pause`.
   static func emptiedPauseLayers(in root: String) throws -> [String] {
     let snapshots = root + "/io.containerd.snapshotter.v1.overlayfs/snapshots"
-    return try PathReading.names(in: snapshots).map { "\(snapshots)/\($0)/fs" }.filter { layer in
-      guard let file = try PathReading.status(of: layer + "/pause"), file.kind == .file else {
+    return try PathReader.names(in: snapshots).map { "\(snapshots)/\($0)/fs" }.filter { layer in
+      guard let file = try PathReader.status(of: layer + "/pause"), file.kind == .file else {
         return false
       }
       return try file.size == 0 && file.mode & 0o111 != 0
-        && PathReading.names(in: layer) == ["pause"]
+        && PathReader.names(in: layer) == ["pause"]
     }
   }
 
@@ -112,11 +112,11 @@ struct ImageImport: ImageImporter {
   }
 
   private func readWaiting() throws -> [(name: String, mark: String)] {
-    let names = try PathReading.names(in: directory.images)
+    let names = try PathReader.names(in: directory.images)
     return try names.filter { Self.suffixes.contains(where: $0.hasSuffix) }.compactMap { name in
       let status: FileStatus?
       do {
-        status = try PathReading.status(of: "\(directory.images)/\(name)", followingLinks: true)
+        status = try PathReader.status(of: "\(directory.images)/\(name)", followingLinks: true)
       } catch {
         // Its import then fails and is reported, and the other files go on.
         return (name, "unreadable")
@@ -132,7 +132,7 @@ struct ImageImport: ImageImporter {
 
   /// Returns the mark of a tarball when it was imported, and then the names of its images.
   private func note(of name: String) throws -> [String] {
-    (try PathReading.text(of: "\(notes)/\(name)") ?? "").split(separator: "\n").map(String.init)
+    (try PathReader.text(of: "\(notes)/\(name)") ?? "").split(separator: "\n").map(String.init)
   }
 
   func add(_ name: String, mark: String) async throws {
@@ -210,7 +210,7 @@ struct ImageImport: ImageImporter {
 
   var sharedImages: [String: String] {
     get throws {
-      let lines = (try PathReading.text(of: sharedNote) ?? "").split(separator: "\n").map {
+      let lines = (try PathReader.text(of: sharedNote) ?? "").split(separator: "\n").map {
         $0.split(separator: " ")
       }
       return lines.filter { $0.count == 2 }.reduce(into: [:]) { $0[String($1[0])] = String($1[1]) }

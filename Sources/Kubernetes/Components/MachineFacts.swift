@@ -34,7 +34,7 @@ struct MachineFacts: Equatable, Sendable {
 
   /// Returns the content of a file; empty if there is none, or if the kernel shows it only to root.
   static func text(of path: String) throws -> String {
-    try (path.hasPrefix("/proc/") ? ProcFiles.read(path) : PathReading.text(of: path)) ?? ""
+    try (path.hasPrefix("/proc/") ? ProcFiles.read(path) : PathReader.text(of: path)) ?? ""
   }
 
   /// - Parameter text: returns the content of a file; empty if there is none.

@@ -71,7 +71,7 @@ package enum PodRemoval {
 
   private static func removeRuntime() async throws {
     try await LocalMachine.change("/proc") { processes in
-      for pid in try PathReading.names(in: processes).compactMap({ Int32($0) }) {
+      for pid in try PathReader.names(in: processes).compactMap({ Int32($0) }) {
         let words = try (ProcFiles.read("\(processes)/\(pid)/cmdline") ?? "").split(separator: "\0")
         if words.first?.hasSuffix("/containerd-shim-runc-v2") == true,
           words.contains(OwnRuntime.socket[...])

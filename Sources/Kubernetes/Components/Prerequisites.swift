@@ -20,7 +20,7 @@ package struct NetworkProgress: Equatable, Sendable {
 
 /// The cluster's answer to a machine that asks whether it may start its kubelet. The machine may
 /// have been fenced while it was away, and its pods may run elsewhere.
-package enum Comeback: Equatable, Sendable {
+package enum KubeletStartPermit: Equatable, Sendable {
   case unasked, allowed
   case refused(String)
 }
@@ -34,7 +34,7 @@ package final class Prerequisites: Sendable {
     var hasPauseImage = false
     var tarballs: [String: Tarball] = [:]
     var tarballProblem: String?
-    var comeback = Comeback.unasked
+    var comeback = KubeletStartPermit.unasked
     var hasNode: Bool?
   }
   private let state = Shared(State())
@@ -54,7 +54,7 @@ package final class Prerequisites: Sendable {
     state.withLock { ($0.tarballs, $0.tarballProblem) }
   }
   /// The last answer of the cluster; `allowed` also once the kubelet runs.
-  package var comeback: Comeback { state.value.comeback }
+  package var comeback: KubeletStartPermit { state.value.comeback }
 
   /// Notes how far the network is.
   package func noteNetwork(_ progress: NetworkProgress) {
@@ -82,7 +82,7 @@ package final class Prerequisites: Sendable {
   }
 
   /// Notes whether the kubelet may start.
-  package func noteComeback(_ answer: Comeback) {
+  package func noteComeback(_ answer: KubeletStartPermit) {
     state.withLock { $0.comeback = answer }
     wakeups.raise()
   }

@@ -43,7 +43,7 @@ package struct RegistryFiles {
   func write(in directory: DataDirectory) throws {
     let folder = Self.folder(in: directory)
     let texts = hostFiles
-    for host in try PathReading.names(in: folder) where texts[host] == nil {
+    for host in try PathReader.names(in: folder) where texts[host] == nil {
       try directory.removeTree("\(folder)/\(host)")
     }
     for (host, text) in texts {

@@ -25,7 +25,7 @@ package struct StorageSettings: Sendable {
       .overridden(by: try directory.ownFlags(of: .apiserver))
     for flag in flags.all where !Self.names.contains(flag.name) { flags.remove(flag.name) }
     arguments = flags.arguments
-    for digest in try PathReading.names(in: directory.settingFiles).compactMap(Digest.init) {
+    for digest in try PathReader.names(in: directory.settingFiles).compactMap(Digest.init) {
       // Most files of settings are no keys.
       let found = files.read(digest).flatMap { try? SettingFiles.secretsKeys(in: $0) } ?? []
       for key in found { keys[key.name] = key.secret }

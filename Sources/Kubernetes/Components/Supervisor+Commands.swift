@@ -1,6 +1,7 @@
 // Carries out `muster kubernetes start`, `stop`, `restart` and `upgrade`.
 
 package import AgentAPI
+import Basics
 import Logging
 import Membership
 package import NodeFiles

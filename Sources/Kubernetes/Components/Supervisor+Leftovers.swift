@@ -62,7 +62,7 @@ extension Supervisor {
       ComponentFile.ofEveryRole.map { $0.path(in: directory) } + [
         RegistryFiles.folder(in: directory), folder + "/files",
       ]
-    for name in try PathReading.names(in: folder) where !kept.contains("\(folder)/\(name)") {
+    for name in try PathReader.names(in: folder) where !kept.contains("\(folder)/\(name)") {
       try directory.removeTree("\(folder)/\(name)")
     }
   }

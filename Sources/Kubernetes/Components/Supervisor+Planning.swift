@@ -1,5 +1,6 @@
 // Decides what should run: the plan of a component, its files, and the operator's flags in it.
 
+import Basics
 import Logging
 import Membership
 import NodeFiles
@@ -18,7 +19,7 @@ extension Supervisor {
   }
 
   /// Plans a component and writes its files. Its process is outdated if that changes its inputs.
-  func prepare(_ state: ComponentState, from folder: ProgramFolder) async throws {
+  func prepare(_ state: ComponentState, from folder: ProgramDirectory) async throws {
     let component = state.component
     state.nextCheck = now + Self.checkInterval
     if let problem = node.addressProblem { throw Failure(problem) }

@@ -1,5 +1,6 @@
 // The programs from which the components run, and the release that the log has for this node.
 
+import Basics
 import Logging
 package import Membership
 import NodeFiles
@@ -9,15 +10,15 @@ import Platform
 /// The folders from which the components of a node run.
 struct ProgramChoice {
   /// The folder of all components that are not pinned; nil until one has passed its check.
-  var main: ProgramFolder?
+  var main: ProgramDirectory?
   /// The components that run from another folder, in the middle of an upgrade.
-  var pinned: [Component: ProgramFolder] = [:]
+  var pinned: [Component: ProgramDirectory] = [:]
   /// Whether the release is accepted only once the API server runs.
   var isOnTrial = false
   /// Why no component is started, and when the programs are checked again.
   var problem: (text: String, retry: Duration)?
 
-  subscript(component: Component) -> ProgramFolder? { pinned[component] ?? main }
+  subscript(component: Component) -> ProgramDirectory? { pinned[component] ?? main }
 }
 
 extension Supervisor {
@@ -55,7 +56,7 @@ extension Supervisor {
     }
     if let problem = programs.problem, now < problem.retry { return }
     do {
-      let found = try await ProgramFolder(
+      let found = try await ProgramDirectory(
         folder, for: node.role, launcher: launcher, expecting: try listedComponents(),
         after: programs.main)
       try await requireAllowed(found)
@@ -78,14 +79,14 @@ extension Supervisor {
 
   /// Returns the components in the list of a folder that muster fills.
   private func listedComponents() throws -> [Component] {
-    guard node.hasManagedPrograms, let list = try PathReading.text(of: folder + "/list") else {
+    guard node.hasManagedPrograms, let list = try PathReader.text(of: folder + "/list") else {
       return []
     }
     return ProgramSet(list)?.digests.keys.compactMap(Component.init) ?? []
   }
 
-  private func readPinnedPrograms() async -> [Component: ProgramFolder] {
-    var pinned: [Component: ProgramFolder] = [:]
+  private func readPinnedPrograms() async -> [Component: ProgramDirectory] {
+    var pinned: [Component: ProgramDirectory] = [:]
     for (component, path) in records.pinned ?? [:] {
       do { pinned[component] = try await readPrograms(in: path) } catch {
         logger.debug("\(component.rawValue) cannot stay with its earlier program: \(error)")
@@ -94,26 +95,26 @@ extension Supervisor {
     return pinned
   }
 
-  func readPrograms(in path: String) async throws -> ProgramFolder {
-    try await ProgramFolder(path, for: node.role, launcher: launcher)
+  func readPrograms(in path: String) async throws -> ProgramDirectory {
+    try await ProgramDirectory(path, for: node.role, launcher: launcher)
   }
 
   /// Returns the programs in a folder if this node may run them.
-  func allowedPrograms(in path: String) async throws -> ProgramFolder {
+  func allowedPrograms(in path: String) async throws -> ProgramDirectory {
     let found = try await readPrograms(in: path)
     try await requireAllowed(found)
     return found
   }
 
   /// The cluster is asked only about a new release, so that a node can start without it.
-  private func requireAllowed(_ found: ProgramFolder) async throws {
+  private func requireAllowed(_ found: ProgramDirectory) async throws {
     if found.release != release, let violation = try await host.skewViolation(of: found.release) {
       throw Failure("\(found.path) has Kubernetes \(found.release), but \(violation)", .refused)
     }
   }
 
   /// Has the next round plan every component anew, with these programs.
-  func use(_ found: ProgramFolder, pinned: [Component: ProgramFolder] = [:]) {
+  func use(_ found: ProgramDirectory, pinned: [Component: ProgramDirectory] = [:]) {
     programs.main = found
     programs.pinned = pinned
     programs.problem = nil

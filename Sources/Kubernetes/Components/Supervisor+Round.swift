@@ -1,5 +1,6 @@
 // One round for one component: look at its process, decide what should run, and start that.
 
+import Basics
 import Logging
 import Membership
 import PlainText
@@ -33,7 +34,7 @@ extension Supervisor {
   // MARK: Starting and stopping
 
   /// Starts what is planned, in place of the process that runs.
-  private func start(_ state: ComponentState, from folder: ProgramFolder) async throws {
+  private func start(_ state: ComponentState, from folder: ProgramDirectory) async throws {
     guard let plan = state.plan, let inputs = state.inputs, !Task.isCancelled else { return }
     let component = state.component
     await stop(state)

@@ -9,8 +9,8 @@ extension Supervisor {
   package var awaitsSettings: Bool { records.awaitsSettings == true }
 
   /// What the settings ask of the pods' network on this node.
-  package var networkDemand: NetworkDemand {
-    NetworkDemand(
+  package var networkDemand: NetworkRequirements {
+    NetworkRequirements(
       records: records, folder: folder, isManaged: node.hasManagedPrograms,
       isSuspended: isRemovingPods)
   }

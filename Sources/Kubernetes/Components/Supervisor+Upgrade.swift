@@ -2,6 +2,7 @@
 // the old ones run after a crash.
 
 import AgentAPI
+import Basics
 import Logging
 import Membership
 import Platform
@@ -10,7 +11,7 @@ extension Supervisor {
   /// Upgrades all components at once, and returns what the command prints.
   func upgrade(to path: String, _ report: ProgressHandler) async throws -> String {
     try requireStarted()
-    let new: ProgramFolder
+    let new: ProgramDirectory
     do {
       new = try await allowedPrograms(in: path)
       try requireCompanions(in: new)
@@ -77,7 +78,7 @@ extension Supervisor {
   }
 
   /// Refuses programs with which the pods would lose their runtime or their DNS.
-  func requireCompanions(in new: ProgramFolder) throws {
+  func requireCompanions(in new: ProgramDirectory) throws {
     for companion in Component.companions where runs(companion) {
       guard !new.components.contains(companion) else { continue }
       throw Failure("\(new.path) has no \(companion.rawValue), which runs here", .refused)
@@ -85,9 +86,9 @@ extension Supervisor {
   }
 
   /// Moves one component to a folder. The others stay with theirs.
-  private func use(_ folder: ProgramFolder, for component: Component) async throws {
+  private func use(_ folder: ProgramDirectory, for component: Component) async throws {
     try await wait { !isInRound }
-    var all: [Component: ProgramFolder] = [:]
+    var all: [Component: ProgramDirectory] = [:]
     for each in Component.allCases where each == lead || runs(each) {
       all[each] = programs[each]
     }

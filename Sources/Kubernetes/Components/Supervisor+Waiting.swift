@@ -1,6 +1,7 @@
 // How a command waits for the rounds.
 
 import AgentAPI
+import Basics
 import Membership
 import Platform
 

@@ -46,7 +46,7 @@ struct SystemLauncher: ComponentLauncher {
   // MARK: Processes
 
   func running() throws -> [ComponentProcess] {
-    guard let own = try PathReading.status(of: directory.path) else { return [] }
+    guard let own = try PathReader.status(of: directory.path) else { return [] }
     return try ProcFiles.processes().compactMap { pid in
       if let folder = FileStatus("/proc/\(pid)"), folder.owner != own.owner { return nil }
       return pid > 1 && getpgid(pid) == pid ? try marked(pid) : nil

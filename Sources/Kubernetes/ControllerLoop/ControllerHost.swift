@@ -1,4 +1,4 @@
-import ControllerKit
+package import ControllerKit
 package import Membership
 package import Platform
 package import Replication
@@ -10,7 +10,7 @@ package protocol ControllerHost: Sendable {
   /// Whether this node takes itself for the leader.
   var isLeading: Bool { get }
   /// When each machine was last known to be alive.
-  var signs: SignsOfLife { get }
+  var signs: LastContacts { get }
 
   /// Returns the applied state.
   func cluster() async -> Cluster

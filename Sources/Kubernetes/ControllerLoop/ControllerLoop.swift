@@ -43,11 +43,11 @@ package final class ControllerLoop: NodeService {
   package var state: Reconciliation { reconciliation.value }
 
   /// The changes and the watches that keep failing.
-  package var lastingFailures: [LastingFailure] {
+  package var lastingFailures: [PersistentFailure] {
     let state = state
     let watches = state.queries.compactMap { query in
       cache.lastingFailure(of: query).map {
-        LastingFailure(action: "list the \(query.type.kind.resource)", cause: ChangeFailure($0))
+        PersistentFailure(action: "list the \(query.type.kind.resource)", cause: ChangeFailure($0))
       }
     }
     return watches.sorted { $0.action < $1.action } + state.lastingFailures

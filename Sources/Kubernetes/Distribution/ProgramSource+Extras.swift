@@ -105,7 +105,7 @@ extension ProgramStore {
   /// The archive of all CNI plugins that came with the last download; nil if it is not here.
   package var plugins: Tarball? {
     get throws {
-      try PathReading.text(of: pluginNote).flatMap { Tarball($0) }.flatMap {
+      try PathReader.text(of: pluginNote).flatMap { Tarball($0) }.flatMap {
         TarballStore(directory).has($0) ? $0 : nil
       }
     }

@@ -75,7 +75,7 @@ package struct ProgramSource: Sendable {
     var digests: [String: Digest] = [:]
     if isUnpacked {
       try await copy(wanted, after: model, to: ready, progress)
-      for name in try PathReading.names(in: ready) {
+      for name in try PathReader.names(in: ready) {
         digests[name] = try await ChunkedFile.digestAside(of: "\(ready)/\(name)")
       }
     } else {
@@ -91,7 +91,7 @@ package struct ProgramSource: Sendable {
     guard found == release else { throw Failure("that kubelet is \(found), not \(release)") }
     let set = ProgramSet(release, for: ProgramStore.architecture, from: text, digests: digests)
     try store.writeList(of: set)
-    try install(try PathReading.names(in: ready), of: set, from: ready)
+    try install(try PathReader.names(in: ready), of: set, from: ready)
     if !late.isEmpty { try await get(late, whileBeginning: set, of: files.count, ready, progress) }
     try store.directory.removeTree(staging)
     if !isUnpacked { try store.note(request: request, of: set) }

@@ -2,6 +2,7 @@
 // there only once it has the digest in the list, so whatever has a name can be run.
 // A server has all programs of its set, and a worker only those that it runs.
 
+import Basics
 import Glibc
 package import Membership
 package import NodeFiles
@@ -51,14 +52,14 @@ package struct ProgramStore: Sendable {
 
   /// Returns the set of a folder, which may have only some of its programs; nil if it has no list.
   package func set(in folder: String) throws -> ProgramSet? {
-    try PathReading.text(of: folder + "/list").flatMap(ProgramSet.init)
+    try PathReader.text(of: folder + "/list").flatMap(ProgramSet.init)
   }
 
   /// Returns the programs of a set that are not here, sorted.
   /// - Parameter names: those that matter; nil for all.
   package func missing(of set: ProgramSet, among names: Set<String>? = nil) throws -> [String] {
     try set.digests.keys.sorted().filter {
-      try names?.contains($0) != false && !PathReading.exists("\(folder(of: set))/\($0)")
+      try names?.contains($0) != false && !PathReader.exists("\(folder(of: set))/\($0)")
     }
   }
 
@@ -70,7 +71,7 @@ package struct ProgramStore: Sendable {
   /// The sets of which this node has a list.
   var listed: [ProgramSet] {
     get throws {
-      try PathReading.names(in: directory.programs).compactMap {
+      try PathReader.names(in: directory.programs).compactMap {
         try set(in: "\(directory.programs)/\($0)")
       }
     }
@@ -89,7 +90,7 @@ package struct ProgramStore: Sendable {
 
   /// Returns the addresses that were asked for when a set was downloaded; nil if it was not.
   func request(of set: ProgramSet) throws -> String? {
-    try PathReading.text(of: folder(of: set) + "/request")
+    try PathReader.text(of: folder(of: set) + "/request")
   }
 
   func note(request: String, of set: ProgramSet) throws {

@@ -1,5 +1,6 @@
 // Takes an operator's archive in. It is stored without compression, which every containerd reads.
 
+import Basics
 import Glibc
 import Membership
 import NodeFiles

@@ -23,12 +23,12 @@ package struct TarballStore: Sendable {
 
   /// The files that it has, also those that are not whole.
   package var files: [String] {
-    get throws { try PathReading.names(in: folder).map { "\(folder)/\($0)" } }
+    get throws { try PathReader.names(in: folder).map { "\(folder)/\($0)" } }
   }
 
   /// Throws unless the disk can take so many more bytes.
   package func requireRoom(for bytes: Int64) throws {
-    guard try PathReading.exists(directory.path) else { return }
+    guard try PathReader.exists(directory.path) else { return }
     let space = try LocalMachine.space(at: directory.path)
     let spare = Int64(space.free - space.size / 100 * reserve)
     guard spare < bytes else { return }

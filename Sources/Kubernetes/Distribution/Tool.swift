@@ -43,7 +43,7 @@ extension ProgramStore {
   /// The settings `version.NAME` as this node last saw them, like `runc=1.4.5`.
   private var versions: [String] {
     get throws {
-      (try PathReading.text(of: versionFile) ?? "").split(separator: "\n").map(String.init)
+      (try PathReader.text(of: versionFile) ?? "").split(separator: "\n").map(String.init)
     }
   }
 

@@ -2,7 +2,7 @@
 // object.
 
 import EventHistory
-package import Membership
+import Membership
 package import PlainText
 
 /// An error in the form of kube-apiserver (k8s.io/apimachinery, api/errors).

@@ -4,7 +4,7 @@
 // `kubectl describe node` requests them without discovery.
 
 import EventHistory
-package import Membership
+import Membership
 package import PlainText
 
 /// A kind of object in the Kubernetes API.

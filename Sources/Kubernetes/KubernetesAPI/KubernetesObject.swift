@@ -3,9 +3,9 @@
 // It becomes a JSON document only when it is sent. Thousands of objects can therefore be kept,
 // compared and shared.
 
-package import Basics
+import Basics
 import EventHistory
-package import Membership
+import Membership
 package import PlainText
 import Projections
 

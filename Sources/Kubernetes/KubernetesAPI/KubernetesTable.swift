@@ -4,7 +4,7 @@
 
 package import Basics
 import EventHistory
-package import Membership
+import Membership
 package import PlainText
 import Projections
 

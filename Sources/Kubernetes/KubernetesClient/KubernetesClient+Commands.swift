@@ -1,5 +1,6 @@
 // The single requests of commands. They need no controller, since a person waits for the outcome.
 
+import Basics
 import KubernetesObjects
 package import Membership
 

@@ -3,7 +3,7 @@
 
 package import Basics
 import Glibc
-package import Membership
+import Membership
 import PlainText
 import Platform
 

@@ -48,8 +48,8 @@ package enum KernelSettings {
     of isChosen: @escaping @Sendable (String) -> Bool
   ) async throws {
     let devices = try await LocalMachine.read(base + folder) { folder in
-      try PathReading.names(in: folder).filter(isChosen).filter {
-        try PathReading.text(of: "\(folder)/\($0)/\(name)") == old + "\n"
+      try PathReader.names(in: folder).filter(isChosen).filter {
+        try PathReader.text(of: "\(folder)/\($0)/\(name)") == old + "\n"
       }
     }
     for device in devices { try await set("\(base)\(folder)/\(device)/\(name)", new) }

@@ -46,7 +46,7 @@ package struct NetworkPlugins: Codable, Equatable, Sendable {
   func install(_ chain: [JSONValue], withPolicies: Bool, _ directory: DataDirectory) async throws {
     try await copyPrograms()
     let installed = try await LocalMachine.read(programs) { folder in
-      try PathReading.names(in: folder).filter { access("\(folder)/\($0)", X_OK) == 0 }
+      try PathReader.names(in: folder).filter { access("\(folder)/\($0)", X_OK) == 0 }
     }
     var own = chain
     if withPolicies {

@@ -44,11 +44,11 @@ extension NodeNetwork {
   /// Removes all that this node has set up. Forwarding stays on, since others may need it.
   /// - Throws: the first failure, after all steps were tried. The next call then repeats them.
   package static func remove(from directory: DataDirectory) async throws {
-    guard try PathReading.exists(path(in: directory)) else { return }
+    guard try PathReader.exists(path(in: directory)) else { return }
     let record = try record(in: directory)
     let steps: [() async throws -> Void] = [
       { try TunnelChoice(directory).set(false) },
-      ProbePlaces.remove,
+      ProbeNamespaces.remove,
       KernelPolicyFirewall(directory).remove,
       { try await Firewalld.close(record?.firewalld ?? []) },
       (record?.plugins ?? NetworkPlugins()).remove,

@@ -8,7 +8,7 @@ package import NodeFiles
 import Platform
 
 /// What the settings and the machine say about a node's network.
-package struct NetworkWish: Equatable, Sendable {
+package struct NetworkSpec: Equatable, Sendable {
   package var ranges: PodRanges
   package var services: [AddressRange] = []
   package var alwaysTunnels: Bool
@@ -39,7 +39,7 @@ package struct NodeNetwork: Sendable {
   }
 
   private let directory: DataDirectory
-  private let wish: NetworkWish
+  private let wish: NetworkSpec
   private let node: NodeID
   private var record: Record
   private var saved: Record?
@@ -58,7 +58,7 @@ package struct NodeNetwork: Sendable {
   package var table: RangeTable { record.table }
   package var own: NodeRange? { table.ranges.values.first { $0.node == node } }
 
-  package init(_ wish: NetworkWish, of node: NodeID, in cluster: String, _ directory: DataDirectory)
+  package init(_ wish: NetworkSpec, of node: NodeID, in cluster: String, _ directory: DataDirectory)
     throws
   {
     self.directory = directory
@@ -176,8 +176,8 @@ package struct NodeNetwork: Sendable {
   }
 
   private func repairProbePlaces(in ranges: [AddressRange], mtu: Int, isNew: Bool) async throws {
-    guard wish.hasProbes else { return try await ProbePlaces.remove() }
-    try await ProbePlaces.repair(in: ranges, mtu: mtu, isNew: isNew, directory)
+    guard wish.hasProbes else { return try await ProbeNamespaces.remove() }
+    try await ProbeNamespaces.repair(in: ranges, mtu: mtu, isNew: isNew, directory)
   }
 
   private mutating func checkRoutes(as number: Int) async throws {

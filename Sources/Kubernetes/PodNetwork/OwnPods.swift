@@ -1,5 +1,5 @@
 package import Basics
-package import Membership
+import Membership
 import Platform
 
 /// The pods that run on this machine, as its network knows them.

@@ -39,8 +39,8 @@ struct PodAttachment: Decodable {
   /// Returns the ids of the pods that have an address, by that address.
   static func running() async throws -> [String: String] {
     try await LocalMachine.read(NetworkLayout.leases + "/muster") { folder in
-      try PathReading.names(in: folder).reduce(into: [:]) { ids, address in
-        let id = (try PathReading.text(of: "\(folder)/\(address)") ?? "").prefix(
+      try PathReader.names(in: folder).reduce(into: [:]) { ids, address in
+        let id = (try PathReader.text(of: "\(folder)/\(address)") ?? "").prefix(
           while: \.isHexDigit)
         if id.count == 64 { ids[address] = String(id) }
       }
@@ -52,7 +52,7 @@ struct PodAttachment: Decodable {
   static func read(_ ids: Set<String>, having word: String = "{") async throws -> [PodAttachment] {
     guard !ids.isEmpty else { return [] }
     return try await LocalMachine.read("/var/lib/cni/results") { folder in
-      let texts = try ids.compactMap { try PathReading.text(of: "\(folder)/muster-\($0)-eth0") }
+      let texts = try ids.compactMap { try PathReader.text(of: "\(folder)/muster-\($0)-eth0") }
       // The runtime may be writing a file just now.
       return texts.filter { $0.firstRange(of: word) != nil }.compactMap {
         try? JSON.decode(Self.self, Array($0.utf8))

@@ -40,7 +40,7 @@ package struct ProbedNetwork: Sendable {
     peers = others.reduce(into: [:]) { peers, other in
       let range = layout.ranges[other.key][family]
       peers[other.value.node] = Peer(
-        address: ProbePlaces.address(in: range),
+        address: ProbeNamespaces.address(in: range),
         isDirect: layout.isDirect(to: other.value) && range.isIPv6 == layout.host.isIPv6)
     }
   }

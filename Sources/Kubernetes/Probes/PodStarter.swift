@@ -1,6 +1,7 @@
 // Starts a pod as a kubelet does, through the Container Runtime Interface. The numbers of the
 // fields are those of `runtime.v1` in Kubernetes's cri-api.
 
+import Basics
 import Datastore
 import EtcdAPI
 import Glibc
@@ -56,7 +57,7 @@ package struct RuntimeClient: PodStarter {
   package var mark: String {
     get async throws {
       try await LocalMachine.read(configurations) { folder in
-        try (files + [socket] + PathReading.names(in: folder).map { "\(folder)/\($0)" }).map(
+        try (files + [socket] + PathReader.names(in: folder).map { "\(folder)/\($0)" }).map(
           Self.mark
         ).joined(separator: ",")
       }
@@ -64,7 +65,7 @@ package struct RuntimeClient: PodStarter {
   }
 
   private static func mark(of path: String) throws -> String {
-    try PathReading.status(of: path, followingLinks: true).map {
+    try PathReader.status(of: path, followingLinks: true).map {
       "\($0.inode) \($0.mode) \($0.size) \($0.seconds) \($0.nanoseconds)"
     } ?? "none"
   }

@@ -1,5 +1,5 @@
 package import Basics
-package import Membership
+import Membership
 package import Platform
 
 /// Sends the packets of probes from one place in the network. Each call throws why it has failed.

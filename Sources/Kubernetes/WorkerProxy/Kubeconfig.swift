@@ -1,6 +1,7 @@
 // Reads from a kubeconfig what is needed to ask API servers: the CA to trust and the credentials.
 // Its server address is ignored: on a worker that is the proxy itself.
 
+import Basics
 import FoundationEssentials
 import Membership
 import NIOSSL

@@ -3,7 +3,7 @@
 // with any error is rejected as a whole.
 
 package import Basics
-package import Membership
+import Membership
 import NodeOptions
 package import Platform
 import YAML

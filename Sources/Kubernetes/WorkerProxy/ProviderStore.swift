@@ -3,7 +3,7 @@
 
 package import Basics
 import Glibc
-package import Membership
+import Membership
 package import NodeFiles
 import Platform
 import YAML

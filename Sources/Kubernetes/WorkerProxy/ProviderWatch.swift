@@ -4,7 +4,7 @@
 
 package import Basics
 package import Logging
-package import Membership
+import Membership
 import Platform
 
 /// Follows one provider.yaml.

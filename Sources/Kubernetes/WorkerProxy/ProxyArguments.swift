@@ -1,6 +1,7 @@
 // Reads args/apiserver-proxy in MicroK8s's format: one flag a line, its value after a space or an
 // equals sign, with empty lines and comments between them.
 
+import Basics
 import Membership
 package import NodeFiles
 import NodeOptions

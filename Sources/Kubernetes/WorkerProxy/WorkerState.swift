@@ -138,7 +138,7 @@ package struct WorkerState: Equatable {
   /// not asked for lists.
   private static func rebuilt(_ directory: DataDirectory, _ file: NodeFile) -> WorkerState {
     // This is the last resort, so it uses whichever file can still be read.
-    let members = (try? IntroductionLetter.load(directory).members) ?? []
+    let members = (try? StoredIntroductions.load(directory).members) ?? []
     let provider = ((try? ProviderStore.read(directory.provider)) ?? nil) ?? []
     var addresses = (try? ProviderReader.addresses(provider, file: directory.provider)) ?? []
     var servers = members.map { member in

@@ -145,7 +145,7 @@ package struct SignedCertificate: Sendable {
   package let expires: Int64
 }
 
-extension KubernetesAuthority {
+extension KubernetesCA {
   /// What a certificate may be used for.
   package enum Use: Sendable { case client, clientAndServer }
 

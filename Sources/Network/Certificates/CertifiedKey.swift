@@ -44,7 +44,7 @@ package struct CertifiedKey: Sendable {
   }
 }
 
-extension KubernetesAuthority {
+extension KubernetesCA {
   /// Returns the one certificate that signs, PEM.
   package func signerPEM() throws -> String { try certificate.pem() }
 

@@ -106,7 +106,7 @@ package enum API {
   package static let role = Get<RoleAnswer>(.GET, "/v1/role", .peer)
   package static let reach = Route<ReachRequest, ReachAnswer>(.POST, "/v1/reach", .peer)
   package static let arbiter = Route<Nothing, Nothing>(.POST, "/v1/arbiter", .peer, on: .cluster)
-  package static let holdings = Get<Holdings>(.GET, "/v1/recovery", .anyKey, on: .cluster)
+  package static let holdings = Get<NodeInventory>(.GET, "/v1/recovery", .anyKey, on: .cluster)
   package static let promise = Route<Nothing, Nothing>(
     .POST, "/v1/recovery/promise", .peer, on: .cluster)
   package static let inviteLostNode = Route<Nothing, String>(
@@ -121,7 +121,7 @@ package enum API {
     .POST, "/v1/kubernetes/alerts", .member, on: .cluster)
   package static let withdraw = Route<Nothing, Nothing>(
     .POST, "/v1/kubernetes/withdraw", .peer, on: .cluster)
-  package static let authority = Get<AuthorityAnswer>(
+  package static let authority = Get<CAAnswer>(
     .GET, "/v1/kubernetes/authority", .member, on: .cluster)
   package static let adoptAuthority = Route<Nothing, Nothing>(
     .POST, "/v1/kubernetes/authority", .controlPlane, on: .cluster)
@@ -197,7 +197,7 @@ package enum API {
   package static let volumeInventory = Get<VolumeInventory>(
     .GET, "/v1/volumes/inventory", .peer, on: .cluster)
   /// What a confirmed log says about the volume of the parameter `volume`.
-  package static let volumePlace = Get<VolumePlace>(
+  package static let volumePlace = Get<VolumeLocation>(
     .GET, "/v1/volumes/place", .member, on: .cluster)
   /// An archive of that volume, and the digest of its folder. Only for the node that it moves to.
   package static let volumeContent = Get<[UInt8]>(
@@ -216,7 +216,7 @@ package enum API {
     .GET, "/v1/objects/files", .controlPlane, on: .cluster)
   package static let archiveBlocks = Route<BlockRequest, [UInt8]>(
     .POST, "/v1/objects/blocks", .controlPlane, on: .cluster)
-  package static let testify = Route<[Inquiry], [Testimony]>(
+  package static let testify = Route<[AuthorQuery], [AuthorEvidence]>(
     .POST, "/v1/objects/testimony", .controlPlane, on: .cluster)
   /// The node that has the folder of the parameter `volume`, if only in its trash; else empty. The
   /// parameter `node` says where the volume's object had it.

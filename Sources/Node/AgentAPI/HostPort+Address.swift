@@ -1,5 +1,5 @@
 package import Basics
-package import Membership
+import Membership
 import Transport
 
 extension HostPort {

@@ -1,6 +1,6 @@
 package import Basics
 import Crypto
-package import Membership
+import Membership
 import PlainText
 
 /// Lets a machine verify a server by the secret of an invitation alone, which was agreed on before

@@ -1,7 +1,7 @@
 // The connection string that `add-node` prints and `join` takes: HOST:PORT/TOKEN/CHECK.
 
 package import Basics
-package import Membership
+import Membership
 package import Platform
 
 /// The content of an invitation: the address of a node, a secret, and a check of the node's

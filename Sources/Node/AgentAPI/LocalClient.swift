@@ -1,6 +1,7 @@
 // The command line's connection to the agent on the same machine: HTTP over the admin socket.
 
 import AsyncHTTPClient
+import Basics
 import FoundationEssentials
 import Glibc
 package import Membership

@@ -62,7 +62,7 @@ package struct MemberDirectory: Sendable {
   package var incarnation: UInt64 { state.incarnation }
   /// Nil also while the log here is still in the history of an imported cluster.
   package var recovery: RecoveryMark? { state.id == cluster ? state.recovery : nil }
-  package var rotation: AuthorityRotation? { state.rotation }
+  package var rotation: CARotation? { state.rotation }
   /// Whether the log here has any members.
   package var isFormed: Bool { state.isFormed }
   package var hasDeparted: Bool { state.hasDepartedNodes }

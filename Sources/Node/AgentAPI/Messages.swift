@@ -2,7 +2,7 @@
 // on: fields may be added, but never renamed.
 
 package import Basics
-package import Membership
+import Membership
 package import NodeFiles
 import Platform
 package import Projections

@@ -1,3 +1,4 @@
+import Basics
 package import Membership
 import Platform
 package import Projections

@@ -1,5 +1,6 @@
 // The request that asks a control-plane node which other nodes it reaches.
 
+import Basics
 package import Membership
 
 /// `POST /v1/reach` on the cluster port, for control-plane nodes: asks which nodes the answering

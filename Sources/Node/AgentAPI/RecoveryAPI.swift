@@ -1,5 +1,6 @@
 // JSON types of `muster recover` and `muster kubernetes rotate-ca`.
 
+import Basics
 package import Membership
 package import Platform
 package import Projections
@@ -81,7 +82,7 @@ package struct LocalRotation: Codable, Sendable {
 }
 
 /// `GET /v1/kubernetes/authority`: the files of the Kubernetes CA, as PEM.
-package struct AuthorityAnswer: Codable, Sendable {
+package struct CAAnswer: Codable, Sendable {
   package var certificate: String
   /// Only for control-plane nodes.
   package var key: String?
@@ -99,7 +100,7 @@ package struct RotationNotice: Codable, Equatable, Sendable {
   /// That of the certificate to give up; nil while both are trusted.
   package var retired: String?
 
-  package init(_ rotation: AuthorityRotation) {
+  package init(_ rotation: CARotation) {
     certificate = rotation.certificate.description
     retired = rotation.stage == .finished ? rotation.previous.description : nil
   }

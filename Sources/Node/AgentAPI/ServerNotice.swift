@@ -1,6 +1,6 @@
 package import Basics
 package import Certificates
-package import Membership
+import Membership
 
 /// Tells a worker the control plane, of which it may know no node any more. It still has the
 /// certificate of the Kubernetes CA, whose key only control-plane nodes get.
@@ -9,7 +9,7 @@ package struct ServerNotice: Codable, Sendable {
   /// A certificate of that CA which names the sender's key. It has expired, so it opens nothing.
   private var proof: String
 
-  package init(_ list: EndpointsAnswer, from key: Digest, authority: KubernetesAuthority) throws {
+  package init(_ list: EndpointsAnswer, from key: Digest, authority: KubernetesCA) throws {
     self.list = list
     proof = try authority.certify(Self.subject(list.cluster, key), names: [], until: 0)
   }

@@ -79,7 +79,7 @@ package struct JobRequest: Codable, Sendable {
   /// Nil if the job does not need the target.
   package var access: TargetAccess?
   /// Nil unless it is a backup, and from release 0.4.0.
-  package var terms: BackupTerms?
+  package var terms: BackupJobContext?
 
   package init(_ job: VolumeJob, access: TargetAccess?) {
     self.job = job
@@ -113,7 +113,7 @@ package struct VolumeInventory: Codable, Sendable {
 }
 
 /// Where the log has a volume, and where it is going.
-package struct VolumePlace: Codable, Sendable {
+package struct VolumeLocation: Codable, Sendable {
   /// A transfer that is under way.
   package struct Way: Codable, Sendable {
     package var index: UInt64

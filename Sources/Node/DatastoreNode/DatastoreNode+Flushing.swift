@@ -85,7 +85,7 @@ extension DatastoreNode {
   }
 
   private func worked(
-    _ flush: Store.Flush?, _ index: Index, _ done: RecordUpkeep,
+    _ flush: Store.Flush?, _ index: Index, _ done: RecordMaintenance,
     _ result: Result<RecordsSize, any Error>
   ) {
     isFlushing = false

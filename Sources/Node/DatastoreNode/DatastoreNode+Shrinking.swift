@@ -8,7 +8,7 @@ import Raft
 import Replication
 
 /// Who waits for a smaller file, and when it shrinks without them.
-struct Shrinking {
+struct ShrinkQueue {
   var schedule = ShrinkSchedule()
   /// Clients for which a copy has to begin, once the file has the entries up to their index.
   var waiting: [(index: Index, answer: (String?) -> Void)] = []

@@ -20,7 +20,7 @@ package final class DatastoreNode {
   let loop: any EventLoop
   private let threads: MultiThreadedEventLoopGroup
   let log: RequestLog
-  let folders: RecordFolders
+  let folders: RecordDirectories
   var records: RecordStore
   let recordThread: any EventLoop
   let copyThread: any EventLoop
@@ -46,8 +46,8 @@ package final class DatastoreNode {
   /// Whether the thread of the records has work. It then has `upkeep`, too.
   var isFlushing = false
   var isFlushWanted = false
-  var upkeep = RecordUpkeep()
-  var shrinking = Shrinking()
+  var upkeep = RecordMaintenance()
+  var shrinking = ShrinkQueue()
   /// Whether the last flush found no space on the disk.
   var isFlushBlocked = false
   /// Whether the disk has no space or a file is misplaced, as of the last second.
@@ -81,7 +81,7 @@ package final class DatastoreNode {
     meter = DatastoreMeter(clock: host.clock)
     isDoubtStored = options.isDoubtful
     log = try RequestLog(directory: options.directory)
-    folders = try RecordFolders(in: options.directory)
+    folders = try RecordDirectories(in: options.directory)
     records = try RecordStore(directory: folders.current)
     let (summary, position) = try records.state(foundedBy: options.founders)
     if log.term(at: position.index) != position.term {

@@ -14,7 +14,7 @@ package struct SalvagedDatastore {
   /// Reads the intact records, and applies as much of the log as possible.
   /// - Parameter directory: The datastore's folder. Nothing in it is changed.
   package init(directory: String) throws {
-    let records = try SalvagedRecords(in: try RecordFolders.newest(in: directory))
+    let records = try SalvagedRecords(in: try RecordDirectories.newest(in: directory))
     store = try Store(disk: records, summary: records.summary)
     if records.isPartial { losses.append("objects that have no name here may be lost") }
     var isCut = true

@@ -66,14 +66,14 @@ extension DatastoreNode {
     let node = NIOLoopBound(self, eventLoop: loop)
     copyThread.execute {
       let examination = Result {
-        try RecordFolders.create(folder)
+        try RecordDirectories.create(folder)
         try records.copy(to: folder)
         let file = try SnapshotFile(reading: folder)
         loop.execute { node.value.copied(file, transfer, for: peer) }
         if let damage = try examine(folder) { throw DatastoreFault(damage) }
       }
       // `examined` gets the failure. A copy that cannot be removed only takes space.
-      if case .failure = examination { try? RecordFolders.remove(folder) }
+      if case .failure = examination { try? RecordDirectories.remove(folder) }
       loop.execute { node.value.examined(examination, transfer, for: peer) }
     }
   }
@@ -145,7 +145,7 @@ extension DatastoreNode {
   func endSending(to peer: PeerID, failed: Bool) {
     guard let state = outgoing.removeValue(forKey: peer) else { return }
     // A copy that cannot be removed only takes space.
-    copyThread.execute { try? RecordFolders.remove(state.folder) }
+    copyThread.execute { try? RecordDirectories.remove(state.folder) }
     step(.snapshotReported(peer, failed: failed))
   }
 
@@ -183,7 +183,7 @@ extension DatastoreNode {
   func receive(_ part: DatastoreFrame.SnapshotPart, from peer: PeerID) {
     if part.offset == 0 {
       do {
-        try RecordFolders.create(folders.incoming)
+        try RecordDirectories.create(folders.incoming)
         incoming = IncomingSnapshot(
           transfer: part.transfer,
           file: try SnapshotFile(writing: folders.incoming, size: Int(clamping: part.size)))

@@ -18,7 +18,8 @@ package struct StoredDatastore {
   package init(directory: String) throws {
     // The log comes first: a running node removes entries only after the records have them.
     let log = try RequestLog(directory: directory, isReadOnly: true)
-    records = try RecordStore(directory: try RecordFolders.newest(in: directory), isReadOnly: true)
+    records = try RecordStore(
+      directory: try RecordDirectories.newest(in: directory), isReadOnly: true)
     guard let restored = try records.restored() else {
       throw DatastoreFault("\(directory) has no records")
     }
@@ -46,8 +47,8 @@ package struct StoredDatastore {
     after known: Revision = 0, at milliseconds: Int64 = 0,
     loading copy: (((LoadRequest) throws -> Void) throws -> Void)? = nil
   ) throws {
-    try RecordFolders.create(directory)
-    let folder = try RecordFolders(in: directory).current
+    try RecordDirectories.create(directory)
+    let folder = try RecordDirectories(in: directory).current
     try old?.records.copy(to: folder)
     let records = try RecordStore(directory: folder)
     defer { records.close() }

@@ -1,6 +1,7 @@
 // The operator's program that switches a machine off. It is not in hooks.d: programs there run for
 // every event, and end with success for those that they do not know.
 
+import Basics
 package import Membership
 package import NodeFiles
 import Platform
@@ -18,7 +19,7 @@ package struct FenceHook: Sendable {
   /// Returns why the machine is not known to be off; nil if it is.
   package func run(for member: Member, limit: Duration) async -> String? {
     guard let file = FileStatus(path, followingLinks: true) else { return "it has vanished" }
-    if let problem = HookFolder.permissionProblem(file, path) { return problem }
+    if let problem = HookDirectory.permissionProblem(file, path) { return problem }
     let variables = [
       "MUSTER_HOOK": "fence", "MUSTER_ABOUT": member.name,
       "MUSTER_ADDRESS": member.record.endpoints.cluster.host.description,

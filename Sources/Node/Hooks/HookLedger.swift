@@ -3,7 +3,7 @@
 
 package import AgentAPI
 package import Basics
-package import Membership
+import Membership
 package import NodeFiles
 package import Platform
 
@@ -35,7 +35,7 @@ package struct HookLedger: Codable, Equatable, Sendable {
 
   /// Throws if the node has hooks, and their progress cannot be read.
   package static func requireReadable(in directory: DataDirectory) throws(Failure) {
-    if HookFolder.exists(directory) { _ = try load(directory) }
+    if HookDirectory.exists(directory) { _ = try load(directory) }
   }
 
   package func save(_ directory: DataDirectory) throws(Failure) {
@@ -49,7 +49,7 @@ package struct HookLedger: Codable, Equatable, Sendable {
     _ cluster: String, after handled: UInt64?, list: EndpointsAnswer? = nil,
     adding trigger: HookTrigger? = nil, _ directory: DataDirectory
   ) throws(Failure) {
-    guard HookFolder.exists(directory) else { return try directory.remove(directory.hookLedger) }
+    guard HookDirectory.exists(directory) else { return try directory.remove(directory.hookLedger) }
     let old = try load(directory)
     if old?.cluster == cluster { return }
     var next = HookLedger(cluster: cluster, handled: handled, list: list)
@@ -64,7 +64,7 @@ package struct HookLedger: Codable, Equatable, Sendable {
     after handled: UInt64?, list: EndpointsAnswer? = nil, adding trigger: HookTrigger? = nil,
     _ directory: DataDirectory
   ) throws(Failure) {
-    guard HookFolder.exists(directory), let old = try load(directory) else { return }
+    guard HookDirectory.exists(directory), let old = try load(directory) else { return }
     var next = HookLedger(cluster: old.cluster, handled: handled, list: list)
     next.keepStoredTriggers(of: old)
     if let trigger { next.add(trigger) }

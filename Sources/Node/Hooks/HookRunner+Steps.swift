@@ -45,7 +45,7 @@ extension HookRunner {
 
   /// Creates or removes the ledger if hooks.d was created or removed.
   private func updateLedger(_ source: Source, _ context: HookContext) async {
-    let exists = HookFolder.exists(directory)
+    let exists = HookDirectory.exists(directory)
     let hasLedger = state.withLock { $0.ledger != nil }
     guard exists != hasLedger else { return }
     guard exists else {
@@ -208,7 +208,7 @@ extension HookRunner {
   /// Runs the remaining programs of a trigger in order, until one fails.
   /// - Returns: whether all have succeeded.
   private func run(_ trigger: HookTrigger) async -> Bool {
-    let folder = HookFolder(directory)
+    let folder = HookDirectory(directory)
     if let refusal = folder.refusal {
       recordFailure(trigger, "", refusal)
       return false
@@ -227,7 +227,7 @@ extension HookRunner {
     return true
   }
 
-  private func run(_ program: HookFolder.Program, _ trigger: HookTrigger) async -> Bool {
+  private func run(_ program: HookDirectory.Program, _ trigger: HookTrigger) async -> Bool {
     if let refusal = program.refusal {
       recordFailure(trigger, program.name, refusal)
       return false

@@ -12,6 +12,7 @@
 // next event.
 
 package import AgentAPI
+import Basics
 package import Logging
 import Membership
 import NodeFiles
@@ -97,7 +98,7 @@ package final class HookRunner: Sendable {
   private func storedLedger(_ context: HookContext, _ appliedIndex: UInt64, _ source: Source)
     throws(Failure) -> HookLedger?
   {
-    guard HookFolder.exists(directory) else {
+    guard HookDirectory.exists(directory) else {
       // If hooks.d is created again later, hooks must start with the events after that.
       // If the removal fails, the next start tries again.
       if directory.exists(directory.hookLedger) { try? directory.remove(directory.hookLedger) }
@@ -140,7 +141,7 @@ package final class HookRunner: Sendable {
 
   /// Stores a trigger that is in no log of this node. Call it before the change happens.
   package func add(_ trigger: HookTrigger) throws {
-    guard HookFolder.exists(directory) else { return }
+    guard HookDirectory.exists(directory) else { return }
     try state.withLock { state in
       var ledger =
         try state.ledger ?? HookLedger.load(directory) ?? HookLedger(cluster: trigger.cluster)
@@ -152,7 +153,7 @@ package final class HookRunner: Sendable {
 
   /// Returns whether a trigger of this kind is stored in `beside`.
   package func hasStored(_ hook: HookName, cluster: String) throws -> Bool {
-    guard HookFolder.exists(directory) else { return false }
+    guard HookDirectory.exists(directory) else { return false }
     let ledger = try state.withLock { $0.ledger } ?? HookLedger.load(directory)
     return ledger?.beside.contains { $0.hook == hook && $0.cluster == cluster } ?? false
   }
@@ -236,7 +237,7 @@ extension HookRunner {
   package func waitForHooks(
     _ hook: HookName, index: UInt64?, standing: String, report: @escaping ProgressHandler
   ) async throws {
-    guard HookFolder.exists(directory) else { return }
+    guard HookDirectory.exists(directory) else { return }
     let id = Random.number()
     listen(id, to: hook, report)
     defer { state.withLock { $0.listeners[id] = nil } }

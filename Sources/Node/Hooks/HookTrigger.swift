@@ -2,6 +2,7 @@
 // that late and repeated runs receive the same input.
 
 import AgentAPI
+import Basics
 import EventHistory
 package import Membership
 package import NodeFiles

@@ -69,6 +69,6 @@ package struct BackupDisk {
 
   /// A missing file names no disk.
   private static func text(_ path: String) throws(Failure) -> String {
-    try PathReading.text(of: path) ?? ""
+    try PathReader.text(of: path) ?? ""
   }
 }

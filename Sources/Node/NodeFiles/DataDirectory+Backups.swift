@@ -1,5 +1,6 @@
 // The files that backups and restores keep in a data directory.
 
+import Basics
 package import Membership
 package import Platform
 

@@ -4,6 +4,7 @@
 // names the folder whose content does not count: first the target, then the source. So after a
 // crash, `finishMove` leaves the state before or after the move, as a rename does.
 
+import Basics
 import EventLog
 import FoundationEssentials
 import Glibc

@@ -6,7 +6,7 @@ package import Basics
 package import Certificates
 import FoundationEssentials
 package import HummingbirdTLS
-package import Membership
+import Membership
 import NIOCore
 package import Platform
 import Transport
@@ -30,12 +30,12 @@ package struct KubernetesFiles: Sendable {
   }
 
   /// Returns the CA, and creates it if there is none.
-  package func authority() throws -> KubernetesAuthority {
+  package func authority() throws -> KubernetesCA {
     if try directory.read(certificate) == nil {
-      let authority = try KubernetesAuthority.generate()
+      let authority = try KubernetesCA.generate()
       try store(certificate: authority.certificatePEM, key: authority.privateKeyPEM)
     }
-    return try KubernetesAuthority.load(from: directory.kubernetes)
+    return try KubernetesCA.load(from: directory.kubernetes)
   }
 
   /// Stores the CA from the join's answer. A worker gets no key.
@@ -49,14 +49,14 @@ package struct KubernetesFiles: Sendable {
   }
 
   /// Replaces the CA. After a crash between the steps, the key in the file has its certificate.
-  package func replace(by authority: KubernetesAuthority) throws {
+  package func replace(by authority: KubernetesCA) throws {
     let both = (try authorityPEM()?.certificate ?? "") + "\n" + authority.certificatePEM
     try directory.write(Array(both.utf8), to: certificate)
     try store(certificate: authority.certificatePEM, key: authority.privateKeyPEM)
   }
 
   /// Stores a CA in `identity.new`, so that the new identity and its CA take effect together.
-  package func storeInNewIdentity(_ authority: KubernetesAuthority) throws(Failure) {
+  package func storeInNewIdentity(_ authority: KubernetesCA) throws(Failure) {
     for (name, text) in [("ca.key", authority.privateKeyPEM), ("ca.crt", authority.certificatePEM)]
     {
       try directory.write(Array(text.utf8), to: directory.newIdentity + "/kubernetes-\(name)")
@@ -164,7 +164,7 @@ package struct KubernetesFiles: Sendable {
   }
 
   private func clientOfKubeconfig(
-    _ authority: KubernetesAuthority
+    _ authority: KubernetesCA
   ) -> (certificate: String, key: String)? {
     guard let certificate = kubeconfigValue(Self.certificateField),
       let key = kubeconfigValue(Self.keyField),

@@ -20,7 +20,7 @@ package final class NewFile {
     guard opened >= 0 else { throw Self.failure(path) }
     self.path = path
     descriptor = opened
-    if path != "-" { LogReading.setIncompleteFile(path) }
+    if path != "-" { GuardedLogReader.setIncompleteFile(path) }
   }
 
   /// Appends bytes.
@@ -57,7 +57,7 @@ package final class NewFile {
   deinit {
     guard path != "-" else { return }
     close(descriptor)
-    LogReading.setIncompleteFile(nil)
+    GuardedLogReader.setIncompleteFile(nil)
     if !isDone { unlink(path) }
   }
 

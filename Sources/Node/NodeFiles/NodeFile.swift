@@ -1,6 +1,7 @@
 // The cluster and the role of this node. Renaming this file into place switches the node to
 // another cluster.
 
+import Basics
 import EventLog
 import FoundationEssentials
 package import Membership

@@ -2,7 +2,7 @@
 // replacement then, so the node remembers them.
 
 package import Basics
-package import Membership
+import Membership
 package import NodeFiles
 import Platform
 

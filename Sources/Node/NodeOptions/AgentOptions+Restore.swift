@@ -1,5 +1,6 @@
 // The options of a node that is restored from a backup, perhaps on a machine with other addresses.
 
+import Basics
 import Membership
 package import NodeFiles
 import PlainText

@@ -1,5 +1,6 @@
 // The option `backup`: every 6h, keep 12, to FOLDER.
 
+import Basics
 import Membership
 import PlainText
 package import Platform

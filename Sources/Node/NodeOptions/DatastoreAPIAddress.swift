@@ -1,7 +1,7 @@
 // Where the datastore serves clients over the network.
 
 package import Basics
-package import Membership
+import Membership
 import PlainText
 package import Platform
 

@@ -1,5 +1,6 @@
 // Durations as people type them: `90`, `90s`, `5m`, `1h30m`.
 
+import Basics
 import Membership
 import PlainText
 package import Platform

@@ -1,6 +1,7 @@
 // Tells whether an agent would start with some options. `doctor` and `config show` call the same
 // functions as the agent's start, so they refuse the same files.
 
+import Basics
 import EventHistory
 import EventLog
 package import Membership
@@ -64,7 +65,7 @@ extension NodeFile {
 extension DataDirectory {
   /// Reads the state after the node's log. This process must not have the log open.
   package func recordedState() throws -> Cluster {
-    let log = try LogReading.open(self.log, allowsNewProcess: false)
+    let log = try GuardedLogReader.open(self.log, allowsNewProcess: false)
     defer { log.close() }
     let history = EventHistory(LogSource(log))
     return try history.state(at: history.head)

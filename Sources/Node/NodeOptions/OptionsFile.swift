@@ -4,7 +4,7 @@
 
 package import Basics
 import EventHistory
-package import Membership
+import Membership
 import PlainText
 package import Platform
 package import YAML

@@ -1,6 +1,6 @@
 package import Basics
 package import Datastore
-package import Membership
+import Membership
 import PlainText
 import Platform
 
@@ -18,7 +18,7 @@ package struct ArchiveReader: Sendable {
 
   /// Reads the headers of all files.
   package init(folder: String) throws {
-    let segments = try PathReading.names(in: folder).compactMap { name -> Segment? in
+    let segments = try PathReader.names(in: folder).compactMap { name -> Segment? in
       guard let blocks = try BlockSource(path: "\(folder)/\(name)")?.blocks() else { return nil }
       return Segment(blocks).flatMap { $0.name == name ? $0 : nil }
     }

@@ -5,7 +5,7 @@ package import Datastore
 import Glibc
 import Membership
 import NodeFiles
-package import PlainText
+import PlainText
 import Platform
 
 /// Changes an archive. Only the agent has one.
@@ -33,7 +33,7 @@ package struct ArchiveWriter: Sendable {
     try files.makeFolder(folder)
     catalog = try ArchiveReader(folder: folder).catalog
     let names = Set(catalog.segments.map(\.name))
-    for name in try PathReading.names(in: folder) where !names.contains(name) {
+    for name in try PathReader.names(in: folder) where !names.contains(name) {
       try files.removeTree("\(folder)/\(name)")
     }
     // After a power cut, the last block may have its header and lack the rest.

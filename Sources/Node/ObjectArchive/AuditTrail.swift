@@ -1,7 +1,7 @@
 package import Basics
 import EventHistory
 import Glibc
-package import Membership
+import Membership
 import Platform
 
 /// The writing requests at the end of an API server's audit log.
@@ -135,7 +135,7 @@ package struct AuditTrail: Sendable {
   }
 
   /// Returns the users whose requests could have made a change at that time.
-  package func users(behind inquiry: Inquiry, at time: Timestamp) -> [String] {
+  package func users(behind inquiry: AuthorQuery, at time: Timestamp) -> [String] {
     let key = ObjectKey(inquiry.key)
     let parts = key.parts
     let nameless = requests[ObjectKey(parts.resource, in: parts.namespace, named: "")] ?? []

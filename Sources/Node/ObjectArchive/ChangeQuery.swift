@@ -1,5 +1,5 @@
 package import Basics
-package import Membership
+import Membership
 
 /// A question about the changes of objects.
 package struct ChangeQuery: Sendable {

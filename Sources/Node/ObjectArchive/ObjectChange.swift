@@ -1,6 +1,6 @@
 package import Basics
 package import Datastore
-package import Membership
+import Membership
 
 /// One change of one object, or an object's value in a base.
 package struct ObjectChange: Equatable, Sendable {

@@ -37,7 +37,7 @@ extension HistoryReader {
     if !problems.isEmpty {
       report.addProblems(state, problems, hasLeader: hasLeader)
     }
-    let text = try Rendering.status(report, format: format, on: screen)
+    let text = try AnswerRenderer.status(report, format: format, on: screen)
     guard format == "pretty" else { return text }
     // The header already names the moment.
     let headerStart = text.firstRange(of: "\nas of index ")

@@ -49,7 +49,7 @@ package struct HistoryReader: Sendable {
     for path in [folder.path, folder.log] where folder.exists(path + "/identity") {
       if path == folder.path, folder.exists(folder.nodeFile) { continue }
       if let found = try openDamaged(path, precheck, named: file, nil) { return found }
-      let log = try LogReading.open(path)
+      let log = try GuardedLogReader.open(path)
       return HistoryReader(
         history: EventHistory(LogSource(log, name: file)), log: log, directory: nil, position: nil)
     }
@@ -87,7 +87,7 @@ package struct HistoryReader: Sendable {
     guard precheck != .none else { return nil }
     let found = try LogExamination.run(path, isWhole: precheck == .full)
     guard let damage = found.damage else { return nil }
-    LogReading.reportDamage(of: path)
+    GuardedLogReader.reportDamage(of: path)
     return HistoryReader(
       history: EventHistory(try DamagedSource(path, through: found.intactThrough, name: name)),
       log: nil,
@@ -155,7 +155,7 @@ package struct HistoryReader: Sendable {
     {
       return found
     }
-    let log = try LogReading.open(directory.log)
+    let log = try GuardedLogReader.open(directory.log)
     // After a change of identity, the log may not be the agent's.
     let isSame = position?.cluster == ClusterID(log.identity.cluster).description
     return HistoryReader(
@@ -313,12 +313,12 @@ package struct HistoryReader: Sendable {
 
   package func nodes(_ state: Cluster, format: String, on screen: Screen = .pipe) throws -> String {
     let report = StatusReport(state, now: state.lastTime, observedHealth: nil, basis: .replayed)
-    let text = try Rendering.nodes(report, format: format, on: screen)
+    let text = try AnswerRenderer.nodes(report, format: format, on: screen)
     return format == "pretty" || format == "wide" ? screen.wrapped(header(state)) + text : text
   }
 
   package func tokens(_ state: Cluster, format: String) throws -> String {
-    let text = try Rendering.tokens(TokenList(state, now: state.lastTime), format: format)
+    let text = try AnswerRenderer.tokens(TokenList(state, now: state.lastTime), format: format)
     return format == "pretty" ? header(state) + text : text
   }
 

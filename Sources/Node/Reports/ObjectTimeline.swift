@@ -1,8 +1,9 @@
+import Basics
 import EventHistory
-package import Membership
+import Membership
 package import NodeFiles
 package import ObjectArchive
-import PlainText
+package import PlainText
 
 extension ArchiveReader {
   /// Opens the archive of a node's cluster; nil if it has none.

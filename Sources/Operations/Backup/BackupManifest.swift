@@ -75,7 +75,7 @@ struct SavedFile: Codable {
       }
     }
     do {
-      if try !PathReading.names(in: directory.images).isEmpty {
+      if try !PathReader.names(in: directory.images).isEmpty {
         report("note: the archives in \(directory.images) are left out; keep your own copy of them")
       }
     } catch {

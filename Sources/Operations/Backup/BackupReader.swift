@@ -1,5 +1,6 @@
 // Reads the parts of a backup. Only the places of the blocks are in memory.
 
+import Basics
 import Crypto
 import DatastoreCopy
 import Membership

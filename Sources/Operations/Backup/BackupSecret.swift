@@ -1,5 +1,6 @@
 // The passphrase or key that protects backups, and the key of one file that is derived from it.
 
+import Basics
 import CryptoExtras
 import DatastoreCopy
 import Membership

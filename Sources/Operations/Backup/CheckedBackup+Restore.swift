@@ -1,9 +1,9 @@
 // Restores a backup into a data directory without a node. The new cluster succeeds the old one, as
-// `Seeding` describes. The node exists once its last file is written; until then the command can
+// `ClusterSeeder` describes. The node exists once its last file is written; until then the command can
 // be repeated, and no agent starts.
 
 import AgentAPI
-import Basics
+package import Basics
 import Certificates
 import DatastoreCopy
 import FoundationEssentials
@@ -72,7 +72,7 @@ extension CheckedBackup {
       moves: moves)
     restored.isRehearsal = isRehearsal
     restored.settings = changes
-    let node = try await Seeding.restore(
+    let node = try await ClusterSeeder.restore(
       restored, settings, holding: lock,
       reason: "\(isRehearsal ? "a rehearsal with" : "restored from") the backup of \(manifest.time)"
     )
@@ -155,7 +155,7 @@ extension CheckedBackup {
   }
 
   private func requireLostCluster() async throws(Failure) {
-    let names = try await Seeding.answeringNodes(among: manifest.controlPlane)
+    let names = try await ClusterSeeder.answeringNodes(among: manifest.controlPlane)
     guard !names.isEmpty else { return }
     throw Failure(
       "the backup is older than what still runs on \(joinedList(names, "and")), and nothing was "

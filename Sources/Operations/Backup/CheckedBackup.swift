@@ -1,6 +1,7 @@
 // What can be restored from a backup, and what is lost.
 
 import AgentAPI
+import Basics
 import DatastoreCopy
 import Membership
 import NodeFiles

@@ -94,7 +94,7 @@ package struct ClusterBackup {
   package func write(
     to path: String, secret: BackupSecret
   ) async throws -> (notice: BackupNotice, objects: DatastoreExport?) {
-    let partial = path == "-" ? path : "\(path).\(hex(Random.bytes(4)))\(BackupFolder.partial)"
+    let partial = path == "-" ? path : "\(path).\(hex(Random.bytes(4)))\(BackupDirectory.partial)"
     let file = try NewFile(partial)
     let writer = try BackupWriter(secret.text) { try file.write($0) }
     var export: DatastoreExport?

@@ -1,5 +1,6 @@
 // Writes a whole datastore into a file, at one revision.
 
+import Basics
 import Crypto
 package import Datastore
 import Membership

@@ -1,5 +1,6 @@
 // Loads an exported datastore into another one.
 
+import Basics
 package import Datastore
 import EtcdAPI
 import Membership

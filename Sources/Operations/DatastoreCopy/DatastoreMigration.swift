@@ -1,5 +1,6 @@
 // Copies a running datastore into muster's, and checks that it does not change during the copy.
 
+import Basics
 import Datastore
 import Membership
 package import NodeFiles

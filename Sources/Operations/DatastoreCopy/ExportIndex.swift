@@ -1,5 +1,6 @@
 // Checks an export as a whole, and notes where its records are.
 
+import Basics
 import Crypto
 package import Datastore
 import Membership

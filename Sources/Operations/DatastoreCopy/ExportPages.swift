@@ -1,6 +1,7 @@
 // Reads an export of which pages may be missing. A page is what `DatastoreExport` passes in one
 // call: whole pieces. The caller has proven each page, so the hash at the end is not needed.
 
+import Basics
 import Datastore
 import Membership
 import PlainText

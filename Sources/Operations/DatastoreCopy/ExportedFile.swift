@@ -1,5 +1,6 @@
 // Reads the records of an exported file in any order.
 
+import Basics
 package import Datastore
 import Membership
 package import NodeFiles

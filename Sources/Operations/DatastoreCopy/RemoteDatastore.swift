@@ -1,5 +1,6 @@
 // A datastore as its clients see it: muster's, etcd's, or that of k3s.
 
+import Basics
 package import Datastore
 import EtcdAPI
 import Membership

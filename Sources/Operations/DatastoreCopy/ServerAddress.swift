@@ -1,3 +1,4 @@
+import Basics
 import EtcdAPI
 import Membership
 import NIOSSL

@@ -132,7 +132,7 @@ struct DoctorFactCollector: Sendable {
     readOptions(&facts)
     facts.node = readResult { try NodeFile.load(directory) }
     // An unreadable letter names no other nodes.
-    facts.knowsOtherNodes = (try? IntroductionLetter.load(directory))?.members.isEmpty == false
+    facts.knowsOtherNodes = (try? StoredIntroductions.load(directory))?.members.isEmpty == false
     facts.foreignLogDescription = facts.node.value.flatMap {
       directory.foreignLogDescription(for: $0)
     }
@@ -153,7 +153,7 @@ struct DoctorFactCollector: Sendable {
       }
     }
     if facts.node.value != nil { facts.kubernetes = DoctorFiles.kubernetes(directory) }
-    if HookFolder.exists(directory) { facts.hooks = HookFolder(directory) }
+    if HookDirectory.exists(directory) { facts.hooks = HookDirectory(directory) }
     facts.hookLedger = readResult { try HookLedger.load(directory) }
     for role in NodeRole.allCases {
       do {
@@ -179,7 +179,7 @@ struct DoctorFactCollector: Sendable {
     do {
       let examination = try LogExamination.run(directory.log, isWhole: false)
       if let damage = examination.damage { return (.unusable(damage), nil) }
-      let log = try LogReading.open(directory.log)
+      let log = try GuardedLogReader.open(directory.log)
       defer { log.close() }
       let space = try log.space()
       let found = DoctorFacts.LogFacts(
@@ -239,7 +239,7 @@ struct DoctorFactCollector: Sendable {
     }
     if facts.isControlPlane {
       // The log has not arrived yet, but the answer to the join has the other nodes' addresses.
-      let letter = try? IntroductionLetter.load(directory)
+      let letter = try? StoredIntroductions.load(directory)
       return (letter?.members ?? []).compactMap { MemberDirectory.Entry($0) }.map {
         ContactTarget(name: $0.name, cluster: $0.cluster, datastore: $0.datastore, key: $0.key)
       }

@@ -218,7 +218,7 @@ struct DoctorFacts: Sendable {
   var hasProxy = true
   var kubernetes: KubernetesFacts?
   /// The content of hooks.d; nil if there is no such folder.
-  var hooks: HookFolder?
+  var hooks: HookDirectory?
   var hookLedger: ReadResult<HookLedger> = .absent
   /// Why joining nodes cannot receive their files, for each role with a problem.
   var bundleProblems: [String] = []

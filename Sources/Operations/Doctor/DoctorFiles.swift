@@ -86,7 +86,7 @@ enum DoctorFiles {
     if let texts {
       found.authority = dates(texts.certificate, directory.kubernetes + "/ca.crt")
       do {
-        if texts.key != nil { _ = try KubernetesAuthority.load(from: directory.kubernetes) }
+        if texts.key != nil { _ = try KubernetesCA.load(from: directory.kubernetes) }
       } catch {
         found.authorityProblem = "\(error)"
       }

@@ -1,4 +1,4 @@
-package import KubernetesObjects
+import KubernetesObjects
 package import ObjectArchive
 package import PlainText
 import Platform

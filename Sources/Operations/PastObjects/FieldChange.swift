@@ -1,4 +1,4 @@
-package import KubernetesObjects
+import KubernetesObjects
 import Membership
 package import PlainText
 import Platform

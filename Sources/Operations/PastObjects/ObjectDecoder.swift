@@ -1,6 +1,6 @@
 package import Components
 import Glibc
-package import KubernetesObjects
+import KubernetesObjects
 import Membership
 package import NodeFiles
 package import ObjectArchive

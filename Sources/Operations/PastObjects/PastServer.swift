@@ -9,12 +9,12 @@ import Certificates
 package import Components
 import Datastore
 import Glibc
-package import KubernetesObjects
+import KubernetesObjects
 import Membership
 import NIOCore
 import NIOPosix
 package import ObjectArchive
-import PlainText
+package import PlainText
 import Platform
 
 /// A temporary API server that only reads.
@@ -73,7 +73,7 @@ package final class PastServer {
   }
 
   private func start(_ settings: StorageSettings, output: Int32) throws -> Int32 {
-    let authority = try KubernetesAuthority.generate()
+    let authority = try KubernetesCA.generate()
     let serving = try authority.issueServer(addresses: [])
     let key = try path(of: serving.privateKeyPEM)
     let certificate = try path(of: serving.certificatePEM)

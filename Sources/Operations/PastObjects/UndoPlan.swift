@@ -1,5 +1,6 @@
 // A pure function of the objects then and now. It only ever adds keys that are absent.
 
+import Basics
 import Membership
 package import ObjectArchive
 import PlainText

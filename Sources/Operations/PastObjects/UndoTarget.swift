@@ -1,3 +1,4 @@
+import Basics
 import Membership
 package import ObjectArchive
 import Platform

@@ -1,4 +1,5 @@
 import Backup
+import Basics
 import Components
 import FoundationEssentials
 import Membership

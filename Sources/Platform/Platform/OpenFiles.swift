@@ -18,7 +18,7 @@ package enum OpenFiles {
   /// Returns the open descriptors of this process.
   package static func descriptors() -> [Int32] {
     do {
-      let listed = try PathReading.names(in: "/proc/self/fd").compactMap { Int32($0) }
+      let listed = try PathReader.names(in: "/proc/self/fd").compactMap { Int32($0) }
       if !listed.isEmpty { return listed }
     } catch {
       // The list itself needs a free descriptor, so each number is tried instead.

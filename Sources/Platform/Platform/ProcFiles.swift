@@ -24,7 +24,7 @@ package enum ProcFiles {
 
   /// Returns the ids of all processes.
   package static func processes(in folder: String = "/proc") throws(Failure) -> [Int32] {
-    let ids = try PathReading.names(in: folder).compactMap { Int32($0) }
+    let ids = try PathReader.names(in: folder).compactMap { Int32($0) }
     // A mounted /proc has at least this process.
     guard !ids.isEmpty else { throw Failure("\(folder) is not mounted") }
     return ids

@@ -71,7 +71,7 @@ package struct YAMLDocument: Sendable {
   package init(_ bytes: [UInt8]) throws(TextError) {
     guard bytes.count <= Self.limit else { throw TextError("it is larger than 1 MiB") }
     text = TextFile.normalizeTypography(try TextFile.decode(bytes))
-    var composer = Composer(events: try YAMLEvent.all(in: text))
+    var composer = YAMLComposer(events: try YAMLEvent.all(in: text))
     root = try composer.document()
   }
 }

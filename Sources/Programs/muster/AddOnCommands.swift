@@ -2,6 +2,7 @@
 
 import AgentAPI
 import ArgumentParser
+import Basics
 import Components
 import Distribution
 import Glibc

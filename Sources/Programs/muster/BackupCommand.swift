@@ -1,6 +1,7 @@
 import AgentAPI
 import ArgumentParser
 import Backup
+import Basics
 import Components
 import DatastoreCopy
 import Glibc
@@ -94,7 +95,7 @@ struct BackupCommand: AsyncParsableCommand {
     let backup = try await ClusterBackup(
       of: agent.directory, report: { Terminal.note(escapedForDisplay($0)) }, objects: findObjects)
     let secret = try secret.read(agent.directory, isNew: true)
-    let folder = BackupFolder(
+    let folder = BackupDirectory(
       target, cluster: backup.node.cluster, node: backup.node.name, at: .now,
       isComplete: backup.doubt == nil)
     let (notice, objects) = try await backup.write(

@@ -3,6 +3,7 @@
 
 import ArgumentParser
 import Backup
+import Basics
 import Glibc
 import Membership
 import NodeFiles

@@ -1,6 +1,7 @@
 import ArgumentParser
 import EventHistory
 import Membership
+import PlainText
 import Platform
 import Reports
 

@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import Basics
 import Membership
 import NodeFiles
 import NodeOptions

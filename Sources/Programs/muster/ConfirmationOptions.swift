@@ -3,6 +3,7 @@
 
 import AgentAPI
 import ArgumentParser
+import Basics
 import Glibc
 import Membership
 import NodeFiles

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Basics
 import EventHistory
 import Membership
 import Platform

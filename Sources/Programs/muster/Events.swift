@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import Basics
 import EventHistory
 import Membership
 import NodeFiles
@@ -99,7 +100,7 @@ struct Events: AsyncParsableCommand {
     let output = Terminal.BufferedOutput()
     // While nothing is printed, a damaged log may be read again as far as it is intact, so its
     // output is held back. A log with a running agent is already examined and is not read again.
-    defer { if reader.position != nil || LogReading.hasPrinted { output.flush() } }
+    defer { if reader.position != nil || GuardedLogReader.hasPrinted { output.flush() } }
     // For a short list the columns fit the events read; otherwise they fit every known name.
     let isShort = !follow && limit.map { $0 <= 1000 } ?? false
     var shortList: [EventLine] = []

@@ -1,3 +1,4 @@
+import Basics
 import Distribution
 import Glibc
 import Membership

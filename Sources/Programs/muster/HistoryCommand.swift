@@ -84,7 +84,8 @@ struct HistoryCommand: AsyncParsableCommand {
         }
         return (list, try self.notes(on: found, archive))
       }
-      Terminal.out(try Rendering.text(list, pretty: list.pretty, format: output.format.rawValue))
+      Terminal.out(
+        try AnswerRenderer.text(list, pretty: list.pretty, format: output.format.rawValue))
       if output.format == .pretty { notes.forEach(Terminal.note) }
     }
 

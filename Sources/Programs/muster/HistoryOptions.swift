@@ -30,19 +30,19 @@ struct HistoryOrigin: ParsableArguments {
   /// - Returns: the reader that was used.
   /// - Throws: the error of `body`, which also says what can still be read.
   func withReader(_ body: (HistoryReader) async throws -> Void) async throws -> HistoryReader {
-    if !LogReading.examinesFirst {
-      LogReading.restartOnDamage()
+    if !GuardedLogReader.examinesFirst {
+      GuardedLogReader.restartOnDamage()
       do {
         let reader = try await open()
         do {
           try await body(reader)
           return reader
-        } catch  where !LogReading.hasPrinted && HistoryReader.isDamage(error) {
+        } catch  where !GuardedLogReader.hasPrinted && HistoryReader.isDamage(error) {
           throw error
         } catch {
           throw reader.explained(error)
         }
-      } catch  where !LogReading.hasPrinted && HistoryReader.isDamage(error) {
+      } catch  where !GuardedLogReader.hasPrinted && HistoryReader.isDamage(error) {
         // Read again below.
       }
     }

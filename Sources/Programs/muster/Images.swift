@@ -2,6 +2,7 @@
 
 import AgentAPI
 import ArgumentParser
+import Basics
 import Distribution
 import EventHistory
 import Glibc
@@ -110,7 +111,8 @@ struct Images: AsyncParsableCommand {
 
     func run() async throws {
       let list = ImageList(try moment.state(try await origin.open()))
-      Terminal.out(try Rendering.text(list, pretty: list.pretty, format: output.format.rawValue))
+      Terminal.out(
+        try AnswerRenderer.text(list, pretty: list.pretty, format: output.format.rawValue))
     }
   }
 

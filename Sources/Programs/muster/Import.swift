@@ -62,7 +62,7 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
         "imported \(count) events into \(folder); look at them with --file \(folder)\n")
     }
     let options = try optionsFile.options(agent, flags: node.given)
-    let result = try await Seeding(options, from: file).createCluster(
+    let result = try await ClusterSeeder(options, from: file).createCluster(
       reason: reason ?? "", report: Terminal.note)
     if result.uncommitted > 0 {
       Terminal.note(

@@ -33,7 +33,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
         muster init --version 1.35 --from https://mirror.example/public
       """)
 
-  static let definitions = FirstOptions.definitions
+  static let definitions = InitialOptions.definitions
   /// How long it waits after the last component that got ready.
   private static let stepLimit = Duration.seconds(300)
 
@@ -161,7 +161,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
   private func checkedOptionsFile() async throws -> [UInt8]? {
     guard node.given != AgentOptions() else { return nil }
     let file = try NodeFile.load(agent.directory)
-    let options = FirstOptions(node.given, in: agent.directory, node: file)
+    let options = InitialOptions(node.given, in: agent.directory, node: file)
     if try agent.directory.hasRunKubernetes { try options.requireSameMarks() }
     guard let file, options.concernsNetwork else { return try options.checkedFile() }
     guard file.role == .controlPlane else { return try options.checkedFile(network: .unknown) }

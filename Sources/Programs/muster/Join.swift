@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import Basics
 import Glibc
 import Membership
 import NodeFiles
@@ -113,7 +114,7 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
     try agent.directory.requireReadable()
     let node = try NodeFile.load(agent.directory)
     // A mistake shows before the wait.
-    let options = FirstOptions(marks.given, in: agent.directory, node: node)
+    let options = InitialOptions(marks.given, in: agent.directory, node: node)
     try marks.given.marks.validate()
     if node?.joinedBy != nil { try options.requireSameMarks() }
     if let tokenFile {
@@ -150,7 +151,7 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
     if flags != AgentOptions() {
       try directory.requireReadable()
       let node = try NodeFile.load(directory)
-      optionsFile = try FirstOptions(flags, in: directory, node: node).checkedFile()
+      optionsFile = try InitialOptions(flags, in: directory, node: node).checkedFile()
     }
     if dryRun, directory.isFresh, directory.hasService {
       throw Failure("muster join --dry-run needs the agent: systemctl enable --now muster")

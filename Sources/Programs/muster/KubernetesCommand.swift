@@ -69,7 +69,7 @@ struct KubernetesCommand: AsyncParsableCommand {
     func run() async throws {
       let answer = try await agent.client.call(API.components)
       Terminal.out(
-        try Rendering.text(answer, pretty: answer.pretty, format: output.format.rawValue))
+        try AnswerRenderer.text(answer, pretty: answer.pretty, format: output.format.rawValue))
     }
   }
 
@@ -90,7 +90,8 @@ struct KubernetesCommand: AsyncParsableCommand {
 
     func run() throws {
       let list = try CertificateList(in: agent.directory)
-      Terminal.out(try Rendering.text(list, pretty: list.pretty, format: output.format.rawValue))
+      Terminal.out(
+        try AnswerRenderer.text(list, pretty: list.pretty, format: output.format.rawValue))
     }
   }
 
@@ -194,7 +195,8 @@ struct KubernetesCommand: AsyncParsableCommand {
       let list = try await agent.client.call(API.flags.with(.component, component.rawValue))
       let rows = list.flags.map { [$0.origin, escapedForDisplay($0.flag)] }
       let table = TextTable(header: ["ORIGIN", "FLAG"], rows: rows)
-      Terminal.out(try Rendering.text(list, pretty: table.render(), format: output.format.rawValue))
+      Terminal.out(
+        try AnswerRenderer.text(list, pretty: table.render(), format: output.format.rawValue))
     }
   }
 

@@ -1,3 +1,4 @@
+import Basics
 import KubernetesObjects
 import Membership
 import NodeFiles

@@ -57,7 +57,7 @@ struct Muster: AsyncParsableCommand {
         name: "Recovery",
         subcommands: [
           RecoverCommand.self, RestoreCommand.self, Rejoin.self, RepairCommand.self, Fence.self,
-          Bundle.self, ExamineLog.self, DigestFolder.self, CopyFolder.self,
+          Bundle.self, ExamineLog.self, DigestDirectory.self, CopyDirectory.self,
         ]),
       CommandGroup(
         name: "Event log",

@@ -1,6 +1,6 @@
 import AgentAPI
 import ArgumentParser
-package import Basics
+import Basics
 import EventHistory
 import Membership
 import NodeFiles

@@ -81,6 +81,6 @@ struct RecoverCommand: AsyncParsableCommand, ReportsFaultTolerance {
       text = guide.foundText + (plan.obstacle == nil ? "\n" + text : guide.lostText)
       if dryRun || !isAllowed { text += guide.nextText }
     }
-    Terminal.out(try Rendering.text(plan, pretty: text, format: output.format.rawValue))
+    Terminal.out(try AnswerRenderer.text(plan, pretty: text, format: output.format.rawValue))
   }
 }

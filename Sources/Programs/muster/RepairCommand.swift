@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import Basics
 import Membership
 import NodeChanges
 import NodeFiles

@@ -2,6 +2,7 @@
 
 import AgentAPI
 import ArgumentParser
+import Basics
 import Distribution
 import EventHistory
 import Membership

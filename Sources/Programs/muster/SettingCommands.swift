@@ -2,6 +2,7 @@
 
 import AgentAPI
 import ArgumentParser
+import Basics
 import Components
 import Membership
 import NodeFiles
@@ -171,7 +172,7 @@ struct GetCommand: AsyncParsableCommand {
   }
 
   private func show(_ answer: some Encodable, pretty: String) throws {
-    Terminal.out(try Rendering.text(answer, pretty: pretty, format: output.format.rawValue))
+    Terminal.out(try AnswerRenderer.text(answer, pretty: pretty, format: output.format.rawValue))
   }
 
   private func absence(of key: String) -> Failure {

@@ -3,6 +3,7 @@
 import AgentAPI
 import ArgumentParser
 import Backup
+import Basics
 import Components
 import Distribution
 import Membership

@@ -61,7 +61,7 @@ enum Terminal {
 
   /// Writes results to standard output.
   static func out(_ text: String) {
-    LogReading.notePrinted()
+    GuardedLogReader.notePrinted()
     write(text, to: STDOUT_FILENO)
   }
 

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Components
 import EventHistory
 import KubernetesObjects
@@ -6,6 +7,7 @@ import Membership
 import NodeFiles
 import ObjectArchive
 import PastObjects
+import PlainText
 import Platform
 import Reports
 

@@ -97,7 +97,8 @@ struct UserCommand: AsyncParsableCommand {
       }
       let list = UserList(users: rows.map { Dictionary(uniqueKeysWithValues: zip(columns, $0)) })
       let table = TextTable(header: columns.map { $0.uppercased() }, rows: rows)
-      Terminal.out(try Rendering.text(list, pretty: table.render(), format: output.format.rawValue))
+      Terminal.out(
+        try AnswerRenderer.text(list, pretty: table.render(), format: output.format.rawValue))
     }
   }
 

@@ -19,7 +19,8 @@ struct VersionCommand: ParsableCommand {
   func run() throws {
     if pins {
       let list = PinList()
-      return Terminal.out(try Rendering.text(list, pretty: list.pretty, format: format.rawValue))
+      return Terminal.out(
+        try AnswerRenderer.text(list, pretty: list.pretty, format: format.rawValue))
     }
     switch format {
     case .pretty:

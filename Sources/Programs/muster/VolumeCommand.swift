@@ -50,7 +50,8 @@ struct VolumeCommand: AsyncParsableCommand {
       var route = API.volumeList
       if let claim { route = route.with(.claim, fullName(claim)) }
       let list = try await agent.client.call(route, timeout: .seconds(120))
-      Terminal.out(try Rendering.text(list, pretty: list.pretty, format: output.format.rawValue))
+      Terminal.out(
+        try AnswerRenderer.text(list, pretty: list.pretty, format: output.format.rawValue))
     }
   }
 

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Basics
 import Components
 import EventHistory
 import Membership

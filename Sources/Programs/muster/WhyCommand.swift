@@ -49,7 +49,8 @@ struct WhyCommand: AsyncParsableCommand {
   private func explainConnection(to target: String) async throws {
     let route = API.policyVerdict.with(.source, question).with(.destination, target)
     let verdict = try await origin.agent.client.call(route)
-    Terminal.out(try Rendering.text(verdict, pretty: verdict.text, format: output.format.rawValue))
+    Terminal.out(
+      try AnswerRenderer.text(verdict, pretty: verdict.text, format: output.format.rawValue))
   }
 
   func run() async throws {

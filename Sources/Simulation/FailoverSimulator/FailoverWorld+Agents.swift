@@ -15,7 +15,7 @@ extension FailoverWorld {
   func startAgent(_ machine: Machine) {
     guard machine.isOn, !machine.hasAgent || now == 0 else { return }
     machine.hasAgent = true
-    machine.signs = SignsOfLife(at: time(of: machine))
+    machine.signs = LastContacts(at: time(of: machine))
     machine.leases = AddressLeases(
       succession: bug == .successorDoesNotWait ? .seconds(2) : AddressLeases.succession)
     machine.watch = OutageWatch()
@@ -38,7 +38,7 @@ extension FailoverWorld {
       guard target === machine || !dice.chance(percent: 5) else { continue }
       on(target) { target.signs.hear(machine.id, at: self.time(of: target)) }
     }
-    on(machine, after: SignsOfLife.interval) { self.beat(machine) }
+    on(machine, after: LastContacts.interval) { self.beat(machine) }
   }
 
   /// Sends an event to the log. It may arrive long after its sender has given up.

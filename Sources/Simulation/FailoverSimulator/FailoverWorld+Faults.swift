@@ -2,6 +2,7 @@
 
 import KubernetesObjects
 import Membership
+import NodeControllers
 import Raft
 import Replication
 import Simulator
@@ -53,7 +54,7 @@ extension FailoverWorld {
     machine.hasKubelet = false
     machine.pods = []
     machine.addressEnd = 0
-    machine.service = ServiceHolding()
+    machine.service = ServiceAddressState()
     after(length) {
       machine.isOn = true
       self.startAgent(machine)

@@ -5,6 +5,7 @@ import Basics
 import ControllerKit
 import KubernetesObjects
 import Membership
+import NodeControllers
 import Raft
 import Replication
 import Simulator

@@ -6,7 +6,7 @@ import Replication
 import Simulator
 
 /// What a machine knows of a Service's address, and what the invariants remember of that machine.
-struct ServiceHolding {
+struct ServiceAddressState {
   var hold: ServiceAddressHold?
   var since = Duration.zero
   var isListening = false

@@ -50,10 +50,10 @@ package final class FailoverWorld {
     var leadsUntil: UInt64 = 0
     /// Until when the kernel keeps the floating address.
     var addressEnd: UInt64 = 0
-    var service = ServiceHolding()
+    var service = ServiceAddressState()
     /// When it was last beyond the reach of the majority.
     var lastLost: UInt64?
-    var signs = SignsOfLife(at: .zero)
+    var signs = LastContacts(at: .zero)
     var watch = OutageWatch()
     var placement = AddressPlacement()
     var leases = AddressLeases()

@@ -5,7 +5,7 @@ import Replication
 
 /// An operator who types only what `muster recover` prints, until the cluster takes writes.
 struct AdvisedOperator {
-  private let standstill: Standstill
+  private let standstill: LastingFaultPhase
   private var world: World { standstill.world }
   private var objects: DatastoreWorld { standstill.objects }
 
@@ -18,7 +18,7 @@ struct AdvisedOperator {
     case restore
   }
 
-  init(in standstill: Standstill) { self.standstill = standstill }
+  init(in standstill: LastingFaultPhase) { self.standstill = standstill }
 
   func followAdvice() {
     var restarted: [NodeID] = []

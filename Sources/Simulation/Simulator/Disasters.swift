@@ -124,7 +124,7 @@ struct Disasters {
       guard let replica = node.running?.replica, !world.network.isCut(node.index, own.index) else {
         continue
       }
-      var holdings = Holdings(incarnation: replica.cluster.incarnation)
+      var holdings = NodeInventory(incarnation: replica.cluster.incarnation)
       holdings.hasLeader = replica.leader.flatMap(world.node)?.isLeader == true
       holdings.isStalled = replica.stalledElection != nil
       holdings.knownIndex = replica.highestKnownIndex

@@ -1,7 +1,7 @@
 // Simulated clocks.
 
 package import Basics
-package import Membership
+import Membership
 import Raft
 import Replication
 

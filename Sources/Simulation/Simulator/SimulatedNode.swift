@@ -79,7 +79,7 @@ package final class SimulatedNode {
   /// Holds the replica, which is large, so that it is never copied.
   package final class Running {
     package var replica: Replica
-    var wiring = DatastoreWiring()
+    var wiring = DatastoreCoordinator()
 
     init(_ replica: Replica) { self.replica = replica }
 

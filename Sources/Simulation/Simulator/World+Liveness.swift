@@ -1,5 +1,6 @@
 // Liveness: after the faults the cluster must recover by itself.
 
+import Basics
 import Membership
 import Projections
 import Raft
@@ -11,7 +12,7 @@ extension World {
     let world = World(options, trace: trace)
     world.run(for: options.duration)
     world.run(for: 30 * second) { !$0.faultsPause }
-    let absence = Absence(world: world)
+    let absence = MinorityOutage(world: world)
     let absent = absence.chooseAbsentNodes()
     world.heal(without: absent)
     if !absent.isEmpty {
@@ -19,7 +20,7 @@ extension World {
       world.heal()
     }
     world.recover()
-    if let standstill = Standstill(in: world) { standstill.run() }
+    if let standstill = LastingFaultPhase(in: world) { standstill.run() }
     world.statistics.objects = world.objects?.counts ?? [:]
     return world
   }
@@ -130,7 +131,7 @@ extension World {
 }
 
 /// Keeps a minority of the voters away after the faults, which must not stop the others.
-private struct Absence {
+private struct MinorityOutage {
   let world: World
   private var truth: Cluster { world.truth }
 

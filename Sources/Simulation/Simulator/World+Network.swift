@@ -1,5 +1,6 @@
 // Frames between nodes, and what can happen to them.
 
+import Basics
 import Membership
 import Raft
 import Replication

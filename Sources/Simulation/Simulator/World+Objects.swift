@@ -1,4 +1,4 @@
-// Runs each node's datastore beside its membership, wired as in production (`DatastoreWiring`).
+// Runs each node's datastore beside its membership, wired as in production (`DatastoreCoordinator`).
 //
 // The datastores share the machines' crashes and the network's cuts. They have a queue and random
 // numbers of their own, and know only the true time.

@@ -11,11 +11,11 @@ package enum DatastoreFiles {
   ///   makes sure that reading them ends no process: a node checks each record that it reads.
   /// - Throws: `DatastoreFault`, or another error that it can describe.
   package static func examine(_ folder: String, isWhole: Bool) throws {
-    if try RecordFolders.names(in: folder).contains("data.mdb") {
+    if try RecordDirectories.names(in: folder).contains("data.mdb") {
       return try open(folder).verify(isWhole: isWhole)
     }
     let log = try RequestLog(directory: folder, isReadOnly: true)
-    let records = try open(try RecordFolders.newest(in: folder))
+    let records = try open(try RecordDirectories.newest(in: folder))
     try records.verify(isWhole: isWhole)
     let mark = try records.mark()
     guard log.batches > 0, mark.map(log.contains) ?? true else {

@@ -26,7 +26,7 @@ struct LogExtent {
 extension LogExtent {
   /// Reads the extent; nil if none is recorded, as by 0.2.0.
   init?(in directory: String) throws {
-    let words = try RecordFolders.names(in: directory).first { $0.hasPrefix("extent-") }?
+    let words = try RecordDirectories.names(in: directory).first { $0.hasPrefix("extent-") }?
       .split(separator: "-")
     guard let words, words.count == 3, let last = UInt64(words[1]), let size = Int(words[2]) else {
       return nil

@@ -83,7 +83,7 @@ package final class RecordStore: DurableRecords, Sendable {
             let id = key.span.bigEndian64(at: 0), let seconds = terms.span.bigEndian64(at: 4),
             let renewals = terms.span.bigEndian64(at: 12)
           else { throw DatastoreFault("a lease is damaged") }
-          summary.leases[LeaseID(bitPattern: id)] = LeaseTerms(
+          summary.leases[LeaseID(bitPattern: id)] = LeaseLifetime(
             seconds: Int64(bitPattern: seconds), renewals: renewals)
           isFound = try cursor.move(to: .next)
         }

@@ -61,7 +61,7 @@ extension RequestLog {
 
   /// Returns the numbers of the files, in order.
   private static func files(in directory: String) throws -> [UInt64] {
-    let numbers = try RecordFolders.names(in: directory).compactMap { name in
+    let numbers = try RecordDirectories.names(in: directory).compactMap { name in
       name.hasPrefix("log-") ? UInt64(name.dropFirst(4)) : nil
     }
     return numbers.sorted()

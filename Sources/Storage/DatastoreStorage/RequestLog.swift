@@ -186,7 +186,7 @@ package final class RequestLog: StableLog, Sendable {
     }
     if let misplaced { return path(misplaced.number) }
     // A folder that cannot be listed does not prove that a file was moved.
-    guard let folder = try? RecordFolders.newest(in: directory) else { return nil }
+    guard let folder = try? RecordDirectories.newest(in: directory) else { return nil }
     let records = folder + "/data.mdb"
     return access(records, F_OK) != 0 && errno == ENOENT ? records : nil
   }

@@ -24,7 +24,7 @@ package struct SalvagedLog: StableLog {
   /// Reads the files in a datastore's folder, and changes nothing.
   package init(directory: String, after index: Index, term: Term) throws {
     base = (index, term)
-    let numbers = try RecordFolders.names(in: directory).compactMap { name in
+    let numbers = try RecordDirectories.names(in: directory).compactMap { name in
       name.hasPrefix("log-") ? UInt64(name.dropFirst(4)) : nil
     }
     for number in numbers.sorted() {

@@ -59,7 +59,7 @@ package struct SalvagedRecords: DurableRecords {
       guard let id = key.span.bigEndian64(at: 0), let seconds = row.span.bigEndian64(at: 0),
         let renewals = row.span.bigEndian64(at: 8)
       else { continue }
-      summary.leases[LeaseID(bitPattern: id)] = LeaseTerms(
+      summary.leases[LeaseID(bitPattern: id)] = LeaseLifetime(
         seconds: Int64(bitPattern: seconds), renewals: renewals)
     }
   }
@@ -87,7 +87,7 @@ package struct SalvagedRecords: DurableRecords {
     summary.revision = max(summary.revision, record.id.revision)
     let lease = record.fields.lease
     if lease != 0, summary.leases[lease] == nil {
-      summary.leases[lease] = LeaseTerms(seconds: Self.lostLeaseSeconds)
+      summary.leases[lease] = LeaseLifetime(seconds: Self.lostLeaseSeconds)
     }
   }
 

@@ -1,6 +1,7 @@
 // Finds the first event that changes whether a condition holds. A binary search is exact only if
 // the condition changes once; a scan checks every index.
 
+import Basics
 package import Membership
 package import PlainText
 

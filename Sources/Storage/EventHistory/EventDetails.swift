@@ -1,7 +1,8 @@
 // One event with its causes, effects and changes, as `muster show` prints it.
 
+import Basics
 import EventLog
-package import Membership
+import Membership
 package import PlainText
 import Projections
 

@@ -8,13 +8,13 @@ import Projections
 extension RecordedEvent {
   /// Returns what the event did, as in `n4 standby · voters 3 → 4, can lose 1`.
   package func effect(from before: Cluster, to after: Cluster) -> String {
-    let words = EventPhrasing(before: before, after: after)
+    let words = EventPhraser(before: before, after: after)
     return [words.phrase(envelope.event), words.quorumChange].compactMap { $0 }
       .joined(separator: " · ")
   }
 }
 
-extension AuthorityRotation {
+extension CARotation {
   var summary: String {
     let new = certificate.description.prefix(12)
     let old = previous.description.prefix(12)
@@ -27,7 +27,7 @@ extension AuthorityRotation {
 }
 
 /// Words for an event between two states. `phrase` has those of each type.
-struct EventPhrasing {
+struct EventPhraser {
   let before: Cluster
   let after: Cluster
 

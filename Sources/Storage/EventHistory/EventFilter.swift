@@ -1,7 +1,7 @@
 // Selects events by index, type, node, actor and time.
 
 package import Basics
-package import Membership
+import Membership
 
 /// A range of indexes and further conditions; an event matches if all hold.
 package struct EventFilter: Hashable, Sendable {

@@ -3,6 +3,7 @@
 // In a file or a pipe, a line has everything that `muster events` prints. On a screen, lines are
 // cut to its width. A narrow screen shows dates on lines of their own, and no actors.
 
+import Basics
 import Membership
 package import Projections
 

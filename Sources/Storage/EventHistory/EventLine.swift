@@ -3,6 +3,7 @@
 // Keys are stable; ids and digests are in hex, times in RFC 3339. Nothing here is secret: tokens
 // appear only as the SHA-256 of their secrets.
 
+import Basics
 package import Membership
 package import PlainText
 
@@ -88,7 +89,7 @@ extension ClusterRecovered {
   }
 }
 
-extension AuthorityRotation {
+extension CARotation {
   var fields: [(String, JSONValue)] {
     [
       ("stage", .string(stage.name)), ("certificate", .string(certificate.description)),

@@ -1,6 +1,8 @@
 // Formats events for `muster events`, whether an agent answers or a stopped node's log is read.
 
+import Basics
 import Membership
+import PlainText
 
 /// Formats events as JSON lines, or as a table with fixed column widths, whose first line can be
 /// printed before the last one is known.

@@ -1,6 +1,7 @@
 // Reads an exported file in place. The whole file is checked when it is opened; of a damaged one,
 // only the part that can be proven is read (`ExportRepair`).
 
+import Basics
 package import EventLog
 package import Membership
 package import Raft

@@ -1,5 +1,6 @@
 // How dead machines and floating addresses look as events and as facts.
 
+import Basics
 import Membership
 import PlainText
 

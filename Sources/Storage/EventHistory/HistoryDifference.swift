@@ -1,8 +1,9 @@
 // Compares two states by fact, and two histories by hash. Equal chain hashes at an index mean equal
 // logs up to there, so a binary search finds where two logs diverge.
 
+import Basics
 import EventLog
-package import Membership
+import Membership
 package import PlainText
 
 /// The difference between two moments.

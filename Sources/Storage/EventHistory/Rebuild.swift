@@ -2,6 +2,7 @@
 // stores and with the views of the running node. Sources verify every hash as they read. The fold
 // is the one that nodes use, since a second, faster one might differ.
 
+import Basics
 import EventLog
 package import Membership
 package import PlainText

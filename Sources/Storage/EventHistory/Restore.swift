@@ -1,6 +1,7 @@
 // Turns a history into a log again, to inspect or to continue it. The bytes stay the same, so the
 // hashes do too. States are stored along the way, so any moment is found quickly.
 
+import Basics
 package import EventLog
 package import Membership
 package import Raft

@@ -1,5 +1,6 @@
 // How the settings, rollouts and users of Kubernetes look as events and as facts.
 
+import Basics
 import Membership
 import PlainText
 

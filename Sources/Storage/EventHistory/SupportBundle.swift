@@ -2,10 +2,10 @@
 // results. It contains only the log, which holds no secret, and the agent's answers. Other files of
 // the data directory (keys, the socket, certificates) are never opened.
 
-import Basics
+package import Basics
 package import EventLog
 import FoundationEssentials
-package import Membership
+import Membership
 import Projections
 
 /// An archive that can be written as a tar file.

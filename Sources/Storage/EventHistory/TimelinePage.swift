@@ -8,8 +8,8 @@
 
 import Crypto
 import FoundationEssentials
-package import Membership
-import PlainText
+import Membership
+package import PlainText
 import Projections
 
 /// The page, ready to be written to a file or sent to a browser.

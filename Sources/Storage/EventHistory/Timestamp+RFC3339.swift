@@ -1,7 +1,7 @@
 // Parses times in RFC 3339.
 
 package import Basics
-package import Membership
+import Membership
 
 extension Timestamp {
   /// Parses RFC 3339: `2026-10-24T03:12:00Z` or with an offset like `+02:00`, with or without

@@ -1,5 +1,6 @@
 // Errors for unknown names. They list the known ones.
 
+import Basics
 import Membership
 import PlainText
 

@@ -1,5 +1,6 @@
 // How volumes and rounds of backups look as events and as facts.
 
+import Basics
 import Membership
 import PlainText
 import Projections

@@ -1,5 +1,6 @@
 // Explains why the cluster is or is not highly available: the last change, and who votes.
 
+import Basics
 import Membership
 import PlainText
 import Projections

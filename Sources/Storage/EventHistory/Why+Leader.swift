@@ -1,6 +1,7 @@
 // Explains why a node leads: its election, and what the log says about the time before it. The log
 // does not record why a leader was lost.
 
+import Basics
 import Membership
 import Projections
 

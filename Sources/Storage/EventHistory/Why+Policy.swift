@@ -1,6 +1,7 @@
 // Explains the cluster's settings: which event last changed the value of each. An event that sets a
 // value again is not cited.
 
+import Basics
 import Membership
 
 extension Why {

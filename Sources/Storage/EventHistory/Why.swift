@@ -2,7 +2,7 @@
 // that the log does not say.
 
 package import Basics
-package import Membership
+import Membership
 package import PlainText
 import Projections
 

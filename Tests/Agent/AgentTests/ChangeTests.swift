@@ -79,7 +79,7 @@ struct ChangeTests {
     role: .controlPlane,
     address: "10.0.0.9", clusterPort: 25000, datastorePort: 19001, apiserverPort: 16443)
   private static let ids = [0xa, 0xb, 0xc].map { ClusterID($0).description }
-  private static let authorities = (0..<2).compactMap { _ in try? KubernetesAuthority.generate() }
+  private static let authorities = (0..<2).compactMap { _ in try? KubernetesCA.generate() }
 
   private static func answer(_ cluster: String, withKey: Bool = true) -> JoinAnswer {
     let server = EndpointsAnswer.ListedServer(
@@ -132,7 +132,7 @@ struct ChangeTests {
     case .restore:
       let new = NodeFile(firstNodeWith: settings)
       return .restore(new) {
-        try Formation.form(new, settings, identity: directory.newIdentity, datastore: .later)
+        try InitialNodeFiles.form(new, settings, identity: directory.newIdentity, datastore: .later)
       }
     case .join, .joinAsWorker:
       return try Self.join(Self.ids[1], worker: which == .joinAsWorker, directory)
@@ -192,7 +192,7 @@ struct ChangeTests {
 
   /// Does what `Daemon` does before the node serves.
   private func restart(_ settings: AgentSettings) async throws {
-    try Formation.settle(settings.dataDirectory)
+    try InitialNodeFiles.settle(settings.dataDirectory)
     guard let file = try NodeFile.load(settings.dataDirectory) else { return }
     let runner = ChangeRunner(file, logger: quietLogger)
     while let change = try NodeChange.interrupted(runner.file, settings) {

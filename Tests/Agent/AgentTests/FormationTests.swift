@@ -38,7 +38,7 @@ struct FormationTests {
     try write("old", directory.identity + "/node.crt")
     try file.save(directory, into: directory.newIdentity)
     try write("new", directory.newIdentity + "/node.key")
-    try Formation.settle(directory)
+    try InitialNodeFiles.settle(directory)
     #expect(try NodeFile.load(directory) == file)
     #expect(try directory.read(directory.identity + "/node.key") == Array("new".utf8))
     #expect(!directory.exists(directory.newIdentity))
@@ -71,7 +71,7 @@ struct FormationTests {
     try write("new", identity + "/node.key")
     try write("new", directory.newLog + "/data.mdb")
     for _ in 0..<2 {
-      try Formation.settle(directory)
+      try InitialNodeFiles.settle(directory)
       #expect(try NodeFile.load(directory) == file)
       #expect(try directory.read(directory.log + "/data.mdb") == Array("new".utf8))
       #expect(try directory.read(directory.identity + "/node.key") == Array("new".utf8))
@@ -92,7 +92,7 @@ struct FormationTests {
     try write("old", directory.log + "/data.mdb")
     try write("new", directory.newLog + "/data.mdb")
     try write("new", directory.newIdentity + "/node.key")
-    try Formation.settle(directory)
+    try InitialNodeFiles.settle(directory)
     #expect(try NodeFile.load(directory) == file)
     #expect(try directory.read(directory.log + "/data.mdb") == Array("old".utf8))
     #expect(!directory.exists(directory.newLog))
@@ -107,7 +107,7 @@ struct FormationTests {
       clusterPort: 25000, datastorePort: 19001, apiserverPort: 16443)
     try file.save(directory)
     try write("new", directory.newIdentity + "/node.key")
-    try Formation.settle(directory)
+    try InitialNodeFiles.settle(directory)
     #expect(try NodeFile.load(directory) == file)
     #expect(directory.exists(directory.newIdentity + "/node.key"))
   }
@@ -126,7 +126,7 @@ struct FormationTests {
     try write("old", step == 0 ? directory.log + "/data.mdb" : archived)
     try write("ca", directory.kubernetes + "/ca.crt")
     if step < 2 { try write("key", directory.kubernetes + "/ca.key") }
-    try Formation.settle(directory)
+    try InitialNodeFiles.settle(directory)
     #expect(try archivedLogs("log-a", directory) == [Array("old".utf8)])
     #expect(!directory.exists(directory.log))
     #expect(!directory.exists(directory.kubernetes + "/ca.key"))
@@ -144,7 +144,7 @@ struct FormationTests {
     try file.save(directory)
     try write("new", directory.newLog + "/data.mdb")
     try write("{}", directory.workerState)
-    try Formation.settle(directory)
+    try InitialNodeFiles.settle(directory)
     #expect(try directory.read(directory.log + "/data.mdb") == Array("new".utf8))
     #expect(!directory.exists(directory.workerState) && !directory.exists(directory.newLog))
   }

@@ -1,3 +1,4 @@
+import Basics
 import EventLog
 import Foundation
 import Raft

@@ -77,7 +77,7 @@ struct OwnDiskTests {
     var outcomes: Set<[String?]> = []
     for crash in crashes {
       let directory = crash.directory
-      try Formation.settle(directory)
+      try InitialNodeFiles.settle(directory)
       let log = try crash.texts(directory.log)
       let kept = directory.retiredData + "/log-a"
       outcomes.insert(log)
@@ -135,7 +135,7 @@ struct OwnDiskTests {
       (directory.logInRepair + "/datastore", directory.datastore),
     ]
     for (source, target) in moves.prefix(steps) { try directory.move(source, to: target) }
-    try Formation.settle(directory)
+    try InitialNodeFiles.settle(directory)
     #expect(try machine.texts(directory.log) == ["new", "new", "old", "old"])
     #expect(!directory.hasUnfinishedChange)
   }

@@ -18,23 +18,23 @@ import Testing
   /// One other server is enough to take over, and an API server that does not withdraw is stopped.
   private static let partsOfDepartures = ["/v1/handover", "takes over", "/v1/kubernetes/withdraw"]
 
-  private static func join(_ site: FakeSite, asWorker: Bool) -> ActLaws.Command {
+  private static func join(_ site: FakeAgents, asWorker: Bool) -> ActLaws.Command {
     let join = LocalJoin(
       connection: site.connectionString(at: site[1]), worker: asWorker, dryRun: false,
       replaces: nil, timeoutSeconds: 20)
-    return { try await Joining(site.newcomer).join(join) }
+    return { try await JoinOperation(site.newcomer).join(join) }
   }
 
   private static func leave(_ node: FakeNode, isLocal: Bool = false) -> ActLaws.Command {
     let leave = LocalLeave(local: isLocal, timeoutSeconds: 10)
-    return { try await Leaving(node) { _ in }.leave(leave, actor: "root") }
+    return { try await LeaveOperation(node) { _ in }.leave(leave, actor: "root") }
   }
 
   private static func remove(_ name: String, on node: FakeNode) -> ActLaws.Command {
     {
       let removal = RemovalRequest(
         command: CommandID.generate().description, target: name, force: true, reason: "sold")
-      _ = try await Removing(node).remove(removal, actor: "root", timeout: .seconds(10))
+      _ = try await RemoveOperation(node).remove(removal, actor: "root", timeout: .seconds(10))
     }
   }
 
@@ -45,21 +45,21 @@ import Testing
       let change = LocalRoleChange(
         command: CommandID.generate().description, target: name, role: role.rawValue, reason: "",
         timeoutSeconds: 5)
-      try await RoleChanging(node).changeRole(change, actor: "root")
+      try await RoleOperation(node).changeRole(change, actor: "root")
     }
   }
 
   private static func recover(on node: FakeNode) async throws -> ActLaws.Command {
-    let seen = try await Recovering(node).plan().rows
+    let seen = try await RecoverOperation(node).plan().rows
     let recovery = LocalRecovery(nodes: seen, acceptsLoss: false, reason: "")
-    return { try await Recovering(node).recover(recovery, actor: "root") }
+    return { try await RecoverOperation(node).recover(recovery, actor: "root") }
   }
 
   private static func giveOnlyImage(to node: FakeNode) {
     node.state.withLock { $0.images = [image] }
   }
 
-  private static func keepsImage(_ site: FakeSite) -> Bool {
+  private static func keepsImage(_ site: FakeAgents) -> Bool {
     [1, 2].contains { site[$0].state.value.images.contains(image) }
   }
 
@@ -129,7 +129,7 @@ import Testing
         let join = LocalJoin(
           connection: site.connectionString(at: site[3]), worker: false, dryRun: false,
           replaces: nil, timeoutSeconds: 20)
-        try await Joining(site[2]).join(join)
+        try await JoinOperation(site[2]).join(join)
       },
       prepare: { site in
         site.switchOff(1, 2)
@@ -140,7 +140,7 @@ import Testing
           $0.file.departed = NodeFile.DepartureRecord(lostIn: mark)
         }
         let rejoin = LocalRejoin(force: false, timeoutSeconds: 20)
-        return { try await Rejoining(site[2]) { _ in }.rejoin(rejoin) }
+        return { try await RejoinOperation(site[2]) { _ in }.rejoin(rejoin) }
       }),
   ]
 
@@ -148,7 +148,7 @@ import Testing
     ActLaws(description: "a setting is rolled out", workers: 1) { site in
       let plan = RolloutPlan(changing: [Setting(FakeNode.flag, "200")])
       let request = RolloutRequest(.begin(plan, isDryRun: false))
-      return { try await RollingOut(site[1]).run(request, actor: "root") }
+      return { try await RolloutOperation(site[1]).run(request, actor: "root") }
     }
   ]
 
@@ -163,14 +163,14 @@ import Testing
 
   @Test("A leave can be cancelled while it waits for its handover")
   func cancelledHandover() async throws {
-    let site = FakeSite(servers: 3)
+    let site = FakeAgents(servers: 3)
     site.switchOff(1, 2)
     let node = site[3]
     let leave = LocalLeave(local: false, timeoutSeconds: 1e9)
     try await withThrowingTaskGroup(of: Void.self) { tasks in
       tasks.addTask {
         let error = await #expect(throws: APIError.self) {
-          try await Leaving(node) { _ in }.leave(leave, actor: "")
+          try await LeaveOperation(node) { _ in }.leave(leave, actor: "")
         }
         #expect(error?.code == .cancelled)
       }
@@ -184,11 +184,11 @@ import Testing
 
   @Test("A server hands over its images although its leave began without a leader")
   func handoverAfterElection() async throws {
-    let site = FakeSite(servers: 3)
+    let site = FakeAgents(servers: 3)
     Self.giveOnlyImage(to: site[3])
     site.log.absent.replace(by: [site[1].id, site[2].id])
     let leave = LocalLeave(local: false, timeoutSeconds: 10)
-    let leaving = Leaving(site[3]) { line in
+    let leaving = LeaveOperation(site[3]) { line in
       // The leader comes back just as the request is sent.
       if line.progress == LeaveMessages.asking.progress { site.log.absent.replace(by: []) }
     }

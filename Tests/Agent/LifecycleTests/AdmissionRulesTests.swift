@@ -6,7 +6,7 @@ import Testing
 @testable import Lifecycle
 
 @Suite("The rules of admission") struct AdmissionRulesTests {
-  private let site = FakeSite(servers: 3)
+  private let site = FakeAgents(servers: 3)
 
   /// Returns the rules for a request with a valid invitation, which `change` can spoil.
   private func rules(

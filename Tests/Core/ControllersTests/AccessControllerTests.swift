@@ -1,6 +1,7 @@
 import FakeKubernetes
 import KubernetesObjects
 import Membership
+import PlainText
 import Platform
 import Testing
 

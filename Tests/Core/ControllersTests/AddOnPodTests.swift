@@ -158,7 +158,7 @@ extension ControllerCase {
     bench.start()
     try await bench.settle()
     let digest = Digest(words: [1, 2, 3, 4])
-    for stage in AuthorityRotation.Stage.allCases {
+    for stage in CARotation.Stage.allCases {
       bench.host.state.rotation = .init(
         stage: stage, certificate: digest, previous: digest, expires: .now)
       try await bench.settle()

@@ -258,7 +258,8 @@ extension ControllerCase {
       let place = records.indices.randomElement(using: &random)!
       var record = records[place]
       now = max(
-        now, OrderPacing(records).nextTime(of: record, circumstances: "\(step)", renewing: nil))
+        now, OrderRateLimiter(records).nextTime(of: record, circumstances: "\(step)", renewing: nil)
+      )
       record.begin(at: now, term: 1, circumstances: "\(step)")
       let fate = Int.random(in: 0..<10, using: &random)
       // Otherwise its leader dies.

@@ -1,3 +1,4 @@
+import Basics
 import ControllerLoop
 import FakeKubernetes
 import KubernetesObjects

@@ -26,7 +26,7 @@ import Testing
     objects[ConfigMap.all] = ObjectList(
       names.map { ConfigMap(named: $0, in: $0.hasPrefix("shop") ? "shop" : "") })
     let situation = Situation(
-      cluster: Cluster(), objects: objects, isLeading: true, signs: SignsOfLife(at: .zero),
+      cluster: Cluster(), objects: objects, isLeading: true, signs: LastContacts(at: .zero),
       now: now, wallTime: Timestamp(milliseconds: 0))
     return state.pass(in: situation, isConfirmed: true)
   }

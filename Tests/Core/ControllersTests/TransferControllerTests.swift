@@ -148,8 +148,8 @@ extension ControllerCase {
   func arrival() {
     var pod = Pod(named: "db", in: "shop")
     pod.spec.mount(claim: "c")
-    func arrival(_ pods: [Pod]) -> PodArrival {
-      PodArrival(of: ["shop/c"], among: pods, earlier: 1)
+    func arrival(_ pods: [Pod]) -> PodScheduling {
+      PodScheduling(of: ["shop/c"], among: pods, earlier: 1)
     }
     #expect(arrival([]) == .undecided && arrival([pod]) == .undecided)
     pod.status.conditions = [

@@ -1,6 +1,7 @@
 import Basics
 import FoundationEssentials
 import Membership
+import PlainText
 import Testing
 
 @Suite struct RefusalTests {

@@ -1,9 +1,10 @@
+import Basics
 import Membership
 import Testing
 
 @Suite("The rotation of the Kubernetes CA")
 struct RotationTests {
-  private func step(_ stage: AuthorityRotation.Stage, _ new: Int) -> Command {
+  private func step(_ stage: CARotation.Stage, _ new: Int) -> Command {
     .rotateAuthority(
       .init(stage: stage, certificate: key(new), previous: key(0), expires: .init(milliseconds: 1)))
   }
@@ -11,7 +12,7 @@ struct RotationTests {
   @Test("A CA signs only once it is trusted, and the previous one is retired only after that")
   func order() throws {
     var harness = ClusterHarness.formed()
-    let steps: [(AuthorityRotation.Stage, Int, isAccepted: Bool)] = [
+    let steps: [(CARotation.Stage, Int, isAccepted: Bool)] = [
       (.signing, 1, false), (.trusted, 0, false), (.trusted, 1, true), (.finished, 1, false),
       (.trusted, 2, true), (.signing, 1, false), (.signing, 2, true), (.trusted, 3, false),
       (.finished, 1, false), (.finished, 2, true), (.signing, 2, false), (.trusted, 3, true),

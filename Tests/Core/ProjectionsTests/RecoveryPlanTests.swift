@@ -1,3 +1,4 @@
+import Basics
 import Membership
 import Projections
 import Testing
@@ -14,8 +15,8 @@ struct RecoveryPlanTests {
     return builder.cluster
   }()
 
-  private func holds(_ change: (inout Holdings) -> Void = { _ in }) -> RecoveryPlan.Response {
-    var holdings = Holdings(incarnation: 1)
+  private func holds(_ change: (inout NodeInventory) -> Void = { _ in }) -> RecoveryPlan.Response {
+    var holdings = NodeInventory(incarnation: 1)
     holdings.log = .init(term: 1, index: cluster.lastIndex)
     holdings.objects = .init(term: 1, index: 50)
     holdings.revision = 70
@@ -23,8 +24,8 @@ struct RecoveryPlanTests {
     return .holds(holdings)
   }
 
-  private func worker(_ change: (inout Holdings) -> Void) -> RecoveryPlan.Response {
-    var holdings = Holdings(incarnation: 1)
+  private func worker(_ change: (inout NodeInventory) -> Void) -> RecoveryPlan.Response {
+    var holdings = NodeInventory(incarnation: 1)
     change(&holdings)
     return .holds(holdings)
   }

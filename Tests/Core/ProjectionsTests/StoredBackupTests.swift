@@ -88,7 +88,7 @@ import Testing
       cluster.setup.volumes.apply(.backupEnded(outcome), at: 9)
     }
     func shares() -> [Int] {
-      let terms = BackupTerms(for: ["a", "b"], round: 9, in: cluster, at: hour(1))
+      let terms = BackupJobContext(for: ["a", "b"], round: 9, in: cluster, at: hour(1))
       return ["a", "b"].map { terms.dueShares(of: $0).count }
     }
     let problem = VolumeTransfer.naming("a", in: "n1 did not get it (restic: it is damaged)")
@@ -97,7 +97,7 @@ import Testing
     cluster.setup.volumes.apply(.placed(placement), at: 4)
     save(inRound: 2)
     #expect(shares() == [28, 0])
-    let in1970 = BackupTerms(for: ["a"], round: 9, in: cluster, at: Timestamp(milliseconds: 9))
+    let in1970 = BackupJobContext(for: ["a"], round: 9, in: cluster, at: Timestamp(milliseconds: 9))
     #expect(in1970.dueShares(of: "a").count == 28)
     save(inRound: 5)
     #expect(shares() == [0, 0])
@@ -149,7 +149,7 @@ import Testing
     cluster.setup.settings["backup.to"] = .init("/b", at: 0)
     var read: [Int] = []
     for time in stride(from: 0, through: 28 * 24, by: Int(interval)).map({ hour(Int64($0)) }) {
-      read += BackupTerms(for: ["a"], round: 1, in: cluster, at: time).dueShares(of: "a")
+      read += BackupJobContext(for: ["a"], round: 1, in: cluster, at: time).dueShares(of: "a")
       var outcome = RoundOutcome(after: 1, time: time)
       outcome.saved = [SavedData("a", at: time)]
       outcome.saved[0].checked = time

@@ -58,7 +58,7 @@ struct AmnesiaTests {
   func waitIsNoDoubt() {
     let bench = TestBench(2)
     bench.restart(0)
-    var wiring = DatastoreWiring()
+    var wiring = DatastoreCoordinator()
     wiring.followLeadership(of: bench.replicas[0])
     #expect(bench.abstains(0) && !wiring.isDoubtful)
   }

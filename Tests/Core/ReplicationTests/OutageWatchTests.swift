@@ -29,7 +29,7 @@ import Testing
     let cluster = Cluster(
       id: ClusterID(1), incarnation: 1, formed: Timestamp(milliseconds: 0), nodes: members)
     var watch = OutageWatch()
-    var signs = SignsOfLife(at: .zero)
+    var signs = LastContacts(at: .zero)
     var found = Set<NodeID>()
     if isReachable { signs.reachable = Set(members.map(\.id)) }
     for now in (0..<30).map({ Duration.seconds($0) }) {
@@ -56,7 +56,7 @@ import Testing
   @Test("Each false alarm doubles the silence that makes a machine missing, for ten minutes")
   func flapping() {
     let node = NodeID(5)
-    var signs = SignsOfLife(at: .zero)
+    var signs = LastContacts(at: .zero)
     /// Returns the seconds of silence until it is missing. Then it is heard again.
     func patience(from start: Int) -> Int? {
       let seconds = (1...8).first { silence in

@@ -1,5 +1,6 @@
 // Encodings are frozen: they must equal the golden files.
 
+import Basics
 import Foundation
 import Membership
 import PlainText

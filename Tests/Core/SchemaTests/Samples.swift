@@ -64,7 +64,7 @@ enum Samples {
     node: n1, index: 1041, hash: digest(0xb0), destination: "/mnt/backups/cluster.backup",
     size: 5_000_000_000)
 
-  static let rotation = AuthorityRotation(
+  static let rotation = CARotation(
     stage: .signing, certificate: digest(0xc0), previous: digest(0xd0),
     expires: Timestamp(milliseconds: 2_075_360_000_000))
 

@@ -15,7 +15,7 @@ import Volumes
   func trash() async throws {
     let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
     defer { try? FileManager.default.removeItem(atPath: base) }
-    let folders = VolumeFolders(DataDirectory(base + "/data"))
+    let folders = VolumeDirectories(DataDirectory(base + "/data"))
     let now = Timestamp.now
     await #expect(throws: Failure.self) {
       try await folders.perform(.init(.make, "pvc-1/../.."), at: now)
@@ -31,7 +31,7 @@ import Volumes
   func backFromTrash() async throws {
     let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
     defer { try? FileManager.default.removeItem(atPath: base) }
-    let folders = VolumeFolders(DataDirectory(base + "/data"))
+    let folders = VolumeDirectories(DataDirectory(base + "/data"))
     for (seconds, file) in [(999, "older"), (1000, "newer")] as [(Int64, String)] {
       let time = Timestamp(milliseconds: seconds * 1000)
       let path = try await folders.perform(.init(.make, "pvc-1"), at: time)
@@ -40,7 +40,7 @@ import Volumes
     }
     #expect(try await folders.perform(.init(.find, "pvc-11"), at: .now) == "")
     let folder = try await folders.perform(.init(.find, "pvc-1"), at: .now)
-    #expect(try PathReading.names(in: folder) == ["newer"])
+    #expect(try PathReader.names(in: folder) == ["newer"])
     #expect(try await folders.trashEntries().count == 1)
   }
 
@@ -51,7 +51,7 @@ import Volumes
     try FileManager.default.createDirectory(
       atPath: base + "/data-volumes", withIntermediateDirectories: true,
       attributes: [.posixPermissions: 0o755])
-    _ = try await VolumeFolders(DataDirectory(base + "/data")).perform(
+    _ = try await VolumeDirectories(DataDirectory(base + "/data")).perform(
       .init(.make, "pvc-1"), at: .now)
     #expect(FileStatus(base + "/data-volumes").map { $0.mode & 0o777 } == 0o700)
   }

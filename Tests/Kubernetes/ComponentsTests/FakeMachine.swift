@@ -48,7 +48,7 @@ final class FakeMachine: ComponentLauncher, ComponentProbe {
   // MARK: As a launcher
 
   func release(of program: String) throws -> KubernetesRelease {
-    guard let release = KubernetesRelease(try PathReading.text(of: program) ?? "") else {
+    guard let release = KubernetesRelease(try PathReader.text(of: program) ?? "") else {
       throw Failure("\(program) names no release")
     }
     return release

@@ -1,5 +1,6 @@
 // Programs that print notices, wait for a share, or do not die.
 
+import Basics
 import Foundation
 import Membership
 import NodeFiles
@@ -15,10 +16,10 @@ import Volumes
 
   /// Waits until a child has written a line with ids of processes into the file `ready`.
   private func readyProcesses() async throws -> [Int32] {
-    while try PathReading.text(of: base + "/ready")?.hasSuffix("\n") != true {
+    while try PathReader.text(of: base + "/ready")?.hasSuffix("\n") != true {
       try await Task.sleep(for: .milliseconds(20))
     }
-    let line = try #require(try PathReading.text(of: base + "/ready"))
+    let line = try #require(try PathReader.text(of: base + "/ready"))
     return line.split(whereSeparator: \.isWhitespace).compactMap { Int32($0) }
   }
 
@@ -108,7 +109,7 @@ import Volumes
     async let _ = LocalMachine.run(["unshare", "--mount", "sh", "-c", script], .patient)
     let path = "/proc/\(try await readyProcesses()[0])/root\(base)/share/config"
     let failure = await #expect(throws: Failure.self) {
-      try await LocalMachine.read(path, within: .seconds(1)) { try PathReading.exists($0) }
+      try await LocalMachine.read(path, within: .seconds(1)) { try PathReader.exists($0) }
     }
     #expect(failure?.exitCode == .unreachable && failure?.message.contains("in time") == true)
   }

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Membership
 import NodeFiles
 import Platform
@@ -32,7 +33,7 @@ struct NodeRulesTests {
       var kubeconfig: String {
         get throws {
           let file = ComponentFile.kubeconfig(.kubelet).path(in: bench.node.directory)
-          return try PathReading.text(of: file) ?? ""
+          return try PathReader.text(of: file) ?? ""
         }
       }
       try await bench.begin(["failover": "on", "kubelet.pod-manifest-path": "/pods"])

@@ -18,7 +18,7 @@ struct PrerequisiteTests {
   func comeback() async throws {
     let isAwaited = Shared(false)
     let isFenced = Shared(true)
-    let reporter = ComebackReporter(
+    let reporter = StartPermitRequester(
       prerequisites: prerequisites, isAwaited: { isAwaited.value }, changes: changes,
       comeBack: { if isFenced.value { throw Failure("fenced") } }, clock: clock)
     let task = clock.start { await reporter.run() }
@@ -36,7 +36,7 @@ struct PrerequisiteTests {
   func demand() {
     var records = ComponentRecords(settings: [.kubelet: ["network": "on"]])
     func isWanted() -> Bool? {
-      NetworkDemand(records: records, folder: "", isManaged: false).isWanted
+      NetworkRequirements(records: records, folder: "", isManaged: false).isWanted
     }
     #expect(isWanted() == true)
     records.forgetReleaseAndSettings()

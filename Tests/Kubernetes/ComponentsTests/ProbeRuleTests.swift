@@ -28,7 +28,7 @@ struct ProbeRuleTests {
   @Test("Every node has its turn, and a round stays small", arguments: [0, 1, 2, 3, 10, 1000])
   func turns(count: Int) {
     let others = (0..<count).map { NodeID(UInt64($0 + 1)) }
-    var turns = ProbeTurns(share: 2)
+    var turns = ProbeRotation(share: 2)
     var tried: Set<NodeID> = []
     for _ in 0...count / 2 {
       let chosen = turns.choose(among: others, failing: Set(others.suffix(5)))

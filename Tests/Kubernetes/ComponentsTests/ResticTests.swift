@@ -61,40 +61,40 @@ final class ResticTests: Sendable {
 
   /// Returns the terms of a later round than all before, in which one backup stays.
   /// - Parameter days: since the last check; nil if the log knows no backup.
-  private func terms(checkedBefore days: Int64? = nil) -> BackupTerms {
+  private func terms(checkedBefore days: Int64? = nil) -> BackupJobContext {
     var cluster = Cluster()
     var outcome = RoundOutcome(after: 1, time: .now)
     outcome.saved = [SavedData("pvc-1", at: .now)]
     outcome.saved[0].checked = days.map { Timestamp.now.adding(seconds: -86_400 * $0) }
     cluster.setup.settings = ["backup.to": .init("/b", at: 0), "backup.keep": .init("1", at: 9)]
     if days != nil { cluster.setup.volumes.apply(.backupEnded(outcome), at: 2) }
-    return BackupTerms(for: ["pvc-1"], round: MonotonicClock.now(), in: cluster, at: .now)
+    return BackupJobContext(for: ["pvc-1"], round: MonotonicClock.now(), in: cluster, at: .now)
   }
 
   @discardableResult
   private func save(_ kind: SavedData.Kind = .live, checkedBefore days: Int64? = nil) async throws
     -> SavedData
   {
-    let backup = try await ProvenBackup(in: repository, of: "c", terms(checkedBefore: days))
+    let backup = try await VerifiedBackup(in: repository, of: "c", terms(checkedBefore: days))
     var label = backup.label(at: .now)
     label.kind = kind
     return try await backup.save(.init(paths: ["pvc-1"], folder: base + "/data-volumes"), as: label)
   }
 
   private func thinOut() async throws {
-    try await ProvenBackup.thinning([ProvenBackup(in: repository, of: "c", terms())]) {}
+    try await VerifiedBackup.thinning([VerifiedBackup(in: repository, of: "c", terms())]) {}
   }
 
   /// The number of snapshots at the target, with the drafts.
   private var stored: Int {
-    get throws { try PathReading.names(in: base + "/target/volumes/pvc-1/snapshots").count }
+    get throws { try PathReader.names(in: base + "/target/volumes/pvc-1/snapshots").count }
   }
 
   private func restoredRow() async throws -> String {
     let newest = try #require(try await repository.backups().newestFirst(at: .now).first)
     #expect(newest.cluster == "c")
     try await repository.restore(newest.id, to: base + "/restored")
-    return try #require(try PathReading.text(of: base + "/restored/pvc-1/row"))
+    return try #require(try PathReader.text(of: base + "/restored/pvc-1/row"))
   }
 
   @Test("A file that cannot be read fails the backup, and a restore takes the one before")
@@ -105,7 +105,7 @@ final class ResticTests: Sendable {
     try await shell("echo newer >pvc-1/row; chmod 0 pvc-1/row")
     var volume = VolumeToSave(name: "pvc-1", claim: "shop/data")
     volume.mayPause = false
-    let folders = VolumeFolders(DataDirectory(base + "/data"))
+    let folders = VolumeDirectories(DataDirectory(base + "/data"))
     let result = await VolumeSaver(folders, of: "c", terms()) { _ in self.repository }.save([volume]
     )
     #expect(try stored == 2 && result.saved.isEmpty)
@@ -221,7 +221,7 @@ final class ResticTests: Sendable {
 
   @Test("A backup describes its claim, and tells its group from the pod's other volumes")
   func tags() async throws {
-    let backup = try await ProvenBackup(in: repository, of: "c", terms())
+    let backup = try await VerifiedBackup(in: repository, of: "c", terms())
     var label = backup.label(at: .now)
     label.shape = ClaimShape(
       size: "10Gi", storageClass: "kept", accessModes: ["a", "b"], reclaimPolicy: "Retain")

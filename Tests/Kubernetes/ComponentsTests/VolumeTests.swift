@@ -10,7 +10,7 @@ import Testing
 
 @Suite final class VolumeTests: Sendable {
   private let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
-  private var folders: VolumeFolders { VolumeFolders(DataDirectory(base + "/data")) }
+  private var folders: VolumeDirectories { VolumeDirectories(DataDirectory(base + "/data")) }
 
   init() throws { try DataDirectory(base).makeFolder(base + "/data") }
   deinit { try? FileManager.default.removeItem(atPath: base) }
@@ -42,7 +42,7 @@ import Testing
   }
 
   private var states: [String?] {
-    get throws { try (1...2).map { try PathReading.text(of: "\(base)/state\($0)") } }
+    get throws { try (1...2).map { try PathReader.text(of: "\(base)/state\($0)") } }
   }
 
   @Test("Only the pods of a volume are paused, and they go on whatever becomes of the copy")
@@ -56,7 +56,7 @@ import Testing
     }
     #expect(try states == ["THAWED\n", "THAWED\n"])
 
-    var saver = VolumeSaver(folders, of: "1", BackupTerms(at: .now)) { _ in
+    var saver = VolumeSaver(folders, of: "1", BackupJobContext(at: .now)) { _ in
       throw CancellationError()
     }
     saver.pause = pause
@@ -100,25 +100,25 @@ import Testing
       python3 -c 'import os; os.setxattr("file", "user.a", b"b")' || true
       touch -d @7 file holes
       """#)
-    try await FolderPipe.packing(base + "/from/pvc-1") { source in
-      try await FolderPipe.unpacking(into: base + "/to") { target in
+    try await DirectoryPipe.packing(base + "/from/pvc-1") { source in
+      try await DirectoryPipe.unpacking(into: base + "/to") { target in
         while let part = try await source.next() { try await target.write(part) }
       }
     }
-    let original = try FolderDigest.of(base + "/from/pvc-1")
-    #expect(try FolderDigest.of(base + "/to/pvc-1") == original)
+    let original = try DirectoryDigest.of(base + "/from/pvc-1")
+    #expect(try DirectoryDigest.of(base + "/to/pvc-1") == original)
     try await shell("cd \(base)/to/pvc-1; cp --sparse=never -p holes full; mv full holes")
-    #expect(try FolderDigest.of(base + "/to/pvc-1") == original)
+    #expect(try DirectoryDigest.of(base + "/to/pvc-1") == original)
     try await shell("cd \(base)/to/pvc-1; \(change)")
-    #expect(try FolderDigest.of(base + "/to/pvc-1") != original)
+    #expect(try DirectoryDigest.of(base + "/to/pvc-1") != original)
   }
 
   @Test("An archive that is cut off is refused")
   func cutArchive() async throws {
     try await shell("mkdir from to; head -c 3000000 /dev/urandom >from/file")
     await #expect(throws: Failure.self) {
-      try await FolderPipe.packing(base + "/from") { source in
-        try await FolderPipe.unpacking(into: base + "/to") {
+      try await DirectoryPipe.packing(base + "/from") { source in
+        try await DirectoryPipe.unpacking(into: base + "/to") {
           try await $0.write(source.next() ?? [])
         }
       }
@@ -132,17 +132,17 @@ import Testing
     try await shell("touch \(path)/old; mkdir new; touch new/new; ln -s /etc link")
     #expect(throws: Failure.self) { try folders.install(base + "/link", as: "pvc-1", at: .now) }
     try folders.install(base + "/new", as: "pvc-1", at: .now)
-    #expect(try PathReading.names(in: path) == ["new"])
+    #expect(try PathReader.names(in: path) == ["new"])
     try await folders.discard("pvc-1", because: .moved, at: .now)
     #expect(try await folders.perform(.init(.find, "pvc-1"), at: .now) == "")
     let trash = try await folders.inventory(of: nil, at: .now).trash
-    let found = try trash.map { "\($0.reason) \(try PathReading.names(in: $0.path).joined())" }
+    let found = try trash.map { "\($0.reason) \(try PathReader.names(in: $0.path).joined())" }
     #expect(found.sorted() == ["moved new", "replaced old"])
   }
 
   @Test("A copy's memory counts only in the process that wrote it")
   func memory() async throws {
-    let copies = StandingCopies(folders)
+    let copies = PersistentCopies(folders)
     try await shell(
       "mkdir -p data-volumes/copies/pvc-1; echo old >data-volumes/copies/pvc-1/memory")
     let pass = try await copies.open("pvc-1")
@@ -150,7 +150,7 @@ import Testing
     try await shell("echo new >\(pass.memory)")
     try await copies.close(["pvc-1"])
     let memory = try await copies.open("pvc-1").memory
-    #expect(try PathReading.text(of: memory) == "new\n")
+    #expect(try PathReader.text(of: memory) == "new\n")
   }
 
   @Test("A node gets only the passwords of its volumes, as the manual derives them")

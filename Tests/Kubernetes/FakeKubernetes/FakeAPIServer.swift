@@ -1,6 +1,6 @@
 package import KubernetesClient
 package import KubernetesObjects
-import PlainText
+package import PlainText
 package import Platform
 
 /// An API server in memory, which can refuse, delay and conflict.

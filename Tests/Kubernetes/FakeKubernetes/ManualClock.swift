@@ -1,5 +1,5 @@
-import Basics
-package import Membership
+package import Basics
+import Membership
 package import Platform
 
 /// A clock for several tasks, which moves only while a test waits for a fact.

@@ -1,3 +1,4 @@
+import Basics
 import Foundation
 import Membership
 import NIOSSL
@@ -39,7 +40,7 @@ import Testing
   func material() throws {
     let folder = try folder()
     defer { try? FileManager.default.removeItem(atPath: folder) }
-    let authority = try KubernetesAuthority.generate()
+    let authority = try KubernetesCA.generate()
     let identity = try NodeIdentity.loadOrCreate(in: folder + "/identity")
     let data = Data(authority.certificatePEM.utf8).base64EncodedString()
     let given = try read(

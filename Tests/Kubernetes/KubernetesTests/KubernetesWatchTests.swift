@@ -3,6 +3,7 @@
 
 import EventHistory
 import Membership
+import PlainText
 import Projections
 import Testing
 

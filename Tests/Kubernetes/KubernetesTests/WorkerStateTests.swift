@@ -58,7 +58,7 @@ struct WorkerRecoveryTests {
       #expect(WorkerState.recover(directory, file).0.list.servers.isEmpty)
       let apiservers = ["10.0.0.1:16443", "10.0.0.3:16443"].compactMap { Address($0) }
       try ProviderStore(directory).write(apiservers)
-      var letter = IntroductionLetter()
+      var letter = StoredIntroductions()
       letter.members = [
         MemberAddress(
           node: "1", name: "n1", datastore: "10.0.0.1:19001", cluster: "10.0.0.1:25000", key: "1",

@@ -8,11 +8,11 @@ import Testing
 @Suite("Certificate requests", .enabled(if: hasOpenSSL, "needs openssl"))
 struct CertificateRequestTests {
   private let scratch: Scratch
-  private let authority: KubernetesAuthority
+  private let authority: KubernetesCA
 
   init() throws {
     scratch = try Scratch()
-    authority = try KubernetesAuthority.generate()
+    authority = try KubernetesCA.generate()
   }
 
   /// Returns a request made by `openssl req`, with a new key.
@@ -144,12 +144,12 @@ struct CertificateRequestTests {
     #expect(text.contains("system:nodes") && text.contains("system:node:w1"))
     let body = certificate.pem.split(separator: "\n").dropFirst().dropLast().joined()
     let der = Array(try #require(Data(base64Encoded: body)))
-    #expect(KubernetesAuthority.nodeID(ofCertificate: der) == 0x0123_4567_89ab_cdef)
+    #expect(KubernetesCA.nodeID(ofCertificate: der) == 0x0123_4567_89ab_cdef)
     #expect(NodeIdentity.fingerprint(ofCertificate: der) == certificate.fingerprint)
     let admin = try authority.issueClient(commonName: "a", organizations: [])
     let other = admin.certificatePEM.split(separator: "\n").dropFirst().dropLast().joined()
     #expect(
-      KubernetesAuthority.nodeID(
+      KubernetesCA.nodeID(
         ofCertificate: Array(try #require(Data(base64Encoded: other)))) == nil)
   }
 
@@ -162,7 +162,7 @@ struct CertificateRequestTests {
         "30", "-keyout", scratch.file("ca.key"), "-out", scratch.file("ca.crt"),
       ])
     try #require(code == 0, "\(text)")
-    let short = try KubernetesAuthority.load(from: scratch.path)
+    let short = try KubernetesCA.load(from: scratch.path)
     let now = Int64(Date().timeIntervalSince1970)
     let (certificate, _) = try short.sign(
       try CertificateRequest(pem: try pem(["ec", "-pkeyopt", "ec_paramgen_curve:P-256"])),

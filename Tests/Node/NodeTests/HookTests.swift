@@ -214,7 +214,7 @@ struct HookProcessTests {
 }
 
 @Suite("The folder of hooks")
-struct HookFolderTests {
+struct HookDirectoryTests {
   @Test("Programs run in the order of their names; disabled and hidden files do not run")
   func order() throws {
     let scratch = try ScratchDataDirectory()
@@ -225,7 +225,7 @@ struct HookFolderTests {
     try scratch.write("#!/bin/sh\n", "elsewhere", mode: 0o700)
     try scratch.link("hooks.d/5-link", to: scratch.directory.path + "/elsewhere")
     try scratch.link("hooks.d/6-nowhere", to: "/nowhere")
-    let folder = HookFolder(scratch.directory)
+    let folder = HookDirectory(scratch.directory)
     #expect(folder.refusal == nil)
     #expect(folder.programs.map(\.name) == ["10-b", "5-link", "9-z", "B", "a.sh"])
     #expect(folder.programs.allSatisfy { $0.refusal == nil })
@@ -241,11 +241,11 @@ struct HookFolderTests {
     try scratch.write("#!/bin/sh\n", "elsewhere", mode: 0o722)
     try scratch.link("hooks.d/3-link", to: scratch.directory.path + "/elsewhere")
     try scratch.addHook("4-good", "", mode: 0o755)
-    let programs = HookFolder(scratch.directory).programs
+    let programs = HookDirectory(scratch.directory).programs
     #expect(programs.map { $0.refusal != nil } == [true, true, true, false])
     #expect(programs[0].refusal?.contains("chmod go-w \(scratch.directory.hooks)/1-group") == true)
     try scratch.chmod("hooks.d", 0o770)
-    let open = HookFolder(scratch.directory)
+    let open = HookDirectory(scratch.directory)
     #expect(open.programs.isEmpty && open.refusal?.contains("chmod go-w") == true)
   }
 
@@ -255,7 +255,7 @@ struct HookFolderTests {
     defer { scratch.remove() }
     try scratch.addHook("1-theirs", "")
     chown(scratch.directory.hooks + "/1-theirs", 65534, 65534)
-    let programs = HookFolder(scratch.directory).programs
+    let programs = HookDirectory(scratch.directory).programs
     #expect(programs[0].refusal?.contains("belongs to uid 65534") == true)
   }
 
@@ -263,11 +263,11 @@ struct HookFolderTests {
   func links() throws {
     let scratch = try ScratchDataDirectory()
     defer { scratch.remove() }
-    #expect(HookFolder(scratch.directory).programs.isEmpty)
-    #expect(HookFolder(scratch.directory).refusal == nil)
+    #expect(HookDirectory(scratch.directory).programs.isEmpty)
+    #expect(HookDirectory(scratch.directory).refusal == nil)
     try scratch.createFolder("other")
     try scratch.link("hooks.d", to: scratch.directory.path + "/other")
-    #expect(HookFolder(scratch.directory).refusal?.contains("not a folder") == true)
+    #expect(HookDirectory(scratch.directory).refusal?.contains("not a folder") == true)
   }
 }
 

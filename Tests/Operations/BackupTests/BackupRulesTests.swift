@@ -40,10 +40,10 @@ import Testing
 
   @Test("Only old backups of the same node and cluster are deleted, and never the new one")
   func pruning() {
-    func folder(_ time: Int64, _ cluster: String = "c1", _ node: String = "n1") -> BackupFolder {
-      BackupFolder("/", cluster: cluster, node: node, at: Timestamp(milliseconds: time))
+    func folder(_ time: Int64, _ cluster: String = "c1", _ node: String = "n1") -> BackupDirectory {
+      BackupDirectory("/", cluster: cluster, node: node, at: Timestamp(milliseconds: time))
     }
-    func name(_ folder: BackupFolder) -> String { String(folder.newPath.dropFirst()) }
+    func name(_ folder: BackupDirectory) -> String { String(folder.newPath.dropFirst()) }
     let own = [1, 2, 3, 4].map { name(folder($0)) }
     let interrupted = own[1] + ".00.partial"
     let others = [name(folder(0, "c0")), name(folder(0, "c1", "n1-a")), own[0] + ".kept"]
@@ -55,7 +55,7 @@ import Testing
   @Test("A backup that may lack changes replaces no complete one")
   func pruningIncomplete() {
     let folders = [true, false, false, true].enumerated().map { time, isComplete in
-      BackupFolder(
+      BackupDirectory(
         "/", cluster: "c1", node: "n1", at: Timestamp(milliseconds: Int64(time)),
         isComplete: isComplete)
     }
@@ -101,8 +101,8 @@ import Testing
 
   @Test("A log that lacks the rotation in a node's files gets each missing stage once")
   func rotation() throws {
-    let old = try KubernetesAuthority.generate()
-    let new = try KubernetesAuthority.generate()
+    let old = try KubernetesCA.generate()
+    let new = try KubernetesCA.generate()
     let trusting = try old.trusting(new)
     let signing = try #require(trusting.signing(with: new.fingerprint))
     let steps = signing.unrecordedSteps(after: nil)

@@ -1,5 +1,6 @@
 // Tests of the commands and next steps that the doctor suggests.
 
+import Basics
 import Foundation
 import Membership
 import Testing

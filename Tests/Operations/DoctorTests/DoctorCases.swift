@@ -155,9 +155,9 @@ extension DoctorTests {
       ]
     },
     DoctorCase("HOOK-01", .fail) {
-      $0.hooks = HookFolder(programs: [.init(name: "a", path: "/a", refusal: "open to others")])
+      $0.hooks = HookDirectory(programs: [.init(name: "a", path: "/a", refusal: "open to others")])
     },
-    DoctorCase("HOOK-01", .warn) { $0.hooks = HookFolder(disabled: ["10-a"]) },
+    DoctorCase("HOOK-01", .warn) { $0.hooks = HookDirectory(disabled: ["10-a"]) },
     DoctorCase("HOOK-02", .fail) {
       var ledger = HookLedger(cluster: "c1", handled: 4)
       ledger.failures = [

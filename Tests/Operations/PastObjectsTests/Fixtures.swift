@@ -103,10 +103,10 @@ final class Recorder {
     while let head = writer.catalog.runs.last, head.through < store.revision {
       let batch = try ChangeBatch(of: store, after: head.through, upTo: store.revision)
       let ages = batch.inquiries.map {
-        Testimony(age: Int64(store.revision - $0.revision) * 1_000_000)
+        AuthorEvidence(age: Int64(store.revision - $0.revision) * 1_000_000)
       }
       let now = time(Int(store.revision))
-      try writer.append(batch.block(after: head, by: [Witness(ages, at: now)], at: now))
+      try writer.append(batch.block(after: head, by: [NodeEvidence(ages, at: now)], at: now))
     }
   }
 

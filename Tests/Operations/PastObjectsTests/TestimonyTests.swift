@@ -1,3 +1,4 @@
+import Basics
 import Foundation
 import Testing
 
@@ -7,10 +8,10 @@ import Testing
 
 @Suite("When a change happened, and who made it")
 struct TestimonyTests {
-  private func stamped(by testimonies: [Testimony?]) throws -> ObjectChange {
+  private func stamped(by testimonies: [AuthorEvidence?]) throws -> ObjectChange {
     var store = try Store()
     try store.set("pods/a/x", object("x"))
-    let witnesses = testimonies.map { Witness($0.map { [$0, $0] }, at: time(100)) }
+    let witnesses = testimonies.map { NodeEvidence($0.map { [$0, $0] }, at: time(100)) }
     return try ChangeBatch(of: store, after: 1, upTo: 2)
       .block(after: Extent(baseAt: .init(1, 1), time: time(5)), by: witnesses, at: time(100))
       .changes[0]
@@ -18,13 +19,13 @@ struct TestimonyTests {
 
   @Test("The first node that applied it gives the time, and an author is never a guess")
   func witnesses() throws {
-    let ann = Testimony(age: 2_000_000, users: ["ann"])
-    let early = Testimony(age: 9_000_000)
+    let ann = AuthorEvidence(age: 2_000_000, users: ["ann"])
+    let early = AuthorEvidence(age: 9_000_000)
     #expect(try stamped(by: [ann, early]).time == time(91))
     #expect(try stamped(by: [ann, early]).author == "ann")
-    #expect(try stamped(by: [ann, Testimony(age: 1, users: ["bob"])]).author == nil)
+    #expect(try stamped(by: [ann, AuthorEvidence(age: 1, users: ["bob"])]).author == nil)
     #expect(try stamped(by: [ann, nil]).author == nil)
-    let unseen = try stamped(by: [Testimony(age: nil)])
+    let unseen = try stamped(by: [AuthorEvidence(age: nil)])
     #expect(unseen.time == time(5) && !unseen.isTimeExact)
   }
 
@@ -66,7 +67,8 @@ struct TestimonyTests {
     let trail = try AuditTrail(file: file, during: time(10)...time(10))
     let users = [ObjectChange.Action.changed, .created].map {
       trail.users(
-        behind: Inquiry(revision: 1, key: key("deployments/a/web").text, action: $0), at: time(10))
+        behind: AuthorQuery(revision: 1, key: key("deployments/a/web").text, action: $0),
+        at: time(10))
     }
     #expect(
       users == [

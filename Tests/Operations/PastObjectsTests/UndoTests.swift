@@ -153,7 +153,7 @@ struct UndoTests {
         "dbs/a/db": nil, "statefulsets/a/set": "db", "controllerrevisions/a/old": "set",
         "persistentvolumeclaims/a/data": "set",
       ] as KeyValuePairs<String, String?>
-    let plan = UndoWriting(
+    let plan = UndoWriter(
       owners.map { path, owner in
         var change = ObjectChange(.created, of: key(path), at: 1)
         change.value = object(key(path).parts.name, owner: owner)
@@ -215,8 +215,8 @@ struct UndoTests {
     #expect(refusal { try revision(after: object("b")) }.contains("--at revision:4"))
   }
 
-  private func writing(large: Bool = false) throws -> UndoWriting {
-    UndoWriting(
+  private func writing(large: Bool = false) throws -> UndoWriter {
+    UndoWriter(
       try plan().keys.map { key in
         var change = ObjectChange(.created, of: key, at: 1)
         change.value = Self.shop[String(key.text.trimmingPrefix("/registry/"))] ?? []
@@ -237,7 +237,7 @@ struct UndoTests {
     return store
   }
 
-  private func step(_ writing: inout UndoWriting, _ store: inout Store) throws -> Bool {
+  private func step(_ writing: inout UndoWriter, _ store: inout Store) throws -> Bool {
     guard let request = try writing.next(in: store) else { return false }
     let result = try store.apply(try StoreRequest(.transaction, request[...]))
     if case .operation(.transaction(true, _)) = result { writing.advance() }

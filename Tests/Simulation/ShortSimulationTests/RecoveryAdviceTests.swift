@@ -18,7 +18,7 @@ import Testing
     world.run(for: options.duration)
     world.heal()
     world.recover()
-    let standstill = try #require(Standstill(in: world))
+    let standstill = try #require(LastingFaultPhase(in: world))
     let voters = standstill.members.filter { world.truth.voters.contains($0.id) }
     try #require(voters.count == 3 && standstill.members.count == 4)
 

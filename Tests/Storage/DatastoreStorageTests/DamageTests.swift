@@ -12,7 +12,7 @@ import Testing
   init() throws {
     folder = try TemporaryFolder()
     let log = try RequestLog(directory: folder.path, fileSize: 64 << 10)
-    let folders = try RecordFolders(in: folder.path)
+    let folders = try RecordDirectories(in: folder.path)
     let records = try RecordStore(directory: folders.current)
     var store = try Store(disk: records)
     for index in 1...60 as ClosedRange<Index> {
@@ -51,7 +51,7 @@ import Testing
   }
 
   private static func contents(of folder: String) throws -> [Record] {
-    let records = try RecordStore(directory: try RecordFolders.newest(in: folder))
+    let records = try RecordStore(directory: try RecordDirectories.newest(in: folder))
     let summary = try records.restored()?.summary ?? Store.Summary()
     return try contents(try Store(disk: records, summary: summary))
   }

@@ -9,7 +9,7 @@ import Testing
 
 /// What the records count, and how their space comes back.
 @Suite struct SpaceTests {
-  let folders: RecordFolders
+  let folders: RecordDirectories
   let records: RecordStore
   var store: Store
   /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
@@ -17,7 +17,7 @@ import Testing
 
   init() throws {
     folder = try TemporaryFolder()
-    folders = try RecordFolders(in: folder.path)
+    folders = try RecordDirectories(in: folder.path)
     records = try RecordStore(directory: folders.current)
     store = try Store(disk: records)
   }
@@ -114,7 +114,7 @@ import Testing
     try deleteAll()
     try put(0..<20)
     _ = try compact()
-    var smaller = try SmallerRecords(of: records, in: folders)
+    var smaller = try CompactedRecords(of: records, in: folders)
     var steps = 0
     while try !smaller.step(bytes: 500) {
       steps += 1
@@ -127,13 +127,13 @@ import Testing
     var summary = try #require(try new.restored()).summary
     summary.digest = nil
     #expect(try Store(disk: new, summary: summary).digest == store.digest)
-    #expect(try RecordFolders.newest(in: folder.path) == new.directory)
+    #expect(try RecordDirectories.newest(in: folder.path) == new.directory)
   }
 
   @Test("Without room on the disk, no copy begins")
   func noRoom() throws {
     let fault = #expect(throws: DatastoreFault.self) {
-      try SmallerRecords(of: records, in: folders, reserve: 1 << 60)
+      try CompactedRecords(of: records, in: folders, reserve: 1 << 60)
     }
     #expect(fault?.cause == .fullDisk)
     #expect(try FileManager.default.contentsOfDirectory(atPath: folder.path) == ["records-1"])

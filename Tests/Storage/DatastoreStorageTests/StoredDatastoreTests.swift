@@ -17,7 +17,7 @@ struct StoredDatastoreTests {
 
     init(in directory: String) throws {
       log = try RequestLog(directory: directory, fileSize: 1 << 20)
-      records = try RecordStore(directory: try RecordFolders(in: directory).current)
+      records = try RecordStore(directory: try RecordDirectories(in: directory).current)
       let position = DatastorePosition(configuration: Configuration(voters: [7]), rolesIndex: 1)
       replica = DatastoreReplica(
         raft: Machine.Options(id: 7, seed: 7), store: try Store(disk: records), position: position,

@@ -1,5 +1,6 @@
 // What events did, in words. The transcripts of `ToolTests` show the other types.
 
+import Basics
 import EventHistory
 import Membership
 import Testing

@@ -5,6 +5,7 @@ import EventHistory
 import EventLog
 import Foundation
 import Membership
+import PlainText
 import Raft
 import Testing
 

@@ -1,5 +1,6 @@
 // The events that diff and bisect list, and the errors for invalid questions.
 
+import Basics
 import EventHistory
 import EventLog
 import Membership

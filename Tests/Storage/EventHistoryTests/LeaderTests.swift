@@ -1,5 +1,6 @@
 // Why leader names the leader and its election, and only reasons that the log holds.
 
+import Basics
 import EventHistory
 import Membership
 import Testing

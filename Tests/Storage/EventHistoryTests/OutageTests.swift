@@ -1,5 +1,6 @@
 // What why ha says about earlier losses, and about times without records.
 
+import Basics
 import EventHistory
 import Membership
 import Projections

@@ -1,5 +1,6 @@
 // The history of nodes that were promoted and demoted.
 
+import Basics
 import EventHistory
 import Membership
 import Projections

@@ -1,5 +1,6 @@
 // How moments are selected.
 
+import Basics
 import EventHistory
 import Membership
 import Testing

@@ -1,10 +1,12 @@
 // The timeline page as text, without a browser: what it may load, and whether its data is right.
 // Tests/Integration/ProgramTests/BrowserTests opens it in a browser.
 
+import Basics
 import Crypto
 import EventHistory
 import Foundation
 import Membership
+import PlainText
 import Projections
 import Testing
 

@@ -1,9 +1,11 @@
 // The tools' output, compared with golden transcripts of one cluster's history, and its invariants.
 
+import Basics
 import EventHistory
 import EventLog
 import Foundation
 import Membership
+import PlainText
 import Projections
 import Raft
 import Schema

@@ -1,6 +1,7 @@
 // `why` cites the events that really concern its subject, at every index of a history with
 // replaced, removed, returning and demoted nodes.
 
+import Basics
 import EventHistory
 import Membership
 import Projections

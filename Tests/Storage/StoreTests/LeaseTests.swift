@@ -55,6 +55,6 @@ import Testing
     #expect(try store.apply(.renewLease(8)) == .refused(.leaseNotFound))
     #expect(try store.apply(.grantLease(7, seconds: 20)) == .refused(.leaseExists))
     #expect(store.revision == 1)
-    #expect(store.leases[7]?.terms == LeaseTerms(seconds: 10))
+    #expect(store.leases[7]?.terms == LeaseLifetime(seconds: 10))
   }
 }

@@ -11,7 +11,7 @@ private struct ModelRun {
   var model = StoreModel()
   var log: [StoreRequest] = []
   var flush: (content: Store.Flush, position: Int, isWritten: Bool)?
-  var smaller: SmallerRecords?
+  var smaller: CompactedRecords?
   var shrinks = 0
   /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
   let folder: TemporaryFolder
@@ -19,7 +19,7 @@ private struct ModelRun {
   init(seed: UInt64) throws {
     folder = try TemporaryFolder()
     generator = RequestGenerator(random: SplitMix64(seed: seed))
-    records = try RecordStore(directory: try RecordFolders(in: folder.path).current)
+    records = try RecordStore(directory: try RecordDirectories(in: folder.path).current)
     store = try Store(disk: records)
   }
 
@@ -65,7 +65,7 @@ private struct ModelRun {
     guard flush == nil else { return }
     guard smaller != nil else {
       guard generator.chance(30) else { return }
-      smaller = try SmallerRecords(of: records, in: try RecordFolders(in: folder.path))
+      smaller = try CompactedRecords(of: records, in: try RecordDirectories(in: folder.path))
       return
     }
     guard try smaller?.step(bytes: 6000) == true, let new = try smaller?.install() else { return }
@@ -87,7 +87,7 @@ private struct ModelRun {
     records.close()
     smaller = nil
     defer { #expect((try? records.size().counted) == (try? records.countAll())) }
-    records = try RecordStore(directory: try RecordFolders(in: folder.path).current)
+    records = try RecordStore(directory: try RecordDirectories(in: folder.path).current)
     let restored = try records.restored()
     let digest = store.digest
     if var summary = restored?.summary {

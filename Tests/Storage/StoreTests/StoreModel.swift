@@ -9,7 +9,7 @@ struct StoreModel {
   var history: [Key: [Record]] = [:]
   var revision: Revision = 1
   var compacted: Revision = 0
-  var leases: [LeaseID: LeaseTerms] = [:]
+  var leases: [LeaseID: LeaseLifetime] = [:]
 
   // MARK: Reading
 
@@ -70,7 +70,7 @@ struct StoreModel {
       return .compacted
     case .grantLease(let id, let seconds):
       if leases[id] != nil { return .refused(.leaseExists) }
-      leases[id] = LeaseTerms(seconds: seconds)
+      leases[id] = LeaseLifetime(seconds: seconds)
       return .lease(id, seconds: seconds)
     case .load: return .refused(.wrongPart)
     case .renewLease(let id):

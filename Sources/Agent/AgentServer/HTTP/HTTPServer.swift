@@ -1,6 +1,7 @@
 // An HTTP server on one address. Each starts and stops independently: a node with a new identity
 // replaces the certificate of its cluster port while the admin socket stays open.
 
+import Basics
 import Hummingbird
 import HummingbirdCore
 import HummingbirdTLS

@@ -2,7 +2,7 @@
 // content.
 
 import AgentAPI
-package import Basics
+import Basics
 import Hummingbird
 import Membership
 import NIOCore

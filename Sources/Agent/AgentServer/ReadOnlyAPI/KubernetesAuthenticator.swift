@@ -3,7 +3,7 @@
 // their membership. That includes MicroK8s workers, whose certificates name their node.
 
 import AgentAPI
-package import Basics
+import Basics
 import Certificates
 import Membership
 import NIOCore
@@ -31,7 +31,7 @@ enum KubernetesCaller: Sendable {
 
 /// Authenticates callers of the Kubernetes API.
 final class KubernetesAuthenticator: Sendable {
-  private let authority: KubernetesAuthority
+  private let authority: KubernetesCA
   private struct VerifiedCertificate {
     /// The end of the cached result. To verify a certificate costs more than to answer a request.
     var until: NIODeadline
@@ -42,7 +42,7 @@ final class KubernetesAuthenticator: Sendable {
   private let verified = Mutex<[[UInt8]: VerifiedCertificate]>([:])
   private static let cacheLimit = 256
 
-  init(_ authority: KubernetesAuthority) { self.authority = authority }
+  init(_ authority: KubernetesCA) { self.authority = authority }
 
   /// Returns the caller that sent a request; nil if it has no access.
   func caller(_ context: AgentRequestContext, node: ControlPlane) async -> KubernetesCaller? {
@@ -54,7 +54,7 @@ final class KubernetesAuthenticator: Sendable {
     if let cached, now < cached.until { return Self.caller(holder: cached.holder, node) }
     guard await authority.hasSigned(clientCertificate: der) else { return nil }
     let entry = VerifiedCertificate(
-      until: now + .minutes(1), holder: KubernetesAuthority.nodeID(ofCertificate: der))
+      until: now + .minutes(1), holder: KubernetesCA.nodeID(ofCertificate: der))
     verified.withLock { verified in
       if verified.count >= Self.cacheLimit { verified = [:] }
       verified[der] = entry

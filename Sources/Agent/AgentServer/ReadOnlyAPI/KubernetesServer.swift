@@ -1,6 +1,7 @@
 // The embedded Kubernetes API of a control-plane node. A stop ends open watches first, so that it
 // does not wait for them.
 
+import Basics
 import HummingbirdCore
 import Membership
 import NodeFiles

@@ -19,18 +19,20 @@ extension Routes {
   var clusterCommands: [ServedRoute] {
     [
       answer(API.invite) {
-        try await Inviting(agent).invite($0.body, actor: $0.actor, timeout: $0.query.timeout)
+        try await InvitationIssuer(agent).invite(
+          $0.body, actor: $0.actor, timeout: $0.query.timeout)
       },
       answer(API.revoke) { call in
         guard let id = call.context.parameters.get("id").flatMap({ TokenID($0) }) else {
           throw Failure("cannot revoke: a token's id has 10 hex digits", .usage)
         }
-        return try await Submitting(agent).append(
+        return try await CommandSubmitter(agent).append(
           .revokeToken(id), id: call.query.command(), actor: call.actor, timeout: call.query.timeout
         )
       },
       answer(API.remove) {
-        try await Removing(agent.acting).remove($0.body, actor: $0.actor, timeout: $0.query.timeout)
+        try await RemoveOperation(agent.acting).remove(
+          $0.body, actor: $0.actor, timeout: $0.query.timeout)
       },
       answer(API.changePolicy) { call in
         let body = try await call.body
@@ -43,7 +45,7 @@ extension Routes {
         if let refusal = try await agent.controlPlane("change the cluster").driver.outdated(asked) {
           throw refusal
         }
-        return try await Submitting(agent).append(
+        return try await CommandSubmitter(agent).append(
           asked.command, id: id, actor: actor, reason: body.reason ?? "",
           timeout: call.query.timeout)
       },
@@ -54,14 +56,14 @@ extension Routes {
           body.enter
           ? .enterMaintenance(.init(target: body.target, seconds: body.seconds))
           : .exitMaintenance(body.target)
-        var appended = try await Submitting(agent).append(
+        var appended = try await CommandSubmitter(agent).append(
           command, id: id, actor: call.actor, reason: body.reason, timeout: call.query.timeout)
         appended.notes = try await waitForHandover(after: appended.last, of: body.target)
         return appended
       },
       serve(API.commands) { call in
         let request = try await allowedRequest(call)
-        let draining = Draining(agent.acting, try agent.acting.replica(to: "decide"))
+        let draining = DrainOperation(agent.acting, try agent.acting.replica(to: "decide"))
         let outcome = await draining.submit(request, timeout: call.query.timeout)
         let bytes = Frame.answer(id: 0, outcome: outcome).encoded()
         return AgentResponse.bytes(bytes, type: "application/x-protobuf")
@@ -85,16 +87,16 @@ extension Routes {
         if join.cancel == true {
           return try await PendingIntents(agent.acting).cancel(.join, report: report)
         }
-        try await Joining(agent.acting, report: report).join(join)
+        try await JoinOperation(agent.acting, report: report).join(join)
       },
       progress(API.leave) { leave, actor, report in
         if leave.cancel == true {
           return try await PendingIntents(agent.acting).cancel(.leave, report: report)
         }
-        try await Leaving(agent.acting, report: report).leave(leave, actor: actor)
+        try await LeaveOperation(agent.acting, report: report).leave(leave, actor: actor)
       },
       progress(API.changeRole) {
-        try await RoleChanging(agent.acting, report: $2).changeRole($0, actor: $1)
+        try await RoleOperation(agent.acting, report: $2).changeRole($0, actor: $1)
       },
       answer(API.replaceDatastore) { _ in
         let node = try agent.controlPlane("replace the datastore's files")
@@ -112,7 +114,7 @@ extension Routes {
         return status
       },
       answer(API.recordBackup) {
-        try await Submitting(agent).recordBackup($0.body, actor: $0.actor)
+        try await CommandSubmitter(agent).recordBackup($0.body, actor: $0.actor)
       },
       perform(API.recordIncompleteBackup) { call in
         let doubt = escapedForDisplay(try await call.body.reason)

@@ -1,6 +1,7 @@
 // Routes about dead machines and floating addresses.
 
 import AgentAPI
+import Basics
 import Membership
 import NodeCommands
 import NodeRuntime
@@ -9,14 +10,15 @@ import Platform
 extension Routes {
   var failover: [ServedRoute] {
     [
-      answer(API.fence) { try await Fencing(agent).fence($0.body, actor: $0.actor) },
+      answer(API.fence) { try await MachineFencer(agent).fence($0.body, actor: $0.actor) },
       answer(API.apiServers) { _ in
-        Administering.servers(of: await (try agent.controlPlane("list API servers")).cluster())
+        KubernetesAdministrator.servers(
+          of: await (try agent.controlPlane("list API servers")).cluster())
       },
-      answer(API.survey) { try await Fencing(agent).look(for: $0.body) },
+      answer(API.survey) { try await MachineFencer(agent).look(for: $0.body) },
       answer(API.comeback) { call in
         _ = try agent.controlPlane("admit nodes")
-        try await Fencing(agent).comeBack(call.member.id)
+        try await MachineFencer(agent).comeBack(call.member.id)
         return ""
       },
       answer(API.grants) { try await FloatingAddresses(agent).grants(of: $0.member.id) },

@@ -57,11 +57,11 @@ extension Routes {
       answer(API.authority) { call in
         let authority = try KubernetesFiles(agent.directory).authority()
         let key = try call.member.role == .controlPlane ? authority.privateKeyPEM : nil
-        return AuthorityAnswer(certificate: authority.certificatePEM, key: key)
+        return CAAnswer(certificate: authority.certificatePEM, key: key)
       },
       // The change is finished also if the caller goes away.
       perform(API.adoptAuthority) { _ in
-        try await uncancelled { try await Rotating(agent).adoptRotation() }
+        try await uncancelled { try await CARotator(agent).adoptRotation() }
       },
     ]
   }
@@ -112,7 +112,7 @@ extension Routes {
           try await supervisor.change(change, report: report)
         }),
       progress(API.rotateAuthority) {
-        try await Rotating(agent).rotateAuthority($0, actor: $1, report: $2)
+        try await CARotator(agent).rotateAuthority($0, actor: $1, report: $2)
       },
     ]
   }

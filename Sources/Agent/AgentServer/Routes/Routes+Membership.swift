@@ -1,6 +1,7 @@
 // What nodes ask each other about their membership, and the routes of a recovery.
 
 import AgentAPI
+import Basics
 import Lifecycle
 import Logging
 import Membership
@@ -37,16 +38,16 @@ extension Routes {
       answer(API.succession) {
         try ClusterSuccession(agent).handleSuccession(await $0.body, from: $0.key)
       },
-      answer(API.invitationProof) { try await Inviting(agent).proof($0.query[.id] ?? "") },
+      answer(API.invitationProof) { try await InvitationIssuer(agent).proof($0.query[.id] ?? "") },
       perform(API.serverNotice) { call in
         guard case .worker(let worker) = agent.mode else { throw APIError.forbidden }
         try worker.follow(try await call.body, from: call.key)
       },
       answer(API.takeOver) { call in
-        try await TakingOver(agent).takeOver(
+        try await TakeoverOperation(agent).takeOver(
           from: call.query[.nodeID], fetches: call.query.flag(.fetch))
       },
-      answer(API.settingFiles) { _ in try await TakingOver(agent).settingFiles() },
+      answer(API.settingFiles) { _ in try await TakeoverOperation(agent).settingFiles() },
       answer(API.role) { _ in agent.acting.roleAnswer() },
       answer(API.reach) { call in
         try call.check(.anyKey)
@@ -55,7 +56,7 @@ extension Routes {
       // The change is finished also if the caller goes away.
       perform(API.arbiter) { call in
         try await uncancelled {
-          try await RoleChanging(agent.acting).setArbiter(call.query.flag(.on))
+          try await RoleOperation(agent.acting).setArbiter(call.query.flag(.on))
         }
       },
     ]
@@ -73,15 +74,15 @@ extension Routes {
     [
       answer(API.recoveryPlan) { _ in try await RecoveryQueries(agent).recoveryAnswer() },
       progress(API.recover) {
-        try await Recovering(agent.acting, report: $2).recover($0, actor: $1)
+        try await RecoverOperation(agent.acting, report: $2).recover($0, actor: $1)
       },
       progress(API.rejoin) { body, _, report in
-        try await Rejoining(agent.acting, report: report).rejoin(body)
+        try await RejoinOperation(agent.acting, report: report).rejoin(body)
       },
       answer(API.acceptLoss) { _ in try await RecoveryQueries(agent).acceptLoss() },
       answer(API.holdings) { try await RecoveryQueries(agent).holdings(for: $0.key) },
       perform(API.promise) {
-        try await Recovering(agent.acting).promise($0.query.number(.incarnation) ?? 0)
+        try await RecoverOperation(agent.acting).promise($0.query.number(.incarnation) ?? 0)
       },
       answer(API.inviteLostNode) {
         try await RecoveryQueries(agent).inviteLostNode($0.key, isCheck: $0.query.flag(.onlyCheck))

@@ -14,37 +14,41 @@ import Platform
 extension Routes {
   var setup: [ServedRoute] {
     [
-      answer(API.nodeSettings) { try await Configuring(agent).settings(of: $0.member.id) },
+      answer(API.nodeSettings) { try await SettingsInstaller(agent).settings(of: $0.member.id) },
       serve(API.settingFile) { call in
         guard let digest = call.context.parameters.get("digest").flatMap({ Digest($0) }) else {
           throw HTTPError(.notFound)
         }
-        let bytes = try await Configuring(agent).file(digest, for: call.member)
+        let bytes = try await SettingsInstaller(agent).file(digest, for: call.member)
         return AgentResponse.bytes(bytes, type: "application/octet-stream")
       },
       answer(API.storeSettingFile) { call in
         let body = try await call.request.body.collect(upTo: SettingKey.fileLimit)
-        return try Configuring(agent).store(Array(buffer: body))
+        return try SettingsInstaller(agent).store(Array(buffer: body))
       },
       answer(API.checkRollout) {
-        try await StepTaking(agent).check($0.body, withFiles: $0.query.flag(.withFiles))
+        try await RolloutStepRunner(agent).check($0.body, withFiles: $0.query.flag(.withFiles))
       },
-      answer(API.takeStep) { try await StepTaking(agent).take($0.body) },
-      progress(API.rollOut) { try await RollingOut(agent.acting, report: $2).run($0, actor: $1) },
+      answer(API.takeStep) { try await RolloutStepRunner(agent).take($0.body) },
+      progress(API.rollOut) {
+        try await RolloutOperation(agent.acting, report: $2).run($0, actor: $1)
+      },
       progress(API.drain) {
-        try await Administering(agent).drainForMaintenance($0.target, report: $2)
+        try await KubernetesAdministrator(agent).drainForMaintenance($0.target, report: $2)
       },
       answer(API.addUser) {
-        try await Administering(agent).add($0.body, actor: $0.actor).kubeconfig
+        try await KubernetesAdministrator(agent).add($0.body, actor: $0.actor).kubeconfig
       },
-      answer(API.addTeamUser) { try await Administering(agent).add($0.body, actor: $0.actor) },
+      answer(API.addTeamUser) {
+        try await KubernetesAdministrator(agent).add($0.body, actor: $0.actor)
+      },
       answer(API.revokeUser) {
-        try await Administering(agent).revoke(
+        try await KubernetesAdministrator(agent).revoke(
           user: $0.query[.name] ?? "", actor: $0.actor, reason: $0.query[.reason] ?? "")
       },
       answer(API.drainPlan) { call in
         let verb = call.query[.suppose] ?? ""
-        return await Previewing(agent).drainWarnings(verb, of: call.query[.node] ?? "")
+        return await CommandPreviewer(agent).drainWarnings(verb, of: call.query[.node] ?? "")
       },
       answer(API.flags) { call in
         guard let component = call.query[.component].flatMap(Component.init) else {

@@ -1,6 +1,7 @@
 // Reads of the agent's and the cluster's state. A worker asks a control-plane node for the latter.
 
 import AgentAPI
+import Basics
 import Crypto
 import EventHistory
 import Hooks
@@ -88,7 +89,7 @@ extension Routes {
       },
       serve(API.whatIf) { call in
         let query = call.query
-        let preview = try await Previewing(agent).preview(
+        let preview = try await CommandPreviewer(agent).preview(
           query[.suppose] ?? "", of: query[.node], force: query[.force])
         return query[.format] == "json"
           ? try AgentResponse.json(preview) : AgentResponse.text(preview.text)
@@ -99,13 +100,13 @@ extension Routes {
           PolicySettings($0.cluster.policy, damping: $0.options.damping)
         }
         return AgentResponse.text(
-          try Rendering.policy(settings, format: call.query[.format] ?? "json"))
+          try AnswerRenderer.policy(settings, format: call.query[.format] ?? "json"))
       },
       answer(API.tokens) { call in
         let node = try agent.controlPlane("list tokens")
         let list = await node.driver.withReplica { TokenList($0.cluster, now: $0.time) }
         return try await withTaskExecutorPreference(globalConcurrentExecutor) {
-          try Rendering.tokens(list, format: call.query[.format] ?? "pretty")
+          try AnswerRenderer.tokens(list, format: call.query[.format] ?? "pretty")
         }
       },
       serve(API.datastore) { call in
@@ -114,7 +115,7 @@ extension Routes {
         let answer = try await queries.datastoreAnswer(node, asksLeader: !call.query.flag(.own))
         let format = call.query[.format] ?? "json"
         let pretty = format == "pretty" ? answer.text(await queries.datastoreCondition(node)) : ""
-        return AgentResponse.text(try Rendering.text(answer, pretty: pretty, format: format))
+        return AgentResponse.text(try AnswerRenderer.text(answer, pretty: pretty, format: format))
       },
     ]
   }
@@ -164,7 +165,7 @@ extension Routes {
     }
     report.backup = await agent.backupStatus(node)?.report
     report.stakes = await VolumeQueries(AgentAccess(agent)).known?.stakes ?? []
-    let text = try Rendering.status(report, format: format, on: query.screen)
+    let text = try AnswerRenderer.status(report, format: format, on: query.screen)
     return (outage.map { $0 + "\n" } ?? "") + text
   }
 
@@ -175,7 +176,8 @@ extension Routes {
     }
     let node = try agent.controlPlane("list nodes")
     let view = try await clusterView(node, consistent: query.flag(.consistent), query)
-    return try Rendering.nodes(view.report(realAPIServers: false), format: format, on: query.screen)
+    return try AnswerRenderer.nodes(
+      view.report(realAPIServers: false), format: format, on: query.screen)
   }
 
   private func clusterView(_ node: ControlPlane, consistent: Bool, _ query: Query) async throws

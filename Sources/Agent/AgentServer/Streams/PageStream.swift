@@ -16,6 +16,7 @@ import NodeOptions
 import NodeRuntime
 import ObjectArchive
 import ObjectHistoryFeature
+import PlainText
 import Platform
 import Projections
 import Reports

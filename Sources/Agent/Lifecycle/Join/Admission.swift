@@ -1,7 +1,7 @@
 package import AgentAPI
 package import Basics
 import Logging
-package import Membership
+import Membership
 import NodeFiles
 import NodeOptions
 import Platform

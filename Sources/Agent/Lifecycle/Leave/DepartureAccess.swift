@@ -1,6 +1,6 @@
 package import AgentAPI
 package import Membership
-import PlainText
+package import PlainText
 package import Schema
 
 /// What a server needs to take a node out, or to end its Kubernetes.

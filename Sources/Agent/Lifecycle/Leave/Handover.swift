@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 package import Membership
 import NodeChanges
 import PlainText

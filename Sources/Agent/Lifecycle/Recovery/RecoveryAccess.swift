@@ -10,9 +10,9 @@ package protocol RecoveryAccess: JoinAccess {
   /// been turned away.
   func tail() async throws -> Cluster
   /// Returns what this node has.
-  func holdings() async throws -> Holdings
+  func holdings() async throws -> NodeInventory
   /// Returns whether this node's log has that very event.
-  func hasEvent(_ event: Holdings.HeldEvent) throws -> Bool
+  func hasEvent(_ event: NodeInventory.HeldEvent) throws -> Bool
   /// Returns the last revision of this node's objects; nil if it has none that can be read.
   func lastRevision() async -> UInt64?
   /// Returns a sentence if the disk has less room than a copy of the log needs.

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Membership
 import PlainText
 import Projections
@@ -32,7 +33,7 @@ enum RecoveryRules {
   }
 
   /// A worker has no log, and no incarnation of its own may make the next one overflow.
-  static func response(ofWorker holdings: Holdings) -> RecoveryPlan.Response {
+  static func response(ofWorker holdings: NodeInventory) -> RecoveryPlan.Response {
     guard holdings.incarnation < 1 << 32 else { return .silent }
     var holdings = holdings
     holdings.events = []

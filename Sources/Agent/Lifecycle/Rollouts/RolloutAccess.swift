@@ -1,5 +1,5 @@
 package import AgentAPI
-import Basics
+package import Basics
 package import Membership
 
 /// What a server needs to begin, steer and follow a rollout.

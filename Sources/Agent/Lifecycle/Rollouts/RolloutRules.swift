@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Membership
 
 /// Decides whether a rollout may begin, and where a command takes one that is under way.

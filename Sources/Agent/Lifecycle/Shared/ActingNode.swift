@@ -1,7 +1,7 @@
 package import AgentAPI
-import Basics
+package import Basics
 package import Logging
-package import Membership
+import Membership
 package import NodeChanges
 package import NodeFiles
 package import NodeOptions

@@ -111,7 +111,7 @@ package struct PendingIntents: Sendable {
     case .leave:
       guard let seconds = try node.intents.load(LeaveIntent.self)?.limit?.left else { return false }
       node.logger.info("resuming a leave that was interrupted")
-      try await Leaving(node, report: log).leave(
+      try await LeaveOperation(node, report: log).leave(
         LocalLeave(local: false, force: true, timeoutSeconds: seconds), actor: node.name)
     }
     return true
@@ -126,7 +126,7 @@ package struct PendingIntents: Sendable {
       try await repeatJoin(intent, seconds: 60)
     case .leave:
       node.logger.notice("this node has left its cluster and forms one of its own")
-      try await Leaving(node, report: log).finishAccepted()
+      try await LeaveOperation(node, report: log).finishAccepted()
     }
   }
 
@@ -175,7 +175,7 @@ package struct PendingIntents: Sendable {
       connection: intent.connection, worker: intent.worker, dryRun: false,
       replaces: intent.replaces, name: intent.name, force: true, timeoutSeconds: seconds)
     join.arbiter = intent.arbiter
-    try await Joining(node, report: log).join(join)
+    try await JoinOperation(node, report: log).join(join)
   }
 
   /// Logs the progress of a command that no client waits for.

@@ -1,4 +1,5 @@
 package import AgentAPI
+import Basics
 package import Membership
 package import Projections
 package import Schema

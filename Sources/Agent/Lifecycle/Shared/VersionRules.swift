@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Membership
 
 /// Which versions of muster and Kubernetes may join, or take another role. In each rule, `action`

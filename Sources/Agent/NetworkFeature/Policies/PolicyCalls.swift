@@ -1,6 +1,8 @@
 import AddOnControllers
 import AgentAPI
+import Basics
 import Components
+import ControllerKit
 import ControllerLoop
 import KubernetesClient
 import KubernetesObjects

@@ -19,7 +19,7 @@ struct MemberProbe: Keeper {
   let address: @Sendable (Member) -> Address
   let sender: any ProbeSender
   var ledger = ProbeLedger()
-  var turns = ProbeTurns(share: 16)
+  var turns = ProbeRotation(share: 16)
   /// The log at one index, and the members to try then.
   var version: UInt64?
   var cluster = Cluster()

@@ -10,7 +10,7 @@ import Projections
 struct NetworkRound: Sendable {
   let name: String
   let network: ProbedNetwork
-  let demand: ProbeDemand
+  let demand: ProbeTargets
   let pod: any ProbeSender
   let machine: any ProbeSender
   /// Returns the name of a node if its probes should answer.
@@ -40,8 +40,8 @@ struct NetworkRound: Sendable {
       switch (step, demand.dns, demand.service) {
       case (.outside, _, _):
         place = family
-        let outside = ProbePlaces.outsideAddress(isIPv6: network.isIPv6)
-        try await pod.knock(at: outside, port: ProbePlaces.outsidePort)
+        let outside = ProbeNamespaces.outsideAddress(isIPv6: network.isIPv6)
+        try await pod.knock(at: outside, port: ProbeNamespaces.outsidePort)
       case (.dns, .ready(let server), _) where server.isIPv6 == network.isIPv6:
         place = " at \(server)"
         try await pod.resolve(at: server, domain: demand.domain)
@@ -70,9 +70,9 @@ struct NetworkRound: Sendable {
   private func firstFailure(at address: Host) async -> (ProbeStep, String)? {
     var step = ProbeStep.pods
     do throws(Failure) {
-      try await pod.knock(at: address, port: ProbePlaces.podPort)
+      try await pod.knock(at: address, port: ProbeNamespaces.podPort)
       step = .machineToPods
-      try await machine.knock(at: address, port: ProbePlaces.podPort)
+      try await machine.knock(at: address, port: ProbeNamespaces.podPort)
     } catch {
       return (step, "\(error)")
     }

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Components
 import Logging
 import Membership
@@ -18,8 +19,8 @@ struct PodNetworkProbe: Keeper {
   let pod: any ProbeSender
   let machine: any ProbeSender
   var ownPods: OwnPodsProbe
-  let balancers: OwnBalancers
-  var visitor: VisitorProbe
+  let balancers: LocalLoadBalancers
+  var visitor: LoadBalancerProbe
   var state = State()
 
   /// A search for the size takes some seconds, and a path does not change often.
@@ -30,7 +31,7 @@ struct PodNetworkProbe: Keeper {
   /// What lasts from one pass to the next.
   struct State {
     var ledger = ProbeLedger()
-    var turns = ProbeTurns(share: 2)
+    var turns = ProbeRotation(share: 2)
     var tunnel = TunnelAttempt()
     var ports = ProbePorts()
     var nextSearch = Duration.zero
@@ -85,7 +86,8 @@ struct PodNetworkProbe: Keeper {
     note(await visit(demand, &pass), of: .init(.visitor))
   }
 
-  private mutating func visit(_ demand: ProbeDemand, _ pass: inout KeeperPass) async -> ProbeOutcome
+  private mutating func visit(_ demand: ProbeTargets, _ pass: inout KeeperPass) async
+    -> ProbeOutcome
   {
     // Without an API server or kube-proxy, their own reports say why no Service answers.
     guard case .ready = demand.service else { return .skipped }

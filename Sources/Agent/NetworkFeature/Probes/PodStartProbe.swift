@@ -13,7 +13,7 @@ struct PodStartProbe: Keeper {
   let duty = "start a pod"
   /// A start that takes longer is reported while it goes on.
   let longestPass = Duration.seconds(15)
-  let demand: @Sendable () async -> ProbeDemand?
+  let demand: @Sendable () async -> ProbeTargets?
   /// Returns the UIDs of this node's pods that have no sandbox.
   let waitingPods: @Sendable () -> Set<String>
   var endWatch: @Sendable () -> Void = {}

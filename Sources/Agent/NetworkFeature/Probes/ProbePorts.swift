@@ -9,7 +9,8 @@ struct ProbePorts {
   /// - Parameter hasIPv6: whether the pods have that family. A kernel may lack it.
   mutating func keepOpen(hasIPv6: Bool) async throws {
     let ports = [
-      ProbePlaces.pod: ProbePlaces.podPort, ProbePlaces.outside: ProbePlaces.outsidePort,
+      ProbeNamespaces.pod: ProbeNamespaces.podPort,
+      ProbeNamespaces.outside: ProbeNamespaces.outsidePort,
     ]
     for (place, port) in ports {
       guard let namespace = try await LocalMachine.status(of: place)?.inode else {

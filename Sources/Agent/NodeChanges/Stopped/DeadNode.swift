@@ -35,8 +35,8 @@ struct DeadNode {
 
   /// Returns the Kubernetes CA with its key.
   /// - Throws: an error if it is missing or unusable.
-  func authority() throws -> KubernetesAuthority {
-    try KubernetesAuthority.load(from: directory.kubernetes)
+  func authority() throws -> KubernetesCA {
+    try KubernetesCA.load(from: directory.kubernetes)
   }
 
   /// The operator's files that a new node does not have, by name.
@@ -48,12 +48,12 @@ struct DeadNode {
   }
 }
 
-extension Seeding {
+extension ClusterSeeder {
   /// Reports what happens to everything except the history, before anything is written.
   /// - Returns: the old cluster's Kubernetes CA if the new one takes it over.
-  func reportTakeover(_ dead: DeadNode?, _ report: (String) -> Void) -> KubernetesAuthority? {
+  func reportTakeover(_ dead: DeadNode?, _ report: (String) -> Void) -> KubernetesCA? {
     let target = directory.kubernetes
-    var authority: KubernetesAuthority?
+    var authority: KubernetesCA?
     var problem = "only a data dir holds it, not an exported file or a log"
     // A CA in the directory of a node that never started was put there by the operator.
     let isFromOperator =
@@ -113,7 +113,7 @@ extension Seeding {
     from folder: String?, needed: Set<Basics.Digest>, _ report: (String) -> Void
   ) throws(Failure) {
     if let folder {
-      let names = try PathReading.names(in: folder).filter { Basics.Digest($0) != nil }
+      let names = try PathReader.names(in: folder).filter { Basics.Digest($0) != nil }
       for name in names where !directory.exists("\(directory.settingFiles)/\(name)") {
         guard let bytes = try directory.read("\(folder)/\(name)") else { continue }
         try directory.write(bytes, to: "\(directory.settingFiles)/\(name)")

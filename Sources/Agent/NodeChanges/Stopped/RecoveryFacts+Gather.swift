@@ -2,6 +2,7 @@
 // start meanwhile.
 
 import AgentAPI
+import Basics
 import Certificates
 import Membership
 package import NodeFiles
@@ -77,7 +78,7 @@ extension RecoveryFacts {
   /// Examines the log and the datastore of a stopped control-plane node.
   mutating func examineLog(of file: NodeFile, in directory: DataDirectory) {
     // An unreadable letter names no peers, and the examination goes on.
-    let introduced = (try? IntroductionLetter.load(directory).members) ?? []
+    let introduced = (try? StoredIntroductions.load(directory).members) ?? []
     peers = introduced.map(\.name).filter { $0 != file.name }
     // An examination that cannot run proves no damage.
     if (try? LogExamination.datastoreDamage(of: directory, isWhole: true)) != nil {

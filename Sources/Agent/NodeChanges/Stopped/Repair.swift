@@ -8,7 +8,7 @@
 import AgentAPI
 package import Basics
 import EventLog
-package import Membership
+import Membership
 package import NodeFiles
 import Platform
 import Raft
@@ -76,7 +76,7 @@ package struct Repair: Sendable {
     committed = try examination.metadata?.commit ?? Self.readVoteFile(directory.log)?.commit ?? 0
     lastKnownIndex = promised.commit
     let state = try Self.state(in: directory, through: examination.intactThrough)
-    let members = try IntroductionLetter.load(directory).directory(of: cluster, for: node)
+    let members = try StoredIntroductions.load(directory).directory(of: cluster, for: node)
     // An earlier node may have had this node's name.
     peerNames = members.updated(with: state).peers(without: node).map(\.name).filter {
       $0 != file.name

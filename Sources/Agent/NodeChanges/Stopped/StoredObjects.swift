@@ -2,6 +2,7 @@
 // an export where no majority serves them.
 
 import AgentAPI
+import Basics
 package import Datastore
 package import DatastoreNode
 import Membership
@@ -80,7 +81,7 @@ package enum StoredObjects {
   /// - Throws: `Failure` if it has no datastore, or one that cannot be read.
   package static func read(_ directory: DataDirectory) throws(Failure) -> Store {
     try directory.requireReadable()
-    LogReading.reportDamage(of: directory.datastore, advice: advice)
+    GuardedLogReader.reportDamage(of: directory.datastore, advice: advice)
     guard
       let stored = try StoredDatastore.open(directory.datastore, in: directory, orElse: advice)
     else {

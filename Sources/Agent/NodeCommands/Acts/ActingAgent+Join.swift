@@ -56,7 +56,7 @@ extension ActingAgent: JoinAccess {
     for answer: JoinAnswer, _ connection: JoinString, as role: NodeRole, isDryRun: Bool,
     report: @escaping ProgressHandler
   ) async throws -> String? {
-    try await Provisioning(agent).prepare(
+    try await NodeProvisioner(agent).prepare(
       for: answer, connection, as: role, isDryRun: isDryRun, report: report)
   }
 

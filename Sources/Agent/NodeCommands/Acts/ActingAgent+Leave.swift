@@ -56,7 +56,7 @@ extension ActingAgent: DepartureAccess {
   }
 
   func takeOver(from id: NodeID, fetches: Bool) async throws -> [String: String] {
-    try await TakingOver(agent).takeOver(from: id, fetches: fetches)
+    try await TakeoverOperation(agent).takeOver(from: id, fetches: fetches)
   }
 }
 
@@ -64,7 +64,9 @@ extension ActingAgent: LeaveAccess {
   var hasRemovedPods: Bool { PodRemoval.isComplete(in: directory) }
   var hasVolumes: Bool { directory.exists(directory.volumes) }
 
-  func completePrograms() async throws -> [String] { try await ProgramSupply(access).complete() }
+  func completePrograms() async throws -> [String] {
+    try await ProgramDistributor(access).complete()
+  }
 
   func requireNoDatastoreClients(to change: String) async throws {
     try await DatastoreQueries(agent).requireNoDatastoreClients(to: change)

@@ -21,7 +21,7 @@ extension ActingAgent: RecoveryAccess {
     guard case .departed = mode else {
       return try await tail(of: agent.controlPlane("read the log").log)
     }
-    let log = try LogReading.open(directory.log, allowsNewProcess: false)
+    let log = try GuardedLogReader.open(directory.log, allowsNewProcess: false)
     defer { log.close() }
     return try await tail(of: log)
   }
@@ -31,7 +31,7 @@ extension ActingAgent: RecoveryAccess {
     return try await NIOThreadPool.singleton.runIfActive { try history.state(at: history.head) }
   }
 
-  func hasEvent(_ event: Holdings.HeldEvent) throws -> Bool {
+  func hasEvent(_ event: NodeInventory.HeldEvent) throws -> Bool {
     let log = try agent.controlPlane("recover the cluster").log
     return try log.chainHash(at: event.index).map { hex($0.bytes) } == event.hash
   }
@@ -50,16 +50,16 @@ extension ActingAgent: RecoveryAccess {
       + "\(free >> 20) MiB are free"
   }
 
-  func holdings() async throws -> Holdings {
+  func holdings() async throws -> NodeInventory {
     if case .worker(let worker) = mode {
-      var holdings = Holdings(incarnation: worker.endpoints.incarnation)
+      var holdings = NodeInventory(incarnation: worker.endpoints.incarnation)
       holdings.knownIndex = worker.endpoints.index
       holdings.hasLeader = await worker.reachesLeader()
       return holdings
     }
     let node = try agent.controlPlane("tell what it has")
     // The highest incarnation that this node is in, or has agreed to.
-    var holdings = Holdings(
+    var holdings = NodeInventory(
       incarnation: max(node.memberDirectory.incarnation, file.promisedIncarnation ?? 0))
     holdings.hasLeader = await node.driver.confirm(timeout: .seconds(2))
     (holdings.isStalled, holdings.knownIndex) = await node.driver.withReplica { replica in
@@ -84,11 +84,11 @@ extension ActingAgent: RecoveryAccess {
     return holdings
   }
 
-  private static func newestEvents(_ log: EventLog) throws -> [Holdings.HeldEvent] {
+  private static func newestEvents(_ log: EventLog) throws -> [NodeInventory.HeldEvent] {
     let history = EventHistory(LogSource(log, applied: .max))
-    let before = history.head - min(history.head, Holdings.eventLimit)
+    let before = history.head - min(history.head, NodeInventory.eventLimit)
     var state = before == 0 ? Cluster() : try history.state(at: before)
-    var events: [Holdings.HeldEvent] = []
+    var events: [NodeInventory.HeldEvent] = []
     try history.source.forEach(from: before + 1, through: history.head) { entry, hash in
       let recorded = try EventHistory.event(entry)
       let earlier = state

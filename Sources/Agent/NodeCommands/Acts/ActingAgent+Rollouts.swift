@@ -3,6 +3,7 @@ import Basics
 import Components
 import Lifecycle
 import Membership
+import NodeControllers
 import NodeKit
 import NodeRuntime
 import Platform
@@ -12,27 +13,29 @@ extension ActingAgent: RolloutAccess {
   func programFolder() async -> String? { await agent.supervisor.value?.answer.folder }
 
   func append(_ event: SetupEvent, actor: String, reason: String) async throws {
-    try await Configuring(agent).append(event, actor: actor, reason: reason)
+    try await SettingsInstaller(agent).append(event, actor: actor, reason: reason)
   }
 
   func outdated(_ request: Request) async throws -> Refusal? {
     try await agent.controlPlane("change all nodes").driver.outdated(request)
   }
 
-  func storeNewSecretsKey() throws -> String { try Configuring(agent).files.storeNewSecretsKey() }
+  func storeNewSecretsKey() throws -> String {
+    try SettingsInstaller(agent).files.storeNewSecretsKey()
+  }
 
   func checkOwnTurn(in plan: RolloutPlan, withFiles: Bool) async throws -> String {
-    try await StepTaking(agent).check(plan, withFiles: withFiles)
+    try await RolloutStepRunner(agent).check(plan, withFiles: withFiles)
   }
 
   func checkFeatures(for plan: RolloutPlan, in cluster: Cluster) async throws -> [String] {
     try await FloatingAddresses(agent).requireFree(plan.changes, in: cluster)
-    return try await Enabling(agent).check(plan, in: cluster)
+    return try await AddOnEnabler(agent).check(plan, in: cluster)
   }
 
   func prepareFeatures(for plan: RolloutPlan, in cluster: Cluster) async throws -> [String] {
     let notes = try await TargetCheck(access).check(plan, in: cluster)
-    return notes + (try await Enabling(agent).prepare(plan, in: cluster))
+    return notes + (try await AddOnEnabler(agent).prepare(plan, in: cluster))
   }
 
   func drainWarnings(about members: [Member]) async -> [String] {
@@ -48,7 +51,7 @@ extension ActingAgent: RolloutAccess {
 
   func awaitPods(of plan: RolloutPlan, report: ProgressHandler) async throws -> String? {
     guard case .controlPlane(let node) = mode else { return nil }
-    return try await Enabling(agent).awaitPods(of: plan, on: node, report)
+    return try await AddOnEnabler(agent).awaitPods(of: plan, on: node, report)
   }
 
   func changesToPods(in plan: RolloutPlan) -> [Setting] {

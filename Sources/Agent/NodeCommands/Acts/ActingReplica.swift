@@ -37,7 +37,7 @@ struct ActingReplica: ReplicaAccess {
   }
 
   func expectedRefusal(of request: Request) async -> APIError? {
-    await Submitting(agent).expectedRefusal(of: request, on: node)
+    await CommandSubmitter(agent).expectedRefusal(of: request, on: node)
   }
 
   func submit(_ request: Request, timeout: Duration) async -> RequestOutcome {

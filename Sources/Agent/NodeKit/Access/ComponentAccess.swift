@@ -13,9 +13,9 @@ package protocol ComponentAccess: Sendable {
   /// Takes what the components wait for.
   var prerequisites: Prerequisites { get }
   /// What the settings ask of the pods' network.
-  var networkDemand: NetworkDemand { get async }
+  var networkDemand: NetworkRequirements { get async }
   /// Nil while nothing is to be tried.
-  var probeDemand: ProbeDemand? { get async }
+  var probeDemand: ProbeTargets? { get async }
   /// Nil while muster's containerd does not listen.
   var imageImporter: (any ImageImporter)? { get async }
   /// By the keys of their settings; nil while those are not known.

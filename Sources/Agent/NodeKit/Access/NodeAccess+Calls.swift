@@ -1,6 +1,7 @@
 // The ways from one node to another, and to the log.
 
 package import AgentAPI
+import Basics
 package import Membership
 package import NodeFiles
 import NodeOptions

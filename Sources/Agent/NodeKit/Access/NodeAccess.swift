@@ -1,5 +1,5 @@
 package import AgentAPI
-import Basics
+package import Basics
 package import KubernetesClient
 package import Logging
 package import Membership

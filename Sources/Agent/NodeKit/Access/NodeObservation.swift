@@ -5,6 +5,7 @@ package import ControllerLoop
 import KubernetesClient
 import KubernetesObjects
 package import Membership
+import NodeControllers
 package import Projections
 package import Proxy
 import Transport

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 package import Logging
 import Membership
 package import Platform

@@ -76,7 +76,7 @@ package final class AppliedState: Sendable {
     contactChanges = VersionSignal(loop: loop)
     (addressChanges, addressChangesContinuation) = AsyncStream.makeStream(
       bufferingPolicy: .bufferingNewest(256))
-    let letter = try IntroductionLetter.load(context.directory)
+    let letter = try StoredIntroductions.load(context.directory)
     let directory = letter.directory(of: cluster, for: ownID)
     state = Mutex(State(directory: directory, leaderLost: MonotonicClock.now()))
     hello = Hello(

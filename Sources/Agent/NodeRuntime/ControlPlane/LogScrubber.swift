@@ -5,6 +5,7 @@
 // good.
 
 import AgentAPI
+import Basics
 import EventLog
 import Glibc
 import Membership

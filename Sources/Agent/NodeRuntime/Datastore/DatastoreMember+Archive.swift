@@ -1,5 +1,6 @@
 // What the archive of objects needs of the datastore. None of it founds one.
 
+import Basics
 package import Datastore
 import DatastoreNode
 import Membership

@@ -132,9 +132,9 @@ extension DatastoreMember {
 
   /// Returns how far this node's objects reach, also while its datastore waits for a leader; nil if
   /// it has none that can be read.
-  package func storedEnd() async -> (log: Holdings.LogEnd, revision: UInt64)? {
+  package func storedEnd() async -> (log: NodeInventory.LogEnd, revision: UInt64)? {
     // On the datastore's loop, so that it does not open its files meanwhile.
-    let end = firstExamination.flatMapThrowing { [self] damage -> (Holdings.LogEnd, UInt64)? in
+    let end = firstExamination.flatMapThrowing { [self] damage -> (NodeInventory.LogEnd, UInt64)? in
       let folder = context.directory.datastore
       var revision: UInt64?
       if let node = state.value.node {

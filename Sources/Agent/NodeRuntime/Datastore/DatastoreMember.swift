@@ -1,5 +1,5 @@
 // This node's part in the cluster's datastore: starts it once the log has founded it, and connects
-// it with the links and with the membership (`DatastoreWiring`).
+// it with the links and with the membership (`DatastoreCoordinator`).
 
 package import AgentAPI
 import Basics
@@ -25,7 +25,7 @@ package final class DatastoreMember: Sendable {
     var links: SplitLinks?
     var appliedState: AppliedState?
     var driver: ReplicaDriver?
-    var wiring = DatastoreWiring()
+    var wiring = DatastoreCoordinator()
     var isRequested = false
     var sizeLimit = Policy().datastoreLimitBytes
   }

@@ -13,7 +13,7 @@ package import Basics
 import Components
 import Hooks
 import Logging
-package import Membership
+import Membership
 import NodeFiles
 import NodeOptions
 import PlainText
@@ -28,7 +28,7 @@ package final class WorkerNode: HookEndpointsSource {
   let client: ClusterClient
   package let proxy: TCPProxy
   private let notify: NoticeHandler
-  private let memory: Mutex<WorkerMemory>
+  private let memory: Mutex<WorkerRuntimeState>
   /// Grows with each list that the worker accepts.
   package let listChanges = VersionSignal()
   private let tasks = OwnedTasks()
@@ -48,7 +48,7 @@ package final class WorkerNode: HookEndpointsSource {
     self.client = client
     self.proxy = proxy
     self.notify = notify
-    memory = Mutex(WorkerMemory(state, at: clock.time))
+    memory = Mutex(WorkerRuntimeState(state, at: clock.time))
     self.arguments = arguments
     for flag in arguments.unknownFlags { context.logger.warning("\(flag)") }
   }

@@ -13,7 +13,7 @@ import Replication
 struct AddressAssigner: NodeService {
   let log: any ClusterLog
   let isLeading: @Sendable () -> Bool
-  let memory: FailoverMemory
+  let memory: FailoverObservations
   /// Returns the nodes that could hold each address of a Service; nil while that is not known.
   let candidates: @Sendable () -> [Host: [NodeID]]?
   let nodes: FloatingAddresses

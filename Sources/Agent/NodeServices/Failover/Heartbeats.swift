@@ -21,7 +21,7 @@ struct HeartbeatSender: NodeService {
       for target in targets().map(\.address) {
         sockets[target.host.isIPv6 ? 1 : 0]?.send(beat, to: target)
       }
-    } while await clock.tick(every: SignsOfLife.interval)
+    } while await clock.tick(every: LastContacts.interval)
   }
 }
 
@@ -32,11 +32,11 @@ struct HeartbeatReceiver: NodeService {
   let host: Host
   let port: UInt16
   let isMember: @Sendable (NodeID) -> Bool
-  let signs: Shared<SignsOfLife>
+  let signs: Shared<LastContacts>
   let clock: any ServiceClock
 
   func run() async {
-    signs.replace(by: SignsOfLife(at: clock.time))
+    signs.replace(by: LastContacts(at: clock.time))
     var socket: DatagramSocket?
     repeat {
       socket = socket ?? DatagramSocket(on: host, port: port)

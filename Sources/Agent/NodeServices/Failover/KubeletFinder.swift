@@ -7,7 +7,7 @@ import Replication
 /// Connects once to the kubelet of each member, so that its silence means something later.
 struct KubeletFinder: NodeService {
   let log: any ClusterLog
-  let signs: Shared<SignsOfLife>
+  let signs: Shared<LastContacts>
   let reaches: @Sendable (Member) async -> Bool
   let clock: any ServiceClock
 

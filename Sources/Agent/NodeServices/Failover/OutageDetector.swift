@@ -10,7 +10,7 @@ import Replication
 struct OutageDetector: NodeService {
   let log: any ClusterLog
   let isLeading: @Sendable () -> Bool
-  let signs: Shared<SignsOfLife>
+  let signs: Shared<LastContacts>
   let isUnready: @Sendable (String) -> Bool
   let survey: @Sendable ([NodeID], Cluster) async -> OutageWatch.Answers
   let foundMissing: @Sendable (String) -> Void

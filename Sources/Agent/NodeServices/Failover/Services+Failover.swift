@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import ControllerLoop
 import LoadBalancerRules
 import Logging
@@ -15,7 +16,7 @@ extension Services {
   func failover(_ node: ControlPlane, _ observation: NodeObservation) -> (any NodeService)? {
     guard let id = agent.file.nodeID else { return nil }
     let memory = agent.failover
-    let fencing = Fencing(agent)
+    let fencing = MachineFencer(agent)
     let isLeading: @Sendable () -> Bool = { node.appliedState.leader == id }
     let all: [any NodeService] = [
       HeartbeatReceiver(
@@ -44,7 +45,7 @@ extension Services {
     let isFailing = Shared(false)
     return { event in
       do {
-        try await Fencing(agent).record(event)
+        try await MachineFencer(agent).record(event)
         isFailing.replace(by: false)
         return true
       } catch {

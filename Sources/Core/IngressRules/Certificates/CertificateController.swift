@@ -1,4 +1,5 @@
 import AddOnControllers
+import Basics
 import ControllerKit
 import KubernetesObjects
 import Membership
@@ -43,7 +44,7 @@ struct CertificateController: Controller {
   ) -> [Ingress] {
     var unattended = ServedSecrets(ingresses, providers, &pass).names
     guard !unattended.isEmpty, let secrets = pass.list(Secret.all),
-      let wishes = CertificateWishes(ingresses, providers, &pass)
+      let wishes = DesiredCertificates(ingresses, providers, &pass)
     else { return [] }
     var routes: [Ingress] = []
     let isInUse = pass.cluster.setup[\.acmeEmail] != nil || !own.isEmpty
@@ -55,7 +56,7 @@ struct CertificateController: Controller {
         routes.append(Self.loader(of: wish))
       }
       if issued == nil, let secret = secrets[wish.fullName], !secret.metadata.isHandedOver {
-        if !providers.has(CertificateWishes.certManager), secret.isFromCertManager {
+        if !providers.has(DesiredCertificates.certManager), secret.isFromCertManager {
           plan.problems.append(Self.lackOfRenewal(of: secret, for: wish, pass))
         }
         continue
@@ -79,7 +80,7 @@ struct CertificateController: Controller {
   }
 
   private static func lackOfRenewal(
-    of secret: Secret, for wish: CertificateWish, _ pass: ControllerPass
+    of secret: Secret, for wish: DesiredCertificate, _ pass: ControllerPass
   ) -> IngressProblem {
     IngressProblem(
       of: wish.ingress,
@@ -89,7 +90,7 @@ struct CertificateController: Controller {
   }
 
   /// Traefik reads the Secrets of an Ingress only up to the first one that is missing.
-  private static func loader(of wish: CertificateWish) -> Ingress {
+  private static func loader(of wish: DesiredCertificate) -> Ingress {
     let name = "muster-tls-" + JSONValue.string(wish.secret).fingerprint
     var ingress = Ingress.managed(name, in: wish.namespace, for: purpose)
     ingress.spec.ingressClassName = IngressController.classes[0]

@@ -19,7 +19,7 @@ struct CertificatePlan {
   private let records: [String: OrderRecord]
   /// The names for which each Secret has got a certificate, with the record that last says so.
   private var delivered: [String: [String: OrderRecord]] = [:]
-  private var pacing: OrderPacing
+  private var pacing: OrderRateLimiter
   private var needed: Set<String> = []
 
   init(_ stored: ObjectList<ConfigMap>, _ pass: ControllerPass) {
@@ -29,7 +29,7 @@ struct CertificatePlan {
     self.now = now
     self.stored = stored
     records = Dictionary(all.map { ($0.name, $0) }) { first, _ in first }
-    pacing = OrderPacing(all.filter { $0.directory == pass.cluster.setup.acmeDirectory })
+    pacing = OrderRateLimiter(all.filter { $0.directory == pass.cluster.setup.acmeDirectory })
     for record in all.filter({ $0.delivered != nil }).sorted(by: {
       $0.delivered ?? 0 < $1.delivered ?? 0
     }) {
@@ -50,7 +50,8 @@ struct CertificatePlan {
 
   /// Plans for a Secret that is missing, muster's own, or handed over.
   mutating func serve(
-    _ wish: CertificateWish, among wishes: CertificateWishes, having issued: DeliveredCertificate?,
+    _ wish: DesiredCertificate, among wishes: DesiredCertificates,
+    having issued: DeliveredCertificate?,
     _ pass: inout ControllerPass
   ) {
     let held = (delivered[wish.fullName] ?? [:]).filter { wish.names.contains($0.key) }
@@ -92,14 +93,14 @@ struct CertificatePlan {
   }
 
   private mutating func permittedNames(
-    of wish: CertificateWish, among wishes: CertificateWishes, holding held: Set<String>,
+    of wish: DesiredCertificate, among wishes: DesiredCertificates, holding held: Set<String>,
     _ pass: ControllerPass
   ) -> [String] {
     let edit = pass.command("edit", wish.ingress)
-    guard (1...CertificateWishes.nameLimit).contains(wish.names.count) else {
+    guard (1...DesiredCertificates.nameLimit).contains(wish.names.count) else {
       problems.append(
         wish.problem(
-          "a certificate needs 1 to \(CertificateWishes.nameLimit) hosts", for: [wish.secret],
+          "a certificate needs 1 to \(DesiredCertificates.nameLimit) hosts", for: [wish.secret],
           fix: edit))
       return []
     }
@@ -138,7 +139,7 @@ struct CertificatePlan {
 
   /// Begins an order if one is due and allowed. Returns its record; nil if none is due.
   private mutating func order(
-    _ names: [String], for wish: CertificateWish, having issued: DeliveredCertificate?,
+    _ names: [String], for wish: DesiredCertificate, having issued: DeliveredCertificate?,
     _ pass: inout ControllerPass
   ) -> OrderRecord? {
     let fitting = issued.flatMap {

@@ -1,5 +1,5 @@
 import Basics
-package import ControllerKit
+import ControllerKit
 import KubernetesObjects
 import Membership
 import PlainText

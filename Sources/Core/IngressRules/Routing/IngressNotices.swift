@@ -1,4 +1,5 @@
-package import ControllerKit
+import Basics
+import ControllerKit
 import KubernetesObjects
 import Membership
 import PlainText

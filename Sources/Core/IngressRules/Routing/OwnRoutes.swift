@@ -1,6 +1,7 @@
 import AddOnControllers
 import ControllerKit
 import KubernetesObjects
+import PlainText
 
 /// The Ingresses with which muster adds routes of its own. Traefik follows those at once, where a
 /// change of its file would take a minute to reach the pods.

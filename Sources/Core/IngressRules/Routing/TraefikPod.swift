@@ -1,11 +1,11 @@
 import AddOnControllers
 import KubernetesObjects
-import Membership
+package import Membership
 import PlainText
 import Projections
 
 /// The image, the arguments and the probes of Traefik.
-struct TraefikPod {
+package struct TraefikPod {
   private static let service = "\(AddOnObjects.namespace)/\(IngressController.objectName)"
   private static let folder = "/etc/muster"
   /// Traefik's limit for a request covers its whole body.
@@ -62,7 +62,7 @@ struct TraefikPod {
 
   /// Returns why a setting `traefik.FLAG` cannot be followed; nil if it can, and for other
   /// settings.
-  static func problem(_ change: Setting) -> String? {
+  package static func problem(_ change: Setting) -> String? {
     guard change.key.hasPrefix(SettingKey.traefik), change.value != nil else { return nil }
     let name = change.key.dropFirst(SettingKey.traefik.count)
     guard name.first?.isLetter == true, name.count <= 200,

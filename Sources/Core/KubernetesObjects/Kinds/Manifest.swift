@@ -1,3 +1,5 @@
+package import PlainText
+
 /// The kind of a `Manifest`.
 package protocol ManifestKind: Sendable {
   /// Where the API has such objects.

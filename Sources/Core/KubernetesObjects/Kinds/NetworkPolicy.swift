@@ -1,3 +1,5 @@
+package import PlainText
+
 /// Says which pods may reach others.
 package struct NetworkPolicy: APIObject {
   package struct Spec: OmittedIfEmpty, Sendable {

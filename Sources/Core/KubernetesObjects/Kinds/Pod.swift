@@ -183,3 +183,8 @@ package struct Pod: APIObject {
     }
   }
 }
+
+extension Pod {
+  /// Whether something makes a new pod once this one is gone.
+  package var hasController: Bool { !metadata.ownerReferences.isEmpty }
+}

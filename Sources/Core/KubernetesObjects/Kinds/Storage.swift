@@ -108,3 +108,10 @@ package struct StorageClass: APIObject {
 
   package init() {}
 }
+
+extension PersistentVolumeClaim {
+  /// Has the node that the scheduler chose for the claim's first pod.
+  package static let nodeAnnotation: String = "volume.kubernetes.io/selected-node"
+
+  package var selectedNode: String? { metadata.annotations[Self.nodeAnnotation] }
+}

@@ -103,8 +103,6 @@ extension AddressRange: Codable {
 }
 
 extension Host {
-  package var isIPv6: Bool { number?.isIPv6 == true }
-
   init(number: UInt128, isIPv6: Bool) {
     self =
       isIPv6

@@ -48,3 +48,8 @@ extension KubernetesSetup {
     return change == "on" ? change : self[addOn.rawValue]
   }
 }
+
+extension KubernetesSetup {
+  /// Whether Kubernetes may have objects of add-ons. Other clusters need no watches for them.
+  package var hasHadAddOns: Bool { AddOn.allCases.contains { expected($0) != nil } }
+}

@@ -2,6 +2,7 @@
 // too, since their controller may have run on that machine. If the leader changes before it has
 // taken a mark back, the pod's kubelet does that within ten seconds.
 
+import Basics
 import ControllerKit
 import KubernetesObjects
 import Membership

@@ -1,4 +1,5 @@
-package import ControllerKit
+import Basics
+import ControllerKit
 import KubernetesObjects
 import Membership
 import PlainText
@@ -154,13 +155,5 @@ struct NodeController: Controller {
         .init(type: "Hostname", address: member.name),
       ]
     }
-  }
-}
-
-extension ControllerPass {
-  /// Returns whether the node was a member before a restore or an import, and has not joined since.
-  func isLeftBehind(_ name: String) -> Bool {
-    cluster.node(named: name)?.isActive != true
-      && cluster.departed.last(where: { $0.name == name })?.how == .clusterSuperseded
   }
 }

@@ -17,18 +17,18 @@ package import Datastore
 package import Raft
 
 /// A place in a log. Of two logs, the one that ends at the greater place is the newer one.
-package struct LogPlace: Hashable, Comparable, Sendable {
+package struct LogRank: Hashable, Comparable, Sendable {
   package var term: Term = 0
   package var index: Index = 0
 
-  package static func < (left: LogPlace, right: LogPlace) -> Bool {
+  package static func < (left: LogRank, right: LogRank) -> Bool {
     (left.term, left.index) < (right.term, right.index)
   }
 }
 
 /// A member's objects after an entry, in short.
 package struct AppliedObjects: Hashable, Sendable {
-  package var place = LogPlace()
+  package var place = LogRank()
   package var revision: Revision = 0
   /// `Store.digest`.
   package var digest: UInt64 = 0
@@ -44,7 +44,7 @@ package struct DatastoreNote: Equatable, Sendable {
   package var isDiskUnfit = false
   /// For each member, the newest term that it entered and the last entry that it acknowledged in
   /// that term, as far as the sender knows.
-  package var promises: [PeerID: LogPlace] = [:]
+  package var promises: [PeerID: LogRank] = [:]
   package var applied = AppliedObjects()
   /// The receiver's start, if its objects differ from the sender's; otherwise 0. A node that is
   /// behind cannot see that by itself.
@@ -92,7 +92,7 @@ extension DatastoreNote {
 }
 
 extension ProtobufWriter {
-  mutating func add(_ field: UInt64, promises: [PeerID: LogPlace]) {
+  mutating func add(_ field: UInt64, promises: [PeerID: LogRank]) {
     for (node, place) in promises.sorted(by: { $0.key < $1.key }) {
       addMessage(field) {
         $0.add(1, node)
@@ -103,11 +103,11 @@ extension ProtobufWriter {
   }
 }
 
-extension [PeerID: LogPlace] {
+extension [PeerID: LogRank] {
   /// Adds an encoded promise.
   mutating func add(message: ArraySlice<UInt8>) throws(MalformedMessage) {
     var node = PeerID(0)
-    var place = LogPlace()
+    var place = LogRank()
     var reader = ProtobufReader(message)
     while let field = try reader.next() {
       switch field.number {
@@ -123,7 +123,7 @@ extension [PeerID: LogPlace] {
   }
 
   /// Keeps the newer one of a node's promises.
-  mutating func raise(_ node: PeerID, to place: LogPlace) {
-    if place > self[node] ?? LogPlace() { self[node] = place }
+  mutating func raise(_ node: PeerID, to place: LogRank) {
+    if place > self[node] ?? LogRank() { self[node] = place }
   }
 }

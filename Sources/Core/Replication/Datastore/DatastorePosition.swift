@@ -23,7 +23,7 @@ package struct DatastorePosition: Equatable, Sendable {
   package var sessions: [PeerID: Session] = [:]
   /// What the node that stored this knew of the members' promises. Unlike the rest, it differs
   /// between nodes, and a replica's own position has none.
-  package var promises: [PeerID: LogPlace] = [:]
+  package var promises: [PeerID: LogRank] = [:]
 
   package init(configuration: Configuration, rolesIndex: UInt64) {
     self.configuration = configuration

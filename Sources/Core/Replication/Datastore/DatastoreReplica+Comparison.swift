@@ -41,7 +41,7 @@ struct ObjectComparison: Sendable {
 extension DatastoreReplica {
   var appliedObjects: AppliedObjects {
     AppliedObjects(
-      place: LogPlace(term: position.term, index: position.index), revision: store.revision,
+      place: LogRank(term: position.term, index: position.index), revision: store.revision,
       digest: store.digest)
   }
 

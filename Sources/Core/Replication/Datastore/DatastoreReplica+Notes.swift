@@ -2,7 +2,7 @@
 //
 // A node cannot know that its files are an old copy. So the members remember what each has
 // acknowledged, and tell one another. A node that hears of a promise which it does not keep
-// abstains (`DatastoreTrust`).
+// abstains (`DatastoreAbstention`).
 //
 // Two rules protect the time before it has heard that. After a start, it takes part in no election
 // until all members have sent a note, or two election timeouts have passed. And it never helps to
@@ -14,13 +14,13 @@ import Raft
 /// What this node knows from the notes of its peers, and which notes it owes them.
 struct DatastorePeers: Sendable {
   /// What the members promised, as `DatastoreNote.promises` has it.
-  var promises: [PeerID: LogPlace]
+  var promises: [PeerID: LogRank]
   /// No promise that this start knows of itself is newer.
-  var ownPromise: LogPlace
+  var ownPromise: LogRank
   /// The promise of each append job that is not durable yet.
-  var pendingPromises: [LogPlace] = []
+  var pendingPromises: [LogRank] = []
   /// The newest entry that a peer has applied.
-  var committed = LogPlace()
+  var committed = LogRank()
   /// Until when this node waits for notes after its start; nil once the wait is over.
   var waitEnd: UInt64?
   /// Nodes to wait for as well, which neither the log nor the roles may have yet.
@@ -45,7 +45,7 @@ extension DatastoreReplica {
 
   /// Identifies this start in notes.
   var start: UInt64 { nonce | 1 }
-  private var lastPlace: LogPlace { LogPlace(term: raft.lastTerm, index: raft.lastIndex) }
+  private var lastPlace: LogRank { LogRank(term: raft.lastTerm, index: raft.lastIndex) }
 
   /// The other members. An old copy of the log may lack some that the roles have.
   private var otherMembers: Set<PeerID> {
@@ -67,7 +67,7 @@ extension DatastoreReplica {
       }
     }
     guard !peers.due.isEmpty else { return }
-    if let own = raft.progress(of: node) { promise(LogPlace(term: raft.term, index: own.match)) }
+    if let own = raft.progress(of: node) { promise(LogRank(term: raft.term, index: own.match)) }
     for peer in peers.due.sorted() {
       var note = DatastoreNote(
         start: start, wantsAnswer: !peers.heard.contains(peer), isDiskUnfit: isDiskUnfit,
@@ -80,7 +80,7 @@ extension DatastoreReplica {
 
   /// Records what this node promises with messages that leave once a job is durable.
   mutating func notePromises(in job: AppendJob) {
-    let place = job.released.lazy.compactMap(\.promise).max() ?? LogPlace()
+    let place = job.released.lazy.compactMap(\.promise).max() ?? LogRank()
     peers.ownPromise = max(peers.ownPromise, place)
     peers.pendingPromises.append(place)
   }
@@ -90,7 +90,7 @@ extension DatastoreReplica {
     if !peers.pendingPromises.isEmpty { promise(peers.pendingPromises.removeFirst()) }
   }
 
-  private mutating func promise(_ place: LogPlace) {
+  private mutating func promise(_ place: LogRank) {
     peers.ownPromise = max(peers.ownPromise, place)
     peers.promises.raise(node, to: place)
   }
@@ -106,7 +106,7 @@ extension DatastoreReplica {
     if let place = message.promise { peers.promises.raise(message.from, to: place) }
     switch message.body {
     case .vote(let vote):
-      let candidate = LogPlace(term: vote.lastTerm, index: vote.lastIndex)
+      let candidate = LogRank(term: vote.lastTerm, index: vote.lastIndex)
       // The core itself rejects a candidate whose log is older than the one here.
       return peers.waitEnd == nil && (candidate >= peers.committed || candidate < lastPlace)
     case .voteResponse(let response): return response.rejected || lastPlace >= peers.committed
@@ -138,7 +138,7 @@ extension DatastoreReplica {
   }
 
   /// This node's log lacks what it had once.
-  private mutating func admitLoss(of place: LogPlace) {
+  private mutating func admitLoss(of place: LogRank) {
     peers.ownPromise = max(peers.ownPromise, place)
     if trust.abstainingSince == nil {
       effects.hasForgotten = true
@@ -161,12 +161,12 @@ extension DatastoreReplica {
 
 extension Message {
   /// What its sender has on its disk if it sends this; nil if it promises nothing.
-  fileprivate var promise: LogPlace? {
+  fileprivate var promise: LogRank? {
     switch body {
     case .appendResponse(let response) where !response.rejected:
-      LogPlace(term: term, index: response.index)
+      LogRank(term: term, index: response.index)
     case .voteResponse(let response) where !response.rejected && !response.isPreVote:
-      LogPlace(term: term, index: 0)
+      LogRank(term: term, index: 0)
     default: nil
     }
   }

@@ -14,7 +14,7 @@ package import Projections
 import Raft
 
 /// Why and since when this node abstains, and who else does.
-struct DatastoreTrust: Sendable {
+struct DatastoreAbstention: Sendable {
   /// Whether the membership trusts this node's disk.
   var isTrusted = true
   /// Whether this node's files were damaged or lost, and it has not fetched everything again.

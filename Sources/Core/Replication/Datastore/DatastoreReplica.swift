@@ -118,7 +118,7 @@ package struct DatastoreReplica: Sendable {
   var nextHandOver: UInt64 = 0
   var isDiskFull = false
   var appendWatch = AppendWatch()
-  var trust = DatastoreTrust()
+  var trust = DatastoreAbstention()
   var peers: DatastorePeers
   var comparison = ObjectComparison()
   var nextRolesCheck: UInt64 = 0
@@ -159,7 +159,7 @@ package struct DatastoreReplica: Sendable {
       at: Time(monotonic: now, stamp: 0))
     peers = DatastorePeers(
       promises: position.promises,
-      ownPromise: LogPlace(term: max(hardState.term, position.term), index: log.lastIndex),
+      ownPromise: LogRank(term: max(hardState.term, position.term), index: log.lastIndex),
       waitEnd: now + 2 * options.electionTimeout)
     for id in store.leases.keys { leaseStarts[id] = now }
     comparison.record(appliedObjects)

@@ -106,7 +106,7 @@ package struct AddressPlacement: Sendable {
   ///   - isDeclined: whether its holder cannot or does not want to keep it.
   package func successors(
     for address: Host, among eligible: [NodeID], isDeclined: Bool, _ state: FailoverState,
-    _ signs: SignsOfLife, at now: Duration
+    _ signs: LastContacts, at now: Duration
   ) -> [NodeID] {
     let holder = state.holders[address]?.value.node
     if let holder, eligible.contains(holder), !isDeclined {

@@ -39,12 +39,12 @@ package struct OutageWatch: Sendable {
   }
 
   /// Returns the members whose kubelet this node has yet to reach for the first time.
-  package static func unreached(in cluster: Cluster, _ signs: SignsOfLife) -> [Member] {
+  package static func unreached(in cluster: Cluster, _ signs: LastContacts) -> [Member] {
     cluster.nodes.filter { watches($0) && !signs.reachable.contains($0.id) }
   }
 
   /// Returns the control-plane nodes that a survey asks.
-  package static func witnesses(in cluster: Cluster, _ signs: SignsOfLife, at now: Duration)
+  package static func witnesses(in cluster: Cluster, _ signs: LastContacts, at now: Duration)
     -> [Member]
   {
     let outages = cluster.setup.failover.outages
@@ -53,7 +53,7 @@ package struct OutageWatch: Sendable {
 
   /// Returns the machines to look for now.
   package mutating func suspects(
-    among members: [NodeID], _ state: FailoverState, _ signs: SignsOfLife, at now: Duration
+    among members: [NodeID], _ state: FailoverState, _ signs: LastContacts, at now: Duration
   ) -> [NodeID] {
     let due = members.filter { node in
       guard signs.isOverdue(node, at: now) else { return false }
@@ -67,7 +67,7 @@ package struct OutageWatch: Sendable {
   /// found, nor for a witness that the asking node has itself looked for in vain.
   /// - Parameter awaited: the witnesses that have neither answered nor failed.
   package static func waits(
-    for awaited: Set<NodeID>, suspects: [NodeID], _ signs: SignsOfLife, from start: Duration,
+    for awaited: Set<NodeID>, suspects: [NodeID], _ signs: LastContacts, from start: Duration,
     to now: Duration
   ) -> Bool {
     let silent = suspects.filter { signs.knownSilence(of: $0, at: now) >= now - start }
@@ -78,7 +78,7 @@ package struct OutageWatch: Sendable {
   /// - Returns: whether they suffice to say that a machine gave no sign: they are those of a
   ///   majority, and of every control-plane node whose agent is heard.
   package static func absorb(
-    _ answers: Answers, into signs: inout SignsOfLife, _ cluster: Cluster, at now: Duration
+    _ answers: Answers, into signs: inout LastContacts, _ cluster: Cluster, at now: Duration
   ) -> Bool {
     for (node, time) in answers.values.joined() { signs.note(node, at: time) }
     let voters = cluster.voters
@@ -93,7 +93,7 @@ package struct OutageWatch: Sendable {
   /// - Parameter unready: the members whose Node is not Ready. That decides for one that has been
   ///   silent since this node started.
   package mutating func judge(
-    _ suspects: [NodeID], _ answers: Answers, _ signs: inout SignsOfLife, in cluster: Cluster,
+    _ suspects: [NodeID], _ answers: Answers, _ signs: inout LastContacts, in cluster: Cluster,
     unready: Set<NodeID>, from start: Duration, to now: Duration
   ) -> [NodeID] {
     let suffices = Self.absorb(answers, into: &signs, cluster, at: now)

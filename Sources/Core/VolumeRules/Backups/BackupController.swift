@@ -32,7 +32,7 @@ struct BackupController: Controller {
       let claims = pass.list(PersistentVolumeClaim.all)
     else { return }
     pass.wake(at: pass.now + Self.lookInterval)
-    let duties = BackupDuties(volumes, claims, in: pass.cluster, at: now)
+    let duties = DueBackups(volumes, claims, in: pass.cluster, at: now)
     pass.alerts += duties.alerts
     guard pass.situation.isLeading, updateJobs(duties, &pass) else { return }
     runVolumeJobs(&pass)
@@ -51,7 +51,7 @@ struct BackupController: Controller {
 
   /// Forgets the jobs whose end is recorded, and makes those that are missing.
   /// - Returns: false while the pods are not known.
-  private mutating func updateJobs(_ duties: BackupDuties, _ pass: inout ControllerPass) -> Bool {
+  private mutating func updateJobs(_ duties: DueBackups, _ pass: inout ControllerPass) -> Bool {
     let open = duties.setup.volumes.openRound
     let running = duties.unfinished.filter(\.value.isRunning)
     jobs.removeAll { job in
@@ -80,7 +80,7 @@ struct BackupController: Controller {
   }
 
   /// Returns the groups of the nodes that have some volumes, and an empty one for the cluster.
-  private func groups(with names: [String], _ duties: BackupDuties, _ pass: inout ControllerPass)
+  private func groups(with names: [String], _ duties: DueBackups, _ pass: inout ControllerPass)
     -> [(Member, [VolumeToSave])]?
   {
     let cluster = pass.cluster
@@ -128,7 +128,7 @@ struct BackupController: Controller {
 
   // MARK: Rounds
 
-  private func beginRoundIfDue(_ duties: BackupDuties, _ pass: inout ControllerPass) {
+  private func beginRoundIfDue(_ duties: DueBackups, _ pass: inout ControllerPass) {
     let changes = duties.setup.openRollout?.plan.changes ?? []
     guard !changes.contains(where: { $0.key == SettingKey.backupTarget }) else { return }
     var start = RoundStart(after: duties.setup.volumes.roundIndex, regular: duties.now)
@@ -144,7 +144,7 @@ struct BackupController: Controller {
   }
 
   /// A volume has to wait while another one of its group is being saved.
-  private func canBegin(_ behind: [String], _ duties: BackupDuties, _ pass: inout ControllerPass)
+  private func canBegin(_ behind: [String], _ duties: DueBackups, _ pass: inout ControllerPass)
     -> Bool
   {
     let busy = Set(jobs.flatMap(\.names))
@@ -154,7 +154,7 @@ struct BackupController: Controller {
     }
   }
 
-  private func outcome(of round: UInt64, _ duties: BackupDuties) -> RoundOutcome {
+  private func outcome(of round: UInt64, _ duties: DueBackups) -> RoundOutcome {
     var outcome = RoundOutcome(after: round, time: duties.now)
     outcome.gone = duties.gone
     outcome.unfinished = duties.unfinished

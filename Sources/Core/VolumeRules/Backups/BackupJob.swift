@@ -86,7 +86,7 @@ struct BackupJob {
 
   private func answer(_ pass: inout ControllerPass) -> VolumeJobResult? {
     if pass.cluster.setup.isDown(member) {
-      return VolumeJobResult(problem: BackupDuties.downProblem)
+      return VolumeJobResult(problem: DueBackups.downProblem)
     }
     guard member.hasVolumeJobs else {
       return VolumeJobResult(problem: "\(member.name) needs muster 0.4.0")
@@ -101,7 +101,7 @@ struct BackupJob {
   }
 
   /// Adds what has become of it to the outcome of a round.
-  func report(to outcome: inout RoundOutcome, _ duties: BackupDuties) {
+  func report(to outcome: inout RoundOutcome, _ duties: DueBackups) {
     for name in names {
       // A node speaks only for the volumes of its job.
       let saved = result?.saved.first { $0.name == name }
@@ -132,7 +132,7 @@ struct BackupJob {
 
   /// Returns the log's earlier backup with what the check of a later one has found; nothing if that
   /// is no news. Without the day of that check, each attempt would read more of the target.
-  private func findings(of data: SavedData, _ duties: BackupDuties) -> [SavedData] {
+  private func findings(of data: SavedData, _ duties: DueBackups) -> [SavedData] {
     guard var earlier = duties.setup.newestBackup(of: data.name) else { return [] }
     let isCheckOld = earlier.checked.map { duties.seconds(since: $0) >= 86_400 } == true
     guard isCheckOld || !data.loss.isEmpty && data.lossTime != earlier.lossTime else { return [] }
@@ -143,7 +143,7 @@ struct BackupJob {
     return [earlier]
   }
 
-  private func recordable(_ reported: SavedData, _ duties: BackupDuties) -> SavedData {
+  private func recordable(_ reported: SavedData, _ duties: DueBackups) -> SavedData {
     var data = reported
     // A node of release 0.4.0 goes by its own clock.
     let earliest = member.hasVolumeGroups ? Timestamp(milliseconds: 0) : since

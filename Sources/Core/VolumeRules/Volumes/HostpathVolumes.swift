@@ -1,14 +1,13 @@
 // What claims and volumes mean to the storage class hostpath.
 
+import Basics
+import ControllerKit
 package import KubernetesObjects
 package import Membership
 import PlainText
 import Projections
 
 extension PersistentVolumeClaim {
-  /// Has the node that the scheduler chose for the claim's first pod.
-  static let nodeAnnotation = "volume.kubernetes.io/selected-node"
-
   /// With `off`, its volume gets no backups. With `live`, its pods are not paused for them.
   static let backupAnnotation = "muster/backup"
 
@@ -20,7 +19,6 @@ extension PersistentVolumeClaim {
 
   /// The name of the volume that muster makes for it.
   var plannedVolume: String { "pvc-\(metadata.uid)" }
-  package var selectedNode: String? { metadata.annotations[Self.nodeAnnotation] }
 
   /// Whether muster makes its volume, or has made it.
   var isForMuster: Bool {
@@ -86,7 +84,7 @@ extension PersistentVolume {
       ?? ""
   }
 
-  var node: String { metadata.annotations[Self.nodeAnnotation] ?? "" }
+  package var node: String { metadata.annotations[Self.nodeAnnotation] ?? "" }
   package var isLost: Bool { metadata.annotations[Self.lostAnnotation] != nil }
   package var isReleased: Bool { status.phase == "Released" }
   var isToBeDeleted: Bool { isReleased && spec.persistentVolumeReclaimPolicy == "Delete" }
@@ -107,7 +105,7 @@ extension PersistentVolume {
 }
 
 extension ObjectList<PersistentVolume> {
-  func claims(on node: String) -> [String] {
+  package func claims(on node: String) -> [String] {
     filter { $0.node == node && !$0.isReleased && !$0.isLost }.map(\.claim).sorted()
   }
 }
@@ -130,27 +128,11 @@ extension CachedObjects {
 
 }
 
-extension Member {
-  /// Returns the active member with a name.
-  package static func named(_ name: String?, in cluster: Cluster) -> Member? {
-    name.flatMap { cluster.node(named: $0) }.flatMap { $0.isActive ? $0 : nil }
-  }
-
-  /// Returns whether nothing of the cluster runs on a machine: it is no member, or it is fenced.
-  static func isGone(_ name: String, in cluster: Cluster) -> Bool {
-    named(name, in: cluster).map { cluster.setup.failover.outages[$0.id]?.fence != nil } ?? true
-  }
-}
-
-extension KubernetesSetup {
-  /// Returns whether the log has a member as down.
-  package func isDown(_ member: Member) -> Bool { failover.outages[member.id] != nil }
-}
-
 extension [PersistentVolume] {
   /// Returns the command that restores those that have a backup; nil if none has. The log of a
   /// restored cluster lacks its last round, so there any older volume may have one.
-  func commandToRestore(in cluster: Cluster, claims: ObjectList<PersistentVolumeClaim>?) -> String?
+  package func commandToRestore(in cluster: Cluster, claims: ObjectList<PersistentVolumeClaim>?)
+    -> String?
   {
     let isRestored = cluster.departed.contains { $0.how == .clusterSuperseded }
     let saved = filter { volume in

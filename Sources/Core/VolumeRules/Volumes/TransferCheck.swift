@@ -1,3 +1,4 @@
+import ControllerKit
 package import KubernetesObjects
 package import Membership
 import PlainText

@@ -83,7 +83,7 @@ struct TransferController: Controller {
     _ pass: inout ControllerPass
   ) {
     guard let claims = pass.list(PersistentVolumeClaim.all), let nodes = pass.list(Node.all),
-      let last = members.last, let way = GroupWay(group, members, in: pass.cluster)
+      let last = members.last, let way = TransferGroupProgress(group, members, in: pass.cluster)
     else { return }
     let firstSeen = progress[last.index]?.firstSeen ?? pass.now
     progress[last.index, default: Progress()].firstSeen = firstSeen

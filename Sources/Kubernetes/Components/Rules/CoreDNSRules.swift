@@ -1,3 +1,4 @@
+import Basics
 import Membership
 import Platform
 
@@ -41,7 +42,7 @@ final class CoreDNSRules: ComponentRules {
     }
     let file = ComponentFile.dnsConfiguration.path(in: node.directory)
     // CoreDNS's own words are reported either way. The file only adds the place in the zones.
-    guard let configuration = try? PathReading.text(of: file) else { return line }
+    guard let configuration = try? PathReader.text(of: file) else { return line }
     return NodeDNS.locating(line, in: configuration, zones: String(decoding: zones, as: UTF8.self))
   }
 

@@ -1,6 +1,6 @@
 import AsyncHTTPClient
 package import Basics
-package import Membership
+import Membership
 package import NIOCore
 import NIOHTTP1
 import Platform

@@ -66,7 +66,7 @@ package final class APICredentials: Sendable {
   }
 
   private func issueAdministratorPEM() throws -> String {
-    let issued = try KubernetesAuthority.load(from: directory.kubernetes)
+    let issued = try KubernetesCA.load(from: directory.kubernetes)
       .issueClient(commonName: "muster", organizations: ["system:masters"])
     return "\(issued.certificatePEM)\n\(issued.privateKeyPEM)"
   }

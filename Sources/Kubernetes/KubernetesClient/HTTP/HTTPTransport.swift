@@ -1,6 +1,6 @@
 import AsyncHTTPClient
-import Basics
-package import Membership
+package import Basics
+import Membership
 import NIOCore
 import NIOHTTP1
 import Platform

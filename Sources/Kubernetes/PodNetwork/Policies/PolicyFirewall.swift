@@ -1,5 +1,5 @@
 package import Basics
-package import Membership
+import Membership
 package import NetworkPolicies
 package import NodeFiles
 import Platform
@@ -36,7 +36,7 @@ package struct KernelPolicyFirewall: PolicyFirewall {
   private var note: String { directory.components + "/has-policies" }
 
   package var hasPolicies: Bool? {
-    get throws { try PathReading.text(of: note).flatMap(Bool.init) }
+    get throws { try PathReader.text(of: note).flatMap(Bool.init) }
   }
 
   package func note(hasPolicies: Bool) throws {
@@ -60,7 +60,7 @@ package struct KernelPolicyFirewall: PolicyFirewall {
   }
 
   package func remove() async throws {
-    guard try PathReading.exists(note) else { return }
+    guard try PathReader.exists(note) else { return }
     try await unload()
     try directory.remove(note)
   }

@@ -19,11 +19,11 @@ enum PolicyProbe {
   }
 
   private static func begin(at port: UInt16) throws -> (server: ProbeSocket, client: ProbeSocket) {
-    let server = try ProbeSocket(.tcp, in: ProbePlaces.outside)
+    let server = try ProbeSocket(.tcp, in: ProbeNamespaces.outside)
     try server.listen(port: port)
-    let client = try ProbeSocket(.tcp, in: ProbePlaces.pod)
+    let client = try ProbeSocket(.tcp, in: ProbeNamespaces.pod)
     client.leaveHandshakeOpen()
-    try client.connect(to: ProbePlaces.outsideAddress(isIPv6: false), port: port)
+    try client.connect(to: ProbeNamespaces.outsideAddress(isIPv6: false), port: port)
     return (server, client)
   }
 }

@@ -100,10 +100,10 @@ package struct PolicyTable: Sendable {
       return chain("\(side.rawValue)\(number)", allowances.flatMap { rules($0, side) } + ["drop"])
     }
     let probed = "\(side.rawValue)_probe"
-    let outside = ProbePlaces.outsideAddress(isIPv6: false)
+    let outside = ProbeNamespaces.outsideAddress(isIPv6: false)
     let probe = "ip daddr \(outside) tcp dport \(side.probedPort) drop"
     let verdicts =
-      ProbePlaces.deviceNames.map { "\"\($0)\" : goto \(probed)" }
+      ProbeNamespaces.deviceNames.map { "\"\($0)\" : goto \(probed)" }
       + guarded.map { device, rights in
         let verdict = side.profile(of: rights).map { "goto \(side.rawValue)\($0)" }
         return "\"\(device)\" : \(verdict ?? "return")"
@@ -115,7 +115,7 @@ package struct PolicyTable: Sendable {
     return profiles + [chain(probed, [probe]), chain(side.rawValue, [dispatch] + unknown)]
   }
 
-  private func rules(_ allowance: Allowance, _ side: Side) -> [String] {
+  private func rules(_ allowance: AllowRule, _ side: Side) -> [String] {
     let ports = allowance.ports.map { ports in
       let numbers = ([ports] + (allowance.furtherPorts ?? [])).map {
         $0.first == $0.last ? "\($0.first)" : "\($0.first)-\($0.last)"

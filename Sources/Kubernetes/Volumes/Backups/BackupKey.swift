@@ -1,4 +1,5 @@
 package import AgentAPI
+import Basics
 import Crypto
 import FoundationEssentials
 package import Membership

@@ -19,13 +19,14 @@ package struct ClusterSnapshot: Sendable {
   }
 
   /// Takes a backup on this control-plane node, and saves it.
-  package func save(of cluster: String, key: String, _ terms: BackupTerms) async -> VolumeJobResult
+  package func save(of cluster: String, key: String, _ terms: BackupJobContext) async
+    -> VolumeJobResult
   {
     var result = VolumeJobResult()
     do {
-      let backup = try await ProvenBackup(in: repository, of: cluster, terms)
+      let backup = try await VerifiedBackup(in: repository, of: cluster, terms)
       let sharesDisk = try await repository.sharesDisk(with: directory.path)
-      try await ProvenBackup.thinning([backup]) {
+      try await VerifiedBackup.thinning([backup]) {
         let label = backup.label(at: Timestamp(milliseconds: terms.time))
         result.saved = [try await backup.save(content(key: key), as: label)]
         result.saved[0].sharesDisk = sharesDisk
@@ -37,7 +38,7 @@ package struct ClusterSnapshot: Sendable {
     return result
   }
 
-  private func content(key: String) async throws -> ProvenBackup.Content {
+  private func content(key: String) async throws -> VerifiedBackup.Content {
     try directory.removeTree(directory.backupInTransit)
     try directory.makeFolder(directory.backupInTransit)
     try await BackupProgram.run(
@@ -45,7 +46,7 @@ package struct ClusterSnapshot: Sendable {
       .bulk(in: directory.path, limit: BackupProgram.limit, input: key))
     let set = directory.managedPrograms?.split(separator: "/").last.map { "programs/\($0)" }
     let paths = try [Self.file, set, Self.images].compactMap(\.self).filter {
-      try PathReading.exists("\(directory.path)/\($0)")
+      try PathReader.exists("\(directory.path)/\($0)")
     }
     return .init(
       paths: paths, folder: directory.path,
@@ -59,14 +60,14 @@ package struct ClusterSnapshot: Sendable {
   /// - Returns: the path of the file for `muster restore`.
   package func fetch(_ snapshot: String, isWhole: Bool, to folder: String) async throws -> String {
     try await repository.restore(snapshot, only: isWhole ? nil : Self.file, to: folder)
-    if isWhole { try await VolumeFolders.sync(folder) }
+    if isWhole { try await VolumeDirectories.sync(folder) }
     return "\(folder)/\(Self.file)"
   }
 
   /// Moves the fetched programs and images to where the agent looks for them.
   package func install(from folder: String) throws {
     for kind in ["programs", Self.images] {
-      for name in try PathReading.names(in: "\(folder)/\(kind)") {
+      for name in try PathReader.names(in: "\(folder)/\(kind)") {
         let place = "\(directory.path)/\(kind)/\(name)"
         try directory.removeTree(place)
         try directory.move("\(folder)/\(kind)/\(name)", to: place)

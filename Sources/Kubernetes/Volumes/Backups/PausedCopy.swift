@@ -16,12 +16,12 @@ struct PausedCopy {
   private static let attempts = 3
 
   let volumes: [String]
-  let copies: StandingCopies
+  let copies: PersistentCopies
   let pause: PodPause
   /// For each volume, the shares of its copy that are compared with it.
   var doubtedShares: [String: [Int]] = [:]
 
-  private var folders: VolumeFolders { copies.folders }
+  private var folders: VolumeDirectories { copies.folders }
   private var tooSlow: String {
     "a copy takes more than \(pause.limit.components.seconds) s"
       + (pause.limit < PodPause.limit ? ", and a liveness probe would fail in a longer pause" : "")
@@ -30,22 +30,22 @@ struct PausedCopy {
 
   /// - Parameter size: the bytes that the volumes take.
   /// - Returns: the monotonic time of the moment, and what each copy has.
-  func take(size: Int64) async throws -> (moment: UInt64, totals: [FolderCopy.Total]) {
+  func take(size: Int64) async throws -> (moment: UInt64, totals: [DirectoryCopy.Total]) {
     do {
       let passes = try await open(size: size)
-      let result: Result<(UInt64, [FolderCopy.Total]), any Error>
+      let result: Result<(UInt64, [DirectoryCopy.Total]), any Error>
       do { result = .success(try await run(passes)) } catch { result = .failure(error) }
       try await copies.close(volumes)
       return try result.get()
     } catch {
       try Task.checkCancellation()
-      if "\(error)" == FolderCopy.noRoom { try await tryAll(volumes, copies.remove) }
+      if "\(error)" == DirectoryCopy.noRoom { try await tryAll(volumes, copies.remove) }
       throw Obstacle(reason: "\(error)")
     }
   }
 
-  private func open(size: Int64) async throws -> [FolderCopy] {
-    var passes: [FolderCopy] = []
+  private func open(size: Int64) async throws -> [DirectoryCopy] {
+    var passes: [DirectoryCopy] = []
     for volume in volumes { passes.append(try await copies.open(volume)) }
     var missing = size
     if try await folders.space().room(for: .copyInUse).bytes < size {
@@ -54,7 +54,7 @@ struct PausedCopy {
     }
     let space = try await folders.space()
     guard !space.isFull(for: .copyInUse), try await hasInodes(in: space) else {
-      throw Failure(FolderCopy.noRoom)
+      throw Failure(DirectoryCopy.noRoom)
     }
     for place in passes.indices {
       passes[place].reserve = space.reserve(for: .copyInUse)
@@ -64,7 +64,7 @@ struct PausedCopy {
   }
 
   /// Counts the files of the volumes only if a copy of the whole disk would not fit.
-  private func hasInodes(in space: DiskRoom) async throws -> Bool {
+  private func hasInodes(in space: DiskBudget) async throws -> Bool {
     let room = space.room(for: .copyInUse).inodes
     guard room < space.disk.inodes - space.disk.freeInodes else { return true }
     let needed = try await total(of: volumes.map(folders.path), inInodes: true)
@@ -72,14 +72,14 @@ struct PausedCopy {
   }
 
   private func total(of paths: [String], inInodes: Bool) async throws -> Int64 {
-    try await folders.sizes(of: paths, inInodes: inInodes, within: VolumeFolders.limit).values
+    try await folders.sizes(of: paths, inInodes: inInodes, within: VolumeDirectories.limit).values
       .reduce(0, +)
   }
 
-  private func run(_ passes: [FolderCopy]) async throws -> (UInt64, [FolderCopy.Total]) {
+  private func run(_ passes: [DirectoryCopy]) async throws -> (UInt64, [DirectoryCopy.Total]) {
     var doubted = doubtedShares
     for _ in 1...Self.attempts {
-      let estimate = try await FolderCopy.catchUp {
+      let estimate = try await DirectoryCopy.catchUp {
         for (volume, var pass) in zip(volumes, passes) {
           pass.doubtedShares = doubted.removeValue(forKey: volume) ?? []
           _ = try await pass.runInChild(.bulk())
@@ -98,10 +98,10 @@ struct PausedCopy {
     throw Failure("a pod started during the copy")
   }
 
-  private func runLast(_ passes: [FolderCopy], pausing pods: Set<String>) async throws
-    -> [FolderCopy.Total]
+  private func runLast(_ passes: [DirectoryCopy], pausing pods: Set<String>) async throws
+    -> [DirectoryCopy.Total]
   {
-    var totals: [FolderCopy.Total] = []
+    var totals: [DirectoryCopy.Total] = []
     var isInTime = true
     do {
       try await pause.whilePaused(pods) { time in

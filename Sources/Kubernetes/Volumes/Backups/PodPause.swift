@@ -1,6 +1,7 @@
 // A paused pod leaves its files as a power cut would, with all that it has written. A database
 // recovers from that, but not from a copy whose parts are of different moments.
 
+import Basics
 import Glibc
 import Membership
 import PlainText
@@ -111,10 +112,10 @@ package struct PodPause: Sendable {
   /// A pod without a cgroup has no processes.
   private static func freezers(of pods: Set<String>, in cgroups: String) throws -> [Freezer] {
     guard !pods.isEmpty else { return [] }
-    let isVersion2 = try PathReading.exists(cgroups + "/cgroup.controllers")
+    let isVersion2 = try PathReader.exists(cgroups + "/cgroup.controllers")
     func groups(in folder: String) throws -> [String] {
-      try PathReading.names(in: folder).map { "\(folder)/\($0)" }.filter {
-        try PathReading.status(of: $0)?.kind == .folder
+      try PathReader.names(in: folder).map { "\(folder)/\($0)" }.filter {
+        try PathReader.status(of: $0)?.kind == .folder
       }
     }
     func name(_ path: String) -> String { String(path.split(separator: "/").last ?? "") }

@@ -18,7 +18,7 @@ struct ResticReport {
 
   /// The id of the snapshot that it has written.
   let snapshot: String
-  let total: FolderCopy.Total
+  let total: DirectoryCopy.Total
   /// What it has missed of the backup before, and therefore read again.
   let loss: String?
   /// Why it has left out files, one text for each.
@@ -30,7 +30,7 @@ struct ResticReport {
     }
     let fields = try JSON.decode(Summary.self, Array(summary.utf8))
     snapshot = fields.id
-    total = FolderCopy.Total(files: fields.files ?? 0, bytes: fields.bytes ?? 0)
+    total = DirectoryCopy.Total(files: fields.files ?? 0, bytes: fields.bytes ?? 0)
     func isLoss(_ text: String) -> Bool {
       text.hasSuffix("storing the file again")
         || text.firstRange(of: "; the repository could be damaged") != nil

@@ -2,7 +2,7 @@
 // send it again before a repair.
 
 package import Basics
-package import Membership
+import Membership
 import NodeFiles
 import PlainText
 import Platform
@@ -43,8 +43,8 @@ extension ResticRepository {
   /// Checks that the target has each file that a backup needs, with its size, and reads some
   /// shares.
   func findDamage(reading shares: [Int]) async throws -> Findings {
-    var ways = shares.map { "--read-data-subset=\($0)/\(BackupTerms.shareCount)" }
-    if shares.count == BackupTerms.shareCount { ways = ["--read-data"] }
+    var ways = shares.map { "--read-data-subset=\($0)/\(BackupJobContext.shareCount)" }
+    if shares.count == BackupJobContext.shareCount { ways = ["--read-data"] }
     var findings = Findings()
     for way in ways.isEmpty ? ["--with-cache"] : ways {
       let output = try await run(["check", "--no-lock", way], limit: ProgramOptions.longest)
@@ -66,7 +66,7 @@ extension ResticRepository {
   /// - Returns: the damage that it has found; nil if there is none.
   package func checkAll(markingAt now: Timestamp?) async throws -> String? {
     guard let earlier = try await listing() else { return "its repository has vanished" }
-    let shares = Array(1...BackupTerms.shareCount)
+    let shares = Array(1...BackupJobContext.shareCount)
     var findings = try await findDamage(reading: shares)
     guard !findings.errors.isEmpty else { return nil }
     let backups = try await backups()
@@ -87,7 +87,7 @@ extension ResticRepository {
     try await change(["repair", "index"])
     for pack in Set(findings.brokenPacks).sorted() {
       // restic first copies the broken file into its folder.
-      try await VolumeFolders(directory).withWorkFolder { work in
+      try await VolumeDirectories(directory).withWorkFolder { work in
         try check(
           try await run(["repair", "packs", "--", pack], in: work, limit: ProgramOptions.longest))
       }

@@ -1,5 +1,6 @@
 // A target that is a folder may be missing, hang, or be on the very disk that it has to outlive.
 
+import Basics
 import Membership
 import PlainText
 import Platform

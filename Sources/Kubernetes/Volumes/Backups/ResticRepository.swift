@@ -1,4 +1,5 @@
 package import AgentAPI
+import Basics
 import EventHistory
 import FoundationEssentials
 import Glibc
@@ -88,7 +89,7 @@ package struct ResticRepository: Sendable {
   package func restore(_ snapshot: String, only: String? = nil, to folder: String) async throws {
     var words = ["restore", "--no-lock", "--sparse", "--target", folder]
     // Otherwise restic removes them from the files of a backup from another file system.
-    words += ["--exclude-xattr", OpenFolder.aliasPrefix + "*"]
+    words += ["--exclude-xattr", OpenDirectory.aliasPrefix + "*"]
     if let only { words += ["--include", "/" + only] }
     try check(try await run(words + ["--", snapshot], limit: ProgramOptions.longest))
   }

@@ -11,7 +11,7 @@ package struct VolumeSaver: Sendable {
   private struct Part {
     let volume: VolumeToSave
     let path: String
-    let backup: ProvenBackup
+    let backup: VerifiedBackup
     /// Tells whether a restore has replaced the folder meanwhile.
     let inode: UInt64
     let sharesDisk: Bool
@@ -21,16 +21,16 @@ package struct VolumeSaver: Sendable {
   /// The folders of the volumes that are being saved.
   private static let busy = Shared<Set<String>>([])
 
-  let folders: VolumeFolders
+  let folders: VolumeDirectories
   let cluster: String
-  let terms: BackupTerms
+  let terms: BackupJobContext
   let repository: @Sendable (String) throws -> ResticRepository
   var pause = PodPause()
   private let start = MonotonicClock.now()
 
   /// - Parameter cluster: the id that the backups get.
   package init(
-    _ folders: VolumeFolders, of cluster: String, _ terms: BackupTerms,
+    _ folders: VolumeDirectories, of cluster: String, _ terms: BackupJobContext,
     repository: @escaping @Sendable (_ volume: String) throws -> ResticRepository
   ) {
     self.folders = folders
@@ -42,7 +42,7 @@ package struct VolumeSaver: Sendable {
   /// Keeps pauses shorter than a time, after which the kubelet could restart a pod.
   package mutating func limitPause(to time: Duration) { pause.limit = min(pause.limit, time) }
 
-  private var copies: StandingCopies { StandingCopies(folders) }
+  private var copies: PersistentCopies { PersistentCopies(folders) }
 
   /// Returns the leader's time at a monotonic time of this machine.
   private func time(at moment: UInt64) -> Timestamp {
@@ -92,9 +92,9 @@ package struct VolumeSaver: Sendable {
     var parts: [Part] = []
     for volume in group { parts.append(try await part(for: volume)) }
     let sizes = try await folders.sizes(
-      of: parts.map(\.path), within: VolumeFolders.limit, needsAll: false)
+      of: parts.map(\.path), within: VolumeDirectories.limit, needsAll: false)
     for place in parts.indices { parts[place].size = sizes[parts[place].path] }
-    try await ProvenBackup.thinning(parts.map(\.backup)) {
+    try await VerifiedBackup.thinning(parts.map(\.backup)) {
       let saved = Shared<[SavedData]>([])
       defer { result.saved += saved.value }
       do {
@@ -116,7 +116,7 @@ package struct VolumeSaver: Sendable {
     else {
       throw Failure("the folder of \(volume.claim) is missing")
     }
-    let backup = try await ProvenBackup(in: repository(volume.name), of: cluster, terms)
+    let backup = try await VerifiedBackup(in: repository(volume.name), of: cluster, terms)
     return Part(
       volume: volume, path: path, backup: backup, inode: status.inode,
       sharesDisk: try await backup.repository.sharesDisk(with: path))
@@ -162,7 +162,7 @@ package struct VolumeSaver: Sendable {
     try await requireSameFolders(parts)
     let labels = try await labels(for: parts, at: time(at: moment))
     for (place, name) in names.enumerated() {
-      var content = ProvenBackup.Content(paths: [name], folder: copies.holder(of: name))
+      var content = VerifiedBackup.Content(paths: [name], folder: copies.holder(of: name))
       content.verify = { total in
         if total != totals[place] {
           throw Failure("its local copy was damaged, and is made anew", .damaged)
@@ -214,13 +214,13 @@ package struct VolumeSaver: Sendable {
   /// A pod could swap a folder for a link while restic reads it, and so get the machine's files
   /// into its backup. So restic gets a mount that follows no links. The volume itself may be one.
   private func withContent(
-    of part: Part, _ body: (inout ProvenBackup.Content) async throws -> SavedData
+    of part: Part, _ body: (inout VerifiedBackup.Content) async throws -> SavedData
   ) async throws -> SavedData {
     let name = part.volume.name
     let script =
       "mkdir -p \(name) && mount -o bind,nosymfollow \(shellQuoted(part.path)) "
       + "\(name) && exec \"$@\""
-    var content = ProvenBackup.Content(paths: [name], folder: folders.directory.volumes)
+    var content = VerifiedBackup.Content(paths: [name], folder: folders.directory.volumes)
     let isLink = try await LocalMachine.status(of: part.path)?.kind == .link
     if isLink || geteuid() == 0 {
       content.wrapper = ["unshare", "--mount", "--propagation=slave", "sh", "-c", script, "sh"]

@@ -1,10 +1,11 @@
+import Basics
 import Glibc
 import Platform
 
 /// The changes of a folder on their way between two nodes. Each is its kind and then its values.
 /// Numbers have 64 bits, the lowest first. Bytes and lists follow their counts.
-final class ChangeStream: FolderSink {
-  private typealias Name = FolderChange.Name
+final class ChangeStream: DirectorySink {
+  private typealias Name = DirectoryChange.Name
 
   /// The numbers are part of the protocol.
   private enum Kind: Int64 { case end = 1, folder, file, data, hole, special, hardLink, finish }
@@ -27,7 +28,7 @@ final class ChangeStream: FolderSink {
 
   func clone(_ file: Int32) -> Bool { false }
 
-  func apply(_ change: FolderChange) throws {
+  func apply(_ change: DirectoryChange) throws {
     switch change {
     case .folder(let path, let names): put(.folder, lists: [path, names])
     case .file(let path, let size): put(.file, lists: [path], numbers: [size])
@@ -79,13 +80,14 @@ final class ChangeStream: FolderSink {
   // MARK: Receiving
 
   /// Gives a sink all changes, and throws unless their end has come.
-  func play(to sink: any FolderSink) throws {
-    let block = UnsafeMutableRawPointer.allocate(byteCount: FolderChange.blockSize, alignment: 64)
+  func play(to sink: any DirectorySink) throws {
+    let block = UnsafeMutableRawPointer.allocate(
+      byteCount: DirectoryChange.blockSize, alignment: 64)
     defer { block.deallocate() }
     while let change = try next(using: block) { try sink.apply(change) }
   }
 
-  private func next(using block: UnsafeMutableRawPointer) throws -> FolderChange? {
+  private func next(using block: UnsafeMutableRawPointer) throws -> DirectoryChange? {
     switch Kind(rawValue: try number()) {
     case nil: throw Self.malformed
     case .end: return nil
@@ -93,7 +95,7 @@ final class ChangeStream: FolderSink {
     case .file: return try .file(names(), size: number())
     case .data:
       let offset = Int64(try count(upTo: .max / 2))
-      let size = try count(upTo: FolderChange.blockSize)
+      let size = try count(upTo: DirectoryChange.blockSize)
       guard fread(block, 1, size, stream) == size else { throw Self.malformed }
       return .data(offset: offset, UnsafeRawBufferPointer(start: block, count: size))
     case .hole: return try .hole(offset: number(), length: number())
@@ -103,7 +105,7 @@ final class ChangeStream: FolderSink {
     case .hardLink: return try .hardLink(names(), to: names())
     case .finish:
       let path = try names()
-      var details = try FolderChange.Details(
+      var details = try DirectoryChange.Details(
         mode: word(), owner: word(), group: word(), seconds: number(), nanoseconds: number(),
         attributes: [:])
       for _ in 0..<(try count(upTo: 1 << 16)) {

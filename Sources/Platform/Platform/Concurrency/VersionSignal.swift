@@ -1,3 +1,4 @@
+import Basics
 package import NIOCore
 import NIOPosix
 import Synchronization

@@ -50,19 +50,19 @@ package enum LocalMachine {
 
   /// Returns the text of a file.
   package static func text(of path: String) async throws -> String? {
-    try await read(path) { try PathReading.text(of: $0) }
+    try await read(path) { try PathReader.text(of: $0) }
   }
 
   /// Returns the sorted names in a folder; none if it is not there.
   package static func names(in folder: String) async throws -> [String] {
-    try await read(folder) { try PathReading.names(in: $0) }
+    try await read(folder) { try PathReader.names(in: $0) }
   }
 
   /// Returns the metadata of a file.
   package static func status(of path: String, followingLinks: Bool = false) async throws
     -> FileStatus?
   {
-    try await read(path) { try PathReading.status(of: $0, followingLinks: followingLinks) }
+    try await read(path) { try PathReader.status(of: $0, followingLinks: followingLinks) }
   }
 
   /// Returns the space of the disk with a path. It blocks, so for another disk than that of the

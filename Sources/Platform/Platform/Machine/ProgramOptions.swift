@@ -19,7 +19,7 @@ package struct ProgramOptions: Sendable {
   package var onStart: @Sendable (Int32) -> Void = { _ in }
   /// Gets the standard error so far, at least every 100 ms, and returns whether to end the program.
   package var mustStop: @Sendable ([UInt8]) -> Bool = { _ in false }
-  /// The folder in which it runs as `BulkWork`; nil for an ordinary program.
+  /// The folder in which it runs as `LowPriorityCommand`; nil for an ordinary program.
   package private(set) var bulkFolder: String?
 
   /// - Parameter inheritsEnvironment: whether it gets this process's variables, except PATH.

@@ -1,5 +1,6 @@
 // What a recovery and a restore do with the objects.
 
+import Basics
 import Datastore
 import Membership
 import Projections
@@ -15,7 +16,7 @@ extension DatastoreWorld {
   }
 
   /// Returns the end of a node's log; nil if it has no objects.
-  func logEnd(_ place: Int) -> Holdings.LogEnd? {
+  func logEnd(_ place: Int) -> NodeInventory.LogEnd? {
     let log = nodes[place].log
     guard log.lastIndex > 0 else { return nil }
     return .init(term: log.term(at: log.lastIndex) ?? 0, index: log.lastIndex)

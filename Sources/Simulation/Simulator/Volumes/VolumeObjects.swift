@@ -1,4 +1,5 @@
 import KubernetesObjects
+import VolumeRules
 
 /// The API server and the scheduler of a `VolumeWorld`.
 struct VolumeObjects {

@@ -1,8 +1,10 @@
 // What goes wrong, what operators type, and what has to hold in the end.
 
+import ControllerKit
 import Membership
 import Projections
 import Raft
+import VolumeRules
 
 extension VolumeWorld {
   func injectFaults() {
@@ -31,7 +33,7 @@ extension VolumeWorld {
         backup.order = .init(incarnation: 2, round: cluster.lastIndex)
         target[name, default: []].append(SimulatedSnapshot(backup: backup, version: -1, round: nil))
       }
-    case 9: life.rottenShares[volume] = dice.below(BackupTerms.shareCount) + 1
+    case 9: life.rottenShares[volume] = dice.below(BackupJobContext.shareCount) + 1
     default: break
     }
   }

@@ -6,7 +6,7 @@ import Projections
 import Raft
 
 /// An application whose claims change, and the truth about the target.
-struct VolumeLife {
+struct VolumeWorkload {
   /// Its volumes are those that its pod mounts now.
   let application = VolumeWorld.Application("blog", volumes: [])
   /// The present volume of each of its claims.
@@ -145,7 +145,7 @@ extension VolumeWorld {
   }
 
   /// Checks a repository during a backup. No backup may build on damage that a trial has met.
-  func readShares(of name: String, in round: UInt64, _ terms: BackupTerms) {
+  func readShares(of name: String, in round: UInt64, _ terms: BackupJobContext) {
     guard let share = life.rottenShares[name] else { return }
     guard terms.dueShares(of: name).contains(share) else {
       if let trial = life.failedTrials[name], trial < round {

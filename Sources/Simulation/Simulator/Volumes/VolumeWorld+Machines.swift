@@ -152,7 +152,7 @@ extension VolumeWorld {
   }
 
   private func save(_ names: [String], in round: UInt64, on machine: VolumeMachine) -> [Step] {
-    let terms = BackupTerms(for: names, round: round, in: cluster, at: wallTime)
+    let terms = BackupJobContext(for: names, round: round, in: cluster, at: wallTime)
     let isLive = machine.fullUntil > now || hasFaults && dice.chance(percent: 50)
     let kind: SavedData.Kind = isLive ? .live : .consistent
     var group = bug == .companionsAreIgnored ? [] : names
@@ -189,7 +189,7 @@ extension VolumeWorld {
     ]
   }
 
-  private func store(_ new: SimulatedSnapshot, _ terms: BackupTerms) -> SavedData {
+  private func store(_ new: SimulatedSnapshot, _ terms: BackupJobContext) -> SavedData {
     let name = new.backup.volume
     var data = SavedData(name, at: new.backup.time, new.backup.kind, reason: "no room")
     data.checked = data.time
@@ -205,7 +205,7 @@ extension VolumeWorld {
     return data
   }
 
-  private func thinOut(_ names: [String], _ terms: BackupTerms) {
+  private func thinOut(_ names: [String], _ terms: BackupJobContext) {
     let before = [false, true].map { newestRound(of: names, onlyConsistent: $0) }
     var own: [String: [StoredBackup]] = [:]
     for var backup in names.flatMap({ target[$0] ?? [] }).map(\.backup)

@@ -3,6 +3,7 @@
 import KubernetesObjects
 import Membership
 import Projections
+import VolumeRules
 
 extension VolumeWorld {
   /// Chooses backups as a restored cluster would now, and compares them with what `volume list` and

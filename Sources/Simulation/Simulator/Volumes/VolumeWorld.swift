@@ -48,7 +48,7 @@ package final class VolumeWorld {
   var hasFaults = false
   /// Whether the faults are over, and one dump command hangs for good.
   var isEnding = false
-  var life = VolumeLife()
+  var life = VolumeWorkload()
   var cluster = Cluster()
   var kubernetes = VolumeObjects()
   var target: [String: [SimulatedSnapshot]] = [:]
@@ -159,7 +159,7 @@ package final class VolumeWorld {
     for application in applications { runPod(of: application) }
     runChangingPod()
     let situation = Situation(
-      cluster: cluster, objects: kubernetes.cached, isLeading: true, signs: SignsOfLife(at: .zero),
+      cluster: cluster, objects: kubernetes.cached, isLeading: true, signs: LastContacts(at: .zero),
       now: .seconds(now), wallTime: wallTime)
     for place in controllers.indices {
       underWay += controllers[place].pass(in: situation, isConfirmed: true).map { (place, $0) }

@@ -63,13 +63,13 @@ struct JobLawTests {
   /// Throws if the job says that it has failed. Otherwise returns whether its work is done.
   private func run(_ kind: Kind, on node: FakeNode) async throws -> Bool {
     let machine = node.machine
-    let folders = VolumeFolders(node.directory)
+    let folders = VolumeDirectories(node.directory)
     @discardableResult func job(_ job: VolumeJob) async throws -> [SavedData] {
       let target = try #require(BackupTarget("/target"))
       let access = TargetAccess(
         target: target, credentials: [:],
         passwords: ["pvc-1": "x", "pvc-2": "x", SavedData.cluster: "x"])
-      let result = try await VolumeWork(node).run(JobRequest(job, access: access))
+      let result = try await VolumeJobRunner(node).run(JobRequest(job, access: access))
       if let problem = result.problem { throw Failure(problem) }
       return result.saved
     }

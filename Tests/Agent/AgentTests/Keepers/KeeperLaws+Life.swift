@@ -38,14 +38,14 @@ extension KeeperLaws {
       OwnFlagsReporter(
         changes: log.applied, flags: { [] }, report: { _ in try machine.work("flags") }),
       PeerRecorder(ownID: NodeID(1), log: log, directory: node.directory),
-      AuthorityFollower(
+      CAFollower(
         ownID: NodeID(1), log: log, resume: { try machine.work("resume") },
         adopt: { try machine.work("adopt") }),
     ]
   }
 
-  private static func rotation(to new: Digest, from old: Digest) -> AuthorityRotation {
-    AuthorityRotation(
+  private static func rotation(to new: Digest, from old: Digest) -> CARotation {
+    CARotation(
       stage: .trusted, certificate: new, previous: old, expires: Timestamp(milliseconds: 9))
   }
 
@@ -105,7 +105,7 @@ extension KeeperLaws {
     return [
       ComponentWatch(problems: { [look(at: .components)].compactMap(\.self) }),
       WorkloadWatch(log: node, check: { _ in look(at: .workloads) }),
-      RivalWatch(log: node.log, client: node, hosts: [:]), ownNode,
+      SplitBrainWatch(log: node.log, client: node, hosts: [:]), ownNode,
     ]
   }
 
@@ -145,7 +145,7 @@ extension KeeperLaws {
   /// An old CA and a new one, the same for all runs.
   private static let authorities = Result {
     try (0..<2).map { _ -> (pem: String, digest: Digest) in
-      let authority = try KubernetesAuthority.generate()
+      let authority = try KubernetesCA.generate()
       return (authority.certificatePEM, try #require(Digest(authority.fingerprint)))
     }
   }
@@ -155,7 +155,7 @@ extension KeeperLaws {
     let new = try authorities.get()[1]
     try KubernetesFiles(node.directory).store(certificate: old.pem, key: nil)
     let notice = RotationNotice(rotation(to: new.digest, from: old.digest))
-    let follower = WorkerAuthorityFollower(
+    let follower = WorkerCAFollower(
       notice: { notice }, listChanges: VersionSignal(),
       fetch: {
         try node.machine.request("authority")

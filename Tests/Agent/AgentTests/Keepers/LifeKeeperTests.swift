@@ -79,11 +79,11 @@ struct LifeKeeperTests {
   func authority() async {
     let log = TestLog()
     let adoptions = Shared(0)
-    let rotation = AuthorityRotation(
+    let rotation = CARotation(
       stage: .trusted, certificate: Digest(words: [1, 1, 1, 1]),
       previous: Digest(words: [2, 2, 2, 2]), expires: Timestamp(milliseconds: 9))
     log.append(.kubernetesCARotated(rotation))
-    let follower = AuthorityFollower(
+    let follower = CAFollower(
       ownID: NodeID(1), log: log, resume: {}, adopt: { adoptions.withLock { $0 += 1 } })
     let bench = KeeperBench([follower])
     await bench.pass(seconds: 0)
@@ -98,21 +98,21 @@ struct LifeKeeperTests {
   @Test("A worker asks until it gets the new CA, and drops the old one when that is retired")
   func workerAuthority() async throws {
     try await withDataDirectory { settings in
-      let old = try KubernetesAuthority.generate()
-      let new = try KubernetesAuthority.generate()
+      let old = try KubernetesCA.generate()
+      let new = try KubernetesCA.generate()
       let files = KubernetesFiles(settings.dataDirectory)
       let changes = VersionSignal()
       let theirs = Shared(old.certificatePEM)
-      let rotation = AuthorityRotation(
+      let rotation = CARotation(
         stage: .trusted, certificate: try #require(Digest(new.fingerprint)),
         previous: try #require(Digest(old.fingerprint)), expires: Timestamp(milliseconds: 9))
       let notice = Shared(RotationNotice(rotation))
       try files.store(certificate: old.certificatePEM, key: nil)
       func trusted() -> Int {
-        KubernetesAuthority.certificates(inPEM: (try? files.authorityPEM())?.certificate ?? "")
+        KubernetesCA.certificates(inPEM: (try? files.authorityPEM())?.certificate ?? "")
           .count
       }
-      let follower = WorkerAuthorityFollower(
+      let follower = WorkerCAFollower(
         notice: { notice.value }, listChanges: changes, fetch: { theirs.value },
         directory: settings.dataDirectory, changed: {})
       let bench = KeeperBench([follower])
@@ -137,7 +137,7 @@ struct LifeKeeperTests {
       answers.value ? SelfAnswer(standing: .member, cluster: ClusterID(7).description) : nil
     }
     log.admit(2)
-    let bench = KeeperBench([RivalWatch(log: log, client: nodes, hosts: [:])])
+    let bench = KeeperBench([SplitBrainWatch(log: log, client: nodes, hosts: [:])])
     await bench.pass(seconds: 60)
     #expect(nodes.requests.value.isEmpty && !bench.hasTimer)
     log.append(

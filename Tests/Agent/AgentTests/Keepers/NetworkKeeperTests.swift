@@ -15,7 +15,7 @@ struct NetworkKeeperTests {
   private func withNetwork(_ body: (FakeNode, KeeperBench) async throws -> Void) async throws {
     try await FakeNode.with { node in
       try node.addWork(for: "Networking")
-      let keepers = Networking(node).keepers(for: .components(node.components))
+      let keepers = PodNetworkFeature(node).keepers(for: .components(node.components))
       // The fake node holds no long poll.
       try await body(
         node, KeeperBench(keepers.filter { !($0 is PolicyFollower) }, clock: node.machine.clock))

@@ -32,7 +32,7 @@ struct PodStartProbeTests {
   @Test("A pod that cannot be tried for five minutes fails the condition")
   func untried() async {
     let bench = KeeperBench([
-      PodStartProbe(demand: { ProbeDemand(runtime: .starting) }, waitingPods: { [] })
+      PodStartProbe(demand: { ProbeTargets(runtime: .starting) }, waitingPods: { [] })
     ])
     await bench.pass(seconds: 290)
     #expect(bench.alerts == [] && bench.board.probes.isPending)
@@ -46,7 +46,7 @@ struct PodStartProbeTests {
     let runtime = FakeRuntime()
     let waiting = Shared<Set<String>>([])
     let probe = PodStartProbe(
-      demand: { ProbeDemand(runtime: .ready(runtime)) }, waitingPods: { waiting.value })
+      demand: { ProbeTargets(runtime: .ready(runtime)) }, waitingPods: { waiting.value })
     let bench = KeeperBench([probe])
     await bench.pass(seconds: 60)
     #expect(runtime.starts.value == 1)

@@ -13,13 +13,13 @@ struct RetentionTests {
   private func bench(_ node: FakeNode, givesWay: Bool) -> KeeperBench {
     node.machine.isCrowded.replace(by: true)
     let keeper = TrashKeeper(
-      folders: VolumeFolders(node.directory), ages: TrashAges(node.directory),
+      folders: VolumeDirectories(node.directory), ages: TrashAges(node.directory),
       givesWay: { givesWay })
     return KeeperBench([keeper], clock: node.machine.clock)
   }
 
   private func trash(_ node: FakeNode) async throws -> [String] {
-    try await VolumeFolders(node.directory).trashEntries().map(\.volume)
+    try await VolumeDirectories(node.directory).trashEntries().map(\.volume)
   }
 
   @Test(
@@ -52,7 +52,7 @@ struct RetentionTests {
       await bench.pass(seconds: 200)
       let left = try await trash(node)
       #expect(left.count == (givesWay ? 1 : 3) && bench.alerts.isEmpty == givesWay)
-      let record = node.machine.text(of: VolumeFolders(node.directory).record).split(
+      let record = node.machine.text(of: VolumeDirectories(node.directory).record).split(
         separator: "\n")
       #expect(record.map { $0.suffix(5) } == (givesWay ? ["pvc-2", "pvc-3"] : []))
     }
@@ -73,7 +73,7 @@ struct RetentionTests {
           try node.changeObject()
           await bench.leap(by: .seconds(86_400))
         }
-        let names = try PathReading.names(in: node.directory.objectHistory + "/c")
+        let names = try PathReader.names(in: node.directory.objectHistory + "/c")
         return Set(names.filter { $0.hasSuffix(".base") })
       }
       let before = try await live(days: 4)

@@ -15,7 +15,7 @@ struct StandingCopyTests {
     try await FakeNode.with { node in
       let machine = node.machine
       for file in [Self.row, "/data-volumes/trash/pvc-2.5/row"] { try machine.write("", to: file) }
-      let copies = StandingCopies(VolumeFolders(node.directory))
+      let copies = PersistentCopies(VolumeDirectories(node.directory))
       await #expect(throws: PausedCopy.Obstacle.self) {
         try await copies.using(["pvc-1"]) {
           // The trash waits for a copy that is in use.
@@ -37,7 +37,7 @@ struct StandingCopyTests {
       for file in [Self.row, "/data-volumes/pvc-1/row"] { try machine.write("", to: file) }
       for free in [110_000, 90_000] {
         machine.freeInodes.replace(by: free)
-        try await StandingCopies(VolumeFolders(node.directory)).tidy(at: .now)
+        try await PersistentCopies(VolumeDirectories(node.directory)).tidy(at: .now)
         #expect((FileStatus(machine.path(Self.row)) != nil) == (free > 100_000))
       }
     }

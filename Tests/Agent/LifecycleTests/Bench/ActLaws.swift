@@ -18,16 +18,16 @@ struct ActLaws: Sendable, CustomStringConvertible {
   /// Parts of the names of calls that the command does without.
   var dispensable: [String] = []
   /// Returns whether the command has stopped at a place from which `advised` goes on.
-  var isHalfway: @Sendable (FakeSite) -> Bool = { _ in false }
+  var isHalfway: @Sendable (FakeAgents) -> Bool = { _ in false }
   /// What its error tells the operator to type there.
-  var advised: @Sendable (FakeSite) async throws -> Void = { _ in }
+  var advised: @Sendable (FakeAgents) async throws -> Void = { _ in }
   /// Checks the result beyond what the picture of the site shows.
-  var isSafe: @Sendable (FakeSite) -> Bool = { _ in true }
+  var isSafe: @Sendable (FakeAgents) -> Bool = { _ in true }
   /// Prepares the machines, and returns the command.
-  let prepare: @Sendable (FakeSite) async throws -> Command
+  let prepare: @Sendable (FakeAgents) async throws -> Command
 
   private struct Run {
-    let site: FakeSite
+    let site: FakeAgents
     let command: Command
     let before: [String]
     let error: APIError?
@@ -36,7 +36,7 @@ struct ActLaws: Sendable, CustomStringConvertible {
   private func run(disturbing disturbance: (call: Calls.Call, fault: Calls.Fault)?) async throws
     -> Run
   {
-    let site = FakeSite(servers: servers, workers: workers)
+    let site = FakeAgents(servers: servers, workers: workers)
     let command = try await prepare(site)
     let before = site.picture
     site.calls.begin(disturbing: disturbance)
@@ -101,7 +101,7 @@ struct ActLaws: Sendable, CustomStringConvertible {
     return violations
   }
 
-  private func isDone(_ site: FakeSite, _ goal: [String]) -> Bool {
+  private func isDone(_ site: FakeAgents, _ goal: [String]) -> Bool {
     site.picture == goal && isSafe(site)
   }
 }

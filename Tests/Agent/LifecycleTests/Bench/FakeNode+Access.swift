@@ -151,15 +151,15 @@ extension FakeNode: RecoveryAccess {
 
   func tail() async throws -> Cluster { try calls.local("\(name) reads its log") { log.cluster } }
 
-  func holdings() async throws -> Holdings {
-    var holdings = Holdings(
+  func holdings() async throws -> NodeInventory {
+    var holdings = NodeInventory(
       incarnation: max(log.cluster.incarnation, file.promisedIncarnation ?? 0))
     holdings.hasLeader = log.hasQuorum
-    holdings.log = Holdings.LogEnd(term: log.cluster.term, index: log.cluster.lastIndex)
+    holdings.log = NodeInventory.LogEnd(term: log.cluster.term, index: log.cluster.lastIndex)
     return try calls.local("\(name) looks at what it has") { holdings }
   }
 
-  func hasEvent(_ event: Holdings.HeldEvent) throws -> Bool { true }
+  func hasEvent(_ event: NodeInventory.HeldEvent) throws -> Bool { true }
   func lastRevision() async -> UInt64? { nil }
   func lackOfRoom() -> String? { nil }
 }

@@ -52,9 +52,9 @@ extension FakeNode: NodeCaller {
     case API.role.path: return try JSON.encode(roleAnswer())
     case API.holdings.path: return try JSON.encode(await holdings())
     case API.inviteLostNode.path: return Array(site.connectionString(at: self).utf8)
-    case API.arbiter.path: try await RoleChanging(self).setArbiter(query.flag(.on))
+    case API.arbiter.path: try await RoleOperation(self).setArbiter(query.flag(.on))
     case API.withdraw.path: await setAPIServer(isWithdrawn: query.flag(.on))
-    case API.promise.path: try await Recovering(self).promise(query[.incarnation] ?? 0)
+    case API.promise.path: try await RecoverOperation(self).promise(query[.incarnation] ?? 0)
     case API.ready.path: break
     default: throw Failure("the bench has no route \(path)")
     }

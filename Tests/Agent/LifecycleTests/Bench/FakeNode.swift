@@ -25,7 +25,7 @@ final class FakeNode: ActingNode, IntentStore {
     var hasAllPrograms = false
   }
 
-  unowned let site: FakeSite
+  unowned let site: FakeAgents
   let settings: AgentSettings
   let state: Shared<State>
   let changes = ChangeLock(raising: VersionSignal())
@@ -33,7 +33,7 @@ final class FakeNode: ActingNode, IntentStore {
   let isStopping = false
   let reportedDeparture: NodeFile.DepartureRecord? = nil
 
-  init(number: Int, at site: FakeSite) {
+  init(number: Int, at site: FakeAgents) {
     let host = Host.ipv4(0x0a00_0000 + UInt32(number))
     self.site = site
     settings = AgentSettings(

@@ -17,7 +17,7 @@ final class FakeHost: ControllerHost {
     var settings = ["pod-range": "10.244.0.0/16"]
     var setup = KubernetesSetup()
     var volumeEvents: [VolumeEvent] = []
-    var rotation: AuthorityRotation?
+    var rotation: CARotation?
     var isLeading = true
     var hasMajority = true
     /// Whether this node learns from a confirmation that another one leads.
@@ -67,8 +67,8 @@ final class FakeHost: ControllerHost {
 
   var isLeading: Bool { state.isLeading }
 
-  var signs: SignsOfLife {
-    var signs = SignsOfLife(at: .zero)
+  var signs: LastContacts {
+    var signs = LastContacts(at: .zero)
     // The clock may move on before the pass reads it.
     for id in state.alive { signs.hear(id, at: clock.time + .seconds(3600)) }
     for id in state.missing {

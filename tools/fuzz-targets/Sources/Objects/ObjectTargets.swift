@@ -22,14 +22,14 @@ private func readObject(_ input: [UInt8]) {
   precondition(ObjectKey(recorded: key.recorded) == key || path.contains(UInt8(ascii: "%")))
   let fields = RecordFields(id: RecordID(2), created: 1, version: 2, lease: 0, previous: nil)
   let change = ObjectChange(Record(fields: fields, key: [], value: value), of: key, after: value)
-  _ = UndoWriting([change])
+  _ = UndoWriter([change])
 }
 
 private func readAuditLog(_ input: [UInt8]) {
   let time = Timestamp(milliseconds: 1_800_000_000_000)
   let trail = AuditTrail(BlockSource(received: input), during: time...time)
   _ = trail.users(
-    behind: Inquiry(revision: 1, key: "/registry/pods/a/b", action: .changed), at: time)
+    behind: AuthorQuery(revision: 1, key: "/registry/pods/a/b", action: .changed), at: time)
 }
 
 /// Each line is the name of a file, a blank, and its content. The program tar reads the container.

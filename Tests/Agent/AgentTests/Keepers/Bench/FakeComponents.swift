@@ -36,12 +36,13 @@ final class FakeComponents: ComponentAccess {
     changes.raise()
   }
 
-  var probeDemand: ProbeDemand? { ProbeDemand(hasNetwork: triesNetwork.value) }
+  var probeDemand: ProbeTargets? { ProbeTargets(hasNetwork: triesNetwork.value) }
   var wantedTarballs: [String: Tarball]? { settings.value.map(Tarball.all) }
 
-  var networkDemand: NetworkDemand {
+  var networkDemand: NetworkRequirements {
     var records = ComponentRecords(settings: [.kubelet: settings.value ?? [:]])
     if settings.value == nil { records.forgetReleaseAndSettings() }
-    return NetworkDemand(records: records, folder: node.directory.path + "/bin", isManaged: true)
+    return NetworkRequirements(
+      records: records, folder: node.directory.path + "/bin", isManaged: true)
   }
 }

@@ -1,3 +1,4 @@
+import Basics
 import Foundation
 import Membership
 import Platform
@@ -114,7 +115,7 @@ final class FakeMachine: MachineAccess {
 
   func space(at path: String) throws -> DiskSpace {
     var disk = try SystemAccess().space(at: base)
-    let trashed = try PathReading.names(in: base + "/data-volumes/trash").count
+    let trashed = try PathReader.names(in: base + "/data-volumes/trash").count
     disk.size = isCrowded.value ? 100 << 20 : 100 << 30
     disk.free = isCrowded.value ? (21 - 3 * trashed) << 20 : 90 << 30
     disk.inodes = 1_000_000
@@ -130,7 +131,7 @@ final class FakeMachine: MachineAccess {
 
   /// Returns the text of a file; empty if there is none.
   func text(of file: String) -> String {
-    do { return try PathReading.text(of: path(file)) ?? "" } catch { return "\(error)" }
+    do { return try PathReader.text(of: path(file)) ?? "" } catch { return "\(error)" }
   }
 
   func write(_ text: String, to file: String) throws {
@@ -145,7 +146,7 @@ final class FakeMachine: MachineAccess {
     var open = [""]
     while let name = open.popLast() {
       guard FileStatus(base + name)?.kind != .folder else {
-        do { open += try PathReading.names(in: base + name).map { "\(name)/\($0)" } } catch {
+        do { open += try PathReader.names(in: base + name).map { "\(name)/\($0)" } } catch {
           state[name] = "\(error)"
         }
         continue

@@ -100,7 +100,7 @@ final class FakeNode: NodeAccess, WorkerAccess, ControlPlaneAccess {
     }
     // A job waits for the log for as long as it takes, so this request is never disturbed.
     if route.path == API.volumePlace.path {
-      return try answer(VolumePlace(of: "pvc-1", in: await cluster()))
+      return try answer(VolumeLocation(of: "pvc-1", in: await cluster()))
     }
     try machine.request(route.path)
     if route.path == API.ranges.path { return try answer(RangeTable(await cluster(), since: [])) }

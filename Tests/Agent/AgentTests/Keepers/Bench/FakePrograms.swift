@@ -60,7 +60,7 @@ struct FakePrograms {
     case "exe" where words[1] == "digest-folder":
       return hex(Array(machine.text(of: last + "/row").utf8))
     case "exe" where words[1] == "copy-folder":
-      let copy = try JSON.decode(FolderCopy.self, Array(words[2].utf8))
+      let copy = try JSON.decode(DirectoryCopy.self, Array(words[2].utf8))
       self["copied while"] = machine.text(of: FakeNode.freezer)
       try machine.write(machine.text(of: copy.from + "/row"), to: copy.to + "/row")
       return #"{"files": 0, "bytes": 0}"#

@@ -1,0 +1,86 @@
+import AgentAPI
+import Basics
+import Membership
+import Platform
+import Schema
+
+/// Asks the rules, and then every node that a plan concerns, before its rollout begins.
+struct RolloutChecker {
+  private static let checkTimeout = Duration.seconds(60)
+  /// For a check that includes fetching programs and archives.
+  private static let fetchTimeout = Duration.seconds(7200)
+
+  let node: any RolloutAccess
+
+  /// - Parameter withFiles: has all control-plane nodes store the plan's files now, so that none is
+  ///   used before it is everywhere.
+  /// - Returns: notes for the operator.
+  func check(_ plan: RolloutPlan, withFiles: Bool) async throws -> [String] {
+    let cluster = try await node.confirmedCluster(to: "change all nodes")
+    try await requireAcceptable(plan, in: cluster)
+    var notes = try await node.checkFeatures(for: plan, in: cluster)
+
+    let members = RolloutRules.asked(about: plan, in: cluster)
+    let results = await members.mapConcurrently(atMost: 16) {
+      await ask($0, about: plan, withFiles: withFiles)
+    }
+    let answers = zip(members, results).map { RolloutRules.Answer(member: $0, result: $1) }
+    let verdict = try RolloutRules.judge(answers, about: plan, in: cluster)
+    notes += verdict.notes
+
+    if withFiles { notes += try await node.prepareFeatures(for: plan, in: cluster) }
+    let drained = RolloutRules.drained(by: plan, upgradingTo: verdict.release, in: cluster)
+    notes += await node.drainWarnings(about: drained).map { "note: \($0)" }
+    return notes + RolloutRules.notes(about: plan, in: cluster)
+  }
+
+  /// Throws if the log would not take the plan.
+  private func requireAcceptable(_ plan: RolloutPlan, in cluster: Cluster) async throws {
+    let request = Request(id: .generate(), command: .setUp(.rolloutBegun(plan)), actor: "")
+    do { try request.validate() } catch { throw RolloutMessages.malformed(error) }
+    if let refusal = try await node.outdated(request) { throw refusal }
+    if let refusal = try await node.replica(to: "change all nodes").expectedRefusal(of: request) {
+      throw refusal
+    }
+    if let why = cluster.setup.conflict(after: plan.changes) { throw RolloutMessages.conflict(why) }
+  }
+
+  private func ask(_ member: Member, about plan: RolloutPlan, withFiles: Bool) async
+    -> Result<String, APIError>
+  {
+    guard member.record.reported.hasSettings else {
+      return .failure(RolloutMessages.tooOld(member))
+    }
+    let route = API.checkRollout(plan).with(.withFiles, withFiles)
+    let fetches = plan.programs != nil || !plan.tarballs.isEmpty
+    // Each connection from before the node lost its power fails once, and at once.
+    let patience = node.countdown(.seconds(2))
+    while true {
+      do {
+        let timeout = fetches ? Self.fetchTimeout : Self.checkTimeout
+        let release = try await node.call(route, at: member, timeout: timeout) {
+          try await node.checkOwnTurn(in: plan, withFiles: withFiles)
+        }
+        return .success(release)
+      } catch {
+        guard error.exitStatus == .unreachable, !patience.hasEnded,
+          await node.clock.sleep(.milliseconds(100))
+        else { return .failure(APIError(describing: error)) }
+      }
+    }
+  }
+}
+
+extension RolloutAccess {
+  /// Returns a state that a leader has confirmed. It waits through an election.
+  @discardableResult
+  func confirmedCluster(to action: String) async throws -> Cluster {
+    let replica = try replica(to: action)
+    let patience = countdown(.seconds(4))
+    while await !replica.confirm(within: .seconds(1)) {
+      if patience.hasEnded { throw RolloutMessages.noLeader(to: action) }
+      try await pause(.milliseconds(50))
+    }
+    return await replica.cluster()
+  }
+}

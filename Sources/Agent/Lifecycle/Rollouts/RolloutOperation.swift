@@ -1,0 +1,136 @@
+package import AgentAPI
+import Membership
+import Platform
+
+/// The steps of `muster set`, `upgrade`, `restart`, `reboot` and `rollout`. They check, append one
+/// event and then only watch: the leader's `RolloutDriver` gives the nodes their turns.
+package struct RolloutOperation: Sendable {
+  private let node: any RolloutAccess
+  private let report: ProgressHandler
+
+  package init(_ node: any RolloutAccess, report: @escaping ProgressHandler = { _ in }) {
+    self.node = node
+    self.report = report
+  }
+
+  private var checking: RolloutChecker { RolloutChecker(node: node) }
+
+  /// Carries out one of these commands.
+  package func run(_ request: RolloutRequest, actor: String) async throws {
+    let replica = try node.replica(to: "change all nodes")
+    let before = try await node.confirmedCluster(to: "change all nodes")
+    var following = RolloutWatcher(node, replica, report: report)
+    try await addingAdvice {
+      switch request.action {
+      case .check(let plan):
+        _ = try await checking.check(await withFolder(plan), withFiles: false)
+        return
+      case .begin(let typed, let isDryRun):
+        guard let plan = try await effective(typed, in: before.setup) else {
+          return report(RolloutMessages.nothingToChange)
+        }
+        guard !isDryRun else { return try await describe(plan) }
+        try await begin(plan, actor: actor, reason: request.reason)
+        try await following.follow(isStopWanted: false)
+        try await awaitPods(of: typed, after: before.setup, actor: actor, on: replica)
+      case .rotateSecretsKey:
+        try await beginWithSecrets(actor: actor, reason: request.reason)
+        try await following.follow(isStopWanted: false)
+      case .follow: try await following.follow(isStopWanted: false)
+      case .resume:
+        try await steer(request, actor: actor)
+        try await following.follow(isStopWanted: false)
+      case .pause, .abort:
+        try await steer(request, actor: actor)
+        try await following.follow(isStopWanted: true)
+      }
+      if let address = await replica.cluster().sharedAPIAddress, address != before.sharedAPIAddress
+      {
+        await node.awaitAPI(at: address)
+      }
+    }
+  }
+
+  /// Begins the next stage of a new key for Secrets, or the first.
+  package func beginWithSecrets(actor: String, reason: String = "") async throws {
+    let setup = try await node.confirmedCluster(to: "change the key").setup
+    if let open = setup.openRollout, open.isMoving, open.plan.concernsSecretsKey { return }
+    if let stage = setup.nextSecretsStage {
+      return try await begin(stage, actor: actor, reason: reason)
+    }
+    func firstStage(with key: String) -> RolloutPlan {
+      RolloutPlan(changing: [Setting(SettingKey.nextSecretsKey, key)])
+    }
+    // No key is made for a change that is refused.
+    _ = try await checking.check(firstStage(with: "none"), withFiles: false)
+    try await begin(firstStage(with: node.storeNewSecretsKey()), actor: actor, reason: reason)
+  }
+
+  // MARK: A new rollout
+
+  /// Returns the plan that a command stands for; nil if it would change nothing.
+  private func effective(_ typed: RolloutPlan, in setup: KubernetesSetup) async throws
+    -> RolloutPlan?
+  {
+    if typed.task == .upgrade { return await withFolder(typed) }
+    guard typed.task == .set else { return typed }
+    let (plan, defaults) = try RolloutRules.effective(typed.withIngress(in: setup), in: setup)
+    for change in defaults { report(RolloutMessages.firstValue(change)) }
+    return plan.changes.isEmpty ? nil : plan
+  }
+
+  /// A release like `1.35` stands for the folder of that name beside the one in use.
+  private func withFolder(_ typed: RolloutPlan) async -> RolloutPlan {
+    guard typed.programs == nil, !typed.folder.hasPrefix("/") else { return typed }
+    let parent = await node.programFolder().map(FileSystem.parent) ?? "/opt/kubernetes"
+    var plan = typed
+    plan.folder = "\(parent)/\(typed.folder)"
+    return plan
+  }
+
+  private func describe(_ plan: RolloutPlan) async throws {
+    let notes = try await checking.check(plan, withFiles: false)
+    let cluster = try await node.confirmedCluster(to: "change all nodes")
+    report(RolloutMessages.dryRun(of: plan, in: cluster, notes: notes))
+  }
+
+  private func begin(_ plan: RolloutPlan, actor: String, reason: String) async throws {
+    for note in try await checking.check(plan, withFiles: true) {
+      report(ProgressLine(progress: note))
+    }
+    try await node.append(.rolloutBegun(plan), actor: actor, reason: reason)
+  }
+
+  /// Waits for the pods of add-ons, and takes back the settings with which new ones fail.
+  private func awaitPods(
+    of typed: RolloutPlan, after earlier: KubernetesSetup, actor: String,
+    on replica: any ReplicaAccess
+  ) async throws {
+    let plan = typed.withIngress(in: earlier)
+    guard let why = try await node.awaitPods(of: plan, report: report) else { return }
+    let keys = node.changesToPods(in: plan).map(\.key)
+    guard !keys.isEmpty else { throw RolloutMessages.podsFail(why) }
+    let way = RolloutPlan(changing: keys.map { Setting($0, earlier[$0]) })
+    try await node.append(.rolloutBegun(way), actor: actor, reason: "the new pods failed")
+    var following = RolloutWatcher(node, replica) { _ in }
+    try await following.follow(isStopWanted: false)
+    throw RolloutMessages.takenBack(keys, since: why)
+  }
+
+  // MARK: A rollout that is under way
+
+  private func steer(_ request: RolloutRequest, actor: String) async throws {
+    // The leader may take a step in the same moment.
+    for attempt in 1... {
+      guard let open = try await node.confirmedCluster(to: "steer it").setup.openRollout else {
+        throw RolloutMessages.noneUnderWay
+      }
+      guard let position = try RolloutRules.position(of: open, after: request.action, by: actor)
+      else { return }
+      do {
+        return try await node.append(
+          .rolloutAdvanced(position), actor: actor, reason: request.reason)
+      } catch let error as APIError where error.code == .setupRefused && attempt < 10 {}
+    }
+  }
+}

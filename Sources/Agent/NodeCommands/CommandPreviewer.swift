@@ -1,0 +1,226 @@
+package import AgentAPI
+import Basics
+import Components
+import EventHistory
+import Lifecycle
+import Membership
+import NodeControllers
+import NodeFiles
+import NodeKit
+import NodeOptions
+package import NodeRuntime
+import PlainText
+import Platform
+import Projections
+import Replication
+import StorageFeature
+
+/// Previews the effect of a command, on workers too.
+package struct CommandPreviewer: NodeOperation {
+  /// The changes after which a node runs no pods.
+  private static let endingVerbs = ["leave", "remove", RequestedRole.arbiter.rawValue]
+
+  let agent: RunningNode
+
+  package init(_ agent: RunningNode) { self.agent = agent }
+
+  /// Returns what would happen, according to this node. A worker has no log, so it asks a
+  /// control-plane node.
+  /// - Parameters:
+  ///   - verb: a verb of `muster what-if`: `leave`, `remove`, `promote`, `demote` or `fail`.
+  ///     Or `drain`, for a maintenance with a drain.
+  ///   - target: a name, an id or an address; nil for this node.
+  ///   - force: for `leave` and `remove-node`: whether the command has `--force`.
+  package func preview(_ verb: String, of target: String?, force: Bool? = nil) async throws
+    -> Preview
+  {
+    let target = target ?? settings.name
+    if var preview = await arbiterPreview(verb, of: target) {
+      await warnOfPods(verb, of: target, in: &preview)
+      return preview
+    }
+    let simulated = [RequestedRole.arbiter.rawValue: "promote", "drain": "reboot"][verb] ?? verb
+    var preview = try await simulate(simulated, of: target, force: force)
+    // `leave --local` asks with `fail`. Unlike a mere question, it says whether it is forced.
+    await warnOfPods(verb, of: target, isCommand: verb != "fail" || force != nil, in: &preview)
+    guard ["leave", "fail", "demote", "remove"].contains(verb), case .controlPlane(let node) = mode,
+      let member = await node.driver.withReplica({ replica in
+        let cluster = replica.cluster
+        return cluster.activeCount > 1 ? cluster.node(matching: target) : nil
+      }),
+      !member.isSuspected, await DatastoreQueries(agent).hasDatastoreClients(member, node)
+    else { return preview }
+    let isRefused = ["leave", "fail"].contains(verb) && force != true
+    preview.text +=
+      (isRefused ? "  REFUSED without --force: " : "  WARNING: ")
+      + "an API server on \(member.name) uses the datastore there. Stop it first\n"
+    if isRefused, preview.exitCode.rawValue < ExitStatus.dangerous.rawValue {
+      preview.exitCode = .dangerous
+    }
+    return preview
+  }
+
+  /// Returns the effects of a switch to or from an arbiter; nil if the change is another one.
+  private func arbiterPreview(_ verb: String, of target: String) async -> Preview? {
+    guard case .controlPlane(let node) = mode,
+      let member = await node.driver.withReplica({ $0.cluster.node(matching: target) }),
+      member.isActive, member.isControlPlane,
+      verb == (member.record.isArbiter ? "promote" : RequestedRole.arbiter.rawValue)
+    else { return nil }
+    let effect = member.record.isArbiter ? "starts" : "stops"
+    return Preview(
+      text: "\(member.name) \(effect) serving Kubernetes; the votes stay as they are\n",
+      subject: member.name)
+  }
+
+  /// Adds what becomes of the node's volumes and pods.
+  private func warnOfPods(
+    _ verb: String, of target: String, isCommand: Bool = true, in preview: inout Preview
+  ) async {
+    if (Self.endingVerbs + ["fail"]).contains(verb),
+      let volumes = await volumeWarning(for: target, offersMove: verb != "fail")
+    {
+      preview.text += "  \(volumes.text)\n"
+      if volumes.isCertain, isCommand { preview.costsAvailability = true }
+      if !volumes.isCertain { preview.isUncertain = true }
+    }
+    if (Self.endingVerbs + ["demote"]).contains(verb), case .controlPlane(let node) = mode,
+      let member = await node.cluster().node(matching: target)
+    {
+      for note in await Handover(agent.acting, ActingReplica(node, of: agent)).notes(about: member)
+      {
+        preview.text += "  note: \(note)\n"
+      }
+    }
+    for warning in await drainWarnings(verb, of: target) { preview.text += "  note: \(warning)\n" }
+  }
+
+  /// Returns the warnings of the drain that a verb brings, if any. A node that is down is not
+  /// drained.
+  package func drainWarnings(_ verb: String, of target: String) async -> [String] {
+    guard case .controlPlane(let node) = mode else { return [] }
+    let cluster = await node.cluster()
+    guard let member = cluster.node(matching: target),
+      cluster.setup.failover.outages[member.id] == nil
+    else { return [] }
+    if verb == "reboot" { return await DrainPreview(agent).warnings(about: [member], for: .turn) }
+    if verb == "drain" { return await DrainPreview(agent).warnings(about: [member], for: .pause) }
+    guard Self.endingVerbs.contains(verb), cluster.activeCount > 1 else { return [] }
+    return await DrainPreview(agent).warnings(about: [member], for: .departure)
+  }
+
+  /// Returns nil if a node is known to have no volumes.
+  private func volumeWarning(for target: String, offersMove: Bool) async -> (
+    text: String, isCertain: Bool
+  )? {
+    guard case .controlPlane(let node) = mode else { return nil }
+    let cluster = await node.cluster()
+    guard let member = cluster.node(matching: target) else { return nil }
+    guard let claims = node.kubernetes.value?.claims(on: member.name, in: cluster) else {
+      let text = "WARNING: no API server has said yet whether \(member.name) has data of volumes"
+      return member.runs(.kubelet) ? (text, false) : nil
+    }
+    let queries = VolumeQueries(access)
+    let stake = await queries.known?.stake(on: member.name)
+    // A released volume, or one that muster has not made, is data too.
+    guard !claims.isEmpty else { return stake.map { ("WARNING: \($0)", true) } }
+    var lines = [WhatIf.warning(of: shortList(claims), on: member.name)]
+    if let stake { lines.append(stake) }
+    if offersMove, let command = await queries.commandToMove(claims, off: member, in: cluster) {
+      lines.append("to keep all of it, first run on a control-plane node: \(command)")
+    }
+    return (lines.joined(separator: "\n  "), true)
+  }
+
+  /// `leave --local` must work without the control plane, so a worker names its volumes' folders.
+  private func localPreview(ofWorker target: String) -> Preview {
+    var preview = Preview(text: "\(target) is a worker: it holds no vote\n", subject: target)
+    guard target == settings.name else { return preview }
+    do {
+      let volumes = try PathReader.names(in: directory.volumes).filter { $0.hasPrefix("pvc-") }
+      if volumes.isEmpty { return preview }
+      preview.text += "  \(WhatIf.warning(of: shortList(volumes), on: target))\n"
+    } catch {
+      preview.text += "  \(target) may have the only copy of some volumes: \(error)\n"
+    }
+    preview.text += "  to see the claims, run on a control-plane node: muster volume list\n"
+    preview.costsAvailability = true
+    return preview
+  }
+
+  /// Returns the unfit nodes without a vote, if the leader has a fit one to give a vote to.
+  private static func passedOverStandbys(in view: ClusterView) -> [String] {
+    let health = view.observedHealth
+    let candidates = view.state.controlPlane.filter {
+      $0.datastoreRole != .voter && health.observations[$0.id]?.ready == true
+    }
+    let unfit = candidates.filter { health.unhealthyReasons[$0.id] != nil }
+    return unfit.count < candidates.count ? unfit.map(\.name) : []
+  }
+
+  private func simulate(_ verb: String, of target: String, force: Bool?) async throws -> Preview {
+    if case .worker(let worker) = mode {
+      if verb == "fail" { return localPreview(ofWorker: target) }
+      let route = API.whatIf.with(.suppose, verb).with(.node, target).with(.force, force)
+      // While its API server hangs, a control-plane node needs just over five seconds.
+      let answer = try await worker.ask(
+        route.with(.format, "json"), as: [UInt8].self, timeout: .seconds(8))
+      var preview = try Preview(answer: answer, subject: target)
+      // Scripts rely on a worker's dry run to exit with 0.
+      preview.exitCode = .success
+      return preview
+    }
+    let node = try agent.controlPlane("tell what would happen")
+    let observed = await ClusterView.current(on: node, timeout: .milliseconds(250))
+    let change: WhatIfChange
+    do {
+      change =
+        if verb == "remove", let force {
+          .removeNode(target, forced: force, by: observed.observedHealth.observer)
+        } else {
+          try WhatIfChange([verb, target])
+        }
+    } catch {
+      throw Failure("\(error)", error.exitCode)
+    }
+    let report = observed.report(realAPIServers: false)
+    let rows = report.nodes.rows
+    let contactTimeout = await node.driver.withReplica {
+      Int64(clamping: $0.options.livenessWindow / 1_000_000)
+    }
+    let lastCopy =
+      ["leave", "remove", "demote", "fail"].contains(verb)
+      ? LastCopyRisk(of: target, in: observed.state, observed.observedHealth) : nil
+    var unhealthy = Set(report.highAvailability.uncounted)
+    unhealthy.formUnion(Self.passedOverStandbys(in: observed))
+    // The membership decides a removal alone, which may be what the datastore waits for.
+    if verb == "remove", let lastCopy, !lastCopy.isInContact {
+      unhealthy.subtract(lastCopy.unready)
+    }
+    let basis = "as \(settings.name) sees it at index \(observed.state.lastIndex)"
+    var preview = try await withTaskExecutorPreference(globalConcurrentExecutor) { [unhealthy] in
+      do {
+        let finding = try WhatIf(
+          change, on: observed.state,
+          unreachable: Set(rows.filter { $0.agentStatus == .notReady }.map(\.name)),
+          unhealthy: unhealthy,
+          alive: Set(
+            rows.filter {
+              $0.contactAge.map { $0 < contactTimeout }
+                ?? ($0.role == .controlPlane && !$0.hasLongBeenSuspected(at: .now))
+            }.map(\.name)),
+          inContact: Set(rows.filter { $0.agentStatus == .ready }.map(\.name)),
+          basis: basis)
+        return Preview(finding, subject: target)
+      } catch let error as HistoryQueryError {
+        throw Failure("\(error)", error.exitCode)
+      }
+    }
+    if let lastCopy {
+      preview.text += "  \(lastCopy.warning)\n"
+      // The cluster itself holds back a node in contact, unless it leaves without asking.
+      if !lastCopy.isInContact || verb == "fail" { preview.costsAvailability = true }
+    }
+    return preview
+  }
+}

@@ -1,0 +1,197 @@
+package import AgentAPI
+import Basics
+import Components
+import Glibc
+package import Membership
+import NIOCore
+import NIOPosix
+import NodeFiles
+import NodeKit
+import NodeOptions
+package import NodeRuntime
+import PlainText
+import Platform
+package import Replication
+
+/// Looks for machines, fences them, and lets them come back.
+package struct MachineFencer: NodeOperation {
+  let agent: RunningNode
+
+  package init(_ agent: RunningNode) { self.agent = agent }
+
+  private var now: Duration { .nanoseconds(MonotonicClock.now()) }
+
+  /// Connects to the agents and kubelets of machines, and returns the milliseconds since each was
+  /// last known to be alive.
+  package func look(for ids: [String]) async throws -> [String: Int64] {
+    let cluster = await (try agent.controlPlane("look for nodes")).cluster()
+    let members = ids.compactMap(NodeID.init).compactMap(cluster.node)
+    let signs = agent.failover.signs
+    await withDiscardingTaskGroup { probes in
+      for member in members where !signs.withLock({ $0.hasFreshHeartbeat(member.id, at: now) }) {
+        let address = NodeAddress(member).preferring(settings.peers).address
+        for port in [address.port, ComponentNode.kubeletPort] {
+          probes.addTask {
+            if await accepts(address.host, port) { signs.withLock { $0.note(member.id, at: now) } }
+          }
+        }
+      }
+    }
+    return signs.withLock { signs in
+      members.reduce(into: [:]) { all, member in
+        all[member.id.description] = signs.silence(of: member.id, at: now).map {
+          Int64($0.nanoseconds / 1_000_000)
+        }
+      }
+    }
+  }
+
+  /// Returns whether a connection succeeds. A failure does not prove that the machine is off.
+  func accepts(_ host: Host, _ port: UInt16) async -> Bool {
+    (try? await connect(host, port)) != nil
+  }
+
+  private func connect(_ host: Host, _ port: UInt16) async throws {
+    let limit = TimeAmount.nanoseconds(Int64(OutageWatch.probeLimit.nanoseconds))
+    try await ClientBootstrap(group: httpGroup).connectTimeout(limit)
+      .connect(host: host.description, port: Int(port)).get().close(promise: nil)
+  }
+
+  private func host(of member: Member) -> Host {
+    NodeAddress(member).preferring(settings.peers).address.host
+  }
+
+  package func reachesKubelet(of member: Member) async -> Bool {
+    await accepts(host(of: member), ComponentNode.kubeletPort)
+  }
+
+  /// Returns whether the machine refuses connections. Its containers may run without a kubelet.
+  private func refuses(_ member: Member) async -> Bool {
+    do { try await connect(host(of: member), ComponentNode.kubeletPort) } catch {
+      let cause = (error as? NIOConnectionError)?.connectionErrors.first?.error ?? error
+      return (cause as? IOError)?.errnoCode == ECONNREFUSED
+    }
+    return false
+  }
+
+  /// Has all control-plane nodes look for machines.
+  package func survey(_ suspects: [NodeID], in cluster: Cluster) async -> OutageWatch.Answers {
+    let ids = suspects.map(\.description)
+    let start = now
+    let signs = agent.failover.signs
+    let peers = OutageWatch.witnesses(in: cluster, signs.value, at: start)
+    return await withTaskGroup(of: (NodeID, [NodeID: Duration]?).self) { calls in
+      for peer in peers {
+        calls.addTask {
+          // This node notes its own signs as it finds them.
+          if peer.id == file.nodeID {
+            return (peer.id, (try? await look(for: ids)).map { _ in [:] })
+          }
+          // A witness that fails is left out of the answers, so it confirms no silence.
+          let answer = try? await call(API.survey(ids), at: peer, timeout: OutageWatch.answerLimit)
+          let times = answer?.reduce(into: [NodeID: Duration]()) { times, row in
+            if let id = NodeID(row.key) { times[id] = now - .milliseconds(max(0, row.value)) }
+          }
+          return (peer.id, times)
+        }
+      }
+      var answers: OutageWatch.Answers = [:]
+      var awaited = Set(peers.map(\.id))
+      for await (peer, times) in calls {
+        answers[peer] = times
+        awaited.remove(peer)
+        if !OutageWatch.waits(for: awaited, suspects: suspects, signs.value, from: start, to: now) {
+          calls.cancelAll()
+        }
+      }
+      return answers
+    }
+  }
+
+  package func record(_ event: FailoverEvent) async throws {
+    _ = try await CommandSubmitter(agent).append(
+      .setUp(.failover(event)), id: .generate(), actor: settings.name, timeout: .seconds(2))
+  }
+
+  /// Records a person's word that a machine is off, and returns a sentence about it.
+  package func fence(_ request: FenceRequest, actor: String) async throws -> String {
+    let configuring = SettingsInstaller(agent)
+    let (node, cluster) = try await configuring.confirmed(to: "fence a node")
+    guard let member = cluster.node(matching: request.target), member.runs(.kubelet) else {
+      throw Failure(
+        "muster runs no pods on a node \(quoted(request.target)); see: muster nodes", .refused)
+    }
+    guard cluster.setup.failsOver else { throw Failure(KubernetesSetup.noFailover, .refused) }
+    var outage = cluster.setup.failover.outages[member.id]
+    guard OutageWatch.watches(member) else {
+      throw Failure(
+        "\(member.name) runs an earlier muster, which would start its old pods. Remove the node",
+        .refused)
+    }
+    guard outage?.fence == nil else { return "\(member.name) is fenced already.\n" }
+    let silence = try await requireSilence(of: member, node, isDown: outage != nil)
+    if outage == nil {
+      let since = Timestamp.now.adding(seconds: -silence.components.seconds)
+      // The leader may have been first.
+      try? await configuring.append(.failover(.down(member.id, since: since)), actor: actor)
+      outage = try await configuring.confirmed(to: "fence a node").cluster.setup.failover.outages[
+        member.id]
+    }
+    try await configuring.append(
+      .failover(.fenced(member.id, outage: outage?.index ?? 0)), actor: actor,
+      reason: request.reason)
+    let claims = node.kubernetes.value?.claims(on: member.name, in: cluster) ?? []
+    return "\(member.name) is fenced, and its pods start elsewhere"
+      + (claims.isEmpty ? "" : ", but for those of \(shortList(claims)), whose data is only there")
+      + ". When it is switched on again, it comes back by itself.\n"
+  }
+
+  /// Looks for a machine until it has been silent for long enough, and returns for how long.
+  private func requireSilence(of member: Member, _ node: ControlPlane, isDown: Bool) async throws
+    -> Duration
+  {
+    let deadline = Deadline(after: .seconds(15))
+    while true {
+      let start = now
+      let cluster = await node.cluster()
+      let answers = await survey([member.id], in: cluster)
+      let (suffices, silence, isKnown) = agent.failover.signs.withLock {
+        (
+          OutageWatch.absorb(answers, into: &$0, cluster, at: now),
+          $0.knownSilence(of: member.id, at: now), $0.silence(of: member.id, at: now) != nil
+        )
+      }
+      let isUnready = isDown || node.kubernetes.value?.isUnready(member.name) == true
+      guard silence > now - start + LastContacts.interval, isKnown || isUnready,
+        await !refuses(member)
+      else {
+        throw Failure(
+          "\(member.name) is in contact, so it is not off, and nothing was changed. To move its "
+            + "pods: muster maintenance enter \(member.name) --drain", .dangerous)
+      }
+      if suffices, silence >= OutageWatch.downAfter { return silence }
+      guard !deadline.hasPassed else {
+        throw Failure("not all control-plane nodes answer. See: muster status", .timedOut)
+      }
+      try await Task.sleep(for: .milliseconds(500))
+    }
+  }
+
+  /// Returns once the log has a node as up.
+  /// - Parameter id: nil for this node.
+  package func comeBack(_ id: NodeID? = nil) async throws {
+    if case .worker(let worker) = mode {
+      _ = try await worker.ask(API.comeback)
+      return
+    }
+    let cluster = try await SettingsInstaller(agent).confirmed(to: "ask for the node's state")
+      .cluster
+    guard let id = id ?? file.nodeID, let outage = cluster.setup.failover.outages[id] else {
+      return
+    }
+    guard outage.fence == nil else {
+      throw Failure("the node was fenced, and its old pods are not gone yet", .refused)
+    }
+    try await record(.up(id, fence: 0))
+  }
+}

@@ -1,0 +1,125 @@
+import AgentAPI
+import Basics
+import Components
+import Distribution
+import Hooks
+import Logging
+import Membership
+import NodeChanges
+import NodeFiles
+import NodeOptions
+import NodeRuntime
+import Platform
+import PodNetwork
+import SoftwareFeature
+
+/// Prepares a node that founds or joins a cluster to run its Kubernetes.
+struct NodeProvisioner: NodeOperation {
+  let agent: RunningNode
+
+  init(_ agent: RunningNode) { self.agent = agent }
+
+  private var store: ProgramStore { ProgramStore(directory) }
+
+  /// Kubernetes's own values for these make an application wait.
+  private static let firstFlags = [
+    // With 30, a controller manager takes five seconds to start its controllers.
+    "kube-controller-manager.kube-api-burst": "200",
+    // A dead machine changes several EndpointSlices, and all but the first would wait a second.
+    "kube-proxy.iptables-min-sync-period": "250ms",
+    // At 85 %, where the collection of images would begin, the node takes no pods for five minutes.
+    "kubelet.image-gc-high-threshold": "75", "kubelet.image-gc-low-threshold": "70",
+  ]
+
+  /// Returns the table's values for a new cluster, and its programs if muster has fetched them.
+  /// An add-on that this machine cannot run begins as off.
+  func firstSettings(of cluster: Cluster) async throws -> [String: String] {
+    let set = settings.hasManagedPrograms ? try store.current : nil
+    var values = SettingTable.newValues(for: cluster, hasPrograms: set != nil)
+    guard let set else { return values }
+    values[SettingKey.programs] = set.description
+    values.merge(Self.firstFlags) { $1 }
+    if !settings.address.isLoopback,
+      SettingTable.rows.cniPlugins.definition.obstacle(in: cluster) == nil
+    {
+      values[SettingKey.cniPlugins] = try store.plugins?.description
+    }
+    if try await !canConnectPods(with: set) { values[AddOn.network.rawValue] = "off" }
+    if set.digests[Component.dns.rawValue] == nil { values[AddOn.dns.rawValue] = "off" }
+    return values
+  }
+
+  private func canConnectPods(with set: ProgramSet) async throws -> Bool {
+    // A node on loopback shares its machine.
+    guard !settings.address.isLoopback else { return false }
+    let plugins = try await NetworkPlugins.of(store.folder(of: set), isManaged: true)
+    return try await NodeNetwork.obstacle(plugins, in: directory) == nil
+  }
+
+  /// Gets all that this node needs in a cluster, before it asks to join.
+  /// - Parameter answer: that of a dry run.
+  /// - Returns: the folder with the programs; nil if it keeps its own.
+  func prepare(
+    for answer: JoinAnswer, _ connection: JoinString, as role: NodeRole, isDryRun: Bool,
+    report: @escaping ProgressHandler
+  ) async throws -> String? {
+    let set = answer.programs.flatMap(ProgramSet.init)
+    if set != nil, !settings.address.isLoopback, let why = MemoryCgroup.obstacle {
+      throw Failure("cannot join, and nothing was changed: \(why)", .refused)
+    }
+    if answer.hasNetwork == true, set != nil || settings.kubernetes != nil {
+      var plugins = try await NetworkPlugins.of(
+        settings.kubernetes ?? "", isManaged: settings.takesPrograms)
+      if let set {
+        if set.digests[Component.containerd.rawValue] != nil { plugins = NetworkPlugins() }
+        plugins.source = set.digests["ptp"] == nil ? nil : store.folder(of: set)
+      }
+      if let why = try await NodeNetwork.obstacle(plugins, in: directory) {
+        throw Failure("cannot join a cluster with muster's network: \(why)", .refused)
+      }
+    }
+    guard let set, !isDryRun else { return nil }
+    // The node that has just answered is reachable for certain.
+    let members = answer.members.sorted { $0.name == answer.name && $1.name != answer.name }
+    let servers = members.filter { $0.isInContact != false }.compactMap { member in
+      let given = Address(host: connection.host, port: connection.port)
+      return Digest(member.key).flatMap { key in
+        (member.name == answer.name ? given : Address(member.cluster)).map {
+          NodeAddress(member.name, at: $0, key: key)
+        }
+      }
+    }
+    do {
+      var supply = ProgramDistributor(access)
+      supply.mustStop = { changes.isCancelled || isStopping }
+      let names = set.names(for: role)
+      // A worker that has left its cluster may be fetching the programs of a server.
+      if try !store.missing(of: set, among: names).isEmpty, try store.isFetching {
+        report(ProgressLine(progress: "wait for another download of programs"))
+        try await store.waitForOtherFetch { if supply.mustStop() { throw CancellationError() } }
+      }
+      return try await supply.fetch(names, of: set, from: servers, token: connection.token) {
+        if $0.bytes == 0 { report(ProgressLine(progress: $0.line)) }
+      }
+    } catch {
+      if changes.isCancelled { throw APIError.cancelled }
+      throw Failure("cannot join, and nothing was changed: \(error)", error.exitStatus)
+    }
+  }
+
+  /// Has this node run Kubernetes from a folder. The change ends the services beside the
+  /// components, so none of them can wait for it.
+  func beginKubernetes(from folder: String) {
+    agent.tasks.start {
+      do {
+        try changes.begin(.programs)
+        defer { changes.end() }
+        guard file.departed == nil, settings.kubernetes == nil, !isStopping else { return }
+        try await agent.apply(.programs(folder))
+      } catch {
+        logger.warning("Kubernetes is not started yet: \(error)")
+      }
+    }
+  }
+
+}

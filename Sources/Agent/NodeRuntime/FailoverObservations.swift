@@ -1,0 +1,13 @@
+package import Platform
+package import Projections
+package import Replication
+
+/// What a running node knows of dead machines and floating addresses beside the log.
+package final class FailoverObservations: Sendable {
+  package let signs = Shared(LastContacts(at: .nanoseconds(MonotonicClock.now())))
+  /// Grows when a machine is found missing.
+  package let newlyMissing: VersionSignal = .init()
+  /// About floating addresses that no node can hold.
+  package let addressAlerts = Shared<[Alert]>([])
+  package let addresses = HeldAddresses()
+}

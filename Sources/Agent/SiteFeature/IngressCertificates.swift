@@ -1,0 +1,98 @@
+import AgentAPI
+import Basics
+import Certificates
+import ControllerKit
+import FoundationEssentials
+import IngressRules
+import KubernetesClient
+import KubernetesObjects
+package import Membership
+import NodeFiles
+package import NodeKit
+import PlainText
+import Platform
+
+/// The certificates for Ingresses. `CertificateController` decides, and `CertificateOrderer` is its job.
+package struct IngressCertificates: Sendable {
+  private let agent: any NodeAccess
+
+  package init(_ agent: any NodeAccess) { self.agent = agent }
+
+  func answer(to token: String) async throws -> String {
+    guard (1...128).contains(token.utf8.count),
+      token.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_".contains($0)) }),
+      let answer = try agent.directory.read(agent.directory.challenge(token))
+    else { throw Failure("there is no such challenge", .refused) }
+    return String(decoding: answer, as: UTF8.self)
+  }
+
+  /// Returns when the certificate in a Secret is valid; nil if it has none that can be read.
+  func validity(ofSecret name: String, in namespace: String) async throws
+    -> ClosedRange<Int64>?
+  {
+    let secret = try await agent.kubernetes.get(KeySecret.self, named: name, in: namespace)
+    guard let chain = secret?.data["tls.crt"].flatMap({ Data(base64Encoded: $0) }) else {
+      return nil
+    }
+    return try? CertificateDates.validity(ofLeafInPEM: String(decoding: chain, as: UTF8.self))
+  }
+
+  /// Returns a note about the certificates that a change of the authority replaces.
+  package func replacements(from old: KubernetesSetup, to new: KubernetesSetup) async throws
+    -> [String]
+  {
+    guard old.has(.ingress), old.acmeDirectory != new.acmeDirectory else { return [] }
+    let secrets = try await agent.kubernetes.list(CertificateOrder.secrets)
+    let names = CertificateOrder.replaced(among: secrets, by: new.acmeDirectory)
+    guard !names.isEmpty else { return [] }
+    return [
+      "note: muster replaces the certificates in \(shortList(names)) at once. Visitors get a "
+        + "warning unless they trust the authority at \(new.acmeDirectory)"
+    ]
+  }
+
+  /// Asks the authority of some settings for its directory.
+  /// - Returns: a sentence about the terms that the settings accept.
+  package func terms(of setup: KubernetesSetup) async throws -> String {
+    var command = [
+      "curl", "--silent", "--show-error", "--fail", "--globoff", "--max-time", "20",
+      "--max-filesize", "65536",
+    ]
+    if let digest = setup[\.acmeCA] {
+      _ = try await agent.settingFile(digest)
+      command += ["--cacert", "\(agent.directory.settingFiles)/\(digest)"]
+    }
+    let address = setup.acmeDirectory
+    let answer = try await LocalMachine.attempt(
+      command + ["--url", address], .init(inheritsEnvironment: true))
+    guard answer.code == 0 else {
+      // 60: its certificate is not trusted.
+      let advice =
+        answer.code == 60
+        ? "Name its CA with acme.ca=FILE" : "All control-plane nodes must reach it"
+      throw Failure(
+        "\(address) does not answer "
+          + "(\(escapedForDisplay(String(answer.errors.prefix { $0 != "\n" })))). \(advice)",
+        .refused)
+    }
+    guard let directory = try? JSON.decode(JSONValue.self, Array(answer.text.utf8)),
+      directory["newOrder"] != .null
+    else {
+      throw Failure("\(address) is no ACME directory. Correct acme.directory", .refused)
+    }
+    let terms = escapedForDisplay(directory["meta"]["termsOfService"].text, upTo: 300)
+    return terms.isEmpty
+      ? "\(address) names no terms of service"
+      : "muster accepts these terms of service for you: \(terms)"
+  }
+}
+
+extension DataDirectory {
+  /// Has a folder for each order that runs.
+  var orders: String { Self.absolute(path) + "/acme/orders" }
+  var webRoot: String { Self.absolute(path) + "/acme/web" }
+
+  func challenge(_ token: String) -> String {
+    "\(webRoot)\(CertificateOrder.challengePath)/\(token)"
+  }
+}

@@ -1,0 +1,44 @@
+import AgentAPI
+package import ControllerKit
+import KubernetesClient
+import KubernetesObjects
+import Membership
+package import NodeKit
+
+/// What the controllers of the ingress and its certificates need from this machine.
+package struct IngressTools: AgentFeature {
+  private let agent: any NodeAccess
+
+  package init(_ agent: any NodeAccess) { self.agent = agent }
+
+  package func keepers(for lifetime: KeeperLifetime) -> [any Keeper] { [] }
+
+  package func routes<Server: RouteServer>(on server: Server) -> [Server.Served] {
+    [
+      server.answer(API.challenge) {
+        try await IngressCertificates(agent).answer(to: $0.pathVariable("token") ?? "")
+      }
+    ]
+  }
+
+  package func run(_ errand: Errand, on log: any ClusterLog) async throws -> ErrandResult? {
+    guard case .site(let errand) = errand else { return nil }
+    switch errand {
+    case .orderCertificate(let order):
+      return .ordered(await CertificateOrderer(agent).run(order, in: log.cluster().setup))
+    case .listKeys(let name, let namespace, _):
+      let secret = try await agent.kubernetes.get(KeySecret.self, named: name, in: namespace)
+      return .keys(secret?.data.keys.sorted() ?? [])
+    case .readCertificate(let name, let namespace, _):
+      return .validity(try await IngressCertificates(agent).validity(ofSecret: name, in: namespace))
+    case .findRedirectLoop(let host):
+      return .redirectLoop(try await AnonymousClient.hasRedirectLoop(at: host))
+    case .request(let url, let ingress):
+      return .status(try await AnonymousClient.status(of: url, at: ingress))
+    case .listRoutes(let pods, let path):
+      return await TraefikReader(agent).routes(ofOneOf: pods, at: path)
+    case .readLog(let pod):
+      return await TraefikReader(agent).log(of: pod)
+    }
+  }
+}

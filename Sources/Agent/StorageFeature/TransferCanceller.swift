@@ -1,0 +1,83 @@
+import AgentAPI
+import Basics
+import KubernetesClient
+import KubernetesObjects
+import Membership
+import NodeKit
+import PlainText
+import Platform
+import VolumeRules
+
+/// Carries out `muster volume move --cancel`. A claim takes its whole group with it.
+struct TransferCanceller: FeatureOperation {
+  private typealias Transfer = KubernetesSetup.Dated<VolumeTransfer>
+
+  let agent: any NodeAccess
+  let change: VolumeChange
+  let actor: String
+
+  func run(_ report: ProgressHandler) async throws {
+    let (node, cluster) = try await agent.confirmed(to: "change volumes")
+    let all = cluster.setup.volumes.transfers.values.sorted { $0.index < $1.index }
+    let named = all.filter { change.claims.contains($0.value.claim) }
+    let resting = change.claims.filter { claim in !named.contains { $0.value.claim == claim } }
+    let note = "\(shortList(resting.map { quoted($0) })) is not being moved"
+    guard !named.isEmpty else { throw Failure("\(note). See: muster volume list", .refused) }
+    if !resting.isEmpty { report(ProgressLine(progress: "note: \(note)")) }
+    let groups = Set(named.compactMap(\.value.group))
+    let ended = all.filter { named.contains($0) || $0.value.group.map(groups.contains) == true }
+    try await tryAll(named) { transfer in
+      if let group = transfer.value.group {
+        try await cancel(group)
+      } else {
+        try await cancel(transfer, in: cluster)
+      }
+    }
+    let state = try await agent.follow(node, while: "the leader ends it", report) { cluster in
+      let state = cluster.setup.volumes
+      return ended.contains { state.transfers[$0.value.volume] == $0 } ? nil : state
+    }
+    for transfer in ended.map(\.value) {
+      report(
+        ProgressLine(
+          output:
+            "\(transfer.claim) stays on "
+            + "\(state.placements[transfer.volume]?.value.node ?? transfer.from)."
+        ))
+    }
+    if groups.contains(where: { cluster.setup.volumes.isHalfway($0.id) }) {
+      let claims = ended.map(\.value.claim).joined(separator: " ")
+      report(
+        ProgressLine(
+          progress: "warning: some folders may be replaced. Next: muster volume restore \(claims)"))
+    }
+  }
+
+  private func cancel(_ group: TransferGroup) async throws {
+    while true {
+      let state = try await agent.confirmed(to: "change volumes").cluster.setup.volumes
+      if state.stage(of: group.id) == .arrived || state.isHalfway(group.id) && !change.isForced {
+        throw Failure(
+          "it is too late: the folders are being put in place. See: muster status", .refused)
+      }
+      guard let step = state.failure(of: group.id, because: "\(actor) cancelled it") else { return }
+      do {
+        return try await agent.append(.volume(.advanced(step)), actor: actor, reason: change.reason)
+      } catch let error as APIError where error.code == .setupRefused {
+        // The leader has taken a step in the same moment.
+      }
+    }
+  }
+
+  private func cancel(_ transfer: Transfer, in cluster: Cluster) async throws {
+    // Only the transfer knows how to finish that.
+    let volume = try await agent.kubernetes.get(PersistentVolume.self, named: transfer.value.volume)
+    guard volume?.followsLabel == true else {
+      throw Failure(
+        "the object of \(transfer.value.claim) is being replaced. Repeat the command in a moment; "
+          + "if that stays, see: muster status", .timedOut)
+    }
+    let end = cluster.setup.volumes.end(of: transfer, in: cluster, problem: "\(actor) cancelled it")
+    try await agent.append(.volume(end), actor: actor, reason: change.reason)
+  }
+}

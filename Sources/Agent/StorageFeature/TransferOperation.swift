@@ -1,0 +1,142 @@
+import AgentAPI
+import Basics
+import KubernetesClient
+import KubernetesObjects
+import Membership
+import NodeKit
+import NodeOptions
+import PlainText
+import Platform
+import Projections
+import VolumeRules
+
+/// Carries out `muster volume move` and `restore`. It checks, appends one event for each volume and
+/// then only watches: the leader's `TransferController` takes the steps.
+struct TransferOperation: FeatureOperation {
+  let agent: any NodeAccess
+  /// Whether the events' reasons have the plans, since no operator sees the output.
+  var recordsPlans = false
+
+  init(_ agent: any NodeAccess) { self.agent = agent }
+
+  func run(_ change: VolumeChange, actor: String, report: ProgressHandler) async throws {
+    let (node, cluster) = try await agent.confirmed(to: "change volumes")
+    if change.action == .cancel {
+      return try await TransferCanceller(agent: agent, change: change, actor: actor).run(report)
+    }
+    let plans: [TransferPlanner.Planned]
+    let check: TransferCheck
+    let new: NewClaims
+    do {
+      new = try await NewClaims(for: change, agent)
+      let planning = TransferPlanner(agent, adding: new.volumes)
+      check = try await planning.check(change.claims, in: cluster)
+      plans = new.completing(try await planning.plans(for: change, check))
+    } catch {
+      let isRefusal = error is TransferCheck.Obstacle
+      throw Failure("nothing was changed: \(error)", isRefusal ? .refused : error.exitStatus)
+    }
+    guard !plans.isEmpty else {
+      return report(ProgressLine(output: "\(change.node ?? "That node") has that data already."))
+    }
+    var lines = plans.map(\.sentence)
+    if !check.endingPods.isEmpty {
+      lines.append(
+        "these pods are deleted, and their successors wait: \(shortList(check.endingPods))")
+    }
+    if case let pods = check.endingPodsOfJobs, !pods.isEmpty {
+      lines.append(
+        "warning: the Job of \(shortList(pods)) counts that as a failure, and "
+          + "ends for good at its backoffLimit"
+      )
+    }
+    guard !change.isDryRun else {
+      return report(ProgressLine(output: lines.joined(separator: "\n")))
+    }
+    for line in lines { report(ProgressLine(progress: line)) }
+    do { try await new.create(for: plans) } catch {
+      try await new.withdraw()
+      throw error
+    }
+    for plan in plans {
+      try await agent.append(
+        .volume(.moving(plan.transfer)), actor: actor, reason: reason(for: plan, of: change))
+    }
+    let transfers = plans.map(\.transfer)
+    let outcome = try await follow(transfers, on: node, report)
+    var failures = outcome.failures
+    if failures.isEmpty, !change.isForced {
+      try await SchedulingCheck(agent: agent, transfers: transfers, actor: actor)
+        .requirePods(check.endingPods.count, report)
+    }
+    for line in outcome.arrivals { report(ProgressLine(output: line)) }
+    guard !failures.isEmpty else { return }
+    do { try await new.withdraw() } catch {
+      failures.append("The new claims are not deleted: \(error)")
+    }
+    failures += await adviceAfterFailedRead(in: transfers, node)
+    throw Failure(failures.joined(separator: "\n") + "\nSee: muster volume list")
+  }
+
+  private func reason(for plan: TransferPlanner.Planned, of change: VolumeChange) -> String {
+    guard recordsPlans else { return change.reason }
+    let text = "\(change.reason): \(plan.sentence.replacing("\n", with: "; "))"
+    return String(decoding: text.utf8.prefix(1000), as: UTF8.self)
+  }
+
+  /// The check comes with a backup of the present data, which the same command would then take.
+  private func adviceAfterFailedRead(in transfers: [VolumeTransfer], _ node: any ControlPlaneAccess)
+    async -> [String]
+  {
+    let failedReads = await node.cluster().setup.failedReads
+    for transfer in transfers where failedReads[transfer.original ?? transfer.volume] != nil {
+      guard case .backup(let id) = transfer.origin else { continue }
+      return [
+        "Further backups may follow at once, with a check of the older ones. To try the same one "
+          + "again, give: --snapshot \(id.prefix(8))"
+      ]
+    }
+    return []
+  }
+
+  // MARK: Transfers that are under way
+
+  /// - Returns: a line for each.
+  private func follow(
+    _ transfers: [VolumeTransfer], on node: any ControlPlaneAccess, _ report: ProgressHandler
+  ) async throws -> (arrivals: [String], failures: [String]) {
+    _ = try await agent.confirmed(to: "follow the volumes, which go on")
+    let activity = "the data is on its way, or the pods are ending"
+    let cluster = try await agent.follow(node, while: activity, report) { cluster in
+      let isMoving = transfers.contains { cluster.setup.volumes.transfers[$0.volume]?.value == $0 }
+      return isMoving ? nil : cluster
+    }
+    var arrivals: [String] = []
+    var failures: [String] = []
+    for transfer in transfers {
+      guard let placement = cluster.setup.volumes.placements[transfer.volume]?.value else {
+        continue
+      }
+      guard placement.problem.isEmpty else {
+        let state = transfer.isRestore ? "is not restored, and stays" : "stays"
+        failures.append("\(transfer.claim) \(state) on \(placement.node): \(placement.problem)")
+        continue
+      }
+      try await awaitObject(of: placement)
+      let state = transfer.isRestore ? "is restored on" : "is on"
+      arrivals.append("\(transfer.claim) \(state) \(placement.node), where its pods start.")
+    }
+    return (arrivals, failures)
+  }
+
+  /// Waits some seconds until Kubernetes shows the volume on its node, for the next command.
+  private func awaitObject(of placement: VolumePlacement) async throws {
+    let deadline = Deadline(after: .seconds(15))
+    while !deadline.hasPassed {
+      let cached = try agent.controlPlane("follow volumes").observation
+      if cached?.hasSettled(placement.volume, on: placement.node) == true { return }
+      try await Task.sleep(for: .milliseconds(50))
+    }
+  }
+
+}

@@ -1,0 +1,200 @@
+import AgentAPI
+import Basics
+import Membership
+import NIOCore
+import NodeKit
+import NodeOptions
+import Platform
+import Volumes
+
+/// The part of the node that gets volumes in a move or a restore.
+struct VolumeReceiver: FeatureOperation {
+  private typealias Wish = @Sendable (VolumeLocation.Way) -> Bool
+
+  private static let lookInterval = Duration.seconds(3)
+  private static let unmountLimit = Duration.seconds(300)
+  /// The other node sends nothing while it passes over files that have not changed.
+  private static let longestSilence = Duration.seconds(900)
+
+  let agent: any NodeAccess
+  let repository: @Sendable (_ volume: String) async throws -> ResticRepository
+
+  private var folders: VolumeDirectories { VolumeDirectories(directory) }
+
+  // MARK: A group
+
+  /// Does a stage's work, which may have been done before.
+  func take(_ stage: TransferStage, of volumes: [String], in group: UInt64) async throws {
+    guard let first = volumes.first else { return }
+    let wish: Wish = { $0.group == group && $0.stage == stage }
+    try await whileWanted(first, wish) {
+      var parts: [(TransferDirectory, VolumeLocation.Way)] = []
+      for volume in volumes {
+        let way = try await way(of: volume, wish)
+        if stage != .copying { try await awaitUnmounted(volume) }
+        if way.snapshot != nil || way.source != nil {
+          parts.append((try TransferDirectory(of: volume, in: group, folders), way))
+        } else if try await !folders.has(volume) {
+          throw Failure("it lacks the folder")
+        }
+      }
+      switch stage {
+      case .copying: try await DirectoryCopy.catchUp { try await fetch(parts, isLast: false) }
+      case .stopping: try await fetch(parts, isLast: true)
+      case .installing: try await TransferDirectory.install(parts.map(\.0))
+      case .arrived, .failed: break
+      }
+    }
+  }
+
+  private func fetch(_ parts: [(TransferDirectory, VolumeLocation.Way)], isLast: Bool) async throws
+  {
+    for (folder, way) in parts where try await !folder.isWhole {
+      guard let source = way.source?.node?.preferring(settings.peers) else {
+        try await folder.restore(
+          way.snapshot ?? "", from: existingRepository(of: way.original ?? folder.volume))
+        continue
+      }
+      try await folder.receive { since, pass, pipe in
+        let route = API.volumeChanges.with(.volume, folder.volume).with(.since, since).with(
+          .pass, pass)
+        do { try await pull(route, from: source, into: pipe) } catch
+          where error.exitStatus == .unreachable
+        {
+          throw await senderError(of: route, at: source) ?? error
+        }
+      }
+      guard isLast else { continue }
+      let route = API.volumeDigest.with(.volume, folder.volume).with(.countsAliases, false)
+      try await folder.verify { try await digest(route, at: source) }
+    }
+  }
+
+  // MARK: A volume without a group
+
+  func receiveAlone(_ volume: String, _ index: UInt64) async throws {
+    let wish: Wish = { $0.index == index }
+    try await whileWanted(volume, wish) {
+      let way = try await way(of: volume, wish)
+      func confirm() async throws {
+        try await awaitUnmounted(volume)
+        _ = try await self.way(of: volume, wish)
+      }
+      if let snapshot = way.snapshot {
+        try await folders.restore(
+          volume, from: existingRepository(of: volume), snapshot: snapshot, confirm: confirm)
+      } else if let source = way.source?.node?.preferring(settings.peers) {
+        let content = API.volumeContent.with(.volume, volume)
+        try await folders.receive(
+          volume,
+          archive: { try await pull(content, from: source, into: $0) },
+          digest: { try await digest(API.volumeDigest.with(.volume, volume), at: source) },
+          confirm: confirm)
+      } else if try await !folders.has(volume) {
+        throw Failure("it lacks the folder")
+      }
+    }
+  }
+
+  // MARK: What the log says
+
+  /// Returns the transfer if it is under way, and for this node. It waits for a leader.
+  private func way(of volume: String, _ isWanted: Wish) async throws -> VolumeLocation.Way {
+    while true {
+      do {
+        guard let way = try await agent.place(of: volume).way, isWanted(way),
+          way.receiver == agent.key?.description
+        else { throw Failure("the transfer has ended") }
+        return way
+      } catch  where error.exitStatus.mayPass {
+        try await Task.sleep(for: .seconds(1))
+      }
+    }
+  }
+
+  /// Runs `work`, and cancels it once the transfer has gone on in another way.
+  private func whileWanted(
+    _ volume: String, _ isWanted: @escaping Wish,
+    _ work: @escaping @Sendable () async throws -> Void
+  ) async throws {
+    try await withThrowingTaskGroup(of: Void.self) { tasks in
+      defer { tasks.cancelAll() }
+      tasks.addTask(operation: work)
+      tasks.addTask {
+        while true {
+          try await Task.sleep(for: Self.lookInterval)
+          _ = try await way(of: volume, isWanted)
+        }
+      }
+      do { try await tasks.next() } catch {
+        throw Failure("\(settings.name) did not get it (\(error))")
+      }
+    }
+  }
+
+  // MARK: Where the data comes from
+
+  private func existingRepository(of volume: String) async throws -> ResticRepository {
+    _ = try folders.path(of: volume)
+    let repository = try await repository(volume)
+    guard try await repository.exists() else { throw Failure("the target has no backup of it") }
+    return repository
+  }
+
+  private func pull(_ route: API.Get<[UInt8]>, from source: NodeAddress, into pipe: DirectoryPipe)
+    async throws
+  {
+    var part: [UInt8] = []
+    try await whileBusy {
+      try await agent.caller.stream(route, from: source, silence: Self.longestSilence) { bytes in
+        part.reserveCapacity(DirectoryPipe.partSize)
+        part.append(contentsOf: bytes.readableBytesView)
+        if part.count >= DirectoryPipe.partSize / 2 {
+          try await pipe.write(exchange(&part, with: []))
+        }
+      }
+    }
+    try await pipe.write(part)
+  }
+
+  /// Returns why the sender has broken a pass off; nil if it does not say that.
+  private func senderError(of route: API.Get<[UInt8]>, at source: NodeAddress) async -> (any Error)?
+  {
+    do {
+      // A sender that has met no error begins the pass again.
+      try await agent.caller.stream(route, from: source, silence: .seconds(5)) { _ in
+        throw CancellationError()
+      }
+      return nil
+    } catch {
+      return (error as? APIError)?.code == .volumeUnsent ? error : nil
+    }
+  }
+
+  private func digest(_ route: API.Get<String>, at source: NodeAddress) async throws -> String {
+    try await whileBusy {
+      try await agent.call(
+        route, at: source, timeout: ProgramOptions.longest)
+    }
+  }
+
+  private func awaitUnmounted(_ volume: String) async throws {
+    let deadline = Deadline(after: Self.unmountLimit)
+    try await whileBusy {
+      guard !deadline.hasPassed else {
+        throw Failure("a pod still has it mounted. Delete that pod")
+      }
+      try await VolumeSender(agent).requireUnmounted(volume)
+    }
+  }
+
+  private func whileBusy<Value>(_ work: () async throws -> Value) async throws -> Value {
+    while true {
+      do { return try await work() } catch let error as APIError
+        where error.code == .volumeBusy
+      {
+        try await Task.sleep(for: .milliseconds(100))
+      }
+    }
+  }
+}

@@ -1,0 +1,100 @@
+import AgentAPI
+import Basics
+import Logging
+import Membership
+import NodeKit
+import NodeOptions
+import Platform
+import Volumes
+
+/// The part of the node that has a volume in a move. It answers only the node that gets it.
+struct VolumeSender: FeatureOperation {
+  /// The last pass of each volume that has failed. A stream has no place for its error, so the
+  /// receiver asks for the same pass again, and gets this.
+  private static let failures = Shared<[String: (pass: UInt64, reason: String)]>([:])
+
+  let agent: any NodeAccess
+
+  init(_ agent: any NodeAccess) { self.agent = agent }
+
+  private var folders: VolumeDirectories { VolumeDirectories(directory) }
+
+  func changes(_ call: any RouteCall<Nothing>) async throws -> StreamedAnswer {
+    let (volume, way) = try await sendable(call)
+    let folder = try TransferDirectory(of: volume, in: way.group ?? 0, folders)
+    let since = try call.query.number(.since) ?? 0
+    let pass = try call.query.number(.pass) ?? 0
+    if let failure = Self.failures.value[volume], failure.pass == pass {
+      throw APIError(
+        "\(settings.name) cannot send it: \(failure.reason)", code: .volumeUnsent, .failed)
+    }
+    return answer(about: volume) { body in
+      do {
+        try await folder.send(since: since, as: pass, isLast: way.stage != .copying, body)
+      } catch let error as Failure {
+        Self.failures.withLock { $0[volume] = (pass, "\(error)") }
+        throw error
+      }
+    }
+  }
+
+  func archive(_ call: any RouteCall<Nothing>) async throws -> StreamedAnswer {
+    let volume = try await sendable(call).volume
+    return answer(about: volume) { try await folders.pack(volume, $0) }
+  }
+
+  func digest(_ call: any RouteCall<Nothing>) async throws -> String {
+    let (volume, way) = try await sendable(call)
+    let digest = try await folders.digest(
+      of: volume, readsContent: way.group == nil, countsAliases: call.query[.countsAliases] ?? true)
+    // No pod may have mounted it meanwhile.
+    _ = try await sendable(call)
+    return digest
+  }
+
+  private func answer(
+    about volume: String,
+    _ run: @escaping @Sendable ((DirectoryPipe) async throws -> Void) async throws -> Void
+  ) -> StreamedAnswer {
+    { send in
+      do {
+        try await run { pipe in
+          while let part = try await pipe.next() { try await send(part) }
+        }
+      } catch {
+        logger.warning("the volume \(volume) was not sent: \(error)")
+        throw error
+      }
+    }
+  }
+
+  /// Throws unless the caller may read a volume now: it is moving there, and no pod has it if this
+  /// is the last pass.
+  private func sendable(_ call: any RouteCall<Nothing>) async throws -> (
+    volume: String, way: VolumeLocation.Way
+  ) {
+    let volume = call.query[.volume] ?? ""
+    _ = try folders.path(of: volume)
+    let place: VolumeLocation
+    do { place = try await agent.place(of: volume) } catch  where error.exitStatus.mayPass {
+      throw APIError("no leader answers", code: .volumeBusy, .timedOut)
+    }
+    guard let way = place.way, try way.receiver == call.key.description,
+      let source = way.source?.node, source.key == agent.key
+    else { throw APIError.forbidden }
+    guard try await folders.has(volume) else { throw Failure("\(settings.name) lacks its folder") }
+    if way.stage != .copying { try await requireUnmounted(volume) }
+    return (volume, way)
+  }
+
+  func requireUnmounted(_ volume: String) async throws {
+    let deadline = Deadline(after: .seconds(5))
+    while try await !PodPause().users(of: [volume]).isEmpty {
+      guard !deadline.hasPassed else {
+        throw APIError(
+          "a pod on \(settings.name) still has it mounted", code: .volumeBusy, .timedOut)
+      }
+      try await Task.sleep(for: .milliseconds(50))
+    }
+  }
+}

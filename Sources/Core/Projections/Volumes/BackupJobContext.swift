@@ -1,0 +1,78 @@
+package import Basics
+package import Membership
+
+/// What a node needs to know of the log for one job of backups.
+package struct BackupJobContext: Codable, Sendable {
+  /// A repository's data has this many shares, and each day has one of them.
+  package static let shareCount: Int = 28
+
+  /// Nil under a leader of release 0.4.0.
+  package var order: StoredBackup.Order?
+  /// The leader's time in milliseconds since 1970. No other clock dates a backup.
+  package var time: Int64
+  package var retention: BackupRetention? = BackupRetention(BackupRetention.usual)
+  package var isThinningDue: Bool = true
+  /// By the names of the volumes; nil under a leader before release 0.6.0.
+  package var shapes: [String: ClaimShape]?
+  /// For each repository, the round of the newest backup that it must have.
+  private var rounds: [String: UInt64] = [:]
+  /// For each repository, the day of its last check, since 1970.
+  private var checkedDays: [String: Int64] = [:]
+
+  /// Creates the terms under a leader that sends none.
+  package init(at now: Timestamp) { time = now.milliseconds }
+
+  package init(for names: [String], round: UInt64, in cluster: Cluster, at now: Timestamp) {
+    let setup = cluster.setup
+    time = now.milliseconds
+    order = .init(incarnation: cluster.incarnation, round: round)
+    retention = setup[\.backupRetention]
+    for data in names.compactMap(setup.newestBackup) {
+      // Only a node that checks its backups also notes their rounds at the target.
+      rounds[data.name] = data.checked == nil ? 0 : data.round
+      checkedDays[data.name] = data.checked.map { Self.day(of: $0.milliseconds) }
+    }
+    // A restore may have met damage in a share that is not due for weeks, so all are read.
+    for name in setup.failedReads.keys where names.contains(name) {
+      checkedDays[name] = Self.day(of: time) - Int64(Self.shareCount)
+    }
+    let ruleIndex = setup.settings[SettingTable.rows.backupRetention.name]?.index ?? 0
+    isThinningDue = names.contains { name in
+      checkedDays[name] != Self.day(of: time) || setup.savedRound(of: name) < ruleIndex
+        || setup.lastRound?.unfinished[name] != nil
+    }
+  }
+
+  private static func day(of milliseconds: Int64) -> Int64 { max(0, milliseconds) / 86_400_000 }
+
+  /// Returns the shares of the days since a repository's last check, numbered from 1.
+  package func dueShares(of name: String) -> [Int] {
+    let today = Self.day(of: time)
+    // A failed read gives such a day under a clock that shows January 1970.
+    if let last = checkedDays[name], last < 0 { return Array(1...Self.shareCount) }
+    let last = checkedDays[name].flatMap { (0...today).contains($0) ? $0 : nil } ?? today - 1
+    let days = (last + 1..<today + 1).suffix(Self.shareCount)
+    return days.map { Int($0) % Self.shareCount + 1 }
+  }
+
+  /// Returns the backups to delete. The newest that the log knows stays, since `status` names it
+  /// until the log has a later one.
+  /// - Parameter all: one cluster's backups of the volumes that are saved together.
+  package func surplus(among all: [String: [StoredBackup]]) -> [String: [StoredBackup]] {
+    let surplus = retention?.surplus(among: all, at: Timestamp(milliseconds: time)) ?? [:]
+    return surplus.mapValues { backups in
+      backups.filter { backup in
+        guard backup.damaged == nil, let round = backup.order?.round else { return true }
+        return round != rounds[backup.volume]
+      }
+    }
+  }
+
+  /// Says what a repository lacks of what the log knows; nil if it lacks nothing.
+  package func loss(in name: String, having backups: [StoredBackup]) -> String? {
+    guard let round = rounds[name] else { return nil }
+    if backups.isEmpty { return "all earlier backups have vanished" }
+    let hasNewest = backups.contains { $0.order?.round ?? 0 >= round }
+    return hasNewest ? nil : "the previous backup has vanished"
+  }
+}

@@ -1,0 +1,108 @@
+import Basics
+import ControllerKit
+import KubernetesObjects
+import Membership
+import Projections
+
+/// What gets backups, and when each is due. The names are those of `SavedData`.
+struct DueBackups {
+  /// A volume that can be saved now.
+  struct Volume {
+    let claim: PersistentVolumeClaim
+    let member: Member
+  }
+
+  static let downProblem = "its node was down"
+  /// The seconds after which a backup is tried again.
+  private static let retryPause: Int64 = 120
+  /// The same for a lasting fault. Each try pauses the volume's pods.
+  private static let longRetryPause: Int64 = 1800
+
+  let setup: KubernetesSetup
+  let now: Timestamp
+  private(set) var volumes: [String: Volume] = [:]
+  private(set) var unfinished: [String: UnfinishedBackup] = [:]
+  /// The volumes that have a backup, and are deleted.
+  let gone: [String]
+  let failedReads: [String: KubernetesSetup.Dated<String>]
+
+  init(
+    _ all: ObjectList<PersistentVolume>, _ claims: ObjectList<PersistentVolumeClaim>,
+    in cluster: Cluster, at now: Timestamp
+  ) {
+    let state = cluster.setup.volumes
+    setup = cluster.setup
+    self.now = now
+    failedReads = setup.failedReads
+    gone = state.saved.keys.filter {
+      $0 != SavedData.cluster && all[$0] == nil && state.transfers[$0] == nil
+    }.sorted()
+    // A volume waits for those of its last backup, or the next one would not fit theirs.
+    let moving = Set(state.transfers.keys.compactMap { state.saved[$0]?.value.time })
+    for volume in all.unsorted where !volume.isLost && state.transfers[volume.fullName] == nil {
+      if let last = state.saved[volume.fullName]?.value, moving.contains(last.time) { continue }
+      guard let member = Member.named(volume.node(in: cluster), in: cluster),
+        let claim = claims[volume.claim], claim.spec.volumeName == volume.fullName,
+        !claim.isOptedOut,
+        // A restored cluster first has to find out whether the machine has the folder.
+        setup.ancestors.isEmpty || volume.isLookedFor(in: cluster)
+      else { continue }
+      volumes[volume.fullName] = Volume(claim: claim, member: member)
+    }
+    for name in names { unfinished[name] = setup.lastRound?.unfinished(name, on: node(of: name)) }
+  }
+
+  var names: [String] { volumes.keys.sorted() + [SavedData.cluster] }
+
+  /// Returns the key in `RoundOutcome.problems`.
+  func node(of name: String) -> String { volumes[name]?.member.name ?? RoundOutcome.ofCluster }
+
+  func title(of name: String) -> String { volumes[name]?.claim.fullName ?? "the cluster" }
+
+  /// The clocks of leaders differ a little, and one may have been set back by a lot.
+  func seconds(since time: Timestamp) -> Int64 { abs(now.milliseconds - time.milliseconds) / 1000 }
+
+  /// When the last round for all began; nil if the next one is due.
+  var regularTime: Timestamp? {
+    guard let last = setup.volumes.lastStart, last.index > setup.lastForeignRound,
+      seconds(since: last.value.regular) < setup[\.backupInterval]
+    else { return nil }
+    return last.value.regular
+  }
+
+  /// Returns whether a backup keeps failing. A target that is away gets more tries than a bad disk.
+  func hasLastingFault(_ name: String) -> Bool {
+    guard let backup = unfinished[name] else { return false }
+    let doesTargetWork =
+      unfinished[SavedData.cluster] == nil || setup.savedRound(of: name) == backup.round
+    return backup.failures > (doesTargetWork ? 1 : 5)
+  }
+
+  /// Returns whether a backup is due before the next round for all.
+  func isBehind(_ name: String) -> Bool {
+    if let member = volumes[name]?.member, setup.isDown(member) { return false }
+    if let backup = unfinished[name] {
+      let pause = hasLastingFault(name) ? Self.longRetryPause : Self.retryPause
+      let hasWaited = backup.problem == Self.downProblem || seconds(since: backup.since) >= pause
+      return !backup.isRunning && hasWaited
+    }
+    if failedReads[name] != nil { return true }
+    guard let saved = setup.newestBackup(of: name) else { return false }
+    let round = setup.savedRound(of: name)
+    if round <= setup.lastForeignRound { return true }
+    if name == SavedData.cluster {
+      let awaitsCheck = setup.newFailedReads.contains { volumes[$0] == nil }
+      if awaitsCheck || setup.isClusterBackupBehind || hasVolumeMoved(after: round) { return true }
+    }
+    // It was slow, or on its way, when the others had their turn.
+    return seconds(since: saved.time) >= setup[\.backupInterval] + Self.retryPause
+      && seconds(since: setup.lastRound?.time ?? now) >= Self.retryPause
+  }
+
+  /// A cluster that is restored from before a move would look for the volume on its old node.
+  private func hasVolumeMoved(after index: UInt64) -> Bool {
+    setup.volumes.placements.values.contains {
+      $0.index > index && $0.value.problem.isEmpty && !$0.value.formerNodes.isEmpty
+    }
+  }
+}

@@ -1,0 +1,78 @@
+import ControllerKit
+import Membership
+import Projections
+
+/// A group of transfers at its present stage.
+struct TransferGroupProgress {
+  let stage: TransferStage
+  /// Why it has failed; nil if it has not.
+  let problem: String?
+  private let group: UInt64
+  private let transfers: [VolumeTransfer]
+  /// The index at which the stage began.
+  private let index: UInt64
+
+  init?(
+    _ group: TransferGroup, _ members: [KubernetesSetup.Dated<VolumeTransfer>], in cluster: Cluster
+  ) {
+    guard let stage = cluster.setup.volumes.stage(of: group.id), let first = members.first else {
+      return nil
+    }
+    let step = cluster.setup.volumes.steps[group.id]
+    self.stage = stage
+    self.group = group.id
+    transfers = members.map(\.value)
+    index = step?.index ?? first.index
+    problem = stage == .failed ? step?.value.problem : nil
+  }
+
+  /// Returns why it cannot go on; nil if it can, or has to wait.
+  func obstacle(in cluster: Cluster) -> String? {
+    var nodes = transfers.map(\.to)
+    for case .node(let source) in transfers.map(\.origin) where stage != .installing {
+      nodes.append(source)
+    }
+    for id in nodes {
+      guard let member = cluster.node(id), member.isActive, member.runs(.kubelet) else {
+        return "\(cluster.name(of: id)) has left the cluster, or runs no pods"
+      }
+      // A restore may have replaced folders by then. A move leaves those in use as they are.
+      let waits = stage == .installing && transfers.contains(where: \.isRestore)
+      if cluster.setup.isDown(member), !waits { return "\(member.name) is down" }
+    }
+    return nil
+  }
+
+  func fail(_ problem: String, _ pass: inout ControllerPass) {
+    guard let step = pass.cluster.setup.volumes.failure(of: group, because: problem) else { return }
+    record(step, &pass)
+  }
+
+  /// Has all receiving nodes do their parts, and then begins the next stage.
+  func runStage(_ pass: inout ControllerPass) {
+    var isDone = true
+    for (node, own) in Dictionary(grouping: transfers, by: \.to).sorted(by: { $0.key < $1.key }) {
+      let job = VolumeJob.transfer(
+        volumes: own.map(\.volume), group: group, stage: stage, step: index)
+      let reply = pass.ask(
+        "bring the data of \(own[0].claim) to \(pass.cluster.name(of: node)) (\(stage.rawValue))",
+        .volume(.volumeJob(job, on: node)))
+      var problem = reply?.failure?.description
+      if case .jobEnded(let result) = reply?.result {
+        if result.problem == nil { continue }
+        problem = result.problem
+      }
+      isDone = false
+      if let problem, stage != .installing { return fail(problem, &pass) }
+    }
+    let next: TransferStage =
+      stage == .copying ? .stopping : stage == .stopping ? .installing : .arrived
+    if isDone { record(TransferStep(group: group, from: stage, to: next), &pass) }
+  }
+
+  private func record(_ step: TransferStep, _ pass: inout ControllerPass) {
+    pass.change(
+      "record the stage \(step.to.rawValue) for \(transfers[0].claim)",
+      .record(.volume(.advanced(step))))
+  }
+}

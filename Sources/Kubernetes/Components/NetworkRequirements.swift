@@ -1,0 +1,54 @@
+import Basics
+package import Membership
+import NodeFiles
+import Platform
+package import PodNetwork
+
+/// What the settings ask of the pods' network on one node, at one moment.
+package struct NetworkRequirements: Sendable {
+  let records: ComponentRecords
+  /// The folder of the programs, and whether muster has fetched it.
+  let folder: String
+  let isManaged: Bool
+  /// Whether the network is to stay as it is for now.
+  var isSuspended = false
+
+  /// Whether this node is to have muster's network; nil while that is not known.
+  package var isWanted: Bool? {
+    if isSuspended { return nil }
+    if records.hasNoPods == true { return false }
+    if records.awaitsSettings == true { return nil }
+    return records.has(.network)
+  }
+
+  /// The pods' ranges; nil unless the network is wanted.
+  package var ranges: PodRanges? {
+    isWanted == true ? PodRanges(records.settings(of: .kubelet)[SettingKey.podRange]) : nil
+  }
+
+  /// The settings `network-policy` and `probes`.
+  package var hasPolicies: Bool { records.has(.networkPolicy) }
+  package var hasProbes: Bool { records.settings(of: .kubelet)[SettingKey.probes] == "on" }
+
+  /// Returns the network to set up; nil unless it is wanted and has a range.
+  package func wish() async throws -> NetworkSpec? {
+    let settings = records.settings(of: .kubelet)
+    guard let ranges else { return nil }
+    var wish = NetworkSpec(
+      ranges, alwaysTunnels: settings[AddOn.network.rawValue] == AddOn.alwaysTunnel,
+      plugins: try await NetworkPlugins.of(folder, isManaged: isManaged))
+    wish.services = settings[SettingKey.serviceRange].flatMap(AddressRange.list) ?? []
+    wish.hasPolicies = hasPolicies
+    wish.hasProbes = hasProbes
+    wish.mtu = settings[SettingKey.podMTU].flatMap { Int($0) }
+    return wish
+  }
+
+  /// Throws why this machine cannot have muster's network.
+  func requirePossible(in directory: DataDirectory) async throws {
+    let plugins = try await NetworkPlugins.of(folder, isManaged: isManaged)
+    if let why = try await NodeNetwork.obstacle(plugins, in: directory) {
+      throw Failure(why, .refused)
+    }
+  }
+}

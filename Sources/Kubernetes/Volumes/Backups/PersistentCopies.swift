@@ -1,0 +1,176 @@
+package import Basics
+import Membership
+import NodeFiles
+import Platform
+
+/// The local copies from which volumes are saved. Each stays from one round to the next, so that a
+/// round costs only what has changed. They are only a cache, and give way when the disk fills.
+package struct PersistentCopies: Sendable {
+  /// How often a job looks at the disk while it uses copies.
+  private static let lookInterval = Duration.seconds(1)
+  /// A copy that no backup has used for this many seconds is deleted.
+  private static let idleLimit: Int64 = 8 * 86_400
+  /// The holders of the copies that are in use.
+  private static let used = Shared<Set<String>>([])
+  /// Those whose memory this process has written. After a power cut, a file may have new data and
+  /// its old ctime, so no earlier memory counts.
+  private static let trusted = Shared<Set<String>>([])
+
+  let folders: VolumeDirectories
+
+  package init(_ folders: VolumeDirectories) { self.folders = folders }
+
+  private var directory: DataDirectory { folders.directory }
+  private var root: String { directory.volumes + "/copies" }
+
+  /// Returns the folder in which a volume's copy has the volume's name.
+  func holder(of volume: String) -> String { "\(root)/\(volume)" }
+  /// Returns those of all copies.
+  func holders() async throws -> [String] { try await LocalMachine.names(in: root).map(holder) }
+  /// Exists only while all that it lists is durable in the copy.
+  private func memory(of volume: String) -> String { holder(of: volume) + "/memory" }
+  private func draftMemory(of volume: String) -> String { memory(of: volume) + ".draft" }
+
+  // MARK: One user at a time
+
+  private func take(_ volumes: [String]) -> Bool {
+    Self.used.withLock { used in
+      guard used.isDisjoint(with: volumes.map(holder)) else { return false }
+      used.formUnion(volumes.map(holder))
+      return true
+    }
+  }
+
+  private func release(_ volumes: [String]) {
+    Self.used.withLock { $0.subtract(volumes.map(holder)) }
+  }
+
+  /// Runs `body` with some copies, after their other users. If the disk fills meanwhile, it cancels
+  /// `body`, and deletes the copies.
+  /// - Throws: `PausedCopy.Obstacle` in that case.
+  func using(_ volumes: [String], _ body: @escaping @Sendable () async throws -> Void) async throws
+  {
+    while !take(volumes) { try await Task.sleep(for: .milliseconds(200)) }
+    defer { release(volumes) }
+    let shortage = try await withThrowingTaskGroup(of: String?.self) { tasks in
+      defer { tasks.cancelAll() }
+      tasks.addTask {
+        try await body()
+        return nil
+      }
+      tasks.addTask { try await awaitShortage() }
+      return try await tasks.next() ?? nil
+    }
+    guard let shortage else { return }
+    try await tryAll(volumes, remove)
+    throw PausedCopy.Obstacle(reason: shortage)
+  }
+
+  /// Returns why the copies have to go, once they have to.
+  private func awaitShortage() async throws -> String {
+    while true {
+      try await Task.sleep(for: Self.lookInterval)
+      do {
+        if try await folders.space().isFull(for: .copyInUse) { return DirectoryCopy.noRoom }
+      } catch {
+        try Task.checkCancellation()
+        return "the room for a copy is not known: \(error)"
+      }
+    }
+  }
+
+  // MARK: Passes
+
+  /// Returns the pass for a volume. `close` has to follow, or else the next round compares all
+  /// files.
+  func open(_ volume: String) async throws -> DirectoryCopy {
+    try await LocalMachine.change(holder(of: volume)) {
+      try directory.makeFolder($0)
+      try folders.closeToUsers()
+      try directory.remove(draftMemory(of: volume))
+      if !Self.trusted.value.contains(holder(of: volume)) {
+        try directory.remove(memory(of: volume))
+      } else if try PathReader.exists(memory(of: volume)) {
+        try directory.move(memory(of: volume), to: draftMemory(of: volume))
+      }
+    }
+    return DirectoryCopy(
+      from: try folders.path(of: volume), to: "\(holder(of: volume))/\(volume)",
+      memory: draftMemory(of: volume))
+  }
+
+  func close(_ volumes: [String]) async throws {
+    try await VolumeDirectories.sync(root)
+    for volume in volumes {
+      try await LocalMachine.change(draftMemory(of: volume)) {
+        if try PathReader.exists($0) { try directory.move($0, to: memory(of: volume)) }
+      }
+      Self.trusted.withLock { _ = $0.insert(holder(of: volume)) }
+    }
+  }
+
+  // MARK: Giving way
+
+  func remove(_ volume: String) async throws {
+    guard try await LocalMachine.status(of: holder(of: volume)) != nil else { return }
+    try await LocalMachine.change(memory(of: volume)) { try directory.remove($0) }
+    try await folders.remove(holder(of: volume))
+  }
+
+  /// Returns the bytes that would give way.
+  package func spareSize() async throws -> Int64 {
+    let holders = try await holders().filter { !Self.used.value.contains($0) }
+    guard !holders.isEmpty else { return 0 }
+    // du also counts the blocks that a copy shares with its volume.
+    let kind = try await LocalMachine.run(["stat", "--file-system", "--format=%T", "--", root])
+    if ["xfs\n", "btrfs\n"].contains(where: kind.hasSuffix) { return 0 }
+    return try await folders.sizes(of: holders, within: .seconds(300), needsAll: false).values
+      .reduce(0, +)
+  }
+
+  /// Deletes other copies if that makes room for some bytes. A backup that is consistent is worth
+  /// more than one that is cheap.
+  func makeRoom(for bytes: Int64) async throws {
+    let room = try await folders.space().room(for: .copyInUse).bytes
+    guard room < bytes, try await room + spareSize() >= bytes else { return }
+    for volume in try await LocalMachine.names(in: root) where take([volume]) {
+      defer { release([volume]) }
+      guard try await folders.space().room(for: .copyInUse).bytes < bytes else { return }
+      try await remove(volume)
+    }
+  }
+
+  /// Deletes all unused copies.
+  /// - Returns: whether others are in use. Their jobs delete them if the disk goes on filling.
+  package func giveWay() async throws -> Bool {
+    for volume in try await LocalMachine.names(in: root) where take([volume]) {
+      defer { release([volume]) }
+      try await remove(volume)
+    }
+    return try await !holders().isEmpty
+  }
+
+  /// Deletes the unused copies of the volumes that `isUnwanted` names.
+  package func remove(where isUnwanted: (String) async throws -> Bool) async throws {
+    for volume in try await LocalMachine.names(in: root) where volume.hasPrefix("pvc-") {
+      guard try await isUnwanted(volume), take([volume]) else { continue }
+      defer { release([volume]) }
+      try await remove(volume)
+    }
+  }
+
+  /// Deletes the copies that no backup needs any more, and others while the disk is nearly full.
+  package func tidy(at now: Timestamp) async throws {
+    for volume in try await LocalMachine.names(in: root)
+    where volume.hasPrefix("pvc-") && take([volume]) {
+      defer { release([volume]) }
+      let lastUse = try await LocalMachine.status(of: holder(of: volume))?.seconds ?? 0
+      if now.milliseconds / 1000 - lastUse < Self.idleLimit, try await folders.has(volume),
+        try await !folders.space().isFull(for: .idleCopy)
+      {
+        continue
+      }
+      try await remove(volume)
+    }
+  }
+}

@@ -1,0 +1,100 @@
+import FoundationEssentials
+import Glibc
+import Platform
+
+/// One pass that brings the copy of a folder up to date. It runs as `muster copy-folder`, so that
+/// the agent's memory does not grow with the number of files.
+package struct DirectoryCopy: Codable, Sendable {
+  /// The regular files of a folder, and their sizes.
+  package struct Total: Codable, Equatable, Sendable {
+    var files = 0
+    var bytes: Int64 = 0
+  }
+
+  /// Stands for standard input or output in place of a folder.
+  static let pipe = "-"
+  static let noRoom = "there is no room for a copy"
+
+  var from: String
+  var to: String
+  /// The file that says what the copy has. It is gone after a pass that has failed.
+  var memory = ""
+  /// Whether no program writes meanwhile. Only after such a pass is the copy of one moment.
+  var isLast = false
+  /// The shares of the entries that it compares although they seem unchanged, numbered from 1.
+  var doubtedShares: [Int] = []
+  /// What has to stay free on the disk.
+  var reserve = DiskBudget.Amount()
+  /// Whether it fails unless the copy shares the blocks of the original.
+  var onlyClones = false
+
+  var command: [String] {
+    get throws {
+      [ChildProcess.muster, "copy-folder", String(decoding: try JSON.encode(self), as: UTF8.self)]
+    }
+  }
+
+  /// Repeats a pass for as long as that makes it notably shorter, and so leaves little for the
+  /// last.
+  /// - Returns: the time that it took in the end.
+  @discardableResult
+  package static func catchUp(_ pass: () async throws -> Void) async throws -> Duration {
+    var previous: Duration?
+    while true {
+      let start = MonotonicClock.now()
+      try await pass()
+      let time = Duration.nanoseconds(MonotonicClock.now() - start)
+      if time < .seconds(1) || previous.map({ time > $0 / 2 }) == true { return time }
+      previous = time
+    }
+  }
+
+  /// Has a child process make the pass.
+  func runInChild(_ options: ProgramOptions) async throws -> Total {
+    let output = await LocalMachine.outcome(of: try command, options)
+    try Task.checkCancellation()
+    if let complaint = DirectoryPipe.complaint(in: output.errors) { throw Failure(complaint) }
+    guard output.code == 0, let line = output.lines.last else {
+      throw output.failure(of: "muster copy-folder")
+    }
+    return try JSON.decode(Total.self, Array(line.utf8))
+  }
+
+  /// Makes the pass.
+  /// - Returns: nil if one end is a pipe.
+  package func run(input: Int32 = 0, output: Int32 = 1) throws -> Total? {
+    guard from != Self.pipe else {
+      try ChangeStream(dup(input), isWritten: false).play(to: DirectoryWriter(self))
+      return nil
+    }
+    let stream = to == Self.pipe ? try ChangeStream(dup(output), isWritten: true) : nil
+    let reader = try DirectoryReader(
+      to: stream ?? DirectoryWriter(self), known: takeMemory(), isLast: isLast)
+    try reader.read(from)
+    try store(reader.remembered)
+    try stream?.end()
+    return stream == nil ? reader.total : nil
+  }
+
+  private func store(_ remembered: CopyManifest) throws {
+    let file = open(memory, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+    guard file >= 0 else { throw Failure.system("write", memory) }
+    defer { close(file) }
+    guard FileSystem.write(Array(remembered.data), to: file) else {
+      throw Failure.system("write", memory)
+    }
+  }
+
+  private func takeMemory() throws -> CopyManifest {
+    guard try PathReader.exists(memory) else { return CopyManifest() }
+    let file = open(memory, O_RDONLY | O_CLOEXEC)
+    guard file >= 0 else { throw Failure.system("read", memory) }
+    defer { close(file) }
+    guard let bytes = FileSystem.read(file) else { throw Failure.system("read", memory) }
+    guard unlink(memory) == 0 else { throw Failure.system("remove", memory) }
+    guard try to == Self.pipe || PathReader.exists(to) else { return CopyManifest() }
+    var known = CopyManifest(Data(bytes))
+    known.forget(shares: doubtedShares)
+    return known
+  }
+}

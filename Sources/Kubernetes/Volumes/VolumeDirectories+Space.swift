@@ -1,0 +1,111 @@
+// What the volumes take of their disk, and the room for work beside them.
+
+package import AgentAPI
+package import Basics
+import Glibc
+import Membership
+import NodeFiles
+import PlainText
+import Platform
+import Projections
+
+extension VolumeDirectories {
+  /// The kubelet begins to evict pods when this percentage of its disk is free.
+  package static let evictionPercent: Int = 15
+
+  /// Has what jobs need while they run. What no job uses is left over.
+  private var workFolders: String { directory.volumes + "/work" }
+  private static let usedWork = Shared<Set<String>>([])
+
+  func space() async throws -> DiskBudget {
+    try await LocalMachine.read(directory.volumes) { _ in try readSpace() }
+  }
+
+  private func readSpace() throws -> DiskBudget {
+    let folder =
+      try PathReader.exists(directory.volumes) ? directory.volumes + "/" : directory.path
+    let disks = ["/var/lib/kubelet", directory.containers, directory.path].map {
+      FileStatus($0, followingLinks: true)?.device
+    }
+    return DiskBudget(
+      disk: try LocalMachine.space(at: folder),
+      isShared: disks.contains(FileStatus(folder, followingLinks: true)?.device))
+  }
+
+  /// Returns the bytes or the inodes that folders take on the disk.
+  /// - Parameter needsAll: false to leave out those that are not measured in time.
+  func sizes(
+    of paths: [String], inInodes: Bool = false, within limit: Duration, needsAll: Bool = true
+  ) async throws -> [String: Int64] {
+    guard !paths.isEmpty else { return [:] }
+    let unit = inInodes ? "--inodes" : "--block-size=1"
+    let du = ["du", "--summarize", "--one-file-system", "--dereference-args", unit, "--"]
+    let output = await LocalMachine.outcome(of: du + paths, .bulk(limit: limit))
+    // A file that vanishes meanwhile makes du fail, but it still gives the sum.
+    let sizes: [String: Int64] = output.lines.reduce(into: [:]) { sizes, line in
+      let columns = line.split(separator: "\t", maxSplits: 1)
+      if columns.count == 2 { sizes[String(columns[1])] = Int64(columns[0]) }
+    }
+    if needsAll, paths.contains(where: { sizes[$0] == nil }) { throw output.failure(of: "du") }
+    return sizes
+  }
+
+  /// - Parameter volume: the only one to measure; nil for all, and the trash.
+  package func inventory(of volume: String?, at now: Timestamp) async throws -> VolumeInventory {
+    let room = try await space().room(for: .volume).bytes
+    var inventory = VolumeInventory(folder: directory.volumes, room: room)
+    if volume == VolumeInventory.onlyRoom {
+      inventory.room? += try await PersistentCopies(self).spareSize()
+    }
+    let present = try await LocalMachine.names(in: directory.volumes).filter {
+      $0.hasPrefix("pvc-")
+    }
+    inventory.names = present
+    inventory.links = try await LocalMachine.read(directory.volumes) { folder in
+      try present.filter { try PathReader.status(of: "\(folder)/\($0)")?.kind == .link }
+    }
+    let names = present.filter { volume == nil || $0 == volume }
+    let trashed = volume == nil ? try await trashEntries() : []
+    let copies = volume == nil ? try await PersistentCopies(self).holders() : []
+    let sizes = try await sizes(
+      of: names.map { "\(directory.volumes)/\($0)" } + trashed.map(\.path) + copies,
+      within: .seconds(volume == nil ? 5 : 600), needsAll: volume != nil)
+    for name in names { inventory.sizes[name] = sizes["\(directory.volumes)/\(name)"] }
+    inventory.copies = copies.map { VolumeList.Copy(path: $0, sizeBytes: sizes[$0]) }
+    inventory.trash = trashed.map { entry in
+      var row = VolumeList.Trashed(
+        path: entry.path, reason: entry.reason.rawValue,
+        ageSeconds: now.milliseconds / 1000 &- entry.deleted)
+      row.sizeBytes = sizes[entry.path]
+      return row
+    }
+    return inventory
+  }
+
+  /// Gives `body` an empty folder on the disk of the volumes, and deletes that afterwards.
+  func withWorkFolder<Value>(_ body: (String) async throws -> Value) async throws -> Value {
+    let folder = "\(workFolders)/\(hex(Random.bytes(8)))"
+    Self.usedWork.withLock { _ = $0.insert(folder) }
+    defer { Self.usedWork.withLock { _ = $0.remove(folder) } }
+    try await LocalMachine.change(workFolders) { _ in
+      try directory.makeFolder(folder)
+      try closeToUsers()
+    }
+    let result: Result<Value, any Error>
+    do { result = .success(try await body(folder)) } catch { result = .failure(error) }
+    // The work counts even if this fails. `removeLeftovers` tries again, and reports that.
+    try? await uncancelled { try await remove(folder) }
+    return try result.get()
+  }
+
+  /// Closes the folder of the volumes to other users, if it is open.
+  package func secure() async throws {
+    try await LocalMachine.change(directory.volumes) { _ in try closeToUsers() }
+  }
+
+  /// Deletes what jobs have left, also those of an earlier start of the agent.
+  package func removeLeftovers() async throws {
+    let folders = try await LocalMachine.names(in: workFolders).map { "\(workFolders)/\($0)" }
+    for folder in folders where !Self.usedWork.value.contains(folder) { try await remove(folder) }
+  }
+}

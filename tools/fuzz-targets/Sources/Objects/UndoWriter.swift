@@ -1,0 +1,1 @@
+../../../../Sources/Node/ObjectArchive/UndoWriter.swift
