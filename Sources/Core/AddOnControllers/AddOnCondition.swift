@@ -1,3 +1,4 @@
+import Basics
 package import ControllerKit
 import Membership
 package import Projections
@@ -13,15 +14,15 @@ package struct AddOnCondition: Sendable {
     case rejects(Alert)
   }
 
-  private static let patience = Duration.seconds(20)
+  private static let gracePeriod = Duration.seconds(20)
   /// A new pod may have to pull its image.
-  private static let restartPatience = Duration.seconds(300)
+  private static let restartGracePeriod = Duration.seconds(300)
 
   /// Nil while the add-on is off, or not known.
   package private(set) var finding: Finding?
   /// The `KubernetesSetup.index` that the finding is about.
   package private(set) var setupIndex: UInt64 = 0
-  private var failingSince: Duration?
+  private var failingSince: Instant?
 
   package init() {}
 
@@ -30,16 +31,16 @@ package struct AddOnCondition: Sendable {
     setupIndex = pass.cluster.setup.index
     switch new {
     case nil, .works: failingSince = nil
-    case .fails(let alert), .rejects(let alert): raise(alert, after: Self.patience, &pass)
-    case .restarts(let alert): raise(alert, after: Self.restartPatience, &pass)
+    case .fails(let alert), .rejects(let alert): raise(alert, after: Self.gracePeriod, &pass)
+    case .restarts(let alert): raise(alert, after: Self.restartGracePeriod, &pass)
     }
   }
 
   private mutating func raise(
-    _ alert: Alert, after patience: Duration, _ pass: inout ControllerPass
+    _ alert: Alert, after gracePeriod: Duration, _ pass: inout ControllerPass
   ) {
     let since = failingSince ?? pass.now
     failingSince = since
-    if pass.hasPassed(since + patience) { pass.alerts.append(alert) }
+    if pass.hasPassed(since + gracePeriod) { pass.alerts.append(alert) }
   }
 }

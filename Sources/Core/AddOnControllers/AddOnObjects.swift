@@ -12,7 +12,7 @@ package struct AddOnObjects {
   package static let namespace: String = "kube-system"
   private static let versionAnnotation = "muster/version"
   private static let recordAnnotation = "muster/fields"
-  /// Those with which operators keep applications off the control plane.
+  /// Tolerations for the taints with which operators keep applications off the control plane.
   package static let serverTolerations: JSONValue = .array(
     [KubernetesNames.controlPlaneLabel, "CriticalAddonsOnly"].map {
       ["key": .string($0), "operator": "Exists"]

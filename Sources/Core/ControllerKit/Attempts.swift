@@ -1,3 +1,4 @@
+import Basics
 import KubernetesObjects
 import Projections
 
@@ -16,7 +17,7 @@ struct Attempts: Sendable {
   let isJob: Bool
   var isRunning = false
   private var retries = Retries()
-  private(set) var notBefore = Duration.zero
+  private(set) var notBefore = Instant.zero
   /// Why the last attempt failed; nil if it has not.
   private(set) var failure: ChangeFailure?
 
@@ -32,7 +33,7 @@ struct Attempts: Sendable {
       }
   }
 
-  mutating func end(with outcome: ChangeOutcome, at now: Duration) {
+  mutating func end(with outcome: ChangeOutcome, at now: Instant) {
     isRunning = false
     let isInVain = retries.count + 1 >= Self.limitWithoutEffect
     switch outcome {
@@ -60,7 +61,7 @@ struct Attempts: Sendable {
   }
 
   /// Returns whether a new attempt should still wait, although the change was not needed meanwhile.
-  func isRecent(at now: Duration) -> Bool {
+  func isRecent(at now: Instant) -> Bool {
     isRunning || (now...now + Self.pauseAfterWrite).contains(notBefore)
   }
 
@@ -68,7 +69,7 @@ struct Attempts: Sendable {
     retries.pause(.doubling, from: Self.firstPause, upTo: Self.longestPause)
   }
 
-  private mutating func note(_ new: ChangeFailure?, at now: Duration) {
+  private mutating func note(_ new: ChangeFailure?, at now: Instant) {
     failure = new
     retries.note(new == nil ? .inconclusive : .error, at: now)
   }

@@ -1,13 +1,17 @@
-/// One attempt to get a certificate into a Secret. Times are in seconds since 1970.
+package import Basics
+
+/// One attempt to get a certificate into a Secret.
 package struct CertificateOrder: Hashable, Sendable {
   package let namespace: String
   package let secret: String
   package let names: [String]
-  /// The address of the authority's directory.
+  /// The address of the CA's directory.
   package let directory: String
-  package let time: Int64
+  package let time: Timestamp
 
-  package init(namespace: String, secret: String, names: [String], directory: String, time: Int64) {
+  package init(
+    namespace: String, secret: String, names: [String], directory: String, time: Timestamp
+  ) {
     self.namespace = namespace
     self.secret = secret
     self.names = names
@@ -18,16 +22,16 @@ package struct CertificateOrder: Hashable, Sendable {
 
 /// How an order ended.
 package struct OrderOutcome: Equatable, Sendable {
-  /// What it has cost of the authority's limits.
+  /// What it has cost of the CA's limits.
   package enum Cost: String, Sendable { case nothing, failure, certificate }
 
   package var cost: Cost
   /// Empty if the Secret has the certificate.
   package var problem: String
-  /// The names to which the authority has objected.
+  /// The names to which the CA has objected.
   package var blamed: [String] = []
-  /// The time before which the authority wants no further attempt.
-  package var retryAfter: Int64 = 0
+  /// The time before which the CA wants no further attempt.
+  package var retryAfter: Timestamp = .epoch
 
   package init(_ cost: Cost, problem: String = "") {
     self.cost = cost

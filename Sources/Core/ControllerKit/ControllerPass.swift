@@ -14,11 +14,11 @@ package struct ControllerPass {
   /// Problems that the controller sees. Failed changes need none: they get theirs by themselves.
   package var alerts: [Alert] = []
   private(set) var queries: Set<AnyObjectQuery> = []
-  private(set) var standingQueries: Set<AnyObjectQuery> = []
+  private(set) var prefetchedQueries: Set<AnyObjectQuery> = []
   private(set) var errands: Set<Errand> = []
   /// Whether all that the controller asked for was known.
   package private(set) var isComplete = true
-  private(set) var wakeTime: Duration?
+  private(set) var wakeTime: Instant?
 
   init(_ situation: Situation, replies: [Errand: ErrandReply], attempts: [String: Attempts]) {
     self.situation = situation
@@ -29,7 +29,7 @@ package struct ControllerPass {
   // MARK: Reading
 
   package var cluster: Cluster { situation.cluster }
-  package var now: Duration { situation.now }
+  package var now: Instant { situation.now }
 
   /// How advice begins a command of kubectl. It names a node if some member cannot run that, as an
   /// arbiter or a worker.
@@ -52,7 +52,7 @@ package struct ControllerPass {
     return list
   }
 
-  /// Does the same for objects on which no alert depends. After a nil from `list`, the alerts of
+  /// Lists objects on which no alert depends. After a nil from `list`, the alerts of
   /// the last complete pass stay.
   package mutating func listIfKnown<Object>(_ query: ObjectQuery<Object>) -> ObjectList<Object>? {
     let list = situation.objects[query]
@@ -61,8 +61,8 @@ package struct ControllerPass {
   }
 
   /// Has objects watched that a later pass will need at once. Their changes cause no pass.
-  package mutating func keepAtHand(_ query: ObjectQuery<some APIObject>) {
-    standingQueries.insert(query.erased)
+  package mutating func prefetch(_ query: ObjectQuery<some APIObject>) {
+    prefetchedQueries.insert(query.erased)
   }
 
   private mutating func warnOfUnreadable<Object>(in list: ObjectList<Object>) {
@@ -84,7 +84,7 @@ package struct ControllerPass {
   ///   - earliest: replies from before this time do not count.
   package mutating func ask(
     _ action: String, _ errand: Errand, every interval: Duration? = nil,
-    since earliest: Duration = .zero
+    since earliest: Instant = .zero
   ) -> ErrandReply? {
     errands.insert(errand)
     guard let reply = replies[errand], reply.time >= earliest else {
@@ -107,13 +107,13 @@ package struct ControllerPass {
   }
 
   /// Returns whether a time has come. If not, there is another pass then.
-  package mutating func hasPassed(_ time: Duration) -> Bool {
+  package mutating func hasPassed(_ time: Instant) -> Bool {
     if now < time { wake(at: time) }
     return now >= time
   }
 
   /// Asks for another pass at a time, even if nothing changes until then.
-  package mutating func wake(at time: Duration) { wakeTime = min(wakeTime ?? time, time) }
+  package mutating func wake(at time: Instant) { wakeTime = min(wakeTime ?? time, time) }
 
   // MARK: Changing
 
@@ -142,7 +142,7 @@ package struct ControllerPass {
     return edited == object ? nil : change(action, .write(.update(from: object), edited))
   }
 
-  /// Does the same for the status, which Kubernetes takes only in a request of its own.
+  /// Adds an update of an object's status, which Kubernetes takes only in a request of its own.
   @discardableResult
   package mutating func updateStatus<Object: APIObject>(
     of object: Object, to action: String, _ edit: (inout Object) -> Void

@@ -17,10 +17,10 @@ package enum Errand: Hashable, Sendable {
   case resolve(Host)
   /// Opens a TCP connection, and closes it.
   case connect(Host, port: UInt16)
-  /// Does the same with the address of a Service, which this node's API server has to reach. It
+  /// Connects to the address of a Service, which this node's API server has to reach. It
   /// always succeeds on a node that runs none.
   case connectToService(Host, port: UInt16)
-  case readKubeletAuthority
+  case readKubeletCA
 
   /// Whether it changes nothing, and so needs neither leadership nor a majority.
   var isQuestion: Bool {
@@ -28,26 +28,26 @@ package enum Errand: Hashable, Sendable {
     case .volume(let errand): errand.isQuestion
     case .site(let errand): errand.isQuestion
     case .switchOff: false
-    case .listPorts, .probe, .resolve, .connect, .connectToService, .readKubeletAuthority: true
+    case .listPorts, .probe, .resolve, .connect, .connectToService, .readKubeletCA: true
     }
   }
 }
 
 /// The answer to an `Errand`.
 package enum ErrandResult: Equatable, Sendable {
-  case folder(path: String)
-  case noFolder
+  case directory(path: String)
+  case noDirectory
   case jobEnded(VolumeJobResult)
   case switchedOff
   /// The problem is nil if the operator has no such program.
   case notSwitchedOff(problem: String?)
   case ports(MachinePorts)
   case keys([String])
-  /// In seconds since 1970; nil if there is no certificate.
-  case validity(ClosedRange<Int64>?)
+  /// When a certificate is valid; nil if there is no certificate.
+  case validity(ClosedRange<Timestamp>?)
   /// Nil if the site does not answer.
   case redirectLoop(Bool?)
-  /// That of an HTTP request; nil if nothing answers.
+  /// The status of an HTTP request; nil if nothing answers.
   case status(Int?)
   case routes([TraefikRoute], pod: String)
   case log(TraefikLog)
@@ -58,7 +58,7 @@ package enum ErrandResult: Equatable, Sendable {
   case resolved(Host)
   case accepts(Bool)
   /// The certificates differ at each reading. Those of the Kubernetes CA, `root`, do not.
-  case authority(certificates: String, root: String)
+  case ca(certificates: String, root: String)
   case ordered(OrderOutcome)
 }
 
@@ -69,5 +69,5 @@ package struct ErrandReply: Sendable {
   /// Why the last attempt failed; nil if it has not.
   package var failure: ChangeFailure?
   /// When the last attempt ended.
-  package var time: Duration
+  package var time: Instant
 }

@@ -29,7 +29,7 @@ package struct PlannedChange: Sendable {
     return "\(action) \(write.object.fullName)"
   }
 
-  /// That of the object which it writes last; empty if there is none.
+  /// The namespace of the object that the change writes last; empty if there is none.
   var namespace: String {
     if case .write(let write) = steps.last { write.object.metadata.namespace } else { "" }
   }

@@ -1,3 +1,4 @@
+package import Basics
 package import KubernetesObjects
 package import Projections
 
@@ -20,7 +21,7 @@ package struct Reconciliation: Sendable {
   /// What has to be watched.
   package private(set) var queries: Set<AnyObjectQuery> = []
   /// What has to be watched, too, but causes no pass.
-  package private(set) var standingQueries: Set<AnyObjectQuery> = []
+  package private(set) var prefetchedQueries: Set<AnyObjectQuery> = []
   /// The problems that the controller sees.
   package private(set) var alerts: [Alert] = []
   /// What is left to do on this node.
@@ -32,9 +33,9 @@ package struct Reconciliation: Sendable {
 
   private var attempts: [String: Attempts] = [:]
   private var replies: [Errand: ErrandReply] = [:]
-  private var requestedWakeTime: Duration?
+  private var requestedWakeTime: Instant?
   /// The time of the last pass.
-  private var now = Duration.zero
+  private var now = Instant.zero
 
   package init(_ controller: any Controller) { self.controller = controller }
 
@@ -54,7 +55,7 @@ package struct Reconciliation: Sendable {
     wanted = pass.changes.filter { mayAct || $0.isQuestion }
     now = situation.now
     requestedWakeTime = pass.wakeTime
-    standingQueries = pass.standingQueries
+    prefetchedQueries = pass.prefetchedQueries
     isComplete = pass.isComplete
     if isComplete || !mayAct { forgetUnwantedChanges() }
     // A pass that ended early says nothing about what it has not reached.
@@ -100,7 +101,7 @@ package struct Reconciliation: Sendable {
 
   /// Takes the outcome of a change that a pass has returned. A new pass is due afterwards.
   package mutating func finish(
-    _ change: PlannedChange, with outcome: ChangeOutcome, at time: Duration
+    _ change: PlannedChange, with outcome: ChangeOutcome, at time: Instant
   ) {
     attempts[change.id]?.end(with: outcome, at: time)
     let failure = attempts[change.id]?.failure
@@ -112,7 +113,7 @@ package struct Reconciliation: Sendable {
   }
 
   /// When the next pass is due if nothing happens; nil if never.
-  package var wakeTime: Duration? {
+  package var wakeTime: Instant? {
     let retries = wanted.compactMap { attempts[$0.id]?.notBefore }.filter { $0 > now }
     return (retries + [requestedWakeTime].compactMap(\.self)).min()
   }

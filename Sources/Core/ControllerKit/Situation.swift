@@ -9,13 +9,12 @@ package struct Situation: Sendable {
   package var objects: CachedObjects
   package var isLeading: Bool
   package var signs: LastContacts
-  /// The monotonic time.
-  package var now: Duration
+  package var now: Instant
   /// The time of day, for fields of objects.
   package var wallTime: Timestamp
 
   package init(
-    cluster: Cluster, objects: CachedObjects, isLeading: Bool, signs: LastContacts, now: Duration,
+    cluster: Cluster, objects: CachedObjects, isLeading: Bool, signs: LastContacts, now: Instant,
     wallTime: Timestamp
   ) {
     self.cluster = cluster

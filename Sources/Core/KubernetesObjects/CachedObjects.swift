@@ -5,7 +5,8 @@ package struct ObjectList<Object: APIObject>: Sequence, Sendable {
   /// Copies share their unchanged parts, so a change costs little while readers hold older lists.
   private var objects: TreeDictionary<String, Object> = [:]
 
-  /// Those that muster cannot read, with nothing but their identity. The list has them only here.
+  /// The objects that muster cannot read, with nothing but their identity. The list has them only
+  /// here.
   package private(set) var unreadable: [String: Object] = [:]
 
   /// The full names, sorted. Only an object that comes or goes changes them, so no loop sorts.

@@ -1,6 +1,6 @@
 /// Chooses objects of one kind, like `Node.all` or `Pod.on(node: "n1")`.
 package struct ObjectQuery<Object: APIObject>: Sendable {
-  /// The same query, for collections that hold several kinds.
+  /// The query without its type, for collections that hold several kinds.
   package let erased: AnyObjectQuery
 
   /// - Parameters:
@@ -47,7 +47,7 @@ extension APIObject {
   /// All objects of this kind.
   package static var all: ObjectQuery<Self> { ObjectQuery() }
 
-  /// Those that muster made.
+  /// The objects that muster made.
   package static var allManaged: ObjectQuery<Self> {
     ObjectQuery(labels: ObjectMetadata.managedLabel)
   }

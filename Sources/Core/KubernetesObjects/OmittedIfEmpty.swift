@@ -39,4 +39,4 @@ extension KeyedEncodingContainer {
 }
 
 /// A field of which only its presence matters.
-package struct Unread: Codable, Equatable, Sendable {}
+package struct OpaqueField: Codable, Equatable, Sendable {}

@@ -27,9 +27,9 @@ package struct LoadBalancerController: Controller {
   private var rivalries: [String: LoadBalancerConflict] = [:]
   /// The Services without an address, and when the last of them was first seen.
   private var unserved: Set<String> = []
-  private var lastArrival = Duration.zero
+  private var lastArrival = Instant.zero
   /// When a program of each machine last had a port.
-  private var portUses: [NodeID: [String: Duration]] = [:]
+  private var portUses: [NodeID: [String: Instant]] = [:]
 
   package mutating func plan(_ pass: inout ControllerPass) {
     guard pass.cluster.setup.balancesLoad else { return takeAddressesBack(&pass) }
@@ -161,10 +161,10 @@ package struct LoadBalancerController: Controller {
     let plan = ServiceAddresses(services, on: machines, homes: homes)
     for service in services {
       let name = service.fullName
-      if let wish = service.spec.loadBalancerIP, let own = plan.addresses[name], !own.isEmpty,
-        !own.map(\.description).contains(wish)
+      if let request = service.spec.loadBalancerIP, let own = plan.addresses[name], !own.isEmpty,
+        !own.map(\.description).contains(request)
       {
-        warn(ofIgnored: wish, of: name, &pass)
+        warn(ofIgnored: request, of: name, &pass)
       }
       publish(
         plan.addresses[name] ?? [], of: service,
@@ -173,9 +173,9 @@ package struct LoadBalancerController: Controller {
     report(plan, &pass)
   }
 
-  private func warn(ofIgnored wish: String, of service: String, _ pass: inout ControllerPass) {
+  private func warn(ofIgnored request: String, of service: String, _ pass: inout ControllerPass) {
     guard pass.alerts.count < Self.alertLimit else { return }
-    let pool = AddressPool.host(wish)?.description ?? "FIRST-LAST"
+    let pool = AddressPool.host(request)?.description ?? "FIRST-LAST"
     pass.alerts.append(
       Alert(
         ConditionID("service-address", kind: Alert.failover), of: service,
@@ -215,16 +215,16 @@ package struct LoadBalancerController: Controller {
 
   // MARK: The result
 
-  /// - Parameter standing: that of a Service which gets no address.
+  /// - Parameter state: the state of a Service that gets no address.
   private mutating func publish(
-    _ hosts: [Host], of service: Service, else standing: Service.Standing = .refused,
+    _ hosts: [Host], of service: Service, else state: Service.AddressState = .refused,
     _ pass: inout ControllerPass
   ) {
     given[service.fullName] = Set(hosts + service.addresses)
     rivalries[service.fullName, default: LoadBalancerConflict()].own.formUnion(hosts)
     let now = pass.situation.wallTime
     pass.updateStatus(of: service, to: "set the addresses of the Service \(service.fullName)") {
-      $0.record(hosts, hosts.isEmpty ? standing : .served, at: now)
+      $0.record(hosts, hosts.isEmpty ? state : .served, at: now)
     }
   }
 

@@ -22,7 +22,7 @@ struct ServiceAddresses: Sendable {
     var ports: Set<String>
     /// The host ports of its pods.
     var podPorts: Set<String> = []
-    /// Those that its programs had a short while ago.
+    /// The ports that the machine's programs had a short while ago.
     var recentPorts: Set<String> = []
 
     init(_ member: Member, ports: MachinePorts) {
@@ -169,11 +169,11 @@ extension Service {
 
   /// All by which it can compete with another Service for an address.
   var terms: String {
-    let wishes = [
+    let requests = [
       spec.externalTrafficPolicy, spec.loadBalancerIP, annotation("loadBalancerIPs"),
       annotation("allow-shared-ip"),
     ]
-    let parts = [ports.sorted(), spec.ipFamilies, wishes.map { $0 ?? "-" }]
+    let parts = [ports.sorted(), spec.ipFamilies, requests.map { $0 ?? "-" }]
     return parts.map { $0.joined(separator: " ") }.joined(separator: "; ")
   }
 

@@ -7,7 +7,7 @@ import Membership
 
 extension Service {
   /// What has become of its request for addresses.
-  enum Standing: String {
+  enum AddressState: String {
     case served = "Served"
     /// No node is fit for it just now, as while its pods restart. It keeps its place.
     case idle = "NoNode"
@@ -23,15 +23,15 @@ extension Service {
       return nil
     }
     // Kubernetes removes the addresses with the type LoadBalancer, and leaves the condition.
-    return found.reason == Standing.idle.rawValue || !addresses.isEmpty ? found : nil
+    return found.reason == AddressState.idle.rawValue || !addresses.isEmpty ? found : nil
   }
 
-  var isYielded: Bool { condition?.reason == Standing.yielded.rawValue }
+  var isYielded: Bool { condition?.reason == AddressState.yielded.rawValue }
 
   /// Since when it has been served as it is now; nil if it is new, or was edited.
   var tenure: String? { condition?.message == terms ? condition?.lastTransitionTime : nil }
 
-  /// Those of its ports with which it was served. Release 0.4.0 gives addresses without a
+  /// The ports with which the Service was served. Release 0.4.0 gives addresses without a
   /// condition.
   var heldPorts: Set<String> {
     guard let message = condition?.message else { return addresses.isEmpty ? [] : ports }
@@ -50,13 +50,13 @@ extension Service {
   }
 
   /// Writes its addresses and its tenure into its status.
-  mutating func record(_ hosts: [Host], _ standing: Standing, at now: Timestamp) {
+  mutating func record(_ hosts: [Host], _ state: AddressState, at now: Timestamp) {
     var record = ObjectCondition(type: Self.conditionType)
-    record.status = standing == .served ? "True" : "False"
-    record.reason = standing.rawValue
+    record.status = state == .served ? "True" : "False"
+    record.reason = state.rawValue
     record.message = terms
     record.lastTransitionTime = tenure ?? now.rfc3339
-    let isKept = standing == .idle ? tenure != nil : standing != .refused
+    let isKept = state == .idle ? tenure != nil : state != .refused
     if !isKept || !status.conditions.contains(record) {
       status.conditions.removeAll { $0.type == Self.conditionType }
       if isKept { status.conditions.append(record) }

@@ -8,7 +8,7 @@ package struct ClusterPolicy: Sendable {
   private struct Side {
     var restricted: Set<Int> = []
     /// Their `pods` are places in `Space.podSets`.
-    var allowances: [AllowRule] = []
+    var allowRules: [AllowRule] = []
   }
 
   /// One namespace. A rule is there once, however many pods it applies to.
@@ -38,11 +38,11 @@ package struct ClusterPolicy: Sendable {
     }
 
     private mutating func allow(
-      _ allowances: [AllowRule], _ direction: ParsedPolicy.Direction, for places: Set<Int>
+      _ allowRules: [AllowRule], _ direction: ParsedPolicy.Direction, for places: Set<Int>
     ) {
-      for var allowance in allowances {
-        allowance.pods = podSets.number(of: places)
-        sides[direction]?.allowances.append(allowance)
+      for var allowRule in allowRules {
+        allowRule.pods = podSets.number(of: places)
+        sides[direction]?.allowRules.append(allowRule)
       }
     }
   }
@@ -61,14 +61,14 @@ package struct ClusterPolicy: Sendable {
       let restricted = places.filter(side.restricted.contains)
       guard !restricted.isEmpty else { return [:] }
       var distinct = ValueNumberer<AllowRule>()
-      for var allowance in side.allowances {
+      for var allowRule in side.allowRules {
         let chosen =
-          allowance.pods.map { restricted.filter(space.podSets.values[$0].contains) } ?? []
+          allowRule.pods.map { restricted.filter(space.podSets.values[$0].contains) } ?? []
         guard !chosen.isEmpty else { continue }
-        allowance.pods =
+        allowRule.pods =
           chosen == restricted ? nil : podSets.number(of: chosen.map { space.pods[$0].uid })
-        allowance.peers = allowance.peers.map { peers.number(of: $0) }
-        _ = distinct.number(of: allowance)
+        allowRule.peers = allowRule.peers.map { peers.number(of: $0) }
+        _ = distinct.number(of: allowRule)
       }
       let profile = profiles.number(of: distinct.values)
       return restricted.reduce(into: [:]) { $0[$1] = profile }

@@ -9,7 +9,7 @@ package struct NodePolicy: Codable, Equatable, Sendable {
     package var name: String
     /// The UID of its object.
     package var uid: String
-    /// Those by which other nodes know it.
+    /// The addresses by which other nodes know the pod.
     package var addresses: [AddressRange]
     /// Places in `profiles`; nil if no policy restricts that direction.
     package var ingress: Int?
@@ -35,7 +35,7 @@ package struct NodePolicy: Codable, Equatable, Sendable {
   /// Creates that of a cluster without policies.
   package init() {}
 
-  /// The same for a node of release 0.4.0, which knows neither sets of pods nor further ports.
+  /// The policy for a node of release 0.4.0, which knows neither sets of pods nor further ports.
   package var withoutSets: NodePolicy {
     let sets = (podSets ?? []).map(Set.init)
     var plain = self
@@ -43,10 +43,10 @@ package struct NodePolicy: Codable, Equatable, Sendable {
     for (key, pod) in pods.sorted(by: { $0.key < $1.key }) {
       for side in [\BoundPod.ingress, \.egress] {
         guard let profile = pod[keyPath: side] else { continue }
-        let allowances = profiles[profile].filter {
+        let allowRules = profiles[profile].filter {
           $0.pods.map { sets[$0].contains(pod.uid) } ?? true
         }
-        plain.pods[key]?[keyPath: side] = own.number(of: allowances.flatMap(\.singly))
+        plain.pods[key]?[keyPath: side] = own.number(of: allowRules.flatMap(\.singly))
       }
     }
     plain.profiles = own.values

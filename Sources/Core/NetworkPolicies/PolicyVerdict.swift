@@ -22,7 +22,7 @@ package struct PolicyVerdict: Codable, Equatable, Sendable {
   }
 
   /// Why a question cannot be answered.
-  package struct Unclear: Error, CustomStringConvertible {
+  package struct QuestionError: Error, CustomStringConvertible {
     package let description: String
   }
 
@@ -43,7 +43,9 @@ package struct PolicyVerdict: Codable, Equatable, Sendable {
   /// - Parameters:
   ///   - source: a pod like `shop/web`, or an IP address.
   ///   - target: the same with a port, like `shop/db:5432` or `kube-system/kube-dns:53/udp`.
-  package init(from source: String, to target: String, in inputs: PolicyInputs) throws(Unclear) {
+  package init(from source: String, to target: String, in inputs: PolicyInputs)
+    throws(QuestionError)
+  {
     let (name, number, transport) = try Self.parse(target)
     let sender = try Self.end(source, in: inputs)
     let receiver = Self.local(try Self.end(name, in: inputs), to: sender, in: inputs)
@@ -117,7 +119,7 @@ package struct PolicyVerdict: Codable, Equatable, Sendable {
       name: receiver.name, pod: receiver.pod, addresses: Array(machine.amongPods.prefix(1)))
   }
 
-  private static func parse(_ target: String) throws(Unclear)
+  private static func parse(_ target: String) throws(QuestionError)
     -> (String, UInt16, PortRange.Transport)
   {
     let colon = target.lastIndex(of: ":") ?? target.endIndex
@@ -126,19 +128,20 @@ package struct PolicyVerdict: Codable, Equatable, Sendable {
       let transport = PortRange.Transport(
         rawValue: words.count == 2 ? words[1].uppercased() : "TCP")
     else {
-      throw Unclear(description: "\(quoted(target)) is not like shop/db:5432 or shop/dns:53/udp")
+      throw QuestionError(
+        description: "\(quoted(target)) is not like shop/db:5432 or shop/dns:53/udp")
     }
     return (String(target[..<colon]), number, transport)
   }
 
-  private static func end(_ text: String, in inputs: PolicyInputs) throws(Unclear) -> End {
+  private static func end(_ text: String, in inputs: PolicyInputs) throws(QuestionError) -> End {
     let pods = inputs.pods.values.joined()
     if let host = AddressRange.host(in: text), AddressRange(only: host) != nil {
       if let dns = inputs.dns, host == inputs.services.first?[10] {
         return End(name: dns.fullName, pod: dns, addresses: dns.addresses)
       }
       guard !inputs.services.contains(where: { $0.contains(host) }) else {
-        throw Unclear(
+        throw QuestionError(
           description: "\(host) is the address of a Service, and policies judge what is behind it. "
             + "Name one of its endpoints, with that port: muster kubectl get endpointslices -A")
       }
@@ -149,7 +152,7 @@ package struct PolicyVerdict: Codable, Equatable, Sendable {
     let known = Array(pods) + [inputs.dns].compactMap(\.self)
     guard let pod = known.first(where: { $0.fullName == name }) else {
       let guess = nearest(name, in: known.map(\.fullName)).first.map { " Did you mean \($0)?" }
-      throw Unclear(
+      throw QuestionError(
         description: "no pod \(quoted(name)) runs with a network of its own. For one with "
           + "hostNetwork, give its node's address.\(guess ?? "")")
     }

@@ -22,12 +22,12 @@ package enum CertificateKind: String, CaseIterable, Sendable {
     /// could pose as an API server.
     case kubelet
 
-    func authority(_ root: KubernetesCA) throws -> KubernetesCA {
+    func ca(_ root: KubernetesCA) throws -> KubernetesCA {
       self == .kubernetes ? root : try root.derived(rawValue)
     }
   }
 
-  private static let day: Int64 = 86_400
+  private static let day = Duration.seconds(86_400)
   static let apiserverNames = KubernetesCA.serverNames + ["127.0.0.1", "::1"]
   static func kubeletNames(_ name: String, _ addresses: [Host]) -> [String] {
     Set([name] + addresses.map(\.description)).sorted()
@@ -43,7 +43,7 @@ package enum CertificateKind: String, CaseIterable, Sendable {
   }
 
   func signer(_ root: KubernetesCA) throws -> KubernetesCA {
-    try self == .apiserver ? root.serving : issuer.authority(root)
+    try self == .apiserver ? root.serving : issuer.ca(root)
   }
 
   /// Returns the common name, which Kubernetes takes for the user.
@@ -63,7 +63,7 @@ package enum CertificateKind: String, CaseIterable, Sendable {
     by root: KubernetesCA, for node: NodeID, names: [String], now: Timestamp
   ) throws -> String {
     try signer(root).certify(
-      user(node), names: names, until: now.milliseconds / 1000 + 365 * Self.day)
+      user(node), names: names, until: now + Self.day * 365)
   }
 
   /// Returns a new certificate with its key, for the name and address that the log has of a worker.
@@ -82,9 +82,9 @@ package enum CertificateKind: String, CaseIterable, Sendable {
 
   /// Returns from when on a certificate is replaced: 90 to 120 days before its end. The time
   /// depends on the node, because components restart then. Nil if a new one would not last longer.
-  /// All times are seconds since 1970.
-  func renewal(end: Int64, authorityEnd: Int64, on node: NodeID) -> Int64? {
-    guard issuer != .kubernetes || end < authorityEnd else { return nil }
-    return end - 90 * Self.day - Int64(node.rawValue % UInt64(30 * Self.day))
+  func renewal(end: Timestamp, caEnd: Timestamp, on node: NodeID) -> Timestamp? {
+    guard issuer != .kubernetes || end < caEnd else { return nil }
+    let spread = UInt64((Self.day * 30).wholeSeconds)
+    return end - Self.day * 90 - .seconds(node.rawValue % spread)
   }
 }

@@ -90,7 +90,7 @@ extension Host {
 }
 
 extension DataDirectory {
-  /// The same directory, by the one path that does not depend on how it was typed.
+  /// This directory, by the one path that does not depend on how it was typed.
   package var canonical: DataDirectory {
     DataDirectory(URL(filePath: Self.absolute(path)).resolvingSymlinksInPath().path)
   }

@@ -4,7 +4,7 @@ import NodeFiles
 /// A file that muster makes for components.
 enum ComponentFile: Hashable, Sendable {
   /// The certificates by which those of an issuer are verified.
-  case authority(CertificateKind.Issuer)
+  case ca(CertificateKind.Issuer)
   /// The one certificate of the Kubernetes CA that signs.
   case signer
   case serviceAccountKey, serviceAccountPublicKey
@@ -18,9 +18,9 @@ enum ComponentFile: Hashable, Sendable {
   /// The machine's resolv.conf without the search domains that have a wildcard.
   case filteredResolver
 
-  /// Those that a worker has, too.
+  /// The files that a worker has, too.
   static let ofEveryRole: [ComponentFile] = [
-    .authority(.kubernetes), .certificate(.node), .certificate(.kubelet), .kubeconfig(.kubelet),
+    .ca(.kubernetes), .certificate(.node), .certificate(.kubelet), .kubeconfig(.kubelet),
     .kubeconfig(.proxy), .kubeconfig(.dns), .kubeletConfiguration, .runtimeConfiguration,
     .dnsConfiguration, .resolver, .filteredResolver,
   ]
@@ -28,7 +28,7 @@ enum ComponentFile: Hashable, Sendable {
   func path(in directory: DataDirectory) -> String {
     let name =
       switch self {
-      case .authority(let issuer): "\(issuer.rawValue)-ca.crt"
+      case .ca(let issuer): "\(issuer.rawValue)-ca.crt"
       case .signer: "signer.crt"
       case .serviceAccountKey: "service-account.key"
       case .serviceAccountPublicKey: "service-account.pub"
@@ -43,9 +43,9 @@ enum ComponentFile: Hashable, Sendable {
       case .resolver: "resolv.conf"
       case .filteredResolver: "filtered-resolv.conf"
       }
-    return "\(Self.folder(in: directory))/\(name)"
+    return "\(Self.root(in: directory))/\(name)"
   }
 
-  /// The folder of all these files. It belongs to one cluster.
-  static func folder(in directory: DataDirectory) -> String { directory.components + "/cluster" }
+  /// The directory of all these files. It belongs to one cluster.
+  static func root(in directory: DataDirectory) -> String { directory.components + "/cluster" }
 }

@@ -2,7 +2,7 @@
 // they are, since a component restarts when one of them changes.
 
 import AgentAPI
-import Basics
+package import Basics
 import Certificates
 import Crypto
 import FoundationEssentials
@@ -45,7 +45,7 @@ struct ComponentFiles: Sendable {
   private func root() throws -> KubernetesCA { try .load(from: directory.kubernetes) }
 
   private func trusted() throws -> String {
-    guard let text = try KubernetesFiles(directory).authorityPEM()?.certificate else {
+    guard let text = try KubernetesFiles(directory).caPEM()?.certificate else {
       throw Failure("\(directory.kubernetes)/ca.crt is missing; copy it from a control-plane node")
     }
     return text
@@ -53,9 +53,9 @@ struct ComponentFiles: Sendable {
 
   private func content(of file: ComponentFile, old: String) async throws -> String {
     switch file {
-    case .authority(.kubernetes): return try trusted()
-    case .authority(let issuer):
-      let certificates = try issuer.authority(root()).parts.map { new in
+    case .ca(.kubernetes): return try trusted()
+    case .ca(let issuer):
+      let certificates = try issuer.ca(root()).parts.map { new in
         // Each derivation has another signature.
         let kept = try? KubernetesCA(certificatePEM: old, privateKeyPEM: new.privateKeyPEM)
         return try (kept ?? new).signerPEM()
@@ -92,17 +92,16 @@ struct ComponentFiles: Sendable {
   // MARK: Certificates
 
   private func certificate(_ kind: CertificateKind, old: String) async throws -> String {
-    let seconds = now.milliseconds / 1000
     guard let key = try fitting(old, kind) else { return try await newCertificate(kind) }
-    guard let renewal = try renewal(key, kind), seconds >= renewal else { return old }
-    guard key.end > seconds else { return try await newCertificate(kind) }
+    guard let renewal = try renewal(key, kind), now >= renewal else { return old }
+    guard key.end > now else { return try await newCertificate(kind) }
     // There is time left to try again.
     return (try? await newCertificate(kind)) ?? old
   }
 
-  private func renewal(_ key: CertifiedKey, _ kind: CertificateKind) throws -> Int64? {
-    let authorityEnd = try CertificateDates.validity(ofPEM: trusted()).until
-    return kind.renewal(end: key.end, authorityEnd: authorityEnd, on: node.id)
+  private func renewal(_ key: CertifiedKey, _ kind: CertificateKind) throws -> Timestamp? {
+    let caEnd = try CertificateDates.validity(ofPEM: trusted()).until
+    return kind.renewal(end: key.end, caEnd: caEnd, on: node.id)
   }
 
   /// Returns the certificate in a text if it has the right subject, names and issuer.
@@ -127,7 +126,7 @@ struct ComponentFiles: Sendable {
           ? "\(directory.kubernetes)/ca.crt is not the cluster's; copy it from a control-plane node"
           : "the control plane has not recorded the address \(node.address) yet")
     }
-    guard try renewal(key, kind) ?? .max > now.milliseconds / 1000 else {
+    if let renewal = try renewal(key, kind), renewal <= now {
       throw Failure("the clock here is months ahead of the control plane's; set both right")
     }
     // A worker cannot verify its kubelet's certificate, so that one is replaced with this one.
@@ -152,7 +151,7 @@ struct ComponentFiles: Sendable {
     }
     return KubernetesFiles.kubeconfig(
       cluster: [
-        "certificate-authority: \(path(.authority(.kubernetes)))", "server: https://\(server)",
+        "certificate-authority: \(path(.ca(.kubernetes)))", "server: https://\(server)",
         "tls-server-name: kubernetes",
       ], user: user)
   }
@@ -170,7 +169,7 @@ struct ComponentFiles: Sendable {
       authentication:
         anonymous: {enabled: false}
         webhook: {enabled: true}
-        x509: {clientCAFile: \(path(.authority(.kubernetes)))}
+        x509: {clientCAFile: \(path(.ca(.kubernetes)))}
       authorization: {mode: Webhook}
       clusterDomain: \(plan.domain == "cluster.local" ? plan.domain : quoted(plan.domain))
       clusterDNS: [\(plan.ranges.dnsAddress.map(quoted) ?? "")]
@@ -189,9 +188,9 @@ extension DataDirectory {
   package var nodeCertificate: String { ComponentFile.certificate(.node).path(in: canonical) }
 
   /// Returns the certificates by which kubelets are verified, and those of the Kubernetes CA.
-  package func kubeletAuthority() throws -> (certificates: String, root: String) {
+  package func kubeletCA() throws -> (certificates: String, root: String) {
     let root = try KubernetesCA.load(from: kubernetes)
-    let derived = try CertificateKind.Issuer.kubelet.authority(root).parts.map {
+    let derived = try CertificateKind.Issuer.kubelet.ca(root).parts.map {
       try $0.signerPEM()
     }
     return (derived.joined() + root.certificatePEM, root.certificatePEM)
@@ -206,8 +205,8 @@ extension DataDirectory {
     }
   }
 
-  /// When all Kubernetes certificates here end, by name, in seconds since 1970.
-  package var certificateEnds: [(name: String, end: Int64)] {
+  /// When all Kubernetes certificates here end, by name.
+  package var certificateEnds: [(name: String, end: Timestamp)] {
     KubernetesFiles(self).certificateEnds
       + componentCertificates.map { ($0.kind.rawValue, $0.key.end) }
   }
@@ -220,16 +219,15 @@ extension CertificateList {
     guard let node = try NodeFile.load(directory)?.nodeID else {
       throw NotRunning(directory: directory)
     }
-    func text(_ seconds: Int64) -> String { Timestamp(milliseconds: seconds * 1000).rfc3339 }
     let others = KubernetesFiles(directory).certificateEnds
+    let caEnd = others.first?.end ?? Timestamp(milliseconds: .max)
     let own = directory.componentCertificates.map { kind, key in
-      var row = Row(name: kind.rawValue, expires: text(key.end))
+      var row = Row(name: kind.rawValue, expires: key.end.rfc3339)
       row.subject = key.subject
       row.names = key.names
-      row.renews = kind.renewal(end: key.end, authorityEnd: others.first?.end ?? .max, on: node)
-        .map(text)
+      row.renews = kind.renewal(end: key.end, caEnd: caEnd, on: node)?.rfc3339
       return row
     }
-    self.init(others.map { Row(name: $0.name, expires: text($0.end)) } + own)
+    self.init(others.map { Row(name: $0.name, expires: $0.end.rfc3339) } + own)
   }
 }

@@ -11,8 +11,8 @@ struct ComponentInputs: Equatable, Sendable {
   let isDetached: Bool
 
   /// - Parameter digest: that of its flags and files.
-  init(release: KubernetesRelease, folder: String, digest: String, isDetached: Bool) {
-    fingerprint = "\(release),\(percentEncoded(folder)),\(digest)"
+  init(release: KubernetesRelease, directory: String, digest: String, isDetached: Bool) {
+    fingerprint = "\(release),\(percentEncoded(directory)),\(digest)"
     self.isDetached = isDetached
   }
 

@@ -120,7 +120,7 @@ struct ComponentPlan: Sendable {
   }
 
   private mutating func kubeconfig() -> String {
-    _ = (use(.authority(.kubernetes)), use(.certificate(.client(of: component))))
+    _ = (use(.ca(.kubernetes)), use(.certificate(.client(of: component))))
     return use(.kubeconfig(component))
   }
 
@@ -142,11 +142,11 @@ struct ComponentPlan: Sendable {
       "service-cluster-ip-range": ranges.services,
       "tls-cert-file": use(.certificate(.apiserver)),
       "tls-private-key-file": use(.certificate(.apiserver)),
-      "client-ca-file": use(.authority(.kubernetes)),
+      "client-ca-file": use(.ca(.kubernetes)),
       "authorization-mode": "Node,RBAC",
       "enable-admission-plugins": "NodeRestriction",
       "allow-privileged": "true",
-      "kubelet-certificate-authority": use(.authority(.kubelet)),
+      "kubelet-certificate-authority": use(.ca(.kubelet)),
       "kubelet-client-certificate": use(.certificate(.kubeletClient)),
       "kubelet-client-key": use(.certificate(.kubeletClient)),
       "kubelet-preferred-address-types": "InternalIP,ExternalIP,Hostname",
@@ -155,7 +155,7 @@ struct ComponentPlan: Sendable {
       "service-account-signing-key-file": use(.serviceAccountKey),
       "proxy-client-cert-file": use(.certificate(.frontProxy)),
       "proxy-client-key-file": use(.certificate(.frontProxy)),
-      "requestheader-client-ca-file": use(.authority(.frontProxy)),
+      "requestheader-client-ca-file": use(.ca(.frontProxy)),
       "requestheader-allowed-names": CertificateKind.frontProxy.user(node.id),
       "requestheader-extra-headers-prefix": "X-Remote-Extra-",
       "requestheader-group-headers": "X-Remote-Group",
@@ -176,7 +176,7 @@ struct ComponentPlan: Sendable {
       "kubeconfig": kubeconfig(),
       "authentication-kubeconfig": kubeconfig(),
       "authorization-kubeconfig": kubeconfig(),
-      "client-ca-file": use(.authority(.kubernetes)),
+      "client-ca-file": use(.ca(.kubernetes)),
       "authentication-skip-lookup": "true",
       "bind-address": "\(node.loopback)",
       "secure-port": component == .scheduler ? "10259" : "10257",
@@ -186,7 +186,7 @@ struct ComponentPlan: Sendable {
 
   private mutating func controllers() -> ComponentFlags {
     leaderElected().overridden(by: [
-      "root-ca-file": use(.authority(.kubernetes)),
+      "root-ca-file": use(.ca(.kubernetes)),
       "cluster-signing-cert-file": use(.signer),
       "cluster-signing-key-file": node.directory.kubernetes + "/ca.key",
       "service-account-private-key-file": use(.serviceAccountKey),
@@ -210,7 +210,7 @@ struct ComponentPlan: Sendable {
     let addresses = [node.address, machine.secondAddress].compactMap { $0?.description }
     return [
       "tls-cert-file": certificate, "tls-private-key-file": certificate,
-      "client-ca-file": certificate.map { _ in use(.authority(.kubernetes)) },
+      "client-ca-file": certificate.map { _ in use(.ca(.kubernetes)) },
       "kubeconfig": kubeconfig(),
       "config": use(.kubeletConfiguration),
       "hostname-override": node.name,

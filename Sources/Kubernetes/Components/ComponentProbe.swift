@@ -68,7 +68,7 @@ struct SystemProbe: ComponentProbe {
   }
 
   func page(at url: String) async -> String? {
-    // Whoever asks has another way to find out, so the reason does not matter.
+    // The caller has another way to find out, so the reason does not matter.
     guard let response = try? await http.execute(.init(url: url), timeout: Self.answerLimit) else {
       return nil
     }

@@ -15,10 +15,12 @@ struct ComponentRecords: Codable, Equatable, Sendable {
   var scope: String?
   /// The release that the cluster accepted in that scope.
   var release: String?
-  /// The folder that the agent's option names, and the one in use. They differ after an upgrade.
+  /// The directory that the agent's option names.
   var option: String?
+  /// The directory of the programs in use, which differs from `option` after an upgrade. The name
+  /// is a stored key.
   var folder: String?
-  /// The components that run from another folder, in the middle of an upgrade.
+  /// The components that run from another directory, in the middle of an upgrade.
   var pinned: [Component: String]?
   /// The cluster's settings for each component; nil if it has none.
   var settings: [Component: [String: String]]?
@@ -75,7 +77,7 @@ struct ComponentRecords: Codable, Equatable, Sendable {
     awaitsSettings = true
   }
 
-  /// Uses the folder that the agent's option names, if the operator has changed that option.
+  /// Uses the directory that the agent's option names, if the operator has changed that option.
   mutating func follow(option new: String) {
     if option != new, folder != new {
       folder = new
@@ -115,8 +117,8 @@ extension DataDirectory {
     get throws { try ComponentRecords.load(self).release != nil }
   }
 
-  /// The folder from which muster last ran Kubernetes on this node.
-  package var programFolder: String? {
+  /// The directory from which muster last ran Kubernetes on this node.
+  package var programDirectory: String? {
     get throws { try ComponentRecords.load(self).folder }
   }
 }

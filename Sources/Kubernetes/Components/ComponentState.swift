@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Membership
 import Platform
 
@@ -23,7 +24,7 @@ final class ComponentState {
   var policy = RestartPolicy()
   var verdict = RestartPolicy.Verdict.starting
   /// When a stable process is asked again whether it is ready.
-  var nextQuestion = Duration.zero
+  var nextQuestion = Instant.zero
   var restarts = 0
   /// Whether an operator or a rule asked for a restart.
   var mustRestart = false
@@ -35,7 +36,7 @@ final class ComponentState {
   /// What should run, and when its files are looked at again.
   var plan: ComponentPlan?
   var inputs: ComponentInputs?
-  var nextCheck = Duration.zero
+  var nextCheck = Instant.zero
 
   /// Why it last ended, or is not ready.
   var failure: ComponentProblem?

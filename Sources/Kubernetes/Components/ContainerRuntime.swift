@@ -8,15 +8,15 @@ import PlainText
 import Platform
 package import PodNetwork
 
-/// muster's own containerd. It has its own socket and folders, so Docker's goes on beside it.
+/// muster's own containerd. It has its own socket and directories, so Docker's goes on beside it.
 enum OwnRuntime {
-  static let folder = "/run/muster"
-  static let socket = folder + "/containerd.sock"
-  static let runcRoot = folder + "/runc"
+  static let stateDirectory = "/run/muster"
+  static let socket = stateDirectory + "/containerd.sock"
+  static let runcRoot = stateDirectory + "/runc"
   static let pauseImage = "localhost/muster/pause:1"
 
-  /// Names the data directory whose runtime has that folder.
-  static let ownerFile = folder + "/owner"
+  /// Names the data directory whose runtime has that directory.
+  static let ownerFile = stateDirectory + "/owner"
 
   static func otherOwner(than directory: DataDirectory) throws -> String? {
     let owner = try PathReader.text(of: ownerFile) ?? ""
@@ -28,18 +28,20 @@ enum OwnRuntime {
     if let owner = try otherOwner(than: directory) {
       throw Failure("the node of \(escapedForDisplay(owner)) has this machine's runtime")
     }
-    let folder = directory.path + "/args/containerd.d"
+    let dropIns = directory.path + "/args/containerd.d"
     // With a later version in any of them, containerd drops the rest of its configuration.
-    for name in try PathReader.names(in: folder) where name.hasSuffix(".toml") {
-      let text = try PathReader.text(of: "\(folder)/\(name)") ?? ""
+    for name in try PathReader.names(in: dropIns) where name.hasSuffix(".toml") {
+      let text = try PathReader.text(of: "\(dropIns)/\(name)") ?? ""
       let lines = text.split(whereSeparator: \.isNewline)
       let version = lines.map { $0.filter { !$0.isWhitespace } }.first { $0.hasPrefix("version=") }
       guard version?.hasPrefix("version=2") == false else { continue }
-      throw Failure("\(folder)/\(escapedForDisplay(name)) must be written in version 2")
+      throw Failure("\(dropIns)/\(escapedForDisplay(name)) must be written in version 2")
     }
     try directory.write(Array(directory.canonical.path.utf8), to: ownerFile)
     // The root of a pod with `hostUsers: false` is an ordinary user, who has to pass through.
-    guard chmod(Self.folder, 0o711) == 0 else { throw Failure.system("open up", Self.folder) }
+    guard chmod(Self.stateDirectory, 0o711) == 0 else {
+      throw Failure.system("open up", Self.stateDirectory)
+    }
   }
 
   /// The archive of that image, which the package has; nil beside a program that was only built.
@@ -74,7 +76,7 @@ enum OwnRuntime {
     return """
       version = 2
       root = \(quoted(directory.containers))
-      state = "\(folder)/containerd"
+      state = "\(stateDirectory)/containerd"
       imports = [\(quoted(directory.path + "/args/containerd.d/*.toml"))]
       [grpc]
       address = "\(socket)"
@@ -88,7 +90,7 @@ enum OwnRuntime {
       bin_dir = "\(plugins.programs)"
       conf_dir = "\(plugins.configurations)"
       [\(cri).registry]
-      config_path = \(quoted(RegistryFiles.folder(in: directory)))
+      config_path = \(quoted(RegistryFiles.root(in: directory)))
       [\(cri).containerd.runtimes.runc]
       runtime_type = "io.containerd.runc.v2"
       runtime_path = \(quoted(programs + "/containerd-shim-runc-v2"))
@@ -147,7 +149,7 @@ struct RuntimeFacts: Equatable, Sendable {
   /// Asks the machine's containerd, which knows the files that its configuration imports. The
   /// kubelet needs the same cgroup driver, and can only ask containerd 2 for it.
   static func ofMachine() async throws -> RuntimeFacts {
-    // The machine may have another runtime, or a containerd outside the standard folders.
+    // The machine may have another runtime, or a containerd outside the standard directories.
     let dump = try? await LocalMachine.run(["containerd", "config", "dump"])
     return RuntimeFacts(
       configuration: try dump ?? file,
@@ -171,12 +173,12 @@ struct RuntimeFacts: Equatable, Sendable {
 }
 
 extension NetworkPlugins {
-  /// Returns those of a node that runs from a folder.
-  /// - Parameter isManaged: whether muster has fetched the folder.
-  package static func of(_ folder: String, isManaged: Bool) async throws -> NetworkPlugins {
-    let isOwn = isManaged && FileStatus(folder + "/containerd") != nil
+  /// Returns those of a node that runs from a directory.
+  /// - Parameter isManaged: whether muster has fetched the directory.
+  package static func of(_ programs: String, isManaged: Bool) async throws -> NetworkPlugins {
+    let isOwn = isManaged && FileStatus(programs + "/containerd") != nil
     var plugins = isOwn ? NetworkPlugins() : try await RuntimeFacts.ofMachine().plugins
-    if FileStatus(folder + "/ptp") != nil { plugins.source = folder }
+    if FileStatus(programs + "/ptp") != nil { plugins.source = programs }
     return plugins
   }
 }
@@ -190,8 +192,8 @@ extension DataDirectory {
   /// The words that call runc for the containers of pods; nil if muster does not run containerd.
   package var runc: [String]? {
     get throws {
-      guard exists(canonical.containers), let folder = try programFolder else { return nil }
-      return [folder + "/runc", "--root", OwnRuntime.runcRoot + "/k8s.io"]
+      guard exists(canonical.containers), let programs = try programDirectory else { return nil }
+      return [programs + "/runc", "--root", OwnRuntime.runcRoot + "/k8s.io"]
     }
   }
 }

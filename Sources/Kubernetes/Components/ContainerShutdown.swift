@@ -26,7 +26,7 @@ struct ContainerShutdown {
   }
 
   let runc: String
-  /// The folder in which runc has the containers.
+  /// The directory in which runc has the containers.
   let root: String
   /// No container gets more time than this.
   let limit: Duration

@@ -7,7 +7,7 @@ import Platform
 import PodNetwork
 
 extension ImageImport {
-  private var pluginFolder: String { NetworkPlugins().programs }
+  private var pluginDirectory: String { NetworkPlugins().programs }
   /// Has the tarball's digest, and then the plugins that came from it.
   private var pluginNote: String { directory.containers + "/cni-plugins" }
   private func notedPlugins() throws -> [String] {
@@ -19,37 +19,40 @@ extension ImageImport {
   }
 
   func installPlugins(from path: String, digest: Digest) async throws {
-    let staging = pluginFolder + "/.muster-new"
-    try await LocalMachine.change(staging) { folder in
-      try directory.removeTree(folder)
-      try directory.makeFolder(folder)
+    let staging = pluginDirectory + "/.muster-new"
+    try await LocalMachine.change(staging) {
+      try directory.removeTree($0)
+      try directory.makeDirectory($0)
     }
-    try await LocalMachine.run(["tar", "-xzf", path, "-C", staging, "--no-same-owner"], .patient)
-    try await LocalMachine.run(["sync", "--file-system", staging], .patient)
+    try await LocalMachine.run(
+      ["tar", "-xzf", path, "-C", staging, "--no-same-owner"], .longTimeout)
+    try await LocalMachine.run(["sync", "--file-system", staging], .longTimeout)
     // The earlier ones go only now that their successors are whole.
     try await removePlugins()
     try await LocalMachine.change(staging) { try movePlugins(from: $0, digest: digest) }
   }
 
   private func movePlugins(from staging: String, digest: Digest) throws {
-    let pluginFolder = FileSystem.parent(of: staging)
+    let pluginDirectory = FileSystem.parent(of: staging)
     // `loopback` is never removed, since muster's own network needs it, too.
     let missing = try PathReader.names(in: staging).filter { name in
       guard let file = try PathReader.status(of: "\(staging)/\(name)"), name != "loopback" else {
         return false
       }
       return try file.kind == .file && file.mode & 0o100 != 0
-        && !PathReader.exists("\(pluginFolder)/\(name)")
+        && !PathReader.exists("\(pluginDirectory)/\(name)")
     }
     func note(_ head: String) throws {
       try directory.write(Array(([head] + missing).joined(separator: "\n").utf8), to: pluginNote)
     }
     try note("unfinished")
-    for name in missing { try directory.move("\(staging)/\(name)", to: "\(pluginFolder)/\(name)") }
-    if try PathReader.status(of: pluginFolder + "/loopback") == nil,
+    for name in missing {
+      try directory.move("\(staging)/\(name)", to: "\(pluginDirectory)/\(name)")
+    }
+    if try PathReader.status(of: pluginDirectory + "/loopback") == nil,
       directory.exists(staging + "/loopback")
     {
-      try directory.move(staging + "/loopback", to: pluginFolder + "/loopback")
+      try directory.move(staging + "/loopback", to: pluginDirectory + "/loopback")
     }
     try directory.removeTree(staging)
     try note("\(digest)")
@@ -57,7 +60,7 @@ extension ImageImport {
 
   func removePlugins() async throws {
     for name in try notedPlugins().dropFirst() {
-      try await LocalMachine.remove("\(pluginFolder)/\(name)")
+      try await LocalMachine.remove("\(pluginDirectory)/\(name)")
     }
     try directory.remove(pluginNote)
   }

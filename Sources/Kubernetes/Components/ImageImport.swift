@@ -66,7 +66,7 @@ struct ImageImport: ImageImporter {
     guard let tarball = pauseTarball,
       try await list("name==\(quoted(name)),labels.\(quoted(Self.pinLabel))==pinned").isEmpty
     else { return }
-    try await LocalMachine.run(ctr + ["import", tarball], .patient)
+    try await LocalMachine.run(ctr + ["import", tarball], .longTimeout)
     try await sync()
     // The label comes last, since it says that nothing is left to do.
     try await LocalMachine.run(ctr + ["label", name, Self.pinned])
@@ -101,13 +101,13 @@ struct ImageImport: ImageImporter {
 
   /// containerd does not sync what it unpacks at an import.
   private func sync() async throws {
-    try await LocalMachine.run(["sync", "--file-system", directory.containers], .patient)
+    try await LocalMachine.run(["sync", "--file-system", directory.containers], .longTimeout)
   }
 
   // MARK: The tarballs in `images/`
 
   var waiting: [(name: String, mark: String)] {
-    // The operator may have linked the folder or its files to a share.
+    // The operator may have linked the directory or its files to a share.
     get async throws { try await LocalMachine.read(directory.images) { _ in try readWaiting() } }
   }
 
@@ -203,7 +203,7 @@ struct ImageImport: ImageImporter {
     else { return }
     let others = try await list("target.digest==\(digest)").filter { $0 != name }
     let ids = others.allSatisfy { $0.hasPrefix("sha256:") } ? others : []
-    try await LocalMachine.run(ctr + ["remove", name] + ids, .patient)
+    try await LocalMachine.run(ctr + ["remove", name] + ids, .longTimeout)
   }
 
   private var sharedNote: String { directory.containers + "/shared-images" }

@@ -60,10 +60,10 @@ package struct KernelDefaults: Sendable {
 
   /// Returns whether the machine has a bridge, as Docker makes one, or the device of a VPN.
   private func routesForOthers() async throws -> Bool {
-    try await LocalMachine.read("/sys/class/net") { folder in
-      try PathReader.names(in: folder).filter { $0 != "bonding_masters" }.contains {
-        try PathReader.exists("\(folder)/\($0)/bridge")
-          || PathReader.text(of: "\(folder)/\($0)/type") == "65534\n"
+    try await LocalMachine.read("/sys/class/net") { path in
+      try PathReader.names(in: path).filter { $0 != "bonding_masters" }.contains {
+        try PathReader.exists("\(path)/\($0)/bridge")
+          || PathReader.text(of: "\(path)/\($0)/type") == "65534\n"
       }
     }
   }

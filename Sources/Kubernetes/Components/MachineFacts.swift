@@ -5,7 +5,7 @@ import Platform
 
 /// What a plan needs to know about its machine.
 struct MachineFacts: Equatable, Sendable {
-  /// The folder of muster's own containerd; nil if the node uses the machine's runtime.
+  /// The directory of muster's own containerd; nil if the node uses the machine's runtime.
   var ownRuntime: String?
   var usesSystemdCgroups = false
   /// The node's address among the pods; nil without muster's network.
@@ -16,7 +16,8 @@ struct MachineFacts: Equatable, Sendable {
   var resolvers: [Host] = []
   /// The file with the servers behind systemd's resolver, if the machine has one.
   var upstreamFile: String?
-  /// That file, or else /etc/resolv.conf. The kubelet gives its search domains to the pods.
+  /// The resolver file that the kubelet uses, by default /etc/resolv.conf. The kubelet gives its
+  /// search domains to the pods.
   var resolverFile = ResolverFile("")
   /// The search domains in which every name resolves.
   var wildcards: [String] = []

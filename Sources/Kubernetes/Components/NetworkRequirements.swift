@@ -7,8 +7,8 @@ package import PodNetwork
 /// What the settings ask of the pods' network on one node, at one moment.
 package struct NetworkRequirements: Sendable {
   let records: ComponentRecords
-  /// The folder of the programs, and whether muster has fetched it.
-  let folder: String
+  /// The directory of the programs, and whether muster has fetched it.
+  let programDirectory: String
   let isManaged: Bool
   /// Whether the network is to stay as it is for now.
   var isSuspended = false
@@ -31,22 +31,22 @@ package struct NetworkRequirements: Sendable {
   package var hasProbes: Bool { records.settings(of: .kubelet)[SettingKey.probes] == "on" }
 
   /// Returns the network to set up; nil unless it is wanted and has a range.
-  package func wish() async throws -> NetworkSpec? {
+  package func spec() async throws -> NetworkSpec? {
     let settings = records.settings(of: .kubelet)
     guard let ranges else { return nil }
-    var wish = NetworkSpec(
+    var spec = NetworkSpec(
       ranges, alwaysTunnels: settings[AddOn.network.rawValue] == AddOn.alwaysTunnel,
-      plugins: try await NetworkPlugins.of(folder, isManaged: isManaged))
-    wish.services = settings[SettingKey.serviceRange].flatMap(AddressRange.list) ?? []
-    wish.hasPolicies = hasPolicies
-    wish.hasProbes = hasProbes
-    wish.mtu = settings[SettingKey.podMTU].flatMap { Int($0) }
-    return wish
+      plugins: try await NetworkPlugins.of(programDirectory, isManaged: isManaged))
+    spec.services = settings[SettingKey.serviceRange].flatMap(AddressRange.list) ?? []
+    spec.hasPolicies = hasPolicies
+    spec.hasProbes = hasProbes
+    spec.mtu = settings[SettingKey.podMTU].flatMap { Int($0) }
+    return spec
   }
 
   /// Throws why this machine cannot have muster's network.
   func requirePossible(in directory: DataDirectory) async throws {
-    let plugins = try await NetworkPlugins.of(folder, isManaged: isManaged)
+    let plugins = try await NetworkPlugins.of(programDirectory, isManaged: isManaged)
     if let why = try await NodeNetwork.obstacle(plugins, in: directory) {
       throw Failure(why, .refused)
     }

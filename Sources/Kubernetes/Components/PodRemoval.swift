@@ -17,7 +17,8 @@ package enum PodRemoval {
 
   /// The longest grace period in `muster stop`, which waits for ten minutes.
   static let graceOfStop = Duration.seconds(300)
-  /// The same in a change of the node. Its command waits for a minute, as does systemd at a start.
+  /// The longest grace period in a change of the node. Its command waits for a minute, as does
+  /// systemd at a start.
   package static let graceOfChange: Duration = .seconds(30)
 
   /// Call it once the components have stopped. It can be repeated.
@@ -35,9 +36,9 @@ package enum PodRemoval {
       }
       var failure: (any Error)?
       if hasRuntime, try await ownsRuntime(directory) {
-        var folder = directory.managedPrograms
-        do { folder = try directory.programFolder } catch { warn("\(error)") }
-        let runc = folder.map { $0 + "/runc" } ?? "runc"
+        var programs = directory.managedPrograms
+        do { programs = try directory.programDirectory } catch { warn("\(error)") }
+        let runc = programs.map { $0 + "/runc" } ?? "runc"
         let root = OwnRuntime.runcRoot + "/k8s.io"
         do {
           try await ContainerShutdown(runc: runc, root: root, limit: longestGrace, warn: warn).run()
@@ -82,13 +83,13 @@ package enum PodRemoval {
     }
     try await LocalMachine.change(UsualSocket().path) { UsualSocket(path: $0).remove() }
     for file in [OwnRuntime.socket, OwnRuntime.ownerFile] { try await LocalMachine.remove(file) }
-    try await unmount([OwnRuntime.folder + "/"])
+    try await unmount([OwnRuntime.stateDirectory + "/"])
   }
 
   private static func removeNamespaces() async throws {
     let names = try await LocalMachine.names(in: "/run/netns").filter { $0.hasPrefix("cni-") }
     try await tryAll(names) { name in
-      // Those of another runtime have processes.
+      // The namespaces of another runtime have processes.
       let lines = try await LocalMachine.run(["ip", "netns", "pids", name]).split(separator: "\n")
       guard lines.allSatisfy({ Int($0) == nil }) else { return }
       try await LocalMachine.run(["ip", "netns", "delete", name])
@@ -99,7 +100,7 @@ package enum PodRemoval {
     try await tryAll(["iptables", "ip6tables", "nft"].filter { LocalMachine.find($0) != nil }) {
       tool in
       guard tool != "nft" else {
-        // Those of a kube-proxy with --proxy-mode=nftables.
+        // Deletes the tables of a kube-proxy with --proxy-mode=nftables.
         let lines = ["ip", "ip6"].map { "table \($0) kube-proxy\ndelete table \($0) kube-proxy\n" }
         try await LocalMachine.run([tool, "-f", "/dev/stdin"], .init(input: lines.joined()))
         return
@@ -110,9 +111,9 @@ package enum PodRemoval {
     }
   }
 
-  private static func unmount(_ folders: [String]) async throws {
+  private static func unmount(_ directories: [String]) async throws {
     func mounted() async throws -> [String] {
-      mounts(below: folders, in: try await LocalMachine.text(of: "/proc/self/mounts") ?? "")
+      mounts(below: directories, in: try await LocalMachine.text(of: "/proc/self/mounts") ?? "")
     }
     try await tryAll(mounted()) { path in
       do { try await LocalMachine.run(["umount", "--lazy", "--", path]) } catch {
@@ -123,10 +124,10 @@ package enum PodRemoval {
   }
 
   /// Returns mount points from a mount table, the last first.
-  static func mounts(below folders: [String], in table: String) -> [String] {
+  static func mounts(below directories: [String], in table: String) -> [String] {
     table.split(separator: "\n").reversed()
       .compactMap { $0.split(separator: " ").dropFirst().first?.replacing("\\040", with: " ") }
-      .map(String.init).filter { path in folders.contains(where: path.hasPrefix) }
+      .map(String.init).filter { path in directories.contains(where: path.hasPrefix) }
   }
 
   /// Returns the input for iptables-restore that removes the chains of kube-proxy, the kubelet and

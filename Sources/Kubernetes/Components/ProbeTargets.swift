@@ -38,25 +38,26 @@ extension Supervisor {
   /// Whether the setting `probes` is on.
   package var hasProbes: Bool { records.settings(of: .kubelet)[SettingKey.probes] == "on" }
 
-  /// The same, but also true while the settings of a node with muster's programs are not known.
+  /// Whether the node has probes. It is also true while the settings of a node with muster's
+  /// programs are not known.
   package var mayHaveProbes: Bool { hasProbes || awaitsSettings && node.hasManagedPrograms }
 
   /// Nil while nothing is to be tried.
-  package var probeDemand: ProbeTargets? {
+  package var probeTargets: ProbeTargets? {
     get async {
       guard hasProbes, !records.isStopped else { return nil }
       let settings = records.settings(of: .kubelet)
-      var demand = ProbeTargets()
-      demand.runtime = runtimeTarget
-      demand.hasNetwork = records.has(.network) && PodRanges(settings[SettingKey.podRange]) != nil
+      var targets = ProbeTargets()
+      targets.runtime = runtimeTarget
+      targets.hasNetwork = records.has(.network) && PodRanges(settings[SettingKey.podRange]) != nil
       let services = settings[SettingKey.serviceRange].flatMap(AddressRange.list)?.first
-      guard let services, runs(.proxy) else { return demand }
+      guard let services, runs(.proxy) else { return targets }
       let hasServices = await host.reachesAPIServer() && forwardsServices
-      demand.service = hasServices ? .ready(services[1]) : .starting
-      guard runs(.dns) else { return demand }
-      demand.dns = hasServices && isReady(.dns) ? .ready(services[10]) : .starting
-      demand.domain = states[.dns]?.plan?.domain ?? ""
-      return demand
+      targets.service = hasServices ? .ready(services[1]) : .starting
+      guard runs(.dns) else { return targets }
+      targets.dns = hasServices && isReady(.dns) ? .ready(services[10]) : .starting
+      targets.domain = states[.dns]?.plan?.domain ?? ""
+      return targets
     }
   }
 
@@ -66,7 +67,7 @@ extension Supervisor {
   private var runtimeTarget: ProbeTargets.Target<any PodStarter> {
     guard OwnRuntime.pauseTarball != nil, node.hasManagedPrograms else { return .absent }
     guard programs.main != nil, let kubelet = states[.kubelet]?.plan else { return .starting }
-    guard let folder = machine.ownRuntime, kubelet.runtime == OwnRuntime.socket else {
+    guard let directory = machine.ownRuntime, kubelet.runtime == OwnRuntime.socket else {
       return .absent
     }
     let hasNetwork = records.has(.network)
@@ -74,14 +75,14 @@ extension Supervisor {
       !hasNetwork || prerequisites.network.address != nil
     else { return .starting }
     var plugins = NetworkPlugins()
-    plugins.source = folder
+    plugins.source = directory
     let driver = kubelet.flags["cgroup-driver"]
     return .ready(
       RuntimeClient(
         socket: OwnRuntime.socket,
         usesSystemd: driver.map { $0 == "systemd" } ?? machine.usesSystemdCgroups,
         hasOwnNetwork: hasNetwork,
-        files: ProgramSet.runtimeTools.map { "\(folder)/\($0)" } + plugins.files,
+        files: ProgramSet.runtimeTools.map { "\(directory)/\($0)" } + plugins.files,
         configurations: plugins.configurations, clock: clock))
   }
 }

@@ -3,21 +3,22 @@ import Membership
 import PlainText
 import Platform
 
-/// A folder with the programs of one release of Kubernetes.
+/// A directory with the programs of one release of Kubernetes.
 struct ProgramDirectory: Sendable {
   let path: String
   let release: KubernetesRelease
   /// The components that it has for the node's role, in their order.
   let components: [Component]
-  /// Those of them whose programs muster is still fetching.
+  /// The components whose programs muster is still fetching.
   let awaited: [Component]
   private let files: [Component: FileStatus]
 
   /// Asks each program for its version.
   /// - Parameters:
   ///   - expected: the programs that may arrive later.
-  ///   - earlier: the last reading of the folder. Programs that are still the same are not asked.
-  /// - Throws: `Failure` that says what is wrong with the folder.
+  ///   - earlier: the last reading of the directory. Programs that are still the same are not
+  ///     asked.
+  /// - Throws: `Failure` that says what is wrong with the directory.
   init(
     _ path: String, for role: NodeRole, launcher: any ComponentLauncher,
     expecting expected: [Component] = [], after earlier: ProgramDirectory? = nil

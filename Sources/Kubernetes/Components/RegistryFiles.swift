@@ -9,8 +9,8 @@ package struct RegistryFiles {
   let settings: [String: String]
   let files: SettingFiles
 
-  static func folder(in directory: DataDirectory) -> String {
-    ComponentFile.folder(in: directory) + "/registries"
+  static func root(in directory: DataDirectory) -> String {
+    ComponentFile.root(in: directory) + "/registries"
   }
 
   /// Returns the values of some settings, by the hosts that their keys end in.
@@ -23,11 +23,11 @@ package struct RegistryFiles {
   /// The text of each registry's `hosts.toml`.
   var hostFiles: [String: String] {
     let mirrors = values(SettingKey.registry)
-    let authorities = values(SettingKey.registryCA).compactMapValues(SettingKey.file)
+    let caFiles = values(SettingKey.registryCA).compactMapValues(SettingKey.file)
     func trust(_ host: Substring) -> String {
-      authorities[String(host)].map { "ca = \(quoted(files.path($0)))\n" } ?? ""
+      caFiles[String(host)].map { "ca = \(quoted(files.path($0)))\n" } ?? ""
     }
-    return Set(mirrors.keys).union(authorities.keys).reduce(into: [:]) { texts, host in
+    return Set(mirrors.keys).union(caFiles.keys).reduce(into: [:]) { texts, host in
       let blocks = (mirrors[host] ?? "").split(separator: ",").map { url in
         let parts = url.split(separator: "/")
         // Otherwise containerd appends another /v2.
@@ -41,13 +41,13 @@ package struct RegistryFiles {
 
   /// Writes those files. containerd reads them at each pull.
   func write(in directory: DataDirectory) throws {
-    let folder = Self.folder(in: directory)
+    let root = Self.root(in: directory)
     let texts = hostFiles
-    for host in try PathReader.names(in: folder) where texts[host] == nil {
-      try directory.removeTree("\(folder)/\(host)")
+    for host in try PathReader.names(in: root) where texts[host] == nil {
+      try directory.removeTree("\(root)/\(host)")
     }
     for (host, text) in texts {
-      try directory.write(Array(text.utf8), to: "\(folder)/\(host)/hosts.toml")
+      try directory.write(Array(text.utf8), to: "\(root)/\(host)/hosts.toml")
     }
   }
 

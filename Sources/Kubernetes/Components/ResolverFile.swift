@@ -2,7 +2,7 @@
 struct ResolverFile: Equatable, Sendable {
   /// All lines but those with search domains.
   private let otherLines: [String]
-  /// Those of the last line `search`, without final dots.
+  /// The domains of the last line `search`, without final dots.
   let searchDomains: [String]
 
   init(_ text: String) {

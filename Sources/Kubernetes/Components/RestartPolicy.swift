@@ -1,3 +1,5 @@
+import Basics
+
 /// Judges one component by its answers, and decides when it is started again. A value; its caller
 /// passes the time since some fixed moment.
 struct RestartPolicy: Sendable {
@@ -28,22 +30,22 @@ struct RestartPolicy: Sendable {
   static let longestBackoff = Duration.seconds(30)
   static let forgivenAfter = Duration.seconds(60)
 
-  private var readySince: Duration?
-  private var lateAt = Duration.zero
-  private var hungAt = Duration.zero
+  private var readySince: Instant?
+  private var lateAt = Instant.zero
+  private var hungAt = Instant.zero
   /// Failures since it last was ready for a minute.
   private var failures = 0
   /// The earliest time of the next start.
-  private(set) var nextStart = Duration.zero
+  private(set) var nextStart = Instant.zero
 
-  mutating func started(at now: Duration) {
+  mutating func started(at now: Instant) {
     readySince = nil
     lateAt = now + Self.startLimit
     hungAt = lateAt + Self.silenceLimit
   }
 
   /// Notes that it ended, hung or could not start. The first restart is immediate.
-  mutating func failed(at now: Duration) {
+  mutating func failed(at now: Instant) {
     let backoff = Duration.seconds((1 << min(failures, 8)) / 2)
     nextStart = now + min(backoff, Self.longestBackoff)
     failures += 1
@@ -55,7 +57,7 @@ struct RestartPolicy: Sendable {
     nextStart = .zero
   }
 
-  mutating func observe(_ answer: Answer, at now: Duration) -> Verdict {
+  mutating func observe(_ answer: Answer, at now: Instant) -> Verdict {
     if answer != .silence { hungAt = now + Self.silenceLimit }
     guard answer == .ready else {
       readySince = nil

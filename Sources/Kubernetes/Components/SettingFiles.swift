@@ -10,12 +10,12 @@ package import Platform
 /// had, since exports and archived objects may need an earlier key.
 package struct SettingFiles: Sendable {
   private let directory: DataDirectory
-  private let folder: String
+  private let root: String
 
   package init(_ directory: DataDirectory, as role: NodeRole) {
     self.directory = directory
-    folder =
-      role == .worker ? ComponentFile.folder(in: directory) + "/files" : directory.settingFiles
+    root =
+      role == .worker ? ComponentFile.root(in: directory) + "/files" : directory.settingFiles
   }
 
   package static func digest(of bytes: [UInt8]) -> Basics.Digest {
@@ -41,7 +41,7 @@ package struct SettingFiles: Sendable {
     return Array(data)
   }
 
-  package func path(_ digest: Basics.Digest) -> String { "\(folder)/\(digest)" }
+  package func path(_ digest: Basics.Digest) -> String { "\(root)/\(digest)" }
 
   /// Returns nil if the file is missing or damaged.
   package func read(_ digest: Basics.Digest) -> [UInt8]? {

@@ -49,7 +49,7 @@ extension Supervisor {
       try await settle(Component.allCases, report)
       result = "Kubernetes runs on \(node.name)."
     case .restart(let names): result = try await restart(names, report)
-    case .upgrade(let folder): result = try await upgrade(to: folder, report)
+    case .upgrade(let directory): result = try await upgrade(to: directory, report)
     }
     return result
   }

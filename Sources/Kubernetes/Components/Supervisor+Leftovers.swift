@@ -50,20 +50,20 @@ extension Supervisor {
   }
 
   private static func removeAllFiles(in directory: DataDirectory, logger: Logger) {
-    do { try directory.removeTree(ComponentFile.folder(in: directory)) } catch {
+    do { try directory.removeTree(ComponentFile.root(in: directory)) } catch {
       logger.debug("the files of the components are not deleted: \(error)")
     }
   }
 
   /// Leaves only the files of the components that every role has.
   static func removeFilesOfServer(in directory: DataDirectory) throws {
-    let folder = ComponentFile.folder(in: directory)
+    let root = ComponentFile.root(in: directory)
     let kept =
       ComponentFile.ofEveryRole.map { $0.path(in: directory) } + [
-        RegistryFiles.folder(in: directory), folder + "/files",
+        RegistryFiles.root(in: directory), root + "/files",
       ]
-    for name in try PathReader.names(in: folder) where !kept.contains("\(folder)/\(name)") {
-      try directory.removeTree("\(folder)/\(name)")
+    for name in try PathReader.names(in: root) where !kept.contains("\(root)/\(name)") {
+      try directory.removeTree("\(root)/\(name)")
     }
   }
 

@@ -19,7 +19,7 @@ extension Supervisor {
   }
 
   /// Plans a component and writes its files. Its process is outdated if that changes its inputs.
-  func prepare(_ state: ComponentState, from folder: ProgramDirectory) async throws {
+  func prepare(_ state: ComponentState, from directory: ProgramDirectory) async throws {
     let component = state.component
     state.nextCheck = now + Self.checkInterval
     if let problem = node.addressProblem { throw Failure(problem) }
@@ -30,13 +30,14 @@ extension Supervisor {
     }
     let plan = plan(of: component, with: state.overrides ?? [:])
     let isDetached = rules[component].isDetached(on: self)
-    let server = isDetached ? Self.noServer : try await server(folder.release)
+    let server = isDetached ? Self.noServer : try await server(directory.release)
     let files = ComponentFiles(
       plan: plan, server: server, now: clock.wall,
       fetch: { [host] in try await host.certificate($0, addresses: plan.nodeAddresses) })
     let digest = try await files.update()
     let inputs = ComponentInputs(
-      release: folder.release, folder: folder.path, digest: "\(digest)", isDetached: isDetached)
+      release: directory.release, directory: directory.path, digest: "\(digest)",
+      isDetached: isDetached)
     if inputs != state.inputs {
       rules[component].inputsWillChange(on: self)
       // The next process is judged afresh: the change may be the cure.
@@ -54,7 +55,7 @@ extension Supervisor {
   private func surveyMachine() throws {
     try machine.read(text: MachineFacts.text)
     machine.podAddress = records.has(.network) ? prerequisites.network.address : nil
-    machine.ownRuntime = rules.containerd.folder(on: self)
+    machine.ownRuntime = rules.containerd.runtimeDirectory(on: self)
     if machine.ownRuntime != nil { machine.usesSystemdCgroups = OwnRuntime.usesSystemd }
   }
 

@@ -7,16 +7,16 @@ import NodeFiles
 import PlainText
 import Platform
 
-/// The folders from which the components of a node run.
+/// The directories from which the components of a node run.
 struct ProgramChoice {
-  /// The folder of all components that are not pinned; nil until one has passed its check.
+  /// The directory of all components that are not pinned; nil until one has passed its check.
   var main: ProgramDirectory?
-  /// The components that run from another folder, in the middle of an upgrade.
+  /// The components that run from another directory, in the middle of an upgrade.
   var pinned: [Component: ProgramDirectory] = [:]
   /// Whether the release is accepted only once the API server runs.
   var isOnTrial = false
   /// Why no component is started, and when the programs are checked again.
-  var problem: (text: String, retry: Duration)?
+  var problem: (text: String, retry: Instant)?
 
   subscript(component: Component) -> ProgramDirectory? { pinned[component] ?? main }
 }
@@ -28,17 +28,17 @@ extension Supervisor {
   /// The release that the cluster has accepted for this node.
   package var release: KubernetesRelease? { records.release.flatMap { KubernetesRelease($0) } }
 
-  var folder: String { programs.main?.path ?? records.folder ?? "" }
+  var programPath: String { programs.main?.path ?? records.folder ?? "" }
 
   /// The component whose release the log has for this node.
   var lead: Component { node.role == .worker ? .kubelet : .apiserver }
 
   /// Returns whether a component is to run here.
   func runs(_ component: Component) -> Bool {
-    guard let folder = programs[component] else {
+    guard let directory = programs[component] else {
       return Component.all(for: node.role).contains(component)
     }
-    return rules[component].isEnabled(on: self) && folder.components.contains(component)
+    return rules[component].isEnabled(on: self) && directory.components.contains(component)
   }
 
   /// Waits until the programs have been checked once.
@@ -57,7 +57,7 @@ extension Supervisor {
     if let problem = programs.problem, now < problem.retry { return }
     do {
       let found = try await ProgramDirectory(
-        folder, for: node.role, launcher: launcher, expecting: try listedComponents(),
+        programPath, for: node.role, launcher: launcher, expecting: try listedComponents(),
         after: programs.main)
       try await requireAllowed(found)
       let pinned = await readPinnedPrograms()
@@ -77,9 +77,9 @@ extension Supervisor {
     }
   }
 
-  /// Returns the components in the list of a folder that muster fills.
+  /// Returns the components in the list of a directory that muster fills.
   private func listedComponents() throws -> [Component] {
-    guard node.hasManagedPrograms, let list = try PathReader.text(of: folder + "/list") else {
+    guard node.hasManagedPrograms, let list = try PathReader.text(of: programPath + "/list") else {
       return []
     }
     return ProgramSet(list)?.digests.keys.compactMap(Component.init) ?? []
@@ -99,7 +99,7 @@ extension Supervisor {
     try await ProgramDirectory(path, for: node.role, launcher: launcher)
   }
 
-  /// Returns the programs in a folder if this node may run them.
+  /// Returns the programs in a directory if this node may run them.
   func allowedPrograms(in path: String) async throws -> ProgramDirectory {
     let found = try await readPrograms(in: path)
     try await requireAllowed(found)

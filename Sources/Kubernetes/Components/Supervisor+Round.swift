@@ -14,18 +14,20 @@ extension Supervisor {
     await observe(state)
     await rules.didObserve(state, on: self)
     // A process goes on while the programs are unusable.
-    guard let folder = programs[component], programs.problem == nil, !awaitsSettings else { return }
+    guard let directory = programs[component], programs.problem == nil, !awaitsSettings else {
+      return
+    }
     guard runs(component) else { return await stop(state) }
-    guard !folder.awaited.contains(component), rules.mayPlan(state, on: self) else { return }
+    guard !directory.awaited.contains(component), rules.mayPlan(state, on: self) else { return }
     // Swift 6.2 sees a data race where the right side of `&&` or `||` has both `state` and `self`.
     let isBackingOff = now < state.policy.nextStart
     if isBackingOff, state.process == nil { return }
     let isCheckDue = now >= state.nextCheck
     let needsStart = state.process == nil || state.mustRestart
     do {
-      if needsStart || isCheckDue { try await prepare(state, from: folder) }
+      if needsStart || isCheckDue { try await prepare(state, from: directory) }
       guard state.isOutdated, await rules.mayStart(state, on: self) else { return }
-      try await start(state, from: folder)
+      try await start(state, from: directory)
     } catch {
       if !Task.isCancelled { await noteObstacle(error, of: state) }
     }
@@ -34,17 +36,17 @@ extension Supervisor {
   // MARK: Starting and stopping
 
   /// Starts what is planned, in place of the process that runs.
-  private func start(_ state: ComponentState, from folder: ProgramDirectory) async throws {
+  private func start(_ state: ComponentState, from directory: ProgramDirectory) async throws {
     guard let plan = state.plan, let inputs = state.inputs, !Task.isCancelled else { return }
     let component = state.component
     await stop(state)
     try requireFreePorts(plan)
     try rules[component].willStart(on: self)
-    let release = Component.companions.contains(component) ? "" : " \(folder.release)"
+    let release = Component.companions.contains(component) ? "" : " \(directory.release)"
     logger.info("starting \(component.rawValue)\(release)")
     state.policy.started(at: now)
     state.process = try await launcher.start(
-      plan, program: "\(folder.path)/\(component.rawValue)", inputs: inputs)
+      plan, program: "\(directory.path)/\(component.rawValue)", inputs: inputs)
     if state.process == nil { await fail(state, "it ended at once") }
   }
 

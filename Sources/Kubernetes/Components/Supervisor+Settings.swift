@@ -9,9 +9,9 @@ extension Supervisor {
   package var awaitsSettings: Bool { records.awaitsSettings == true }
 
   /// What the settings ask of the pods' network on this node.
-  package var networkDemand: NetworkRequirements {
+  package var networkRequirements: NetworkRequirements {
     NetworkRequirements(
-      records: records, folder: folder, isManaged: node.hasManagedPrograms,
+      records: records, programDirectory: programPath, isManaged: node.hasManagedPrograms,
       isSuspended: isRemovingPods)
   }
 
@@ -45,7 +45,7 @@ extension Supervisor {
     try requireRecords()
     if !plan.isForced, plan.task != .reboot { try requireStarted() }
     if plan.task == .upgrade {
-      let new = try await readPrograms(in: plan.folder)
+      let new = try await readPrograms(in: plan.directory)
       try requireCompanions(in: new)
       for component in new.components where runs(component) {
         guard let running = states[component]?.plan else { continue }
@@ -57,7 +57,7 @@ extension Supervisor {
     for change in plan.changes { values[change.key] = change.value }
     try rules.apiServer.requirePossible(plan.changes, on: self)
     if AddOn.network.isOn(in: values) {
-      try await networkDemand.requirePossible(in: node.directory)
+      try await networkRequirements.requirePossible(in: node.directory)
     }
     try rules.coreDNS.requirePossible(values, on: self)
     try rules.containerd.requirePossible(values, on: self)
@@ -72,7 +72,7 @@ extension Supervisor {
 
   /// Takes a turn, after `adopt`, and waits until its component is ready.
   /// - Throws: why it is not; with `timedOut` if that is no fault of the step.
-  package func take(_ turn: NodeSettings.Turn, isDrained: Bool) async throws -> StepOutcome {
+  package func take(_ turn: NodeSettings.RolloutStep, isDrained: Bool) async throws -> StepOutcome {
     guard !records.isStopped else { return .done }
     return try await alone {
       guard let component = turn.component else {

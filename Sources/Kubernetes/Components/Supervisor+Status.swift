@@ -18,7 +18,7 @@ extension Supervisor {
 
   /// The state of all components.
   package var answer: ComponentsAnswer {
-    var answer = ComponentsAnswer(folder: folder)
+    var answer = ComponentsAnswer(folder: programPath)
     answer.version = programs.main?.release.description ?? records.release
     answer.problem = programs.problem?.text ?? (awaitsSettings ? settingsProblem : nil)
     if let settings = records.settings?[.apiserver] {

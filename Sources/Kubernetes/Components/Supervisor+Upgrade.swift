@@ -1,5 +1,5 @@
-// Runs the programs of another folder. The records name that folder only once its programs work, so
-// the old ones run after a crash.
+// Runs the programs of another directory. The records name that directory only once its programs
+// work, so the old ones run after a crash.
 
 import AgentAPI
 import Basics
@@ -85,14 +85,14 @@ extension Supervisor {
     }
   }
 
-  /// Moves one component to a folder. The others stay with theirs.
-  private func use(_ folder: ProgramDirectory, for component: Component) async throws {
+  /// Moves one component to a directory. The others stay with theirs.
+  private func use(_ directory: ProgramDirectory, for component: Component) async throws {
     try await wait { !isInRound }
     var all: [Component: ProgramDirectory] = [:]
     for each in Component.allCases where each == lead || runs(each) {
       all[each] = programs[each]
     }
-    all[component] = folder
+    all[component] = directory
     let main = all[lead]
     programs.main = main
     programs.pinned = all.filter { $0.value.path != main?.path }

@@ -4,6 +4,7 @@
 //
 // A round treats all components alike. `Rules/` has what is special about each.
 
+import Basics
 package import Logging
 import Membership
 package import NIOCore
@@ -58,29 +59,29 @@ package actor Supervisor {
     didSet { changes.raise() }
   }
   private var readyTargets: [Bool] = []
-  private var began = Duration.zero
+  private var began = Instant.zero
   private var task: Task<Void, Never>?
 
-  var now: Duration { .nanoseconds(clock.now) }
+  var now: Instant { clock.now }
   /// The time since the rounds began.
   var uptime: Duration { now - began }
   /// Whether the rounds have begun, and have not been ended.
   var isRunning: Bool { task?.isCancelled == false }
 
   /// Creates a supervisor of real processes. It does nothing before `begin`.
-  /// - Parameter folder: the folder of programs that the agent's option names.
+  /// - Parameter directory: the directory of programs that the agent's option names.
   package init(
-    _ node: ComponentNode, folder: String, prerequisites: Prerequisites, host: any ComponentHost,
+    _ node: ComponentNode, directory: String, prerequisites: Prerequisites, host: any ComponentHost,
     group: any EventLoopGroup, logger: Logger
   ) {
     self.init(
-      node, folder: folder, prerequisites: prerequisites, host: host,
+      node, directory: directory, prerequisites: prerequisites, host: host,
       launcher: SystemLauncher(node.directory), probe: SystemProbe(node.directory, group: group),
       clock: SystemClock(), logger: logger)
   }
 
   init(
-    _ node: ComponentNode, folder: String, prerequisites: Prerequisites, host: any ComponentHost,
+    _ node: ComponentNode, directory: String, prerequisites: Prerequisites, host: any ComponentHost,
     launcher: any ComponentLauncher, probe: any ComponentProbe, clock: any ServiceClock,
     logger: Logger
   ) {
@@ -99,7 +100,7 @@ package actor Supervisor {
       savedRecords = .failure(error)
     }
     stored.enter(scope: node.scope)
-    stored.follow(option: folder)
+    stored.follow(option: directory)
     records = stored
   }
 
@@ -162,7 +163,7 @@ package actor Supervisor {
     while !Task.isCancelled {
       isInRound = true
       await round()
-      let targets = await probeDemand?.readyTargets ?? []
+      let targets = await probeTargets?.readyTargets ?? []
       if exchange(&readyTargets, with: targets) != targets { readiness.raise() }
       isInRound = false
       rounds += 1
@@ -232,11 +233,11 @@ package actor Supervisor {
     savedRecords = .success(records)
     changes.raise()
     // The link follows an upgrade. The records come first, so that no crash undoes that.
-    if node.hasManagedPrograms, let folder = records.folder, folder != records.option,
-      FileSystem.parent(of: folder) == records.option.map(FileSystem.parent)
+    if node.hasManagedPrograms, let directory = records.folder, directory != records.option,
+      FileSystem.parent(of: directory) == records.option.map(FileSystem.parent)
     {
-      try node.directory.usePrograms(folder)
-      records.option = folder
+      try node.directory.usePrograms(directory)
+      records.option = directory
       try saveRecords()
     }
   }

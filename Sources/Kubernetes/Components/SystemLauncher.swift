@@ -30,7 +30,8 @@ struct SystemLauncher: ComponentLauncher {
     guard (FileStatus(program, followingLinks: true)?.mode ?? 0) & 0o111 != 0 else {
       throw Failure("\(program) is not executable; run: chmod +x \(shellQuoted(program))")
     }
-    let lines = try await LocalMachine.run([program, "--version"], .patient).split(separator: "\n")
+    let lines = try await LocalMachine.run([program, "--version"], .longTimeout).split(
+      separator: "\n")
     let releases = lines.compactMap { KubernetesRelease($0.trimmingPrefix("Kubernetes v")) }
     guard let release = releases.last else {
       throw Failure(
@@ -48,7 +49,7 @@ struct SystemLauncher: ComponentLauncher {
   func running() throws -> [ComponentProcess] {
     guard let own = try PathReader.status(of: directory.path) else { return [] }
     return try ProcFiles.processes().compactMap { pid in
-      if let folder = FileStatus("/proc/\(pid)"), folder.owner != own.owner { return nil }
+      if let status = FileStatus("/proc/\(pid)"), status.owner != own.owner { return nil }
       return pid > 1 && getpgid(pid) == pid ? try marked(pid) : nil
     }
   }

@@ -18,8 +18,10 @@ struct UsualSocket {
   /// Makes the link, unless something is there.
   func link() throws {
     guard FileStatus(path) == nil else { return }
-    let folder = FileSystem.parent(of: path)
-    guard mkdir(folder, 0o711) == 0 || errno == EEXIST else { throw Failure.system("make", folder) }
+    let directory = FileSystem.parent(of: path)
+    guard mkdir(directory, 0o711) == 0 || errno == EEXIST else {
+      throw Failure.system("make", directory)
+    }
     guard symlink(OwnRuntime.socket, path) == 0 else { throw Failure.system("make", path) }
   }
 

@@ -21,10 +21,10 @@ struct WildcardSurvey: Sendable {
 
   private var findings: [String: Finding] = [:]
   private var servers: [Host] = []
-  private var due = Duration.zero
+  private var due = Instant.zero
 
   /// Asks again if that is due, or if the machine has other domains or servers.
-  func renewed(for machine: MachineFacts, by probe: any ComponentProbe, at now: Duration) async
+  func renewed(for machine: MachineFacts, by probe: any ComponentProbe, at now: Instant) async
     -> WildcardSurvey
   {
     let domains = Set(machine.resolverFile.searchDomains)

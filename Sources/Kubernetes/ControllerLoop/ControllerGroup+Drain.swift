@@ -1,3 +1,4 @@
+import Basics
 package import ControllerKit
 import KubernetesClient
 package import NodeControllers
@@ -24,14 +25,14 @@ extension ControllerGroup {
     -> DrainOutcome
   {
     let loop = ControllerLoop(drain, cache: cache, host: host, clock: clock, logger: logger)
-    let start = clock.time
+    let start = clock.now
     defer { drain = loop.state.controller as? DrainController ?? drain }
     return await withDiscardingTaskGroup { tasks in
       tasks.addTask { await loop.run() }
       defer { tasks.cancelAll() }
       while !Task.isCancelled, !mustStop() {
         let version = loop.passes.version
-        if let end = outcome(of: loop.state, after: clock.time - start, of: limit) { return end }
+        if let end = outcome(of: loop.state, after: clock.now - start, of: limit) { return end }
         await clock.wait(for: loop.passes, above: version, atMost: Self.lookInterval)
       }
       return .interrupted

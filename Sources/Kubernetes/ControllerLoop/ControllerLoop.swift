@@ -1,3 +1,4 @@
+import Basics
 package import ControllerKit
 package import KubernetesClient
 import KubernetesObjects
@@ -20,8 +21,8 @@ package final class ControllerLoop: NodeService {
   package let passes: VersionSignal = .init()
   private let reconciliation: Shared<Reconciliation>
   private let wakeups = VersionSignal()
-  /// Subscribes to the standing queries. Nothing waits for it.
-  private let bystander = VersionSignal()
+  /// Subscribes to the prefetched queries. Nothing waits for it.
+  private let prefetchSignal = VersionSignal()
   private let cache: ObjectCache
   private let host: any ControllerHost
   private let clock: any ServiceClock
@@ -61,10 +62,10 @@ package final class ControllerLoop: NodeService {
       var logged: Set<String> = []
       while !Task.isCancelled {
         let version = wakeups.version
-        let start = clock.time
+        let start = clock.now
         let objects = cache.current
         var changes = await pass(with: objects, isConfirmed: false)
-        let cost = clock.time - start
+        let cost = clock.now - start
         if state.needsConfirmation, await host.confirm() {
           changes += await pass(with: objects, isConfirmed: true)
         }
@@ -76,7 +77,7 @@ package final class ControllerLoop: NodeService {
       }
     }
     cache.subscribe(wakeups, to: [])
-    cache.subscribe(bystander, to: [])
+    cache.subscribe(prefetchSignal, to: [])
   }
 
   // MARK: Passes
@@ -85,9 +86,9 @@ package final class ControllerLoop: NodeService {
     let cluster = await host.cluster()
     let situation = Situation(
       cluster: cluster, objects: objects, isLeading: host.isLeading, signs: host.signs,
-      now: clock.time, wallTime: clock.wall)
+      now: clock.now, wallTime: clock.wall)
     let changes = reconciliation.withLock { $0.pass(in: situation, isConfirmed: isConfirmed) }
-    cache.subscribe(bystander, to: state.standingQueries)
+    cache.subscribe(prefetchSignal, to: state.prefetchedQueries)
     cache.subscribe(wakeups, to: state.queries)
     return changes
   }
@@ -105,7 +106,7 @@ package final class ControllerLoop: NodeService {
     if state.needsConfirmation {
       await clock.wait(for: wakeups, above: version, atMost: Self.pauseWithoutMajority)
     } else if let time = state.wakeTime {
-      await clock.wait(for: wakeups, above: version, atMost: max(time - clock.time, .zero))
+      await clock.wait(for: wakeups, above: version, atMost: max(time - clock.now, .zero))
     } else {
       await wakeups.wait(above: version)
     }
@@ -127,7 +128,7 @@ package final class ControllerLoop: NodeService {
     for step in change.steps where outcome.hasTakenEffect { outcome = await take(step) }
     guard !Task.isCancelled else { return }
     logger.debug("\(change.action): \(outcome)", metadata: ["controller": "\(name)"])
-    reconciliation.withLock { $0.finish(change, with: outcome, at: clock.time) }
+    reconciliation.withLock { $0.finish(change, with: outcome, at: clock.now) }
     wakeups.raise()
   }
 

@@ -23,11 +23,11 @@ package enum Companion: String, CaseIterable, Sendable {
     return candidates.isEmpty ? [running] : candidates
   }
 
-  /// Asks the program in a folder for its version; nil if it is not there, or names none.
-  func version(in folder: String) async throws -> ProgramVersion? {
-    let path = "\(folder)/\(self == .plugins ? "ptp" : rawValue)"
+  /// Asks the program in a directory for its version; nil if it is not there, or names none.
+  func version(in directory: String) async throws -> ProgramVersion? {
+    let path = "\(directory)/\(self == .plugins ? "ptp" : rawValue)"
     guard FileStatus(path) != nil else { return nil }
-    let answer = try await LocalMachine.attempt([path, "--version"], .patient)
+    let answer = try await LocalMachine.attempt([path, "--version"], .longTimeout)
     // A CNI plugin prints its version on standard error.
     let line = (self == .plugins && answer.text.isEmpty ? answer.errors : answer.text).prefix {
       $0 != "\n"
@@ -70,8 +70,8 @@ package struct CompanionChoice: Sendable {
     self.version = version
   }
 
-  /// Returns whether the program in a folder names that version.
-  package func isMet(in folder: String) async throws -> Bool {
-    try await companion.version(in: folder) == version
+  /// Returns whether the program in a directory names that version.
+  package func isMet(in directory: String) async throws -> Bool {
+    try await companion.version(in: directory) == version
   }
 }

@@ -41,9 +41,10 @@ package struct Download: Equatable, Sendable {
     func hosted(_ project: String) -> String {
       "github.com/\(project)/releases/download/v\(version)/"
     }
-    func archive(_ address: String, sum: String, _ folder: String, _ names: [String]) -> Download {
+    func archive(_ address: String, sum: String, _ directory: String, _ names: [String]) -> Download
+    {
       Download(
-        address: address, checksum: address + sum, members: names.map { folder + $0 },
+        address: address, checksum: address + sum, members: names.map { directory + $0 },
         programs: names)
     }
     switch companion {
@@ -53,9 +54,9 @@ package struct Download: Equatable, Sendable {
           + "containerd-static-\(version)-linux-\(architecture).tar.gz", sum: ".sha256sum",
         "bin/", ["containerd", "containerd-shim-runc-v2", "ctr"])
     case .runc:
-      let folder = hosted("opencontainers/runc")
+      let directory = hosted("opencontainers/runc")
       return Download(
-        address: folder + "runc.\(architecture)", checksum: folder + "runc.sha256sum",
+        address: directory + "runc.\(architecture)", checksum: directory + "runc.sha256sum",
         programs: ["runc"])
     case .plugins:
       return archive(
@@ -88,18 +89,19 @@ package struct Download: Equatable, Sendable {
           members: ["linux-\(architecture)/helm"], programs: ["helm"])
       ]
     case .restic:
-      let folder = "github.com/restic/restic/releases/download/v\(version)/"
+      let directory = "github.com/restic/restic/releases/download/v\(version)/"
       return [
         Download(
-          address: folder + "restic_\(version)_linux_\(architecture).bz2",
-          checksum: folder + "SHA256SUMS", programs: ["restic"])
+          address: directory + "restic_\(version)_linux_\(architecture).bz2",
+          checksum: directory + "SHA256SUMS", programs: ["restic"])
       ]
     case .lego:
-      let folder = "github.com/go-acme/lego/releases/download/v\(version)/"
+      let directory = "github.com/go-acme/lego/releases/download/v\(version)/"
       return [
         Download(
-          address: folder + "lego_v\(version)_linux_\(architecture).tar.gz",
-          checksum: folder + "lego_\(version)_checksums.txt", members: ["lego"], programs: ["lego"])
+          address: directory + "lego_v\(version)_linux_\(architecture).tar.gz",
+          checksum: directory + "lego_\(version)_checksums.txt", members: ["lego"],
+          programs: ["lego"])
       ]
     case .traefik, .metricsServer: return []
     }

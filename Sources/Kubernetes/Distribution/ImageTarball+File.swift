@@ -8,7 +8,7 @@ extension ImageTarball {
   package init(at path: String) async throws {
     let listing: String
     do {
-      listing = try await LocalMachine.run(["tar", "--force-local", "-tf", path], .patient)
+      listing = try await LocalMachine.run(["tar", "--force-local", "-tf", path], .longTimeout)
     } catch {
       throw Self.refusal("it is cut off, or no tar file (\(error))")
     }
@@ -20,7 +20,7 @@ extension ImageTarball {
       let command = [
         "tar", "--force-local", "-xOf", path, "--occurrence", "--", spellings[name] ?? name,
       ]
-      do { return Array(try await LocalMachine.run(command, .patient).utf8) } catch {
+      do { return Array(try await LocalMachine.run(command, .longTimeout).utf8) } catch {
         throw Self.refusal("its \(quoted(name)) cannot be read (\(error))")
       }
     }

@@ -60,7 +60,7 @@ extension ProgramSource {
       }
       // Otherwise the disk would begin to write only once all programs are here.
       let paths = file.programs.map { "\(ready)/\($0)" }
-      try await LocalMachine.run(["sync", "--"] + paths, .patient)
+      try await LocalMachine.run(["sync", "--"] + paths, .longTimeout)
       guard let original else {
         if file != candidates[0] {
           warn("the source lacks \(candidates[0].address), so an older version is taken")
@@ -73,8 +73,8 @@ extension ProgramSource {
   }
 
   private func url(_ address: String) -> String {
-    let folder = text.split(separator: "/").map { "/" + percentEncoded(String($0)) }.joined()
-    return (isFolder ? "file://\(folder)/" : text.isEmpty ? "https://" : text + "/") + address
+    let encoded = text.split(separator: "/").map { "/" + percentEncoded(String($0)) }.joined()
+    return (isDirectory ? "file://\(encoded)/" : text.isEmpty ? "https://" : text + "/") + address
   }
 
   /// Runs curl, and again after each of the `pauses` while the server is busy.
@@ -176,20 +176,20 @@ extension ProgramSource {
       }
       return
     }
-    let folder = path + ".unpacked"
-    try store.directory.removeTree(folder)
-    try store.directory.makeFolder(folder)
-    let words = ["tar", "-xzf", path, "-C", folder, "--no-same-owner", "--no-recursion"]
+    let unpacked = path + ".unpacked"
+    try store.directory.removeTree(unpacked)
+    try store.directory.makeDirectory(unpacked)
+    let words = ["tar", "-xzf", path, "-C", unpacked, "--no-same-owner", "--no-recursion"]
     do {
       try await LocalMachine.run(words + file.members, .init(limit: .seconds(3600)))
     } catch let failure as Failure {
       throw Failure("cannot unpack \(file.name): \(failure). Take the official archive", .damaged)
     }
     for (member, name) in zip(file.members, file.programs) {
-      guard FileStatus("\(folder)/\(member)")?.kind == .file else {
+      guard FileStatus("\(unpacked)/\(member)")?.kind == .file else {
         throw Failure("\(member) in \(file.name) is no file. Take the official archive", .damaged)
       }
-      try store.directory.move("\(folder)/\(member)", to: "\(ready)/\(name)")
+      try store.directory.move("\(unpacked)/\(member)", to: "\(ready)/\(name)")
     }
   }
 }

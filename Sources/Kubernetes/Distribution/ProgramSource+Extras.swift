@@ -23,7 +23,7 @@ extension ProgramSource {
 
   /// If it has none, that is the first, so that the error names the version to add.
   private func offered(_ tools: [Tool]) async throws -> Tool {
-    // A folder names no version. Nodes of every release ask each other for the oldest name.
+    // A directory names no version. Nodes of every release ask each other for the oldest name.
     if isUnpacked || tools.count == 1 { return tools[tools.count - 1] }
     for tool in tools where try await !lacks(tool.download.checksum) {
       if tool != tools[0] {
@@ -38,18 +38,18 @@ extension ProgramSource {
   private func fetch(_ tool: Tool, progress: FetchProgress.Handler) async throws {
     let lock = try store.lock()
     defer { close(lock) }
-    try store.directory.makeFolder(staging)
+    try store.directory.makeDirectory(staging)
     let name = tool.pin.rawValue
     let program = "\(staging)/\(name)"
     let file = tool.download
     if isUnpacked {
-      try await LocalMachine.run(["install", "--", "\(text)/\(name)", staging], .patient)
+      try await LocalMachine.run(["install", "--", "\(text)/\(name)", staging], .longTimeout)
     } else if file.address.hasSuffix(".bz2") {
       guard LocalMachine.find("bzip2") != nil else {
         throw Failure("\(name) is compressed with bzip2. Run: apt-get install bzip2")
       }
       try store.directory.move(try await verified(file, showing: progress), to: program + ".bz2")
-      try await LocalMachine.run(["bzip2", "-d", "-f", program + ".bz2"], .patient)
+      try await LocalMachine.run(["bzip2", "-d", "-f", program + ".bz2"], .longTimeout)
     } else {
       try await unpack(file, at: try await verified(file, showing: progress), to: staging)
     }
@@ -65,7 +65,7 @@ extension ProgramSource {
       throw Failure.system("store", copy)
     }
     let archives = TarballStore(store.directory)
-    try store.directory.makeFolder(archives.folder)
+    try store.directory.makeDirectory(archives.root)
     try archives.keep(copy, as: digest)
     let tarball = Tarball(digest: digest, size: size, architectures: [ProgramStore.architecture])
     try store.directory.write(Array(tarball.description.utf8), to: store.pluginNote)
@@ -82,8 +82,8 @@ extension ProgramSource {
     }
     let lock = try store.lock()
     defer { close(lock) }
-    try store.directory.makeFolder(staging)
-    let running = try await Companion.plugins.version(in: store.folder(of: set))
+    try store.directory.makeDirectory(staging)
+    let running = try await Companion.plugins.version(in: store.path(of: set))
     let version = running ?? Companion.plugins.versions[0]
     let file = Download.of(.plugins, version, for: ProgramStore.architecture)
     let path = try await verified(file, showing: progress)

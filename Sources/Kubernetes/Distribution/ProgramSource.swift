@@ -7,7 +7,7 @@ import NodeFiles
 import PlainText
 import Platform
 
-/// The projects' own servers, a mirror of them, or a folder.
+/// The projects' own servers, a mirror of them, or a directory.
 package struct ProgramSource: Sendable {
   /// As `ProgramSet.source` has it.
   let text: String
@@ -21,11 +21,11 @@ package struct ProgramSource: Sendable {
   package var begin: (@Sendable (ProgramSet) async throws -> Void)?
 
   var staging: String { store.directory.programs + "/incoming" }
-  var isFolder: Bool { text.hasPrefix("/") }
-  /// Whether it is a folder with the programs themselves.
-  var isUnpacked: Bool { isFolder && Self.isFile(text + "/kubelet") }
+  var isDirectory: Bool { text.hasPrefix("/") }
+  /// Whether it is a directory with the programs themselves.
+  var isUnpacked: Bool { isDirectory && Self.isFile(text + "/kubelet") }
 
-  /// - Parameter given: a mirror or a folder; empty for the projects' servers.
+  /// - Parameter given: a mirror or a directory; empty for the projects' servers.
   package init(_ given: String, into store: ProgramStore) throws {
     self.store = store
     let isMirror = given.hasPrefix("http://") || given.hasPrefix("https://")
@@ -36,7 +36,7 @@ package struct ProgramSource: Sendable {
     guard !isMirror || text.split(separator: "/").dropFirst().first?.contains("@") == false else {
       throw Failure("--from needs a host, and no password; put that into ~/.netrc", .usage)
     }
-    guard given.isEmpty || isMirror || FileStatus(text, followingLinks: true)?.kind == .folder
+    guard given.isEmpty || isMirror || FileStatus(text, followingLinks: true)?.kind == .directory
     else {
       throw Failure("\(given) is neither a folder nor an address with http:// or https://", .usage)
     }
@@ -44,7 +44,7 @@ package struct ProgramSource: Sendable {
 
   /// Gets a set.
   /// - Parameters:
-  ///   - version: like `1.35` or `1.35.2`; nil for the default, or for what the folder has.
+  ///   - version: like `1.35` or `1.35.2`; nil for the default, or for what the directory has.
   ///   - model: the set that it follows. It gets the same companions, so that no upgrade gives
   ///     pods another runtime, and no older ones.
   ///   - isCopy: whether to look for the model's own programs, in place of current ones.
@@ -58,7 +58,7 @@ package struct ProgramSource: Sendable {
     // The agent and `muster init` may both be completing a set.
     let lock = isCopy ? try await store.lockInTurn() : try store.lock()
     defer { close(lock) }
-    try store.directory.makeFolder(staging)
+    try store.directory.makeDirectory(staging)
     let release = try await release(version)
     let wanted = model.map { Set($0.digests.keys) } ?? Set(ProgramSet.names)
     let files = isUnpacked ? [] : try await downloads(of: release, wanted, after: model, isCopy)
@@ -70,7 +70,7 @@ package struct ProgramSource: Sendable {
     if let known, !isUnpacked { return known }
     let ready = staging + "/programs"
     try store.directory.removeTree(ready)
-    try store.directory.makeFolder(ready)
+    try store.directory.makeDirectory(ready)
     let late = begin == nil ? [] : files.map { $0[0] }.filter(\.isNeededLate)
     var digests: [String: Digest] = [:]
     if isUnpacked {
@@ -105,8 +105,7 @@ package struct ProgramSource: Sendable {
     let missing = Set(try store.missing(of: set))
     let present = files.map { $0[0].programs }.filter(missing.isDisjoint).joined()
     let digests = set.digests.filter { present.contains($0.key) }
-    for name in digests.keys where link("\(store.folder(of: set))/\(name)", "\(ready)/\(name)") != 0
-    {
+    for name in digests.keys where link("\(store.path(of: set))/\(name)", "\(ready)/\(name)") != 0 {
       throw Failure.system("store", name)
     }
     return digests
@@ -137,7 +136,7 @@ package struct ProgramSource: Sendable {
     var files = Download.kubernetes(release, for: architecture).map { [$0] }
     for companion in Companion.allCases {
       var running: ProgramVersion?
-      if let model, !isCopy { running = try await companion.version(in: store.folder(of: model)) }
+      if let model, !isCopy { running = try await companion.version(in: store.path(of: model)) }
       let chosen = choices.last { $0.companion == companion }.map { [$0.version] }
       let set = try store.chosenVersion(of: companion.rawValue).flatMap { ProgramVersion($0[...]) }
         .map { [$0] }
@@ -151,7 +150,7 @@ package struct ProgramSource: Sendable {
 
   private func install(_ names: [String], of set: ProgramSet, from ready: String) throws {
     for name in try store.missing(of: set, among: Set(names)) {
-      let path = "\(store.folder(of: set))/\(name)"
+      let path = "\(store.path(of: set))/\(name)"
       try store.install("\(ready)/\(name)", as: path)
       // Another node may have sent a part of it.
       try store.directory.remove(path + ".part")
@@ -194,15 +193,15 @@ package struct ProgramSource: Sendable {
     "dl.k8s.io/release/stable-\(minor).txt"
   }
 
-  private static func release(in folder: String) async throws -> KubernetesRelease {
-    let words = try await LocalMachine.run([folder + "/kubelet", "--version"], .patient)
+  private static func release(in directory: String) async throws -> KubernetesRelease {
+    let words = try await LocalMachine.run([directory + "/kubelet", "--version"], .longTimeout)
     guard let release = KubernetesRelease(words.trimmingPrefix("Kubernetes v")) else {
       throw Failure("that kubelet names no release of Kubernetes; take the official one")
     }
     return release
   }
 
-  // MARK: A folder of programs
+  // MARK: A directory of programs
 
   static func isFile(_ path: String) -> Bool {
     FileStatus(path, followingLinks: true)?.kind == .file
@@ -215,7 +214,7 @@ package struct ProgramSource: Sendable {
     let required = Component.all(for: .controlPlane).map(\.rawValue).filter { $0 != "kube-proxy" }
     var paths: [String: String] = [:]
     for name in wanted {
-      let earlier = required.contains(name) ? nil : model.map { "\(store.folder(of: $0))/\(name)" }
+      let earlier = required.contains(name) ? nil : model.map { "\(store.path(of: $0))/\(name)" }
       paths[name] = ["\(text)/\(name)", earlier].compactMap(\.self).first(where: Self.isFile)
     }
     let needed =

@@ -1,5 +1,5 @@
-// The programs that muster fetched: a folder for each set, with its list. A program gets its name
-// there only once it has the digest in the list, so whatever has a name can be run.
+// The programs that muster fetched: a directory for each set, with its list. A program gets its
+// name there only once it has the digest in the list, so whatever has a name can be run.
 // A server has all programs of its set, and a worker only those that it runs.
 
 import Basics
@@ -48,18 +48,19 @@ package struct ProgramStore: Sendable {
     #endif
   }
 
-  package func folder(of set: ProgramSet) -> String { "\(directory.programs)/\(set.name)" }
+  package func path(of set: ProgramSet) -> String { "\(directory.programs)/\(set.name)" }
 
-  /// Returns the set of a folder, which may have only some of its programs; nil if it has no list.
-  package func set(in folder: String) throws -> ProgramSet? {
-    try PathReader.text(of: folder + "/list").flatMap(ProgramSet.init)
+  /// Returns the set of a directory, which may have only some of its programs; nil if it has no
+  /// list.
+  package func set(in path: String) throws -> ProgramSet? {
+    try PathReader.text(of: path + "/list").flatMap(ProgramSet.init)
   }
 
   /// Returns the programs of a set that are not here, sorted.
   /// - Parameter names: those that matter; nil for all.
   package func missing(of set: ProgramSet, among names: Set<String>? = nil) throws -> [String] {
     try set.digests.keys.sorted().filter {
-      try names?.contains($0) != false && !PathReader.exists("\(folder(of: set))/\($0)")
+      try names?.contains($0) != false && !PathReader.exists("\(path(of: set))/\($0)")
     }
   }
 
@@ -82,19 +83,19 @@ package struct ProgramStore: Sendable {
     get throws { try listed.filter { try missing(of: $0).isEmpty } }
   }
 
-  /// Begins the folder of a set. A list keeps its date, which says when the set has come.
+  /// Begins the directory of a set. A list keeps its date, which says when the set has come.
   func writeList(of set: ProgramSet) throws {
-    guard try self.set(in: folder(of: set)) != set else { return }
-    try directory.write(Array(set.description.utf8), to: folder(of: set) + "/list")
+    guard try self.set(in: path(of: set)) != set else { return }
+    try directory.write(Array(set.description.utf8), to: path(of: set) + "/list")
   }
 
   /// Returns the addresses that were asked for when a set was downloaded; nil if it was not.
   func request(of set: ProgramSet) throws -> String? {
-    try PathReader.text(of: folder(of: set) + "/request")
+    try PathReader.text(of: path(of: set) + "/request")
   }
 
   func note(request: String, of set: ProgramSet) throws {
-    try directory.write(Array(request.utf8), to: folder(of: set) + "/request")
+    try directory.write(Array(request.utf8), to: path(of: set) + "/request")
   }
 
   // MARK: Between nodes
@@ -104,7 +105,7 @@ package struct ProgramStore: Sendable {
     guard let set = try listed.first(where: { $0.name == setName }), set.digests[name] != nil,
       try missing(of: set, among: [name]).isEmpty, offset >= 0
     else { throw Failure("it lacks that program", .timedOut) }
-    return try ChunkedFile.chunk(of: "\(folder(of: set))/\(name)", at: offset)
+    return try ChunkedFile.chunk(of: "\(path(of: set))/\(name)", at: offset)
   }
 
   /// Returns a part of a program from an offset on, as `chunk` does on another node.
@@ -119,7 +120,7 @@ package struct ProgramStore: Sendable {
   ) async throws {
     let lock = try lock()
     defer { close(lock) }
-    let folder = folder(of: set)
+    let destination = path(of: set)
     let others = try listed
     try writeList(of: set)
     let wanted = try missing(of: set, among: names)
@@ -127,10 +128,10 @@ package struct ProgramStore: Sendable {
     try await withThrowingTaskGroup(of: Void.self) { tasks in
       for (place, name) in wanted.enumerated() {
         for other in others where other.digests[name] == set.digests[name] {
-          link("\(self.folder(of: other))/\(name)", "\(folder)/\(name)")
+          link("\(self.path(of: other))/\(name)", "\(destination)/\(name)")
         }
         if place >= Self.filesAtOnce { try await tasks.next() }
-        guard !directory.exists("\(folder)/\(name)") else { continue }
+        guard !directory.exists("\(destination)/\(name)") else { continue }
         progress(FetchProgress(name: name, done: place, total: wanted.count, bytes: 0))
         // Not on the event loop of a request, which has to decrypt the next parts meanwhile.
         tasks.addTask(executorPreference: globalConcurrentExecutor) {
@@ -149,7 +150,7 @@ package struct ProgramStore: Sendable {
     _ name: String, of set: ProgramSet, from readers: [Reader], skipping failed: Shared<Int>,
     progress: (Int64) -> Void
   ) async throws {
-    let path = "\(folder(of: set))/\(name)"
+    let path = "\(self.path(of: set))/\(name)"
     let part = path + ".part"
     while !directory.exists(path) {
       try requireRoom()
@@ -176,7 +177,7 @@ package struct ProgramStore: Sendable {
 
   /// Returns a descriptor that keeps other fetches out until it is closed.
   func lock() throws -> Int32 {
-    try directory.makeFolder(directory.programs)
+    try directory.makeDirectory(directory.programs)
     try requireExecutableDisk()
     let descriptor = open(directory.programs, O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else { throw Failure.system("open", directory.programs) }

@@ -15,8 +15,8 @@ extension TarballStore {
   /// Copies what a descriptor has into a temporary file, and unpacks it if it is compressed.
   /// - Returns: the path of that file, which the caller adopts or deletes.
   package func takeIn(from source: Int32) throws -> String {
-    try directory.makeFolder(folder)
-    let path = "\(folder)/incoming-\(getpid())"
+    try directory.makeDirectory(root)
+    let path = "\(root)/incoming-\(getpid())"
     let packed = path + ".packed"
     defer { unlink(packed) }
     try copy(from: source, to: packed)

@@ -15,15 +15,15 @@ package struct TarballStore: Sendable {
 
   package init(_ directory: DataDirectory) { self.directory = directory }
 
-  var folder: String { directory.path + "/images/cluster" }
+  var root: String { directory.path + "/images/cluster" }
 
-  package func path(of digest: Digest) -> String { "\(folder)/\(digest)" }
+  package func path(of digest: Digest) -> String { "\(root)/\(digest)" }
 
   package func has(_ tarball: Tarball) -> Bool { directory.exists(path(of: tarball.digest)) }
 
   /// The files that it has, also those that are not whole.
   package var files: [String] {
-    get throws { try PathReader.names(in: folder).map { "\(folder)/\($0)" } }
+    get throws { try PathReader.names(in: root).map { "\(root)/\($0)" } }
   }
 
   /// Throws unless the disk can take so many more bytes.
@@ -73,10 +73,10 @@ package struct TarballStore: Sendable {
   /// Gets a tarball from the first reader that has it. It continues what an earlier call has left.
   package func fetch(_ tarball: Tarball, from readers: [Reader]) async throws {
     guard !has(tarball) else { return }
-    try directory.makeFolder(folder)
+    try directory.makeDirectory(root)
     let part = path(of: tarball.digest) + ".part"
-    let lock = open(folder, O_RDONLY | O_CLOEXEC)
-    guard lock >= 0 else { throw Failure.system("open", folder) }
+    let lock = open(root, O_RDONLY | O_CLOEXEC)
+    guard lock >= 0 else { throw Failure.system("open", root) }
     defer { close(lock) }
     while flock(lock, LOCK_EX | LOCK_NB) != 0 { try await Task.sleep(for: .milliseconds(200)) }
     var reasons: [String] = []

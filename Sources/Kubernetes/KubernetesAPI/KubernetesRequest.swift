@@ -135,8 +135,8 @@ package struct KubernetesOptions: Equatable {
   package var continueToken: KubernetesContinueToken?
   package var allowsBookmarks = false
   package var sendsInitialEvents = false
-  /// The duration of a watch in seconds.
-  package var timeout: UInt64?
+  /// The duration of a watch.
+  package var timeout: Duration?
   package var include = KubernetesTable.Include.metadata
 
   init() {}
@@ -201,7 +201,7 @@ package struct KubernetesOptions: Equatable {
       if !value.isEmpty { continueToken = try KubernetesContinueToken(token: value) }
     case "timeoutSeconds":
       let number = try Self.number(name, value)
-      if number > 0 { timeout = number }
+      if number > 0 { timeout = .seconds(number) }
     case "includeObject":
       guard let include = KubernetesTable.Include(rawValue: value.isEmpty ? "Metadata" : value)
       else {

@@ -94,7 +94,7 @@ package struct KubernetesTable {
   }
 
   private func cells(_ object: KubernetesObject) -> [String] {
-    let age = Age(milliseconds: now.milliseconds - object.created.milliseconds).description
+    let age = Age(now - object.created).description
     let none = "<none>"
     switch object.content {
     case .node(let node):

@@ -5,6 +5,7 @@
 // version they have already. From the first such change on, a server's versions are therefore the
 // time of the last change in seconds since 1970, followed by the index in nine digits.
 
+package import Basics
 package import Membership
 package import Projections
 
@@ -57,12 +58,13 @@ package struct KubernetesVersions: Sendable {
   ///     server.
   ///   - index: the index of the last event.
   ///   - clientVersion: the version that the client has, perhaps from another server.
-  ///   - now: the time in seconds since 1970.
+  ///   - time: the time of day.
   /// - Returns: a version that no other state has; nil if a newer state already has a version.
   package mutating func assignVersion(
     to statuses: Statuses, isExpected: Bool, at index: UInt64,
-    after clientVersion: KubernetesVersion? = nil, now: UInt64
+    after clientVersion: KubernetesVersion? = nil, now time: Timestamp
   ) -> KubernetesVersion? {
+    let now = UInt64(clamping: time.seconds)
     guard index >= newest.version.index else { return nil }
     let previous = newest.version
     if index == newest.version.index, statuses != newest.statuses {

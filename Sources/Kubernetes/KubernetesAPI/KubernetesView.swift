@@ -69,7 +69,7 @@ package struct KubernetesView: Sendable {
       if row.isHere {
         readiness.contacts[row.id] = now
       } else if let age = row.contactAge {
-        readiness.contacts[row.id] = Timestamp(milliseconds: now.milliseconds - max(0, age))
+        readiness.contacts[row.id] = now - max(.zero, age)
       }
     }
     return readiness

@@ -1,3 +1,4 @@
+import Basics
 package import KubernetesObjects
 import Membership
 import PlainText
@@ -8,7 +9,7 @@ package struct KubernetesClient: Sendable {
   /// A part of a list.
   package struct Page<Object: APIObject>: Sendable {
     package var objects: [Object]
-    /// Those of which only the identity can be read.
+    /// The objects of which only the identity can be read.
     var unreadable: [Object] = []
     /// Names the next page; nil after the last.
     package var next: String?
@@ -17,7 +18,7 @@ package struct KubernetesClient: Sendable {
 
   package static let pageSize: Int = 200
   /// The server ends each watch after this time.
-  static let watchSeconds: Int64 = 240
+  static let watchTimeout = Duration.seconds(240)
   /// A server that shuts down ends every watch at once.
   private static let pauseBetweenWatches = Duration.milliseconds(200)
 
@@ -108,7 +109,7 @@ package struct KubernetesClient: Sendable {
     var request = ObjectRequest(listing: query.erased)
     request.parameters["watch"] = "1"
     request.parameters["allowWatchBookmarks"] = "1"
-    request.parameters["timeoutSeconds"] = String(Self.watchSeconds)
+    request.parameters["timeoutSeconds"] = String(Self.watchTimeout.wholeSeconds)
     repeat {
       request.parameters["resourceVersion"] = version
       try await transport.stream(request) { line in

@@ -1,3 +1,4 @@
+import Basics
 package import KubernetesObjects
 package import Platform
 import Synchronization
@@ -13,25 +14,25 @@ package final class ObjectCache: Sendable {
     /// The last `ObjectList`; nil before the first.
     var list: (any Sendable)?
     /// Since when that list is not followed.
-    var lostAt: Duration?
+    var lostAt: Instant?
     /// When the list was last read whole.
-    var listedAt = Duration.zero
+    var listedAt = Instant.zero
     /// The last one, which may be over.
     var failure: (any Error)?
     /// Since when it fails although other watches work.
-    var failsAloneSince: Duration?
+    var failsAloneSince: Instant?
 
     var isCurrent: Bool { list != nil && lostAt == nil }
 
     /// Returns whether the watch works, too, and not only the list before it.
-    func isSteady(at now: Duration) -> Bool { isCurrent && now - listedAt > longestPause }
+    func isSteady(at now: Instant) -> Bool { isCurrent && now - listedAt > longestPause }
   }
 
   private static let firstPause = Duration.milliseconds(250)
   private static let longestPause = Duration.seconds(2)
   /// For this long, a watch may fail while others work. An API server that starts fills its caches
   /// one after another.
-  private static let patience = Duration.seconds(20)
+  private static let gracePeriod = Duration.seconds(20)
 
   package let client: KubernetesClient
   private let clock: any ServiceClock
@@ -52,7 +53,7 @@ package final class ObjectCache: Sendable {
 
   /// Returns the lists that are being followed, or were so within some time.
   package func followed(within grace: Duration) -> CachedObjects {
-    let now = clock.time
+    let now = clock.now
     return objects { entry in entry.lostAt.map { now - $0 < grace } ?? true }
   }
 
@@ -70,7 +71,7 @@ package final class ObjectCache: Sendable {
   /// Returns why a list keeps failing although the API servers serve others; nil if it does not.
   package func lastingFailure(of query: AnyObjectQuery) -> (any Error)? {
     guard let entry = entries.withLock({ $0[query] }), let since = entry.failsAloneSince,
-      clock.time - since >= Self.patience, !entry.isSteady(at: clock.time)
+      clock.now - since >= Self.gracePeriod, !entry.isSteady(at: clock.now)
     else { return nil }
     return entry.failure
   }
@@ -109,11 +110,11 @@ package final class ObjectCache: Sendable {
     let typed = ObjectQuery<Object>(query)
     var pause = Duration.zero
     repeat {
-      let start = clock.time
+      let start = clock.now
       do {
         try await client.follow(typed, clock: clock) { list, isNews in
           change(query, id: id, tellsSubscribers: isNews) { entry in
-            if !entry.isCurrent { entry.listedAt = clock.time }
+            if !entry.isCurrent { entry.listedAt = clock.now }
             entry.list = list
             entry.lostAt = nil
           }
@@ -121,13 +122,13 @@ package final class ObjectCache: Sendable {
       } catch {
         note(error, of: query, id: id)
       }
-      let hasLasted = clock.time - start > Self.longestPause
+      let hasLasted = clock.now - start > Self.longestPause
       pause = hasLasted ? Self.firstPause : min(pause + Self.firstPause, Self.longestPause)
     } while await clock.sleep(pause)
   }
 
   private func note(_ failure: any Error, of query: AnyObjectQuery, id: UInt64) {
-    let now = clock.time
+    let now = clock.now
     let othersWork = entries.withLock { $0.contains { $0.key != query && $0.value.isCurrent } }
     change(query, id: id) { entry in
       if entry.isSteady(at: now) { entry.failsAloneSince = nil }

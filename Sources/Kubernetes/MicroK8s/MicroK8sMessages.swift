@@ -158,7 +158,7 @@ private enum MicroK8sBody {
 /// callback token.
 package struct MicroK8sJoinReply: Equatable {
   /// The certificate of the Kubernetes CA as PEM.
-  package var authority: String
+  package var ca: String
   /// A random token that grants nothing. In MicroK8s all nodes have the same one, and its owner can
   /// change each of them.
   package var callbackToken: String
@@ -171,10 +171,10 @@ package struct MicroK8sJoinReply: Equatable {
   package var controlPlane: [String]
 
   package init(
-    authority: String, callbackToken: String, apiserverPort: UInt16, kubeletArguments: String,
+    ca: String, callbackToken: String, apiserverPort: UInt16, kubeletArguments: String,
     address: Host, controlPlane: [String]
   ) {
-    self.authority = authority
+    self.ca = ca
     self.callbackToken = callbackToken
     self.apiserverPort = apiserverPort
     self.kubeletArguments = kubeletArguments
@@ -186,7 +186,7 @@ package struct MicroK8sJoinReply: Equatable {
   package var document: JSONValue {
     let arguments = kubeletArguments.hasSuffix("\n") ? kubeletArguments : kubeletArguments + "\n"
     return .object([
-      ("ca", .string(authority)), ("callback_token", .string(callbackToken)),
+      ("ca", .string(ca)), ("callback_token", .string(callbackToken)),
       ("apiport", .string("\(apiserverPort)")), ("api_authz_mode", .string("Node,RBAC")),
       // The client appends more lines.
       ("kubelet_args", .string(arguments)), ("hostname_override", .string(address.description)),

@@ -30,16 +30,17 @@ package struct FloatingAddress: Hashable, Sendable {
   }
 
   /// Adds the address, or renews it. The kernel removes it by itself.
-  /// - Parameter lifetime: returns the seconds from now; nil to do nothing.
+  /// - Parameter lifetime: returns the time from now, of which whole seconds count; nil to do
+  ///   nothing.
   /// - Returns: whether the machine has it now.
-  package func hold(for lifetime: () -> Int?) throws -> Bool {
+  package func hold(for lifetime: () -> Duration?) throws -> Bool {
     let new: UInt16 = 20
     let createOrReplace: UInt16 = 0x500
     let isSet = try request(new, flags: createOrReplace) {
       // It is never preferred, so no connection begins from it. The label keeps muster from taking
       // it for one of the node's own.
-      lifetime().map { seconds in
-        Self.attribute(6, [0, UInt32(seconds), 0, 0].flatMap(Self.bytes))
+      lifetime().map { time in
+        Self.attribute(6, [0, UInt32(time.wholeSeconds), 0, 0].flatMap(Self.bytes))
           + (host.isIPv6 ? [] : Self.attribute(3, Array("muster\0".utf8)))
       }
     }

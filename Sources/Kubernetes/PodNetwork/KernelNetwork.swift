@@ -7,7 +7,7 @@ import Platform
 
 enum KernelNetwork {
   struct Link: Decodable {
-    struct Assigned: Decodable {
+    struct AddressInfo: Decodable {
       var local: String?
       var scope: String?
     }
@@ -15,7 +15,7 @@ enum KernelNetwork {
     var mtu: Int?
     var address: String?
     var flags: [String]?
-    var assigned: [Assigned]?
+    var assigned: [AddressInfo]?
 
     enum CodingKeys: String, CodingKey {
       case ifname, mtu, address, flags

@@ -44,15 +44,15 @@ package enum KernelSettings {
 
   /// Changes a switch of those devices that have one value.
   private static func change(
-    _ name: String, in folder: String, from old: String, to new: String,
+    _ name: String, in directory: String, from old: String, to new: String,
     of isChosen: @escaping @Sendable (String) -> Bool
   ) async throws {
-    let devices = try await LocalMachine.read(base + folder) { folder in
-      try PathReader.names(in: folder).filter(isChosen).filter {
-        try PathReader.text(of: "\(folder)/\($0)/\(name)") == old + "\n"
+    let devices = try await LocalMachine.read(base + directory) { directory in
+      try PathReader.names(in: directory).filter(isChosen).filter {
+        try PathReader.text(of: "\(directory)/\($0)/\(name)") == old + "\n"
       }
     }
-    for device in devices { try await set("\(base)\(folder)/\(device)/\(name)", new) }
+    for device in devices { try await set("\(base)\(directory)/\(device)/\(name)", new) }
   }
 
   /// Writes one value.

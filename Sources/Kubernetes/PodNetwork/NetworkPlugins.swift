@@ -9,7 +9,7 @@ import Platform
 package struct NetworkPlugins: Codable, Equatable, Sendable {
   package var programs: String = "/opt/cni/bin"
   package var configurations: String = "/etc/cni/net.d"
-  /// The folder from which muster copies plugins there; nil if it takes the machine's.
+  /// The directory from which muster copies plugins there; nil if it takes the machine's.
   package var source: String?
 
   package init() {}
@@ -45,8 +45,8 @@ package struct NetworkPlugins: Codable, Equatable, Sendable {
   /// Installs the plugins, and has the runtime call a chain of them.
   func install(_ chain: [JSONValue], withPolicies: Bool, _ directory: DataDirectory) async throws {
     try await copyPrograms()
-    let installed = try await LocalMachine.read(programs) { folder in
-      try PathReader.names(in: folder).filter { access("\(folder)/\($0)", X_OK) == 0 }
+    let installed = try await LocalMachine.read(programs) { path in
+      try PathReader.names(in: path).filter { access("\(path)/\($0)", X_OK) == 0 }
     }
     var own = chain
     if withPolicies {
@@ -101,10 +101,10 @@ package struct NetworkPlugins: Codable, Equatable, Sendable {
         continue
       }
       try await LocalMachine.run(["install", "-Dp", "--", "\(source)/\(name)", path + ".new"])
-      try await LocalMachine.run(["sync", "--", path + ".new"], .patient)
+      try await LocalMachine.run(["sync", "--", path + ".new"], .longTimeout)
       try await LocalMachine.change(path) { path in
         guard rename(path + ".new", path) == 0,
-          FileSystem.syncFolder(FileSystem.parent(of: path)) == nil
+          FileSystem.syncDirectory(FileSystem.parent(of: path)) == nil
         else {
           throw Failure.system("make", path)
         }

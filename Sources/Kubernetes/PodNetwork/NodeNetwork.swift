@@ -39,7 +39,7 @@ package struct NodeNetwork: Sendable {
   }
 
   private let directory: DataDirectory
-  private let wish: NetworkSpec
+  private let spec: NetworkSpec
   private let node: NodeID
   private var record: Record
   private var saved: Record?
@@ -58,29 +58,29 @@ package struct NodeNetwork: Sendable {
   package var table: RangeTable { record.table }
   package var own: NodeRange? { table.ranges.values.first { $0.node == node } }
 
-  package init(_ wish: NetworkSpec, of node: NodeID, in cluster: String, _ directory: DataDirectory)
+  package init(_ spec: NetworkSpec, of node: NodeID, in cluster: String, _ directory: DataDirectory)
     throws
   {
     self.directory = directory
-    self.wish = wish
+    self.spec = spec
     self.node = node
     saved = try Self.record(in: directory)
     let known = saved?.cluster == cluster ? saved : nil
     record = Record(
-      cluster: cluster, plugins: wish.plugins, table: known?.table ?? RangeTable(),
-      pathMTU: wish.mtu == nil ? known?.pathMTU : nil, firewalld: saved?.firewalld)
+      cluster: cluster, plugins: spec.plugins, table: known?.table ?? RangeTable(),
+      pathMTU: spec.mtu == nil ? known?.pathMTU : nil, firewalld: saved?.firewalld)
     if let own, try LocalMachine.device(NetworkLayout.device) != nil {
-      let earlier = NetworkLayout(own, in: wish.ranges, alwaysTunnels: wish.alwaysTunnels)
+      let earlier = NetworkLayout(own, in: spec.ranges, alwaysTunnels: spec.alwaysTunnels)
       inheritedAddress = earlier?.addresses[0]
     }
   }
 
   /// One for each family; none until the probes have their places.
   package var probed: [ProbedNetwork] {
-    guard wish.hasProbes, let layout, let sizes else { return [] }
-    return wish.ranges.whole.indices.compactMap {
+    guard spec.hasProbes, let layout, let sizes else { return [] }
+    return spec.ranges.whole.indices.compactMap {
       ProbedNetwork(
-        layout, family: $0, of: table.ranges, mtu: sizes.pods, isMTUFixed: wish.mtu != nil)
+        layout, family: $0, of: table.ranges, mtu: sizes.pods, isMTUFixed: spec.mtu != nil)
     }
   }
 
@@ -123,7 +123,7 @@ package struct NodeNetwork: Sendable {
 
   /// Compares everything with what the kernel has, and changes what differs.
   package mutating func repair() async throws {
-    guard let own, var new = NetworkLayout(own, in: wish.ranges, alwaysTunnels: wish.alwaysTunnels)
+    guard let own, var new = NetworkLayout(own, in: spec.ranges, alwaysTunnels: spec.alwaysTunnels)
     else { return }
     try save()
     let link = try await KernelNetwork.link(with: new.host)
@@ -140,27 +140,27 @@ package struct NodeNetwork: Sendable {
           + "install its modules, or boot a kernel with NF_TABLES_INET, NFT_NAT and NFT_COMPAT")
     }
     let newSizes = PacketSizes(
-      fitting: new.mtu(onLinkWith: link?.mtu ?? 1500), path: record.pathMTU, chosen: wish.mtu)
+      fitting: new.mtu(onLinkWith: link?.mtu ?? 1500), path: record.pathMTU, chosen: spec.mtu)
     // Until the end, so that a repair that fails is made in full again.
     let isResized = exchange(&sizes, with: nil) != newSizes
     try await repairTunnel(new, on: link, mtu: newSizes.tunnel)
     layout = new
     try await KernelSettings.forgetUnansweredConnectionsSoon()
     found += try await KernelNetwork.tunnelEntries()
-    for range in wish.ranges.whole {
+    for range in spec.ranges.whole {
       try await KernelSettings.forward(isIPv6: range.isIPv6)
       found += try await KernelNetwork.routes(isIPv6: range.isIPv6)
     }
-    try await wish.plugins.install(
-      new.plugins(mtu: newSizes.pods, prefix: wish.plugins.prefix),
-      withPolicies: wish.hasPolicies, directory)
+    try await spec.plugins.install(
+      new.plugins(mtu: newSizes.pods, prefix: spec.plugins.prefix),
+      withPolicies: spec.hasPolicies, directory)
     let wanted = Set(entries.keys)
     let missing = wanted.subtracting(isResized ? found.filter { !$0.isRoute } : found)
     try await KernelNetwork.run(
       NetworkCommands(
         adding: missing, removing: Set(found).subtracting(wanted), mtu: newSizes.routes))
-    for range in wish.services { try await KernelNetwork.routeServices(range) }
-    let ranges = wish.ranges[new.number]
+    for range in spec.services { try await KernelNetwork.routeServices(range) }
+    let ranges = spec.ranges[new.number]
     // The other repairs do not wait for the probes.
     var probeFailure: (any Error)?
     do {
@@ -171,22 +171,22 @@ package struct NodeNetwork: Sendable {
     }
     try await openFirewalld(link: link?.ifname)
     if !ranges[0].isIPv6 { try await checkRoutes(as: new.number) }
-    try await HostPorts.restore(with: wish.plugins)
+    try await HostPorts.restore(with: spec.plugins)
     if let probeFailure { throw probeFailure }
   }
 
   private func repairProbePlaces(in ranges: [AddressRange], mtu: Int, isNew: Bool) async throws {
-    guard wish.hasProbes else { return try await ProbeNamespaces.remove() }
+    guard spec.hasProbes else { return try await ProbeNamespaces.remove() }
     try await ProbeNamespaces.repair(in: ranges, mtu: mtu, isNew: isNew, directory)
   }
 
   private mutating func checkRoutes(as number: Int) async throws {
-    let routes = try await KernelNetwork.routes(in: wish.ranges.whole[0])
+    let routes = try await KernelNetwork.routes(in: spec.ranges.whole[0])
     try await PodRoutes.restore(beside: routes)
     try await KernelSettings.forwardFromPods()
-    guard wish.hasProbes else { return }
+    guard spec.hasProbes else { return }
     let numbers = table.ranges.keys
-    let ranges = wish.ranges
+    let ranges = spec.ranges
     conflict =
       routes.compactMap { $0.conflict(in: ranges, ownNumber: number, numbers: numbers) }.first
   }
@@ -212,7 +212,7 @@ package struct NodeNetwork: Sendable {
   }
 
   private mutating func openFirewalld(link: String?) async throws {
-    for options in try await Firewalld.open(for: wish.ranges.whole, link: link)
+    for options in try await Firewalld.open(for: spec.ranges.whole, link: link)
     where record.firewalld?.contains(options) != true {
       record.firewalld = (record.firewalld ?? []) + [options]
     }
@@ -221,7 +221,7 @@ package struct NodeNetwork: Sendable {
 
   /// Returns the members that it has.
   private func repairFirewall(_ layout: NetworkLayout, isNew: Bool) async throws -> [NetworkEntry] {
-    for range in wish.ranges.whole {
+    for range in spec.ranges.whole {
       try await KernelNetwork.setExceptions(layout.exceptions(for: range), isIPv6: range.isIPv6)
     }
     if !isNew, let (members, rules) = try await KernelNetwork.table(),

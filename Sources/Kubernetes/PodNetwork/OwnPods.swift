@@ -12,7 +12,7 @@ package protocol OwnPods: Sendable {
   func isUnresolved(_ address: Host) async throws -> Bool
 }
 
-/// Those of muster's network.
+/// The pods of muster's network.
 package struct LeasedPods: OwnPods {
   package init() {}
 

@@ -1,9 +1,10 @@
 /// The MTUs of a node's network.
 struct PacketSizes: Equatable, Sendable {
-  /// That of new pods.
+  /// The MTU of new pods.
   let pods: Int
   let tunnel: Int
-  /// That of the routes to other nodes, from which running pods learn it; nil if the link decides.
+  /// The MTU of the routes to other nodes, from which running pods learn it; nil if the link
+  /// decides.
   let routes: Int?
 
   /// - Parameters:

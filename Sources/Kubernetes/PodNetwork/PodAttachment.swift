@@ -38,9 +38,9 @@ struct PodAttachment: Decodable {
 
   /// Returns the ids of the pods that have an address, by that address.
   static func running() async throws -> [String: String] {
-    try await LocalMachine.read(NetworkLayout.leases + "/muster") { folder in
-      try PathReader.names(in: folder).reduce(into: [:]) { ids, address in
-        let id = (try PathReader.text(of: "\(folder)/\(address)") ?? "").prefix(
+    try await LocalMachine.read(NetworkLayout.leases + "/muster") { directory in
+      try PathReader.names(in: directory).reduce(into: [:]) { ids, address in
+        let id = (try PathReader.text(of: "\(directory)/\(address)") ?? "").prefix(
           while: \.isHexDigit)
         if id.count == 64 { ids[address] = String(id) }
       }
@@ -51,8 +51,8 @@ struct PodAttachment: Decodable {
   /// - Parameter word: what a file must have to be worth decoding.
   static func read(_ ids: Set<String>, having word: String = "{") async throws -> [PodAttachment] {
     guard !ids.isEmpty else { return [] }
-    return try await LocalMachine.read("/var/lib/cni/results") { folder in
-      let texts = try ids.compactMap { try PathReader.text(of: "\(folder)/muster-\($0)-eth0") }
+    return try await LocalMachine.read("/var/lib/cni/results") { directory in
+      let texts = try ids.compactMap { try PathReader.text(of: "\(directory)/muster-\($0)-eth0") }
       // The runtime may be writing a file just now.
       return texts.filter { $0.firstRange(of: word) != nil }.compactMap {
         try? JSON.decode(Self.self, Array($0.utf8))

@@ -5,7 +5,7 @@ package import Membership
 package struct ProbedNetwork: Sendable {
   /// Another node.
   package struct Peer: Sendable {
-    /// That of its probes.
+    /// The address of the node's probes.
     package let address: Host
     package let isDirect: Bool
   }

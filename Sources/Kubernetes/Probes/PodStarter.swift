@@ -16,8 +16,8 @@ package protocol PodStarter: Sendable {
   var mark: String { get async throws }
   /// Asks the runtime for its version.
   func greet() async throws
-  /// Checks, without starting anything, that the kubelet can make the folders of a pod, and that
-  /// the pods' cgroup is not frozen.
+  /// Checks, without starting anything, that the kubelet can make the directories of a pod, and
+  /// that the pods' cgroup is not frozen.
   func checkMachine() async throws
   /// Starts a pod with nothing but its first container, and removes it.
   func startPod() async throws
@@ -32,7 +32,7 @@ package struct RuntimeClient: PodStarter {
   private let configurations: String
   private let clock: any ServiceClock
 
-  private static let kubeletFolders = [
+  private static let kubeletDirectories = [
     "/var/lib/kubelet/pods", "/var/log/pods", "/var/log/containers",
   ]
   /// The time in which a program that cannot be run has ended.
@@ -41,7 +41,7 @@ package struct RuntimeClient: PodStarter {
   /// - Parameters:
   ///   - hasOwnNetwork: false for the machine's. Other network plugins ask the API for each pod.
   ///   - files: those that the runtime needs to start a pod.
-  ///   - configurations: the folder in which it looks for the network's configuration.
+  ///   - configurations: the directory in which it looks for the network's configuration.
   package init(
     socket: String, usesSystemd: Bool, hasOwnNetwork: Bool, files: [String], configurations: String,
     clock: any ServiceClock
@@ -56,8 +56,8 @@ package struct RuntimeClient: PodStarter {
 
   package var mark: String {
     get async throws {
-      try await LocalMachine.read(configurations) { folder in
-        try (files + [socket] + PathReader.names(in: folder).map { "\(folder)/\($0)" }).map(
+      try await LocalMachine.read(configurations) { directory in
+        try (files + [socket] + PathReader.names(in: directory).map { "\(directory)/\($0)" }).map(
           Self.mark
         ).joined(separator: ",")
       }
@@ -70,19 +70,19 @@ package struct RuntimeClient: PodStarter {
     } ?? "none"
   }
 
-  package func greet() async throws { _ = try await call("Version", [], seconds: 4) }
+  package func greet() async throws { _ = try await call("Version", [], timeout: .seconds(4)) }
 
   package func checkMachine() async throws {
-    try await LocalMachine.read(Self.kubeletFolders[0]) { _ in try checkFiles() }
+    try await LocalMachine.read(Self.kubeletDirectories[0]) { _ in try checkFiles() }
   }
 
   private func checkFiles() throws {
     if let (file, thawed) = frozenCgroup {
       throw Failure("all pods are frozen. Run there: echo \(thawed) >\(file)")
     }
-    // A kubelet with other folders lacks these.
-    for folder in Self.kubeletFolders where access(folder, W_OK) != 0 && errno != ENOENT {
-      throw Failure("\(folder) cannot be written: \(String(cString: strerror(errno)))")
+    // A kubelet with other directories lacks these.
+    for directory in Self.kubeletDirectories where access(directory, W_OK) != 0 && errno != ENOENT {
+      throw Failure("\(directory) cannot be written: \(String(cString: strerror(errno)))")
     }
   }
 
@@ -102,11 +102,11 @@ package struct RuntimeClient: PodStarter {
   /// also end this one early: only several failures in a row mean something.
   package func startPod() async throws {
     // The answer has the pod's id in its first field, which is all that the other requests need.
-    let id = try await call("RunPodSandbox", request, seconds: 120)
+    let id = try await call("RunPodSandbox", request, timeout: .seconds(120))
     await clock.sleep(Self.settlingTime)
-    let status = try await call("PodSandboxStatus", id, seconds: 30)
-    _ = try await call("StopPodSandbox", id, seconds: 30)
-    _ = try await call("RemovePodSandbox", id, seconds: 30)
+    let status = try await call("PodSandboxStatus", id, timeout: .seconds(30))
+    _ = try await call("StopPodSandbox", id, timeout: .seconds(30))
+    _ = try await call("RemovePodSandbox", id, timeout: .seconds(30))
     guard try Self.isReady(status) else { throw Failure("its first container ends at once") }
   }
 
@@ -145,12 +145,14 @@ package struct RuntimeClient: PodStarter {
     return nil
   }
 
-  private func call(_ method: String, _ request: [UInt8], seconds: Int64) async throws -> [UInt8] {
+  private func call(_ method: String, _ request: [UInt8], timeout: Duration) async throws -> [UInt8]
+  {
     let client = try await GRPCClient.connect(to: .socket(path: socket))
     do {
       let answer = try await withTaskCancellationHandler {
         try await client.call(
-          "/runtime.v1.RuntimeService/\(method)", request, timeout: .seconds(seconds))
+          "/runtime.v1.RuntimeService/\(method)", request,
+          timeout: .nanoseconds(timeout.wholeNanoseconds))
       } onCancel: {
         Task { await client.close() }
       }

@@ -1,3 +1,4 @@
+package import Basics
 package import Membership
 package import Projections
 
@@ -32,7 +33,7 @@ package struct ProbeLedger: Sendable {
 
   /// Attempts in a row that have failed.
   package struct Streak: Sendable {
-    let began: Duration
+    let began: Instant
     package fileprivate(set) var attempts: Int = 0
     package fileprivate(set) var length: Duration = .zero
     package fileprivate(set) var alert: Alert
@@ -55,7 +56,7 @@ package struct ProbeLedger: Sendable {
   /// Notes an attempt.
   /// - Returns: whether it is the first failure in a row.
   @discardableResult
-  package mutating func note(_ outcome: ProbeOutcome, of subject: Subject, at now: Duration) -> Bool
+  package mutating func note(_ outcome: ProbeOutcome, of subject: Subject, at now: Instant) -> Bool
   {
     guard case .failed(let alert) = outcome else {
       if outcome == .passed { proven.insert(subject.step) }

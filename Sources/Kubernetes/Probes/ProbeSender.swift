@@ -72,7 +72,10 @@ package struct SystemProbeSender: ProbeSender {
   }
 
   /// The error if nothing comes back, not even a refusal.
-  package static let silence: Failure = Failure("no answer")
+  package static let silence: Failure = Failure("no answer", .timedOut)
+
+  /// Returns whether a failure of a probe is `silence`. No other has that code.
+  package static func isSilence(_ failure: Failure) -> Bool { failure.exitCode == .timedOut }
 
   /// Sends a datagram, and once more after half of the time.
   private func exchange(
@@ -98,10 +101,10 @@ package struct SystemProbeSender: ProbeSender {
   private func wait(_ limit: Duration, for condition: () throws(Failure) -> Bool)
     async throws(Failure) -> Bool
   {
-    let deadline = clock.time + limit
+    let deadline = clock.now + limit
     var pause = Duration.milliseconds(2)
     while true {
-      let isLast = clock.time >= deadline
+      let isLast = clock.now >= deadline
       if try condition() { return true }
       guard !isLast, await clock.sleep(pause) else { return false }
       pause = min(pause * 2, Self.longestPause)

@@ -1,3 +1,5 @@
+package import Basics
+
 /// Decides when a node tries the tunnel in place of direct routes, and whether it keeps it.
 ///
 /// It tries only while no direct route carries, so nothing is lost if the tunnel is closed too.
@@ -15,13 +17,13 @@ package struct TunnelAttempt: Sendable {
     package init() {}
   }
 
-  private static let patience = Duration.seconds(6)
+  private static let gracePeriod = Duration.seconds(6)
   private static let trialTime = Duration.seconds(20)
   private static let pause = Duration.seconds(3600)
 
-  private var failingSince: Duration?
-  private var takenAt: Duration?
-  private var notBefore = Duration.zero
+  private var failingSince: Instant?
+  private var takenAt: Instant?
+  private var notBefore = Instant.zero
 
   package init() {}
 
@@ -29,7 +31,7 @@ package struct TunnelAttempt: Sendable {
   package var isOpen: Bool { takenAt != nil }
 
   /// Returns what to do after a round; nil for nothing.
-  package mutating func decide(_ findings: Findings, at now: Duration) -> Decision? {
+  package mutating func decide(_ findings: Findings, at now: Instant) -> Decision? {
     if let takenAt {
       guard findings.tunnelPasses || now - takenAt >= Self.trialTime else { return nil }
       self.takenAt = nil
@@ -38,7 +40,7 @@ package struct TunnelAttempt: Sendable {
       return .giveUp
     }
     failingSince = findings.directFails && !findings.directPasses ? failingSince ?? now : nil
-    guard let since = failingSince, now - since >= Self.patience, now >= notBefore else {
+    guard let since = failingSince, now - since >= Self.gracePeriod, now >= notBefore else {
       return nil
     }
     failingSince = nil

@@ -24,24 +24,24 @@ package struct DirectoryDigest {
   private var names = [CChar](repeating: 0, count: attributeLimit)
 
   /// Has `muster digest-folder` compute it, so that the agent's threads and memory stay free.
-  static func inChild(of folder: String, readsContent: Bool = true, countsAliases: Bool = true)
+  static func inChild(of directory: String, readsContent: Bool = true, countsAliases: Bool = true)
     async throws -> String
   {
     var words = [ChildProcess.muster, "digest-folder"]
     if !readsContent { words.append("--without-content") }
     if !countsAliases { words.append("--without-aliases") }
-    let output = try await LocalMachine.attempt(words + [folder], .bulk())
+    let output = try await LocalMachine.attempt(words + [directory], .bulk())
     guard output.code == 0, let digest = output.lines.last(where: { $0.allSatisfy(\.isHexDigit) })
     else {
-      throw Failure("\(folder) cannot be verified: \(output.summary)")
+      throw Failure("\(directory) cannot be verified: \(output.summary)")
     }
     return String(digest)
   }
 
-  /// Reads the whole folder, and follows no link in it. Sockets are left out, as tar does.
+  /// Reads the whole directory, and follows no link in it. Sockets are left out, as tar does.
   /// - Parameter countsAliases: whether XFS's second names for ACLs count, as they do for nodes
   ///   before release 0.6.0. With them, the digest depends on the file system.
-  package static func of(_ folder: String, readsContent: Bool = true, countsAliases: Bool = true)
+  package static func of(_ directory: String, readsContent: Bool = true, countsAliases: Bool = true)
     throws -> String
   {
     var ends: [Int32] = [0, 0]
@@ -49,7 +49,7 @@ package struct DirectoryDigest {
     for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
     // Two fields for each entry. A name is any bytes, which find passes on as they are.
     let words =
-      ["find", "-H", folder, "-xdev", "-type", "s", "-o", "-type", "f"]
+      ["find", "-H", directory, "-xdev", "-type", "s", "-o", "-type", "f"]
       + ["-printf", #"%P\0f %m %U %G %s %Ts\0"#, "-o", "-printf", #"%P\0%y %m %U %G %l\0"#]
     let child = ChildProcess.start(
       "find", words, environment: [ChildProcess.searchPath], output: ends[1])
@@ -57,15 +57,15 @@ package struct DirectoryDigest {
     var digest = DirectoryDigest()
     digest.readsContent = readsContent
     digest.countsAliases = countsAliases
-    let reading = Result { try digest.add(entriesFrom: ends[0], in: Array((folder + "/").utf8)) }
+    let reading = Result { try digest.add(entriesFrom: ends[0], in: Array((directory + "/").utf8)) }
     close(ends[0])
     let status = child.map(ChildProcess.wait)
     try reading.get()
-    guard status == 0 else { throw Failure("cannot list \(folder)") }
+    guard status == 0 else { throw Failure("cannot list \(directory)") }
     return hex(digest.sum)
   }
 
-  private mutating func add(entriesFrom list: Int32, in folder: [UInt8]) throws {
+  private mutating func add(entriesFrom list: Int32, in directory: [UInt8]) throws {
     var rest: [UInt8] = []
     while true {
       guard let more = FileSystem.read(list, limit: 1 << 16) else {
@@ -76,7 +76,7 @@ package struct DirectoryDigest {
       while fields.count > 2, let name = fields.popFirst(), let facts = fields.popFirst() {
         var hash = SHA256()
         hash.update(data: name + [0] + facts + [0])
-        let path = (folder + name + [0]).map { CChar(truncatingIfNeeded: $0) }
+        let path = (directory + name + [0]).map { CChar(truncatingIfNeeded: $0) }
         try addAttributes(of: path, to: &hash)
         if readsContent, facts.first == UInt8(ascii: "f") { try addContent(of: path, to: &hash) }
         for (place, byte) in hash.finalize().enumerated() { sum[place] ^= byte }

@@ -3,8 +3,8 @@ import Membership
 import PlainText
 import Platform
 
-/// A program that reads or writes a folder at the other end of a pipe: `muster copy-folder`, or tar
-/// for a node of release 0.4.0.
+/// A program that reads or writes a directory at the other end of a pipe: `muster copy-folder`, or
+/// tar for a node of release 0.4.0.
 package struct DirectoryPipe: Sendable {
   /// The size of the pipe, and of what is read from it at a time.
   package static let partSize: Int = 1 << 20
@@ -18,27 +18,29 @@ package struct DirectoryPipe: Sendable {
   private static let partLimit = Duration.seconds(3600)
 
   private let end: Descriptor
-  /// The folder in which the program runs.
-  private let folder: String
+  /// The directory in which the program runs.
+  private let directory: String
 
-  /// Runs `body` with a tar that writes the archive of a folder.
-  static func packing(_ folder: String, _ body: (DirectoryPipe) async throws -> Void) async throws {
+  /// Runs `body` with a tar that writes the archive of a directory.
+  static func packing(_ directory: String, _ body: (DirectoryPipe) async throws -> Void)
+    async throws
+  {
     let words = ["--create", "--format=posix", "--sparse", "--one-file-system"]
-    let name = String(folder.split(separator: "/").last ?? "")
+    let name = String(directory.split(separator: "/").last ?? "")
     try await run(
-      ["tar"] + words + options + ["--file=-", name], in: FileSystem.parent(of: folder),
+      ["tar"] + words + options + ["--file=-", name], in: FileSystem.parent(of: directory),
       isSource: true, body)
   }
 
-  /// Runs `body` with a tar that unpacks an archive into a folder. GNU tar follows no link of the
-  /// archive, and takes no name that leads out of the folder.
-  static func unpacking(into folder: String, _ body: (DirectoryPipe) async throws -> Void)
+  /// Runs `body` with a tar that unpacks an archive into a directory. GNU tar follows no link of
+  /// the archive, and takes no name that leads out of the directory.
+  static func unpacking(into directory: String, _ body: (DirectoryPipe) async throws -> Void)
     async throws
   {
     let words = [
       "--extract", "--same-permissions", "--read-full-records", "--warning=no-timestamp",
     ]
-    try await run(["tar"] + words + options + ["--file=-"], in: folder, isSource: false, body)
+    try await run(["tar"] + words + options + ["--file=-"], in: directory, isSource: false, body)
   }
 
   /// Runs `body` with a pass of which one end is a pipe.
@@ -52,7 +54,7 @@ package struct DirectoryPipe: Sendable {
   }
 
   private static func run(
-    _ words: [String], in folder: String, isSource: Bool,
+    _ words: [String], in directory: String, isSource: Bool,
     _ body: (DirectoryPipe) async throws -> Void
   ) async throws {
     guard let (reading, writing) = Descriptor.pipe(size: partSize) else {
@@ -60,7 +62,7 @@ package struct DirectoryPipe: Sendable {
     }
     let hasFailed = Shared(false)
     // A slow link may take days. A program that stalls ends at `partLimit`.
-    var work = ProgramOptions.bulk(in: folder, limit: ProgramOptions.longest * 30)
+    var work = ProgramOptions.bulk(in: directory, limit: ProgramOptions.longest * 30)
     if isSource { work.outputPipe = writing } else { work.inputPipe = reading }
     // After a complaint, as of a full disk, tar would go on to the archive's end.
     work.mustStop = {
@@ -71,7 +73,7 @@ package struct DirectoryPipe: Sendable {
       return await LocalMachine.outcome(of: words, work)
     }()
 
-    let pipe = DirectoryPipe(end: isSource ? reading : writing, folder: folder)
+    let pipe = DirectoryPipe(end: isSource ? reading : writing, directory: directory)
     var failure: (any Error)?
     do {
       try await body(pipe)
@@ -84,7 +86,7 @@ package struct DirectoryPipe: Sendable {
     try Task.checkCancellation()
     // If the program has given up, it knows better why than the broken pipe does.
     if output.code != 0, let line = complaint(in: output.errors) {
-      let isFull = ["Wrote only", "No space left", DirectoryCopy.noRoom].contains {
+      let isFull = ["Wrote only", "No space left", DirectoryCopy.NoRoom.message].contains {
         line.firstRange(of: $0) != nil
       }
       throw Failure(isFull && !isSource ? "the disk of its volumes is full" : line)
@@ -102,7 +104,7 @@ package struct DirectoryPipe: Sendable {
 
   /// Returns the next part of the archive; nil at its end.
   package func next() async throws -> [UInt8]? {
-    try await LocalMachine.read(folder, within: Self.partLimit) { _ in
+    try await LocalMachine.read(directory, within: Self.partLimit) { _ in
       var bytes = [UInt8](repeating: 0, count: Self.partSize)
       var count = read(end.number, &bytes, bytes.count)
       while count < 0, errno == EINTR { count = read(end.number, &bytes, bytes.count) }
@@ -114,7 +116,7 @@ package struct DirectoryPipe: Sendable {
 
   /// Passes a part of the archive on.
   package func write(_ bytes: [UInt8]) async throws {
-    try await LocalMachine.change(folder, within: Self.partLimit) { _ in
+    try await LocalMachine.change(directory, within: Self.partLimit) { _ in
       guard FileSystem.write(bytes, to: end.number) else {
         throw Failure.system("write to", "the pipe")
       }

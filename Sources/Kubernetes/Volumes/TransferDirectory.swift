@@ -11,36 +11,38 @@ import Projections
 package struct TransferDirectory: Sendable {
   package let volume: String
   package let group: UInt64
-  private let folders: VolumeDirectories
+  private let directories: VolumeDirectories
   private let home: String
 
-  package init(of volume: String, in group: UInt64, _ folders: VolumeDirectories) throws {
+  package init(of volume: String, in group: UInt64, _ directories: VolumeDirectories) throws {
     self.volume = volume
     self.group = group
-    self.folders = folders
-    home = try folders.path(of: volume)
+    self.directories = directories
+    home = try directories.path(of: volume)
   }
 
   /// Returns those that a node has.
-  package static func all(in folders: VolumeDirectories) async throws -> [Self] {
-    var names = Set(try await LocalMachine.names(in: folders.directory.volumes + "/transfers"))
-    names.formUnion(try await LocalMachine.names(in: memories(of: folders.directory)))
+  package static func all(in directories: VolumeDirectories) async throws -> [Self] {
+    var names = Set(
+      try await LocalMachine.names(in: directories.dataDirectory.volumes + "/transfers"))
+    names.formUnion(try await LocalMachine.names(in: manifests(of: directories.dataDirectory)))
     return try names.sorted().compactMap { name in
       let parts = name.split(separator: ".")
       guard parts.count == 2, let group = UInt64(parts[1]) else { return nil }
-      return try Self(of: String(parts[0]), in: group, folders)
+      return try Self(of: String(parts[0]), in: group, directories)
     }
   }
 
-  /// Returns the folder for what a node has sent. It is in /run, since a move may leave a disk that
-  /// is full or read-only, and since no memory counts after a boot. Only root can write there.
-  private static func memories(of directory: DataDirectory) -> String {
-    geteuid() == 0 ? "/run/muster/sent" + directory.volumes : directory.volumes + "/transfers"
+  /// Returns the directory for what a node has sent. It is in /run, since a move may leave a disk
+  /// that is full or read-only, and since no memory counts after a boot. Only root can write there.
+  private static func manifests(of dataDirectory: DataDirectory) -> String {
+    geteuid() == 0
+      ? "/run/muster/sent" + dataDirectory.volumes : dataDirectory.volumes + "/transfers"
   }
 
-  private var directory: DataDirectory { folders.directory }
-  private var memories: String { "\(Self.memories(of: directory))/\(volume).\(group)" }
-  private var path: String { "\(directory.volumes)/transfers/\(volume).\(group)" }
+  private var dataDirectory: DataDirectory { directories.dataDirectory }
+  private var manifests: String { "\(Self.manifests(of: dataDirectory))/\(volume).\(group)" }
+  private var path: String { "\(dataDirectory.volumes)/transfers/\(volume).\(group)" }
   private var data: String { path + "/data" }
   /// Has the number of the last pass, unless a later one has begun.
   private var passFile: String { path + "/pass" }
@@ -52,15 +54,17 @@ package struct TransferDirectory: Sendable {
   }
 
   package func remove() async throws {
-    // Without root, the memories are in the folder itself, and go with it.
-    if memories != path { try await LocalMachine.change(memories) { try directory.removeTree($0) } }
-    try await folders.remove(path)
+    // Without root, the memories are in the directory itself, and go with it.
+    if manifests != path {
+      try await LocalMachine.change(manifests) { try dataDirectory.removeTree($0) }
+    }
+    try await directories.remove(path)
   }
 
   private func make() async throws {
     try await LocalMachine.change(path) {
-      try directory.makeFolder($0)
-      try folders.closeToUsers()
+      try dataDirectory.makeDirectory($0)
+      try directories.closeToUsers()
     }
   }
 
@@ -71,9 +75,9 @@ package struct TransferDirectory: Sendable {
     since: UInt64, as pass: UInt64, isLast: Bool, _ body: (DirectoryPipe) async throws -> Void
   ) async throws {
     let copy = DirectoryCopy(
-      from: home, to: DirectoryCopy.pipe, memory: "\(memories)/sent-\(pass)", isLast: isLast)
-    try await LocalMachine.change(memories) {
-      try directory.makeFolder($0)
+      from: home, to: DirectoryCopy.pipe, memory: "\(manifests)/sent-\(pass)", isLast: isLast)
+    try await LocalMachine.change(manifests) {
+      try dataDirectory.makeDirectory($0)
       guard rename("\($0)/sent-\(since)", "\($0)/sent-\(pass)") == 0 || errno == ENOENT else {
         throw Failure.system("rename", $0)
       }
@@ -92,12 +96,14 @@ package struct TransferDirectory: Sendable {
     try await make()
     let since = UInt64(try await LocalMachine.text(of: passFile) ?? "") ?? 0
     let pass = Random.number() >> 2
-    try await LocalMachine.change(passFile) { try directory.remove($0) }
+    try await LocalMachine.change(passFile) { try dataDirectory.remove($0) }
     try await DirectoryPipe.copying(DirectoryCopy(from: DirectoryCopy.pipe, to: data)) {
       try await pull(since, pass, $0)
     }
     try await VolumeDirectories.sync(path)
-    try await LocalMachine.change(passFile) { try directory.write(Array("\(pass)".utf8), to: $0) }
+    try await LocalMachine.change(passFile) {
+      try dataDirectory.write(Array("\(pass)".utf8), to: $0)
+    }
   }
 
   /// Notes that it is whole, if it has the digest of the original, without contents.
@@ -120,44 +126,48 @@ package struct TransferDirectory: Sendable {
       throw Failure(VolumeTransfer.naming(repository.name, in: error.message), error.exitCode)
     }
     try await VolumeDirectories.sync(path)
-    try await LocalMachine.change("\(path)/\(repository.name)") { try directory.move($0, to: data) }
+    try await LocalMachine.change("\(path)/\(repository.name)") {
+      try dataDirectory.move($0, to: data)
+    }
     try await markWhole()
   }
 
-  /// Whatever would keep the folder from its place has to show now, while the group can go back.
+  /// Whatever would keep the directory from its place has to show now, while the group can go back.
   private func markWhole() async throws {
     try await LocalMachine.change(wholeMark) {
-      guard let new = try PathReader.status(of: data), new.kind == .folder else {
+      guard let new = try PathReader.status(of: data), new.kind == .directory else {
         throw Failure("the data is no folder")
       }
-      if let old = try PathReader.status(of: home), old.kind == .folder, old.device != new.device {
+      if let old = try PathReader.status(of: home), old.kind == .directory, old.device != new.device
+      {
         throw Failure("a disk is mounted at \(home), so that folder cannot be replaced")
       }
-      try directory.makeFolder(folders.trash)
-      try directory.write([], to: $0)
+      try dataDirectory.makeDirectory(directories.trash)
+      try dataDirectory.write([], to: $0)
     }
   }
 
-  /// Puts the folders of a group in place, also after a crash in the midst of that. All old folders
-  /// go to the trash first. No pod starts without a folder, so none ever gets an old and a new one.
+  /// Puts the directories of a group in place, also after a crash in the midst of that. All old
+  /// directories go to the trash first. No pod starts without a directory, so none ever gets an old
+  /// and a new one.
   package static func install(_ group: [Self]) async throws {
     var waiting: [Self] = []
-    for folder in group {
-      guard try await folder.isWhole else { throw Failure("\(folder.path) is missing") }
-      if try await LocalMachine.status(of: folder.data) != nil { waiting.append(folder) }
+    for transfer in group {
+      guard try await transfer.isWhole else { throw Failure("\(transfer.path) is missing") }
+      if try await LocalMachine.status(of: transfer.data) != nil { waiting.append(transfer) }
     }
     // A late step could come after the pods have started, so these wait long.
-    for folder in waiting {
-      try await LocalMachine.change(folder.home, within: VolumeDirectories.limit) {
-        try folder.folders.moveToTrash(folder.volume, because: .replaced, at: .now)
-        if let step = FileSystem.syncFolder(folder.directory.volumes) {
+    for transfer in waiting {
+      try await LocalMachine.change(transfer.home, within: VolumeDirectories.limit) {
+        try transfer.directories.moveToTrash(transfer.volume, because: .replaced, at: .now)
+        if let step = FileSystem.syncDirectory(transfer.dataDirectory.volumes) {
           throw Failure.system(step, $0)
         }
       }
     }
-    for folder in waiting {
-      try await LocalMachine.change(folder.data, within: VolumeDirectories.limit) {
-        try folder.directory.move($0, to: folder.home)
+    for transfer in waiting {
+      try await LocalMachine.change(transfer.data, within: VolumeDirectories.limit) {
+        try transfer.dataDirectory.move($0, to: transfer.home)
       }
     }
   }

@@ -14,25 +14,26 @@ extension VolumeDirectories {
   package static let evictionPercent: Int = 15
 
   /// Has what jobs need while they run. What no job uses is left over.
-  private var workFolders: String { directory.volumes + "/work" }
+  private var workDirectories: String { dataDirectory.volumes + "/work" }
   private static let usedWork = Shared<Set<String>>([])
 
   func space() async throws -> DiskBudget {
-    try await LocalMachine.read(directory.volumes) { _ in try readSpace() }
+    try await LocalMachine.read(dataDirectory.volumes) { _ in try readSpace() }
   }
 
   private func readSpace() throws -> DiskBudget {
-    let folder =
-      try PathReader.exists(directory.volumes) ? directory.volumes + "/" : directory.path
-    let disks = ["/var/lib/kubelet", directory.containers, directory.path].map {
+    let directory =
+      try PathReader.exists(dataDirectory.volumes)
+      ? dataDirectory.volumes + "/" : dataDirectory.path
+    let disks = ["/var/lib/kubelet", dataDirectory.containers, dataDirectory.path].map {
       FileStatus($0, followingLinks: true)?.device
     }
     return DiskBudget(
-      disk: try LocalMachine.space(at: folder),
-      isShared: disks.contains(FileStatus(folder, followingLinks: true)?.device))
+      disk: try LocalMachine.space(at: directory),
+      isShared: disks.contains(FileStatus(directory, followingLinks: true)?.device))
   }
 
-  /// Returns the bytes or the inodes that folders take on the disk.
+  /// Returns the bytes or the inodes that directories take on the disk.
   /// - Parameter needsAll: false to leave out those that are not measured in time.
   func sizes(
     of paths: [String], inInodes: Bool = false, within limit: Duration, needsAll: Bool = true
@@ -53,59 +54,63 @@ extension VolumeDirectories {
   /// - Parameter volume: the only one to measure; nil for all, and the trash.
   package func inventory(of volume: String?, at now: Timestamp) async throws -> VolumeInventory {
     let room = try await space().room(for: .volume).bytes
-    var inventory = VolumeInventory(folder: directory.volumes, room: room)
+    var inventory = VolumeInventory(folder: dataDirectory.volumes, room: room)
     if volume == VolumeInventory.onlyRoom {
       inventory.room? += try await PersistentCopies(self).spareSize()
     }
-    let present = try await LocalMachine.names(in: directory.volumes).filter {
+    let present = try await LocalMachine.names(in: dataDirectory.volumes).filter {
       $0.hasPrefix("pvc-")
     }
     inventory.names = present
-    inventory.links = try await LocalMachine.read(directory.volumes) { folder in
-      try present.filter { try PathReader.status(of: "\(folder)/\($0)")?.kind == .link }
+    inventory.links = try await LocalMachine.read(dataDirectory.volumes) { directory in
+      try present.filter { try PathReader.status(of: "\(directory)/\($0)")?.kind == .link }
     }
     let names = present.filter { volume == nil || $0 == volume }
     let trashed = volume == nil ? try await trashEntries() : []
     let copies = volume == nil ? try await PersistentCopies(self).holders() : []
     let sizes = try await sizes(
-      of: names.map { "\(directory.volumes)/\($0)" } + trashed.map(\.path) + copies,
+      of: names.map { "\(dataDirectory.volumes)/\($0)" } + trashed.map(\.path) + copies,
       within: .seconds(volume == nil ? 5 : 600), needsAll: volume != nil)
-    for name in names { inventory.sizes[name] = sizes["\(directory.volumes)/\(name)"] }
+    for name in names { inventory.sizes[name] = sizes["\(dataDirectory.volumes)/\(name)"] }
     inventory.copies = copies.map { VolumeList.Copy(path: $0, sizeBytes: sizes[$0]) }
     inventory.trash = trashed.map { entry in
       var row = VolumeList.Trashed(
         path: entry.path, reason: entry.reason.rawValue,
-        ageSeconds: now.milliseconds / 1000 &- entry.deleted)
+        ageSeconds: now.seconds - entry.deleted.seconds)
       row.sizeBytes = sizes[entry.path]
       return row
     }
     return inventory
   }
 
-  /// Gives `body` an empty folder on the disk of the volumes, and deletes that afterwards.
-  func withWorkFolder<Value>(_ body: (String) async throws -> Value) async throws -> Value {
-    let folder = "\(workFolders)/\(hex(Random.bytes(8)))"
-    Self.usedWork.withLock { _ = $0.insert(folder) }
-    defer { Self.usedWork.withLock { _ = $0.remove(folder) } }
-    try await LocalMachine.change(workFolders) { _ in
-      try directory.makeFolder(folder)
+  /// Gives `body` an empty directory on the disk of the volumes, and deletes that afterwards.
+  func withWorkDirectory<Value>(_ body: (String) async throws -> Value) async throws -> Value {
+    let directory = "\(workDirectories)/\(hex(Random.bytes(8)))"
+    Self.usedWork.withLock { _ = $0.insert(directory) }
+    defer { Self.usedWork.withLock { _ = $0.remove(directory) } }
+    try await LocalMachine.change(workDirectories) { _ in
+      try dataDirectory.makeDirectory(directory)
       try closeToUsers()
     }
     let result: Result<Value, any Error>
-    do { result = .success(try await body(folder)) } catch { result = .failure(error) }
+    do { result = .success(try await body(directory)) } catch { result = .failure(error) }
     // The work counts even if this fails. `removeLeftovers` tries again, and reports that.
-    try? await uncancelled { try await remove(folder) }
+    try? await uncancelled { try await remove(directory) }
     return try result.get()
   }
 
-  /// Closes the folder of the volumes to other users, if it is open.
+  /// Closes the directory of the volumes to other users, if it is open.
   package func secure() async throws {
-    try await LocalMachine.change(directory.volumes) { _ in try closeToUsers() }
+    try await LocalMachine.change(dataDirectory.volumes) { _ in try closeToUsers() }
   }
 
   /// Deletes what jobs have left, also those of an earlier start of the agent.
   package func removeLeftovers() async throws {
-    let folders = try await LocalMachine.names(in: workFolders).map { "\(workFolders)/\($0)" }
-    for folder in folders where !Self.usedWork.value.contains(folder) { try await remove(folder) }
+    let directories = try await LocalMachine.names(in: workDirectories).map {
+      "\(workDirectories)/\($0)"
+    }
+    for directory in directories where !Self.usedWork.value.contains(directory) {
+      try await remove(directory)
+    }
   }
 }

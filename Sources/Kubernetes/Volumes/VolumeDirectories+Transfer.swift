@@ -1,4 +1,4 @@
-// The two ends of a transfer without a group. A folder arrives beside the volumes, and gets its
+// The two ends of a transfer without a group. A directory arrives beside the volumes, and gets its
 // name only when it is whole and durable.
 
 import Basics
@@ -22,8 +22,8 @@ extension VolumeDirectories {
   /// Unpacks a volume from another node, and verifies it.
   /// - Parameters:
   ///   - archive: passes the archive to tar.
-  ///   - digest: returns that of the folder on the other node.
-  ///   - confirm: throws if the folder must not be put in place any more.
+  ///   - digest: returns that of the directory on the other node.
+  ///   - confirm: throws if the directory must not be put in place any more.
   package func receive(
     _ volume: String, archive: (DirectoryPipe) async throws -> Void,
     digest: @escaping @Sendable () async throws -> String, confirm: () async throws -> Void
@@ -54,7 +54,7 @@ extension VolumeDirectories {
     _ volume: String, confirm: () async throws -> Void, fill: (String) async throws -> Void
   ) async throws {
     _ = try path(of: volume)
-    try await withWorkFolder { work in
+    try await withWorkDirectory { work in
       try await fill(work)
       try await confirm()
       // A late swap could come after the pods have started, so this waits long.

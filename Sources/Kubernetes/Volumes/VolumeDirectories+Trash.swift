@@ -8,22 +8,22 @@ import PlainText
 import Platform
 
 extension VolumeDirectories {
-  /// A folder that muster has put into the trash.
+  /// A directory that muster has put into the trash.
   package struct TrashEntry: Equatable, Sendable {
     package let path: String
     package let volume: String
-    /// In seconds since 1970.
-    package let deleted: Int64
+    package let deleted: Timestamp
     let reason: Removal
   }
 
-  /// The place of a folder while it is being deleted. There, it is never taken for a volume again.
+  /// The place of a directory while it is being deleted. There, it is never taken for a volume
+  /// again.
   private var doomed: String { trash + "/expired.0" }
 
   /// Lists the volumes that left the trash early.
-  package var record: String { directory.volumes + "/deleted-early.log" }
+  package var record: String { dataDirectory.volumes + "/deleted-early.log" }
 
-  /// Returns the folders in the trash, sorted by name.
+  /// Returns the directories in the trash, sorted by name.
   package func trashEntries() async throws -> [TrashEntry] {
     try await LocalMachine.read(trash) { _ in try readTrash() }
   }
@@ -35,7 +35,8 @@ extension VolumeDirectories {
         let reason = parts.count == 2 ? .deleted : Removal(rawValue: parts[2])
       else { return nil }
       return TrashEntry(
-        path: "\(trash)/\(name)", volume: parts[0], deleted: deleted, reason: reason)
+        path: "\(trash)/\(name)", volume: parts[0], deleted: Timestamp(seconds: deleted),
+        reason: reason)
     }
   }
 
@@ -57,7 +58,7 @@ extension VolumeDirectories {
   package func recordEarlyDeletion(of volume: String, at now: Timestamp) async throws {
     let line = "\(now.rfc3339) \(escapedForDisplay(volume))\n"
     try await LocalMachine.change(record) { path in
-      try directory.write((try directory.read(path) ?? []) + line.utf8, to: path)
+      try dataDirectory.write((try dataDirectory.read(path) ?? []) + line.utf8, to: path)
     }
   }
 

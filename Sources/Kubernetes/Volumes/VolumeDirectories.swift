@@ -8,33 +8,33 @@ package import NodeFiles
 import PlainText
 import Platform
 
-/// The folders of this node's volumes. They outlast its cluster, and the package.
+/// The directories of this node's volumes. They outlast its cluster, and the package.
 package struct VolumeDirectories: Sendable {
-  let directory: DataDirectory
+  let dataDirectory: DataDirectory
   /// How long a program may take to go through the trash.
   static let limit = Duration.seconds(3600)
 
-  package init(_ directory: DataDirectory) { self.directory = directory.canonical }
+  package init(_ dataDirectory: DataDirectory) { self.dataDirectory = dataDirectory.canonical }
 
-  /// Has the folders of deleted volumes, each with the time of its deletion in its name.
-  package var trash: String { directory.volumes + "/trash" }
+  /// Has the directories of deleted volumes, each with the time of its deletion in its name.
+  package var trash: String { dataDirectory.volumes + "/trash" }
 
-  /// Why a folder is in the trash. Only a deleted one comes back by itself.
+  /// Why a directory is in the trash. Only a deleted one comes back by itself.
   package enum Removal: String, Sendable { case deleted, moved, replaced }
 
-  /// Returns the path of a volume's folder.
+  /// Returns the path of a volume's directory.
   package func path(of volume: String) throws -> String {
     guard volume.hasPrefix("pvc-"), (5...64).contains(volume.utf8.count),
       volume.dropFirst(4).allSatisfy({ $0.isASCII && $0.isHexDigit || $0 == "-" })
     else { throw Failure("\(quoted(volume)) is no name of a volume", .usage) }
-    return "\(directory.volumes)/\(volume)"
+    return "\(dataDirectory.volumes)/\(volume)"
   }
 
   package func has(_ volume: String) async throws -> Bool {
     try await LocalMachine.status(of: path(of: volume)) != nil
   }
 
-  /// Returns the path of the folder afterwards; an empty one if there is none.
+  /// Returns the path of the directory afterwards; an empty one if there is none.
   package func perform(_ request: VolumeRequest, at now: Timestamp) async throws -> String {
     try await LocalMachine.change(path(of: request.name)) { try perform(request, on: $0, at: now) }
   }
@@ -44,33 +44,34 @@ package struct VolumeDirectories: Sendable {
   {
     switch request.action {
     case .make:
-      try directory.makeFolder(path)
+      try dataDirectory.makeDirectory(path)
       // Later, the disk may be too full for that.
-      try directory.makeFolder(trash)
+      try dataDirectory.makeDirectory(trash)
       try closeToUsers()
-      // Any user of the pod may write. Only root passes the folder above.
+      // Any user of the pod may write. Only root passes the directory above.
       guard chmod(path, 0o777) == 0 else { throw Failure.system("open up", path) }
     case .trash: try moveToTrash(request.name, because: .deleted, at: now)
     case .find where try !PathReader.exists(path):
       // Kubernetes knows the volume again, as after a restore.
-      guard let newest = try deletedFolder(of: request.name) else { break }
+      guard let newest = try deletedDirectory(of: request.name) else { break }
       guard rename(newest, path) == 0 else {
         throw Failure.system("take out of the trash", newest)
       }
-    case .look where try !PathReader.exists(path): return try deletedFolder(of: request.name) ?? ""
+    case .look where try !PathReader.exists(path):
+      return try deletedDirectory(of: request.name) ?? ""
     case .find, .look: break
     }
     return try PathReader.exists(path) ? path : ""
   }
 
-  private func deletedFolder(of volume: String) throws -> String? {
+  private func deletedDirectory(of volume: String) throws -> String? {
     try readTrash().filter { $0.volume == volume && $0.reason == .deleted }.max {
       $0.deleted < $1.deleted
     }?
     .path
   }
 
-  /// Moves the folder of a volume to the trash, if there is one.
+  /// Moves the directory of a volume to the trash, if there is one.
   package func discard(_ volume: String, because reason: Removal, at now: Timestamp) async throws {
     try await LocalMachine.change(path(of: volume)) { _ in
       try moveToTrash(volume, because: reason, at: now)
@@ -85,39 +86,41 @@ package struct VolumeDirectories: Sendable {
     }
   }
 
-  /// Makes a whole folder the volume. What was there goes to the trash in the same moment.
-  func install(_ folder: String, as volume: String, at now: Timestamp) throws {
+  /// Makes a whole directory the volume. What was there goes to the trash in the same moment.
+  func install(_ directory: String, as volume: String, at now: Timestamp) throws {
     let path = try path(of: volume)
-    guard try PathReader.status(of: folder)?.kind == .folder else {
+    guard try PathReader.status(of: directory)?.kind == .directory else {
       throw Failure("the data is no folder")
     }
-    guard try PathReader.exists(path) else { return try directory.move(folder, to: path) }
-    // By way of the trash, since the folder for work is deleted after a crash.
+    guard try PathReader.exists(path) else { return try dataDirectory.move(directory, to: path) }
+    // By way of the trash, since the directory for work is deleted after a crash.
     let place = try placeInTrash(for: volume, .replaced, at: now)
-    try directory.move(folder, to: place)
+    try dataDirectory.move(directory, to: place)
     guard clinux_exchange(place, path) == 0 else { throw Failure.system("replace", path) }
-    if let step = FileSystem.syncFolder(directory.volumes) { throw Failure.system(step, path) }
+    if let step = FileSystem.syncDirectory(dataDirectory.volumes) {
+      throw Failure.system(step, path)
+    }
   }
 
   private func placeInTrash(for volume: String, _ reason: Removal, at now: Timestamp) throws
     -> String
   {
-    try directory.makeFolder(trash)
+    try dataDirectory.makeDirectory(trash)
     func place(_ seconds: Int64) -> String {
       "\(trash)/\(volume).\(seconds)" + (reason == .deleted ? "" : ".\(reason.rawValue)")
     }
-    var seconds = now.milliseconds / 1000
+    var seconds = now.seconds
     while try PathReader.exists(place(seconds)) { seconds += 1 }
     return place(seconds)
   }
 
   /// Keeps other users of the machine out. A disk that is mounted there may come with any mode.
   func closeToUsers() throws {
-    guard let mode = try PathReader.status(of: directory.volumes, followingLinks: true)?.mode,
+    guard let mode = try PathReader.status(of: dataDirectory.volumes, followingLinks: true)?.mode,
       mode & 0o077 != 0
     else { return }
-    guard chmod(directory.volumes, 0o700) == 0 else {
-      throw Failure.system("close to other users", directory.volumes)
+    guard chmod(dataDirectory.volumes, 0o700) == 0 else {
+      throw Failure.system("close to other users", dataDirectory.volumes)
     }
   }
 
@@ -125,8 +128,8 @@ package struct VolumeDirectories: Sendable {
     try await LocalMachine.run(["rm", "-rf", "--one-file-system", path], .init(limit: Self.limit))
   }
 
-  /// Makes all that was written to the disk of a folder durable.
-  static func sync(_ folder: String) async throws {
-    try await LocalMachine.run(["sync", "--file-system", folder], .bulk())
+  /// Makes all that was written to the disk of a directory durable.
+  static func sync(_ directory: String) async throws {
+    try await LocalMachine.run(["sync", "--file-system", directory], .bulk())
   }
 }

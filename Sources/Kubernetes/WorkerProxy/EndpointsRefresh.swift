@@ -22,8 +22,8 @@ struct EndpointsRefresh {
   let kubeconfig: String
   /// The file to keep up to date.
   let provider: String
-  /// Seconds between refreshes, at least 1.
-  let interval: Int64
+  /// The time between refreshes, at least 1 s.
+  let interval: Duration
   let http: HTTPClient
   let logger: Logger
   var seeds: [Address] = []
@@ -32,9 +32,9 @@ struct EndpointsRefresh {
   /// Refreshes until cancelled, first within half a second. Random pauses keep machines out of
   /// step.
   mutating func run() async {
-    var pause = Random.number() % 500
+    var pause = Duration.milliseconds(Random.number() % 500)
     while true {
-      try? await Task.sleep(for: .milliseconds(pause))
+      try? await Task.sleep(for: pause)
       if Task.isCancelled { return }
       do {
         try await refresh()
@@ -45,8 +45,7 @@ struct EndpointsRefresh {
         if complaint != text { logger.warning("\(text)") }
         complaint = text
       }
-      let longest = UInt64(interval) * 1000
-      pause = longest - Random.number() % (longest / 5)
+      pause = interval - .milliseconds(Random.number() % UInt64(interval.wholeMilliseconds / 5))
     }
   }
 

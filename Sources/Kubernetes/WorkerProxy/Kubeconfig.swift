@@ -14,7 +14,7 @@ import YAML
 /// A kubeconfig's current context.
 struct Kubeconfig {
   /// The CA certificates to trust; nil for the machine's own.
-  var authorities: [NIOSSLCertificate]?
+  var trustRoots: [NIOSSLCertificate]?
   var verifies = true
   /// The name in the servers' certificates; nil if they have the servers' addresses.
   var serverName: String?
@@ -27,7 +27,7 @@ struct Kubeconfig {
     }
     do {
       let end = file.lastIndex(of: "/") ?? file.startIndex
-      return try parse(bytes, folder: String(file[..<end]))
+      return try parse(bytes, directory: String(file[..<end]))
     } catch let error as TextError {
       throw Failure(file, error)
     } catch {
@@ -36,8 +36,8 @@ struct Kubeconfig {
     }
   }
 
-  /// - Parameter folder: the base of relative paths.
-  private static func parse(_ bytes: [UInt8], folder: String) throws -> Kubeconfig {
+  /// - Parameter directory: the base of relative paths.
+  private static func parse(_ bytes: [UInt8], directory: String) throws -> Kubeconfig {
     guard let root = try YAMLDocument(bytes).root else { throw Failure("it is empty") }
     let name = root["current-context"]?.text ?? ""
     let context = entry(name, of: "contexts", in: root)?["context"]
@@ -61,13 +61,13 @@ struct Kubeconfig {
         return Array(data)
       }
       guard let path = node?[field]?.text else { return nil }
-      let full = path.hasPrefix("/") || folder.isEmpty ? path : folder + "/" + path
+      let full = path.hasPrefix("/") || directory.isEmpty ? path : directory + "/" + path
       return Array(try text(full).utf8)
     }
     var kubeconfig = Kubeconfig()
     kubeconfig.verifies = server?["insecure-skip-tls-verify"]?.bool != true
     kubeconfig.serverName = server?["tls-server-name"]?.text
-    kubeconfig.authorities = try contents(server, "certificate-authority").map {
+    kubeconfig.trustRoots = try contents(server, "certificate-authority").map {
       try NIOSSLCertificate.fromPEMBytes($0)
     }
     kubeconfig.credentials.certificates =
@@ -97,7 +97,7 @@ struct Kubeconfig {
 
   var tls: TLSConfiguration {
     var configuration = TLSConfiguration.makeClientConfiguration()
-    if let authorities { configuration.trustRoots = .certificates(authorities) }
+    if let trustRoots { configuration.trustRoots = .certificates(trustRoots) }
     configuration.certificateVerification = verifies ? .fullVerification : .none
     credentials.apply(to: &configuration)
     return configuration

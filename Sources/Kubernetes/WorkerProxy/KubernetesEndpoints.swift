@@ -20,8 +20,8 @@ enum KubernetesEndpoints {
 
   private struct Endpoints: Decodable {
     struct Subset: Decodable {
-      struct Place: Decodable { var ip: String }
-      var addresses: [Place]?
+      struct EndpointAddress: Decodable { var ip: String }
+      var addresses: [EndpointAddress]?
       var ports: [Port]?
     }
     var subsets: [Subset]?

@@ -54,7 +54,8 @@ package struct ProviderStore {
     if text != oldText { try directory.write(text, to: directory.provider) }
   }
 
-  /// Writes a traefik.yaml for operators who run traefik on the same folder, unless there is one.
+  /// Writes a traefik.yaml for operators who run traefik on the same directory, unless there is
+  /// one.
   private func writeEntry() throws {
     let file = directory.path + "/args/traefik/traefik.yaml"
     guard !directory.exists(file) else { return }

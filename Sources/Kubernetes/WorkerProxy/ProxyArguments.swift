@@ -12,7 +12,7 @@ import YAML
 /// The flags of a worker's proxy.
 package struct ProxyArguments: Equatable {
   /// The longest time between refreshes, in seconds. 0 leaves provider.yaml to the operator.
-  package var refreshInterval: Int64 = 30
+  package var refreshInterval: Duration = .seconds(30)
   /// Messages about lines with unknown flags, with file and line.
   package var unknownFlags: [String] = []
 
@@ -45,7 +45,7 @@ package struct ProxyArguments: Equatable {
       }
       let value = words.count > 1 ? trimmed(words[1]) : ""
       do throws(Failure) {
-        arguments.refreshInterval = try DurationText.seconds(value, allowingZero: true)
+        arguments.refreshInterval = try DurationText.parse(value, allowingZero: true)
       } catch {
         throw Failure(
           "\(file):\(index + 1): --refresh-interval: \(error); 0 leaves provider.yaml alone",

@@ -26,12 +26,12 @@ package struct StandaloneProxy: Sendable {
   /// `ADDRESS:PORT`, `:PORT` for all addresses.
   package var listen: String?
   package var kubeconfig: String?
-  /// Seconds between refreshes; 0 never writes the file.
-  package var refreshInterval: Int64?
+  /// The time between refreshes; zero never writes the file.
+  package var refreshInterval: Duration?
   package var check: String?
-  package var connectTimeout: Double?
-  package var firstByteTimeout: Double?
-  package var drainGrace: Int64?
+  package var connectTimeout: Duration?
+  package var firstByteTimeout: Duration?
+  package var drainGrace: Duration?
   package var maxConnections: Int?
   package var logLevel: String?
   package var logFormat: String?
@@ -47,7 +47,7 @@ package struct StandaloneProxy: Sendable {
     guard let file = provider ?? traefik?.provider else {
       throw Failure("no file with the API servers is given; name it with --provider FILE", .usage)
     }
-    if let refreshInterval, refreshInterval > 0, kubeconfig == nil {
+    if let refreshInterval, refreshInterval > .zero, kubeconfig == nil {
       throw Failure(
         "--refresh-interval needs --kubeconfig, with credentials to ask the API servers. To only "
           + "read \(file), leave both out", .usage)
@@ -98,8 +98,8 @@ package struct StandaloneProxy: Sendable {
   private func refresh(
     _ file: String, _ kubeconfig: String, http: HTTPClient, logger: Logger
   ) -> Task<Void, Never>? {
-    let interval = refreshInterval ?? 30
-    guard interval > 0 else { return nil }
+    let interval = refreshInterval ?? .seconds(30)
+    guard interval > .zero else { return nil }
     return Task {
       var refresh = EndpointsRefresh(
         kubeconfig: kubeconfig, provider: file, interval: interval, http: http, logger: logger)
@@ -123,12 +123,12 @@ package struct StandaloneProxy: Sendable {
       options.check = kind
     }
     if let connectTimeout {
-      options.connectTimeout = .nanoseconds(Int64(connectTimeout * 1_000_000_000))
+      options.connectTimeout = .nanoseconds(connectTimeout.wholeNanoseconds)
     }
     if let firstByteTimeout {
-      options.firstByteTimeout = .nanoseconds(Int64(firstByteTimeout * 1_000_000_000))
+      options.firstByteTimeout = .nanoseconds(firstByteTimeout.wholeNanoseconds)
     }
-    if let drainGrace { options.drainGrace = .seconds(drainGrace) }
+    if let drainGrace { options.drainGrace = .nanoseconds(drainGrace.wholeNanoseconds) }
     if let maxConnections { options.maxConnections = maxConnections }
     return options
   }

@@ -79,14 +79,14 @@ package struct WorkerState: Equatable {
   }
 
   /// Fields besides those of the list. A join writes only the list.
-  private struct Extra: Codable {
+  private struct ExtraFields: Codable {
     var seeds: [Server]?
     var joinCount: Int?
     var lostKeys: [String]?
     var hasLostAllServers: Bool?
   }
 
-  private struct Kept: Encodable {
+  private struct StoredState: Encodable {
     var cluster: String
     var incarnation: UInt64
     var index: UInt64
@@ -159,7 +159,7 @@ package struct WorkerState: Equatable {
 
   init(parsing bytes: [UInt8]) throws(Failure) {
     self.init(try JSON.decode(EndpointsAnswer.self, bytes))
-    let extra = try JSON.decode(Extra.self, bytes)
+    let extra = try JSON.decode(ExtraFields.self, bytes)
     guard let seeds = extra.seeds, let count = extra.joinCount, (0...seeds.count).contains(count)
     else { return }
     self.seeds = seeds
@@ -170,7 +170,7 @@ package struct WorkerState: Equatable {
 
   package func encoded() throws(Failure) -> [UInt8] {
     try JSON.encode(
-      Kept(
+      StoredState(
         cluster: list.cluster, incarnation: list.incarnation, index: list.index,
         servers: list.servers, seeds: seeds, joinCount: joinCount,
         lostKeys: lostKeys.isEmpty ? nil : lostKeys,

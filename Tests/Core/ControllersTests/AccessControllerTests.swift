@@ -11,7 +11,7 @@ private func user(_ id: UInt64) -> String { AccessController.user(of: NodeID(id)
 
 extension ControllerBench {
   /// Records a departure, and leaves the member's objects in Kubernetes.
-  func depart(_ id: UInt64, _ how: DepartedNode.How) throws {
+  func depart(_ id: UInt64, _ how: DepartedNode.DepartureKind) throws {
     let record = FakeHost.member(id).record
     host.state.departed.append(
       DepartedNode(

@@ -78,20 +78,20 @@ extension ControllerCase {
   }
 
   @Test("Traefik gets its folders once no server would take them back, and keeps an operator's own")
-  func writableFolders() async throws {
+  func writableDirectories() async throws {
     let bench = try ControllerBench(.ingress)
     var container: JSONValue {
       bench[Kinds.DaemonSet.self, ingressName]?.body["spec"]["template"]["spec"]["containers"]
         .elements.first ?? .null
     }
-    var folders: [String] { container["volumeMounts"].elements.map { $0["mountPath"].text } }
+    var directories: [String] { container["volumeMounts"].elements.map { $0["mountPath"].text } }
     bench.host.state.members[0] = FakeHost.member(1, release: "0.5.0")
     var site = Ingress("shop", hosts: ["shop.example"])
     site.spec.ingressClassName = "nginx"
     try bench.api.put(site)
     bench.start()
     try await bench.settle()
-    #expect(folders == ["/etc/muster"] && container["startupProbe"] != .null)
+    #expect(directories == ["/etc/muster"] && container["startupProbe"] != .null)
 
     var edited = container
     edited["volumeMounts"] = .array(
@@ -103,7 +103,7 @@ extension ControllerCase {
     try await bench.settle()
     bench.host.state.members[0] = FakeHost.member(1, release: "0.6.0")
     try await bench.settle()
-    #expect(folders == ["/etc/muster", "/tmp", "/plugins-storage"])
+    #expect(directories == ["/etc/muster", "/tmp", "/plugins-storage"])
     #expect(container["startupProbe"] == .null)
     #expect(container["readinessProbe"]["successThreshold"] == 3)
   }
@@ -153,7 +153,7 @@ extension ControllerCase {
   }
 
   @Test("The ingress restarts at each stage of a new CA")
-  func ingressAuthority() async throws {
+  func ingressCA() async throws {
     let bench = try ControllerBench(.ingress)
     bench.start()
     try await bench.settle()
@@ -187,15 +187,15 @@ extension ControllerCase {
   }
 
   @Test("metrics-server restarts for a new CA, and not for another reading of the same")
-  func authority() async throws {
+  func ca() async throws {
     let bench = try ControllerBench(.metricsServer)
     var updates: [String] { bench.api.writes.filter { $0.hasPrefix("update") }.sorted() }
     bench.start()
     try await bench.wait(for: "further readings") { bench.host.errands.value.count > 1 }
     try await bench.settle()
     #expect(updates == [])
-    bench.host.state.results[.readKubeletAuthority] = .success(
-      .authority(certificates: "new", root: "another"))
+    bench.host.state.results[.readKubeletCA] = .success(
+      .ca(certificates: "new", root: "another"))
     try await bench.wait(for: "both updates") { updates.count >= 2 }
     #expect(bench[Kinds.ConfigMap.self, metricsName]?.body["data"]["ca.crt"] == "new")
     #expect(updates.last == "update daemonsets muster-metrics-server")

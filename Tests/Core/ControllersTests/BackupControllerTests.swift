@@ -1,3 +1,4 @@
+import Basics
 import ControllerLoop
 import FakeKubernetes
 import KubernetesClient
@@ -44,7 +45,7 @@ extension ControllerCase {
   }
 
   private func pass(_ time: Duration) {
-    bench.clock.timeOfDay.withLock { $0 = $0.adding(seconds: time.components.seconds) }
+    bench.clock.timeOfDay.withLock { $0 = $0 + .seconds(time.wholeSeconds) }
     bench.clock.advance(by: time)
   }
 

@@ -1,3 +1,4 @@
+import Basics
 import ControllerLoop
 import FakeKubernetes
 import KubernetesObjects
@@ -10,7 +11,7 @@ import Testing
 @testable import ControllerKit
 @testable import IngressRules
 
-private let day: Int64 = 86_400
+private let day = Duration.seconds(86_400)
 
 extension ControllerBench {
   fileprivate func addSite(_ name: String, in namespace: String = "shop", hosts: [String]) throws {
@@ -20,8 +21,8 @@ extension ControllerBench {
   }
 
   /// Its certificates last 90 days.
-  fileprivate func setAuthority(refusing bad: String) {
-    host.state.authority = { [api] order in
+  fileprivate func setCA(refusing bad: String) {
+    host.state.ca = { [api] order in
       guard !order.names.contains(bad) else {
         var outcome = OrderOutcome(.failure, problem: "no such host")
         outcome.blamed = [bad]
@@ -29,7 +30,7 @@ extension ControllerBench {
       }
       let old = api[KeySecret.self, "\(order.namespace)/\(order.secret)"]
       if let new = order.filled(
-        old, with: ["tls.crt": "AAAA"], valid: order.time...order.time + 90 * day)
+        old, with: ["tls.crt": "AAAA"], valid: order.time...order.time + day * 90)
       {
         try api.put(new)
       }
@@ -48,8 +49,8 @@ extension ControllerBench {
   }
 
   fileprivate func pass(days: Int64) async throws {
-    clock.timeOfDay.replace(by: clock.wall.adding(seconds: days * day))
-    clock.advance(by: .seconds(days * day))
+    clock.timeOfDay.replace(by: clock.wall + day * days)
+    clock.advance(by: day * days)
     try await settle()
   }
 }
@@ -60,7 +61,7 @@ extension ControllerCase {
     prepare: { bench in
       try bench.enableIngress()
       bench.host.state.settings["acme.email"] = "me@example.org"
-      bench.setAuthority(refusing: "bad.example")
+      bench.setCA(refusing: "bad.example")
       try bench.addSite("shop", hosts: ["shop.example"])
     },
     isDone: { $0.api[Ingress.self, "kube-system/muster-redirect"] != nil },
@@ -81,7 +82,7 @@ extension ControllerCase {
     let bench = try await certifiedShop()
     try await bench.pass(days: 59)
     #expect(bench.orders.count == 1)
-    bench.setAuthority(refusing: "shop.example")
+    bench.setCA(refusing: "shop.example")
     try await bench.pass(days: 2)
     try await bench.wait(for: "the reason") {
       bench.alerts.contains { $0.hasSuffix("no such host") }
@@ -89,7 +90,7 @@ extension ControllerCase {
     #expect(!bench.alerts.contains { $0.hasSuffix("is not renewed") })
     try await bench.pass(days: 15)
     #expect(bench.alerts.contains { $0.hasSuffix("is not renewed") })
-    bench.setAuthority(refusing: "")
+    bench.setCA(refusing: "")
     try await bench.pass(days: 1)
     try await bench.wait(for: "the renewal") { bench.alerts.isEmpty }
   }
@@ -135,7 +136,8 @@ extension ControllerCase {
     try await bench.pass(days: 80)
     #expect(bench.orders.count == 1)
     for secret in try bench.api.objects(KeySecret.all) {
-      #expect(bench.orders[0].filled(secret, with: [:], valid: 1...2) == nil)
+      #expect(
+        bench.orders[0].filled(secret, with: [:], valid: .epoch ... .epoch + .seconds(1)) == nil)
     }
   }
 
@@ -157,10 +159,10 @@ extension ControllerCase {
     brought.type = "Opaque"
     try bench.api.put(brought)
     let version = try #require(bench.api[KeySecret.self, "shop/own-tls"]).metadata.resourceVersion
-    let now = bench.clock.wall.milliseconds / 1000
+    let now = bench.clock.wall
     bench.host.state.results[
       .site(.readCertificate(ofSecret: "own-tls", namespace: "shop", version: version))] =
-      .success(.validity(now...now + 90 * day))
+      .success(.validity(now...now + day * 90))
     try await bench.settle()
     try bench.addSite("own", hosts: ["own.example"])
     try await bench.pass(days: 50)
@@ -236,7 +238,7 @@ extension ControllerCase {
     let bench = try ControllerBench(.certificates)
     bench.host.state.settings["acme.dns"] = usesDNS ? "duckdns" : nil
     // No order ends.
-    bench.host.state.authority = { _ in throw Failure("it takes long") }
+    bench.host.state.ca = { _ in throw Failure("it takes long") }
     try bench.addSite("blog", hosts: ["blog.example"])
     bench.start()
     try await bench.wait(for: "an order") { !bench.orders.isEmpty }
@@ -252,8 +254,8 @@ extension ControllerCase {
     var records = ["a", "b", "c"].map {
       OrderRecord(namespace: "shop", secret: $0, names: ["shop.example"], directory: "d")
     }
-    var now: Int64 = 1_800_000_000
-    var times: [OrderOutcome.Cost: [Int64]] = [:]
+    var now = Timestamp(seconds: 1_800_000_000)
+    var times: [OrderOutcome.Cost: [Timestamp]] = [:]
     for step in 0..<200 {
       let place = records.indices.randomElement(using: &random)!
       var record = records[place]
@@ -267,7 +269,9 @@ extension ControllerCase {
       times[fate == 0 ? .certificate : .failure, default: []].append(now)
       records[place] = OrderRecord(record.data, at: now)
     }
-    for (cost, window) in [(OrderOutcome.Cost.failure, 3600), (.certificate, 7 * day)] {
+    for (cost, window) in [
+      (OrderOutcome.Cost.failure, Duration.seconds(3600)), (.certificate, day * 7),
+    ] {
       let all = times[cost] ?? []
       #expect(all.count > 5 && zip(all, all.dropFirst(4)).allSatisfy { $1 - $0 >= window })
     }

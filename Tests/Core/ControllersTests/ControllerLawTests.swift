@@ -3,6 +3,7 @@ import FakeKubernetes
 import Platform
 import Testing
 
+@testable import ControllerKit
 @testable import Controllers
 
 /// What holds for every controller.

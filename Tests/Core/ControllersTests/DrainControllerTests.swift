@@ -1,4 +1,5 @@
 import Basics
+import ControllerKit
 import ControllerLoop
 import FakeKubernetes
 import KubernetesObjects
@@ -130,9 +131,9 @@ extension ControllerCase {
       PodDisruptionBudget(named: "db", in: "shop"),
       with: #"{"spec": {"selector": {}}, "status": {\#(status)}}"#)
     for pod in ["a", "b", "daemon"] { bench.api.remove(Pod.self, "shop/" + pod) }
-    let end = bench.clock.time + .seconds(60)
+    let end = bench.clock.now + .seconds(60)
     let result = try await drain(for: .turn) {
-      healthy < 3 && bench.api.requests.contains("watch leases") && bench.clock.time > end
+      healthy < 3 && bench.api.requests.contains("watch leases") && bench.clock.now > end
     }
     #expect(result.outcome == .podsLeft(healthy < 3 ? ["shop/db"] : []))
     #expect(!bench.isEnding("db"))
@@ -149,7 +150,7 @@ extension ControllerCase {
     var lease = Lease()
     lease.metadata.name = "kube-controller-manager"
     lease.metadata.namespace = "kube-system"
-    lease.spec.renewTime = bench.clock.wall.adding(seconds: -secondsAgo).rfc3339
+    lease.spec.renewTime = (bench.clock.wall - .seconds(secondsAgo)).rfc3339
     try bench.api.put(lease)
   }
 
@@ -163,8 +164,8 @@ extension ControllerCase {
     try await bench.wait(for: "the watch of the lease") {
       bench.api.requests.contains { $0.hasPrefix("watch leases") } && node.spec.unschedulable
     }
-    let later = bench.clock.time + .seconds(10)
-    try await bench.wait(for: "ten seconds") { bench.clock.time >= later }
+    let later = bench.clock.now + .seconds(10)
+    try await bench.wait(for: "ten seconds") { bench.clock.now >= later }
     #expect(!bench.isEnding("a"))
     try await bench.wait(for: "an eviction, as no holder is expected") { bench.isEnding("a") }
   }

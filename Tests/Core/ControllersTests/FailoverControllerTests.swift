@@ -1,3 +1,4 @@
+import Basics
 import ControllerLoop
 import FakeKubernetes
 import KubernetesObjects
@@ -79,7 +80,7 @@ extension ControllerCase {
     bench.api.set(.delay, for: "list endpointslices")
     bench.start()
     try await bench.wait(for: "a deletion") { bench.isEnding("a") }
-    #expect(bench.clock.time >= .seconds(20))
+    #expect(bench.clock.now >= Instant.zero + .seconds(20))
     try await bench.wait(for: "the pods") {
       try !bench.api.objects(Pod.all).contains { $0.isReady }
     }
@@ -186,7 +187,7 @@ extension ControllerCase {
     try bench.host.record(.failover(.fenced(NodeID(2), outage: 7)))
     bench.start()
     try await bench.wait(for: "the deletion") { bench.api[Pod.self, "shop/db"] == nil }
-    #expect(bench.clock.time >= .seconds(10))
+    #expect(bench.clock.now >= Instant.zero + .seconds(10))
   }
 
   @Test("No machine is switched off while the volumes are unknown")
@@ -208,7 +209,7 @@ extension ControllerCase {
       try bench.addPod(name, of: "ReplicaSet")
       try await bench.wait(for: "a deletion") { bench.isEnding(name) }
     }
-    #expect(bench.clock.time >= .seconds(20 + 10 + 10))
+    #expect(bench.clock.now >= Instant.zero + .seconds(20 + 10 + 10 as Int))
   }
 
   @Test("A fenced node does not return while it has a pod that the cache has missed")

@@ -115,7 +115,7 @@ extension ControllerCase {
   @Test(
     "A denial stands strictly between a protected path and the rule that would get its requests",
     arguments: ["/a", "/admin", "/metrics", "/administration"], ["Prefix", "Exact"])
-  func standingDenial(path: String, type: String) throws {
+  func fallbackDenial(path: String, type: String) throws {
     var admin = Ingress("admin", hosts: ["shop.example"], path: path, type: type)
     admin[router: "middlewares"] = "shop-password@kubernetescrd"
     let guarded = IngressPath(admin, .guarded)
@@ -136,7 +136,7 @@ extension ControllerCase {
       ranking.denials.flatMap(\.spec.rules).map { $0.host + $0.paths[0].path } == [
         "a.io/{0}^/grafana(/|$)"
       ])
-    #expect(ranking.losers.map(\.effect) == [.isDenied])
+    #expect(ranking.outrankedPaths.map(\.effect) == [.isDenied])
   }
 
   @Test("A protected path that a chosen priority puts below an open one is named")
@@ -144,9 +144,12 @@ extension ControllerCase {
     var admin = Ingress("admin", hosts: ["a.io"], path: "/admin")
     admin[router: "middlewares"] = "shop-password@kubernetescrd"
     let open = IngressPath(Ingress("shop", hosts: ["a.io"]))
-    for (priority, effects) in [("10", [RouteRanking.Loser.Effect.isOutranked]), ("100", [])] {
+    for (priority, effects) in [
+      ("10", [RouteRanking.OutrankedPath.Effect.isOutranked]), ("100", []),
+    ] {
       admin[router: "priority"] = priority
-      #expect(RouteRanking([IngressPath(admin, .guarded), open]).losers.map(\.effect) == effects)
+      #expect(
+        RouteRanking([IngressPath(admin, .guarded), open]).outrankedPaths.map(\.effect) == effects)
     }
   }
 

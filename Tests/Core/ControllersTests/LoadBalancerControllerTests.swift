@@ -1,5 +1,7 @@
 import Basics
+import ControllerKit
 import ControllerLoop
+import Controllers
 import FakeKubernetes
 import KubernetesObjects
 import Membership
@@ -281,7 +283,7 @@ extension ControllerCase {
       try bench.api.put(slice, with: isReady ? #"{"endpoints": [{"nodeName": "n2"}]}"# : "{}")
       try await bench.settle()
       #expect(bench.addresses("web") == (isReady ? [2] : []))
-      bench.clock.timeOfDay.withLock { $0 = $0.adding(seconds: 5) }
+      bench.clock.timeOfDay.withLock { $0 = $0 + .seconds(5) }
       #expect(bench.api[Service.self, "a-team/rival"]?.addresses.isEmpty != false)
       try bench.addService("rival", port: 90) { $0.metadata.namespace = "a-team" }
     }

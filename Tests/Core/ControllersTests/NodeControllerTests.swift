@@ -1,4 +1,5 @@
 import Basics
+import ControllerKit
 import FakeKubernetes
 import KubernetesObjects
 import Membership

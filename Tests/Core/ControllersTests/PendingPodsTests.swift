@@ -18,7 +18,7 @@ struct PendingPodsTests {
     var pod = Pod()
     pod.metadata.namespace = "shop"
     pod.metadata.name = "a"
-    pod.metadata.creationTimestamp = now.adding(seconds: -age).rfc3339
+    pod.metadata.creationTimestamp = (now - .seconds(age)).rfc3339
     pod.spec.schedulerName = "default-scheduler"
     change(&pod)
     let claims = claim.map { ["shop/data": $0] } ?? [:]
@@ -46,7 +46,7 @@ struct PendingPodsTests {
       pod.status.conditions = condition("PodScheduled", "1 node(s) were unschedulable")
     }
     #expect(text(displace) == nil)
-    host.state.members[1].maintenance = .init(index: 9, since: now.adding(seconds: -30), until: nil)
+    host.state.members[1].maintenance = .init(index: 9, since: now - .seconds(30), until: nil)
     #expect(text(displace) == "the pod shop/a has no place while n2 is in maintenance")
     #expect(text(age: 60, displace) == nil)
   }

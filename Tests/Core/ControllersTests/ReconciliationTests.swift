@@ -21,7 +21,7 @@ import Testing
   private var state = Reconciliation(Sweeper())
   private let refusal = ChangeOutcome.failed(.refused("no", mayPass: false))
 
-  private mutating func pass(_ names: [String], at now: Duration) -> [PlannedChange] {
+  private mutating func pass(_ names: [String], at now: Instant) -> [PlannedChange] {
     var objects = CachedObjects()
     objects[ConfigMap.all] = ObjectList(
       names.map { ConfigMap(named: $0, in: $0.hasPrefix("shop") ? "shop" : "") })
@@ -36,9 +36,9 @@ import Testing
     var times: [Int] = []
     var alert: Int?
     for time in stride(from: 0, to: 60_000, by: 100) {
-      for change in pass(["a"], at: .milliseconds(time)) {
+      for change in pass(["a"], at: .zero + .milliseconds(time)) {
         times.append(time)
-        state.finish(change, with: outcome, at: .milliseconds(time))
+        state.finish(change, with: outcome, at: .zero + .milliseconds(time))
       }
       if alert == nil, !state.lastingFailures.isEmpty { alert = time }
     }
@@ -50,8 +50,8 @@ import Testing
     let (times, alert) = attempts(ending: refusal)
     #expect(times.prefix(10) == [0, 100, 300, 700, 1500, 3100, 6300, 12_700, 22_700, 32_700])
     #expect(alert == 6300 && state.failureCount == times.count)
-    #expect(state.wakeTime == .milliseconds(62_700))
-    let changes = pass(["a", "b"], at: .seconds(60))
+    #expect(state.wakeTime == Instant.zero + .milliseconds(62_700))
+    let changes = pass(["a", "b"], at: .zero + .seconds(60))
     #expect(changes.map(\.action) == ["delete b"])
   }
 
@@ -73,11 +73,11 @@ import Testing
     while case let changes = pass(names, at: .zero), !changes.isEmpty {
       for change in changes { state.finish(change, with: refusal, at: .zero) }
     }
-    let hanging = pass(names, at: .seconds(1))
-    let new = pass(names + ["b"], at: .seconds(1))
+    let hanging = pass(names, at: .zero + .seconds(1))
+    let new = pass(names + ["b"], at: .zero + .seconds(1))
     #expect(!hanging.isEmpty && new.map(\.action) == ["delete b"])
-    for change in hanging { state.finish(change, with: refusal, at: .seconds(6)) }
-    let next = pass(names, at: .seconds(20)).map(\.action)
+    for change in hanging { state.finish(change, with: refusal, at: .zero + .seconds(6)) }
+    let next = pass(names, at: .zero + .seconds(20)).map(\.action)
     #expect(!next.isEmpty && Set(next).isDisjoint(with: hanging.map(\.action)))
   }
 
@@ -85,7 +85,7 @@ import Testing
   mutating func fight() {
     var writes = 0
     for step in 0..<100 {
-      let now = Duration.milliseconds(100 * step)
+      let now = Instant.zero + .milliseconds(100 * step)
       for change in pass(["a"], at: now) {
         writes += 1
         state.finish(change, with: .written(.done), at: now)

@@ -1,4 +1,5 @@
 import Basics
+import ControllerKit
 import FakeKubernetes
 import FoundationEssentials
 import KubernetesObjects
@@ -34,13 +35,13 @@ import Testing
     try bench.api.put(secret)
     try bench.api.put(recorded("Ingress", by: release) as Ingress)
     try bench.api.put(recorded("ConfigMap", by: release) as ConfigMap)
-    bench.clock.timeOfDay.replace(by: Timestamp(milliseconds: (issued.start + 86_400) * 1000))
+    bench.clock.timeOfDay.replace(by: issued.start + .seconds(86_400))
     bench.start()
     try await bench.wait(for: "the redirect") { ControllerCase.certificates.isDone(bench) }
     try await bench.settle()
     #expect(bench.orders.isEmpty)
 
-    bench.clock.timeOfDay.replace(by: Timestamp(milliseconds: issued.renewal * 1000))
+    bench.clock.timeOfDay.replace(by: issued.renewal)
     try await bench.settle()
     try await bench.wait(for: "the renewal") { !bench.orders.isEmpty }
     #expect(bench.orders.map(\.names) == [["site.example.org"]])
@@ -49,7 +50,8 @@ import Testing
   @Test("Its order still counts for the authority's limits", arguments: ["0.5.0", "0.6.0"])
   func order(release: String) throws {
     let stored: ConfigMap = try recorded("ConfigMap", by: release)
-    let delivered = try #require(stored.data["delivered"].flatMap { Int64($0) })
+    let delivered = try #require(
+      stored.data["delivered"].flatMap { Int64($0) }.map(Timestamp.init(seconds:)))
     let record = OrderRecord(stored.data, at: delivered)
     #expect(record.name == stored.metadata.name)
     #expect(record.attempts == [.init(time: delivered, cost: .certificate)])

@@ -1,3 +1,5 @@
+import Basics
+import ControllerKit
 import FakeKubernetes
 import FoundationEssentials
 import KubernetesObjects

@@ -1,3 +1,4 @@
+import ControllerKit
 import ControllerLoop
 import FakeKubernetes
 import KubernetesClient
@@ -99,7 +100,7 @@ extension ControllerBench {
   }
 
   @Test("The leader has the EndpointSlices before a machine is missing, and they cause no pass")
-  func standingWatch() async throws {
+  func prefetchedWatch() async throws {
     let bench = try bench()
     bench.host.state.missing = []
     bench.start()

@@ -124,8 +124,8 @@ extension ControllerCase {
 
   @Test("The old folder stays while the new node lacks the volume")
   func onlyCopy() async throws {
-    bench.host.state.results[.volume(.findFolder(volume: "pvc-c", on: NodeID(3)))] = .success(
-      .noFolder)
+    bench.host.state.results[.volume(.findDirectory(volume: "pvc-c", on: NodeID(3)))] = .success(
+      .noDirectory)
     try bench.beginMove(of: "c")
     try await bench.settle()
     #expect(bench.placement(of: "c")?.node == "n3" && bench.jobs.last == receive)

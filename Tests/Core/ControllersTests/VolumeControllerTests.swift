@@ -33,7 +33,7 @@ extension ControllerBench {
   fileprivate var trashed: Set<String> {
     Set(
       errands.compactMap {
-        if case .volume(.trashFolder(let volume, _)) = $0 { volume } else { nil }
+        if case .volume(.trashDirectory(let volume, _)) = $0 { volume } else { nil }
       })
   }
 
@@ -149,8 +149,8 @@ extension ControllerCase {
     #expect(bench.alerts == ["the data of shop/a was on n2, which is no member"])
     #expect(bench.group.alerts.map { $0.fix.hasSuffix("pvc/a node/n2") } == [true])
 
-    bench.host.state.results[.volume(.findFolder(volume: "pvc-a", on: NodeID(12)))] = .success(
-      .noFolder)
+    bench.host.state.results[.volume(.findDirectory(volume: "pvc-a", on: NodeID(12)))] = .success(
+      .noDirectory)
     bench.host.state.members.append(FakeHost.member(12))
     try await bench.settle()
     #expect(bench.alerts == ["the data of shop/a was on n2, which has lost it"] && claims == [])
@@ -169,8 +169,8 @@ extension ControllerCase {
     try bench.api.edit(PersistentVolume.self, "pvc-a") { $0.status.phase = "Bound" }
     try await bench.settle()
     #expect(bench.alerts.isEmpty)
-    bench.host.state.results[.volume(.findFolder(volume: "pvc-a", on: NodeID(2)))] = .success(
-      .noFolder)
+    bench.host.state.results[.volume(.findDirectory(volume: "pvc-a", on: NodeID(2)))] = .success(
+      .noDirectory)
     try await bench.wait(for: "the alert") {
       bench.alerts == ["the data of shop/a was on n2, which has lost it"]
     }
@@ -187,7 +187,7 @@ extension ControllerCase {
     }
     try await bench.settle()
     let next = try #require(bench.loop.state.wakeTime)
-    let question = Errand.volume(.findFolder(volume: "pvc-100", on: NodeID(2)))
+    let question = Errand.volume(.findDirectory(volume: "pvc-100", on: NodeID(2)))
     let before = bench.errands.count { $0 == question }
     try await bench.wait(for: "a round") { bench.errands.count { $0 == question } > before }
     try await bench.settle()
@@ -219,7 +219,7 @@ extension ControllerCase {
     try await bench.settle()
     #expect(try holders() == [])
     #expect(
-      bench.host.errands.value.contains(.volume(.trashFolder(volume: "pvc-a", on: NodeID(3)))))
+      bench.host.errands.value.contains(.volume(.trashDirectory(volume: "pvc-a", on: NodeID(3)))))
   }
 
   @Test("A lost volume that has a backup is to be restored, and not given up")
@@ -239,7 +239,7 @@ extension ControllerCase {
     try await bench.settle()
     #expect(bench.api[PersistentVolumeClaim.self, "shop/c"]?.selectedNode == nil)
 
-    let errand = Errand.volume(.makeFolder(volume: "pvc-d", on: NodeID(2)))
+    let errand = Errand.volume(.makeDirectory(volume: "pvc-d", on: NodeID(2)))
     bench.host.state.results[errand] = .failure(Failure("no space"))
     try bench.addClaim("d", on: "n2")
     try await bench.wait(for: "the Event") {

@@ -10,6 +10,7 @@ import Testing
 
 @testable import AddOnControllers
 @testable import ControllerKit
+@testable import NodeControllers
 
 extension ControllerBench {
   /// Adds a webhook for all writes, behind the Service policy/gate.
@@ -67,7 +68,8 @@ extension ControllerCase {
       "muster kubectl patch validatingwebhookconfiguration/gate "
       + #"-p '{"webhooks":[{"name":"a.example","failurePolicy":"Ignore","timeoutSeconds":1}]}'"#
     #expect(
-      bench.clock.time >= .seconds(10) && bench.alerts.map { $0.hasSuffix(command) } == [true])
+      bench.clock.now >= Instant.zero + .seconds(10)
+        && bench.alerts.map { $0.hasSuffix(command) } == [true])
     try bench.serveWebhook(on: "n2")
     try await bench.wait(for: "the end of the alert") { bench.alerts.isEmpty }
 

@@ -64,8 +64,8 @@ private struct PolicyDice {
       let parts = [
         "n1": ClusterPolicy(inputs).part(of: "n1"), "n2": ClusterPolicy(inputs).part(of: "n2"),
       ].mapValues { hasSets ? $0 : $0.withoutSets }
-      let allowances = parts.values.flatMap(\.profiles).joined()
-      #expect(hasSets || allowances.allSatisfy { $0.pods == nil && $0.furtherPorts == nil })
+      let allowRules = parts.values.flatMap(\.profiles).joined()
+      #expect(hasSets || allowRules.allSatisfy { $0.pods == nil && $0.furtherPorts == nil })
       let ports: [(UInt16, PortRange.Transport)] = [(80, .tcp), (85, .tcp), (80, .udp)]
       for from in world.pods {
         for to in world.pods where to != from {
@@ -171,7 +171,7 @@ private struct PolicyDice {
   func unclear(target: String) throws {
     var world = PolicyWorld()
     try world.addPod("web", app: "web")
-    #expect(throws: PolicyVerdict.Unclear.self) {
+    #expect(throws: PolicyVerdict.QuestionError.self) {
       try PolicyVerdict(from: "10.0.0.9", to: target, in: world.inputs)
     }
   }

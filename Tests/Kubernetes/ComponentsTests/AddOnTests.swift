@@ -15,33 +15,34 @@ import Volumes
   func trash() async throws {
     let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
     defer { try? FileManager.default.removeItem(atPath: base) }
-    let folders = VolumeDirectories(DataDirectory(base + "/data"))
+    let directories = VolumeDirectories(DataDirectory(base + "/data"))
     let now = Timestamp.now
     await #expect(throws: Failure.self) {
-      try await folders.perform(.init(.make, "pvc-1/../.."), at: now)
+      try await directories.perform(.init(.make, "pvc-1/../.."), at: now)
     }
-    #expect(try await folders.perform(.init(.find, "pvc-1"), at: now) == "")
+    #expect(try await directories.perform(.init(.find, "pvc-1"), at: now) == "")
     #expect(
-      try await folders.perform(.init(.make, "pvc-1"), at: now).hasSuffix("/data-volumes/pvc-1"))
-    for _ in 0..<2 { #expect(try await folders.perform(.init(.trash, "pvc-1"), at: now) == "") }
-    #expect(try await folders.trashEntries().map(\.volume) == ["pvc-1"])
+      try await directories.perform(.init(.make, "pvc-1"), at: now).hasSuffix("/data-volumes/pvc-1")
+    )
+    for _ in 0..<2 { #expect(try await directories.perform(.init(.trash, "pvc-1"), at: now) == "") }
+    #expect(try await directories.trashEntries().map(\.volume) == ["pvc-1"])
   }
 
   @Test("A volume that is looked for comes back from the trash, as it was last deleted")
   func backFromTrash() async throws {
     let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
     defer { try? FileManager.default.removeItem(atPath: base) }
-    let folders = VolumeDirectories(DataDirectory(base + "/data"))
+    let directories = VolumeDirectories(DataDirectory(base + "/data"))
     for (seconds, file) in [(999, "older"), (1000, "newer")] as [(Int64, String)] {
       let time = Timestamp(milliseconds: seconds * 1000)
-      let path = try await folders.perform(.init(.make, "pvc-1"), at: time)
+      let path = try await directories.perform(.init(.make, "pvc-1"), at: time)
       try Data().write(to: URL(fileURLWithPath: "\(path)/\(file)"))
-      _ = try await folders.perform(.init(.trash, "pvc-1"), at: time)
+      _ = try await directories.perform(.init(.trash, "pvc-1"), at: time)
     }
-    #expect(try await folders.perform(.init(.find, "pvc-11"), at: .now) == "")
-    let folder = try await folders.perform(.init(.find, "pvc-1"), at: .now)
-    #expect(try PathReader.names(in: folder) == ["newer"])
-    #expect(try await folders.trashEntries().count == 1)
+    #expect(try await directories.perform(.init(.find, "pvc-11"), at: .now) == "")
+    let directory = try await directories.perform(.init(.find, "pvc-1"), at: .now)
+    #expect(try PathReader.names(in: directory) == ["newer"])
+    #expect(try await directories.trashEntries().count == 1)
   }
 
   @Test("Other users cannot enter the volumes, whatever mode their disk came with")

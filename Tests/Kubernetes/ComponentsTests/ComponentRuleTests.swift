@@ -40,13 +40,13 @@ struct ComponentRuleTests {
     var policy = RestartPolicy()
     let delays = (0..<100).map { _ in
       policy.failed(at: .zero)
-      return policy.nextStart.components.seconds
+      return (policy.nextStart - .zero).wholeSeconds
     }
     #expect(delays.prefix(7) == [0, 1, 2, 4, 8, 16, 30] && delays.max() == 30)
     policy.started(at: .zero)
-    for second in [1, 61] { _ = policy.observe(.ready, at: .seconds(second)) }
-    policy.failed(at: .seconds(62))
-    #expect(policy.nextStart == .seconds(62))
+    for second in [1, 61] { _ = policy.observe(.ready, at: .zero + .seconds(second)) }
+    policy.failed(at: .zero + .seconds(62))
+    #expect(policy.nextStart == Instant.zero + .seconds(62))
   }
 
   @Test("A component that hangs is restarted, one that is unready is only reported")
@@ -59,7 +59,7 @@ struct ComponentRuleTests {
       (1060, .silence, .hung),
     ]
     for (second, answer, expected) in story {
-      let verdict = policy.observe(answer, at: .seconds(second))
+      let verdict = policy.observe(answer, at: .zero + .seconds(second))
       #expect(verdict == expected, "at \(second)")
     }
   }
@@ -68,7 +68,7 @@ struct ComponentRuleTests {
   func contact() {
     func restarts(_ contact: APIContact, _ story: [(Int, Bool)]) -> [Int] {
       var contact = contact
-      return story.filter { contact.observe(isInContact: $1, at: .seconds($0)) }.map(\.0)
+      return story.filter { contact.observe(isInContact: $1, at: .zero + .seconds($0)) }.map(\.0)
     }
     let story = [(0, true), (20, false), (29, true), (60, true), (70, false), (90, false)]
     #expect(restarts(APIContact(), story + [(91, true), (92, true)]) == [91])
@@ -77,7 +77,7 @@ struct ComponentRuleTests {
       var records = ComponentRecords()
       records.endedAt = endedAt.map { Duration.seconds($0).nanoseconds }
       records.unsteadyStarts = crashes
-      return restarts(APIContact(after: records, at: .seconds(100)), [(101, true)]) == [101]
+      return restarts(APIContact(after: records, at: .zero + .seconds(100)), [(101, true)]) == [101]
     }
     #expect(restartsAfterAgent(endedAt: 80) && !restartsAfterAgent(endedAt: 95))
     #expect(restartsAfterAgent(crashes: 3) && !restartsAfterAgent(crashes: 1))
@@ -104,17 +104,17 @@ struct ComponentRuleTests {
     let directory = DataDirectory("/tmp/muster-files-\(UUID().uuidString)")
     defer { try? directory.removeTree(directory.path) }
     let text = try CertificateKind.node.issue(
-      by: try KubernetesFiles(directory).authority(), for: NodeID(1), names: [],
+      by: try KubernetesFiles(directory).ca(), for: NodeID(1), names: [],
       now: now)
     let end = try CertificateDates.validity(ofPEM: text).until
-    #expect(end == now.milliseconds / 1000 + 365 * 86_400)
+    #expect(end == now + .seconds(365 * 86_400))
   }
 
   @Test("Certificates stay until they are old, damaged, or of another address or CA")
   func renewal() async throws {
     let directory = DataDirectory("/tmp/muster-files-\(UUID().uuidString)")
     defer { try? directory.removeTree(directory.path) }
-    _ = try KubernetesFiles(directory).authority()
+    _ = try KubernetesFiles(directory).ca()
     var node = ComponentNode(
       directory: directory, id: NodeID(7), name: "n1", role: .controlPlane,
       address: .ipv4(0x0a00_0001), listen: .ipv4(0), scope: "")
@@ -123,7 +123,7 @@ struct ComponentRuleTests {
       let flags: ComponentFlags = ["service-cluster-ip-range": "10.152.183.9/24"]
       let files = ComponentFiles(
         plan: ComponentPlan(.apiserver, on: node, overrides: flags), server: "",
-        now: now.adding(seconds: day * 86_400), fetch: { _ in "" })
+        now: now + .seconds(day * 86_400), fetch: { _ in "" })
       return digests.insert(try await files.update()).inserted
     }
     // The first clock is years behind, as on a board without a battery.
@@ -137,9 +137,9 @@ struct ComponentRuleTests {
     #expect(Set(names).isSuperset(of: ["10.0.0.2", "10.152.183.1"]) && !names.contains("10.0.0.1"))
     #expect(directory.componentCertificates.count == 3)
     try KubernetesFiles(directory).remove()
-    let authority = try KubernetesFiles(directory).authority().certificatePEM
+    let ca = try KubernetesFiles(directory).ca().certificatePEM
     _ = try await changes(day: 0)
-    let signed = directory.componentCertificates.filter { $0.key.isSigned(by: authority) }
+    let signed = directory.componentCertificates.filter { $0.key.isSigned(by: ca) }
     let kinds = signed.map(\.kind)
     #expect(kinds == [.apiserver, .kubeletClient])
   }

@@ -15,7 +15,7 @@ import Testing
 
   @discardableResult
   private func shell(_ script: String) async throws -> String {
-    try await LocalMachine.run(["bash", "-ec", "cd \(base)/from; \(script)"], .patient)
+    try await LocalMachine.run(["bash", "-ec", "cd \(base)/from; \(script)"], .longTimeout)
   }
 
   /// Makes a pass by way of a stream, and returns the size of that.
@@ -153,7 +153,7 @@ import Testing
       defer { close(file) }
       do {
         let stream = try ChangeStream(dup(file), isWritten: true)
-        for change in [.folder([], names: [])] + changes { try stream.apply(change) }
+        for change in [.directory([], names: [])] + changes { try stream.apply(change) }
         if !changes.isEmpty { try stream.end() }
       }
       lseek(file, 0, SEEK_SET)

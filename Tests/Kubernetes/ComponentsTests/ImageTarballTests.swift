@@ -23,10 +23,10 @@ import Testing
   deinit { try? directory.removeTree(directory.path) }
 
   private func pack(_ files: [String: String], _ options: String = "-cf") async throws -> String {
-    let folder = "\(directory.path)/\(UUID())"
-    for (name, text) in files { try directory.write(Array(text.utf8), to: "\(folder)/\(name)") }
-    try await LocalMachine.run(["tar", options, folder + ".tar", "--sort=name", "-C", folder, "."])
-    return folder + ".tar"
+    let root = "\(directory.path)/\(UUID())"
+    for (name, text) in files { try directory.write(Array(text.utf8), to: "\(root)/\(name)") }
+    try await LocalMachine.run(["tar", options, root + ".tar", "--sort=name", "-C", root, "."])
+    return root + ".tar"
   }
 
   private func read(_ path: String) async throws -> ImageTarball {

@@ -11,7 +11,7 @@ import Volumes
 @Suite(.timeLimit(.minutes(5))) final class LocalMachineTests: Sendable {
   private let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
 
-  init() throws { try DataDirectory(base).makeFolder(base + "/share") }
+  init() throws { try DataDirectory(base).makeDirectory(base + "/share") }
   deinit { try? FileManager.default.removeItem(atPath: base) }
 
   /// Waits until a child has written a line with ids of processes into the file `ready`.
@@ -47,7 +47,7 @@ import Volumes
           with open("\(base)/ready", "w") as file: print(child, os.getpid(), file=file)
       time.sleep(240)
       """
-    let call = Task { try await LocalMachine.run(["python3", "-c", script], .patient) }
+    let call = Task { try await LocalMachine.run(["python3", "-c", script], .longTimeout) }
     let processes = try await readyProcesses()
     let child = processes[0]
     let tracer = processes[1]
@@ -61,10 +61,11 @@ import Volumes
   @Test("A program that is missing, late or endless fails, and says which it is")
   func endings() async {
     #expect(
-      await LocalMachine.outcome(of: ["no-such-program"], .patient).ending == .unstarted(ENOENT))
+      await LocalMachine.outcome(of: ["no-such-program"], .longTimeout).ending == .unstarted(ENOENT)
+    )
     #expect(
       await LocalMachine.outcome(of: ["sleep", "600"], .init(limit: .zero)).ending == .timedOut)
-    #expect(await LocalMachine.outcome(of: ["yes"], .patient).ending == .flooded)
+    #expect(await LocalMachine.outcome(of: ["yes"], .longTimeout).ending == .flooded)
   }
 
   @Test("Paths that hang hold up no other call, and each keeps only one thread")
@@ -88,7 +89,7 @@ import Volumes
   }
 
   @Test("A path at the target that cannot be read is not taken for a missing one")
-  func sharedFolder() async throws {
+  func sharedDirectory() async throws {
     symlink("loop", base + "/loop")
     #expect(try await ResticRepository.targetHas(base + "/share/.") == true)
     #expect(try await ResticRepository.targetHas(base + "/share/config") == false)
@@ -106,7 +107,7 @@ import Volumes
       mount -i -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0 share \(base)/share
       echo $$ >\(base)/ready; exec sleep 240
       """
-    async let _ = LocalMachine.run(["unshare", "--mount", "sh", "-c", script], .patient)
+    async let _ = LocalMachine.run(["unshare", "--mount", "sh", "-c", script], .longTimeout)
     let path = "/proc/\(try await readyProcesses()[0])/root\(base)/share/config"
     let failure = await #expect(throws: Failure.self) {
       try await LocalMachine.read(path, within: .seconds(1)) { try PathReader.exists($0) }

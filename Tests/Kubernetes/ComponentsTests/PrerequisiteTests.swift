@@ -36,7 +36,7 @@ struct PrerequisiteTests {
   func demand() {
     var records = ComponentRecords(settings: [.kubelet: ["network": "on"]])
     func isWanted() -> Bool? {
-      NetworkRequirements(records: records, folder: "", isManaged: false).isWanted
+      NetworkRequirements(records: records, programDirectory: "", isManaged: false).isWanted
     }
     #expect(isWanted() == true)
     records.forgetReleaseAndSettings()

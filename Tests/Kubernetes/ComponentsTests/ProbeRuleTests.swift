@@ -1,3 +1,4 @@
+import Basics
 import Membership
 import Projections
 import Testing
@@ -14,14 +15,14 @@ struct ProbeRuleTests {
     var ledger = ProbeLedger()
     let subject = ProbeLedger.Subject(.outside)
     // An agent that was paused between two attempts has not seen a lasting failure.
-    for second in [0, 60] { ledger.note(failure, of: subject, at: .seconds(second)) }
+    for second in [0, 60] { ledger.note(failure, of: subject, at: .zero + .seconds(second)) }
     #expect(ledger.alerts.isEmpty && ledger.isUndecided)
-    ledger.note(.skipped, of: subject, at: .seconds(61))
-    for second in 62...73 { ledger.note(failure, of: subject, at: .seconds(second)) }
+    ledger.note(.skipped, of: subject, at: .zero + .seconds(61))
+    for second in 62...73 { ledger.note(failure, of: subject, at: .zero + .seconds(second)) }
     #expect(ledger.alerts.isEmpty)
-    ledger.note(failure, of: subject, at: .seconds(74))
+    ledger.note(failure, of: subject, at: .zero + .seconds(74))
     #expect(ledger.alerts.count == 1 && !ledger.isUndecided)
-    ledger.note(.passed, of: subject, at: .seconds(75))
+    ledger.note(.passed, of: subject, at: .zero + .seconds(75))
     #expect(ledger.alerts.isEmpty)
   }
 
@@ -47,7 +48,9 @@ struct ProbeRuleTests {
     return (0..<seconds).compactMap { second in
       var findings = TunnelAttempt.Findings()
       round(isTaken, &findings)
-      guard let decision = attempt.decide(findings, at: .seconds(second)) else { return nil }
+      guard let decision = attempt.decide(findings, at: .zero + .seconds(second)) else {
+        return nil
+      }
       isTaken = decision != .giveUp
       return "\(second) \(decision)"
     }

@@ -44,18 +44,18 @@ struct ProgramAgeTests {
     let store = ProgramStore(directory)
     let sets = try (1...3).map { patch in
       let set = try #require(ProgramSet("1.34.\(patch) amd64 runc=\(Digest(words: [1, 2, 3, 4]))"))
-      let folder = store.folder(of: set)
-      try directory.write(Array(set.description.utf8), to: folder + "/list")
-      try FileManager.default.copyItem(atPath: "/bin/sleep", toPath: folder + "/runc")
+      let programs = store.path(of: set)
+      try directory.write(Array(set.description.utf8), to: programs + "/list")
+      try FileManager.default.copyItem(atPath: "/bin/sleep", toPath: programs + "/runc")
       try FileManager.default.setAttributes(
         [.modificationDate: Date(timeIntervalSince1970: Double(patch))],
-        ofItemAtPath: folder + "/list")
+        ofItemAtPath: programs + "/list")
       return set
     }
-    try directory.usePrograms(store.folder(of: sets[1]))
+    try directory.usePrograms(store.path(of: sets[1]))
     #expect(try store.superseded(at: .now).isEmpty)
-    #expect(try store.superseded(at: Timestamp.now.adding(seconds: 90_000)) == [sets[0]])
-    let program = store.folder(of: sets[0]) + "/runc"
+    #expect(try store.superseded(at: Timestamp.now + .seconds(90_000)) == [sets[0]])
+    let program = store.path(of: sets[0]) + "/runc"
     let user = try #require(ChildProcess.start(program, ["sleep", "300"], environment: []))
     #expect(try await !store.removeIfUnused(sets[0]))
     kill(user, SIGKILL)
@@ -71,7 +71,7 @@ struct ProgramAgeTests {
     defer { try? FileManager.default.removeItem(atPath: directory.path) }
     let store = ProgramStore(directory)
     #expect(try store.all.isEmpty)
-    try directory.makeFolder(directory.programs + "/1.34.1/list")
+    try directory.makeDirectory(directory.programs + "/1.34.1/list")
     try directory.usePrograms(directory.programs + "/1.34.1")
     #expect(throws: Failure.self) { try store.all }
     #expect(throws: Failure.self) { try store.current }

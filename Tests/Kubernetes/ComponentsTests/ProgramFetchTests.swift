@@ -37,7 +37,7 @@ struct ProgramFetchTests {
     }
     try await store.fetch(set, from: [breaking, good]) { _ in }
     for (name, digest) in digests {
-      #expect(try ChunkedFile.digest(of: "\(store.folder(of: set))/\(name)") == digest)
+      #expect(try ChunkedFile.digest(of: "\(store.path(of: set))/\(name)") == digest)
     }
   }
 

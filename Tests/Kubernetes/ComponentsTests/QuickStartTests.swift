@@ -40,18 +40,18 @@ struct QuickStartTests {
   func arrival() async throws {
     try await SupervisorBench.run { bench in
       let directory = bench.node.directory
-      let folder = try bench.folder("1.34.0")
+      let programs = try bench.programDirectory("1.34.0")
       let list = "1.34.0 amd64 kube-scheduler=\(Digest(words: [1, 2, 3, 4]))"
-      try directory.write(Array(list.utf8), to: folder + "/list")
-      try directory.remove(folder + "/containerd")
-      try directory.move(folder + "/kube-scheduler", to: folder + "/kube-scheduler.part")
+      try directory.write(Array(list.utf8), to: programs + "/list")
+      try directory.remove(programs + "/containerd")
+      try directory.move(programs + "/kube-scheduler", to: programs + "/kube-scheduler.part")
       bench.node.hasManagedPrograms = true
-      try await bench.begin(folder: folder)
+      try await bench.begin(directory: programs)
       try await bench.clock.pass(seconds: 10)
       #expect(Set(bench.machine.alive.value.keys) == [.apiserver, .controllers, .kubelet, .proxy])
 
       _ = bench.machine.takeEvents()
-      try directory.move(folder + "/kube-scheduler.part", to: folder + "/kube-scheduler")
+      try directory.move(programs + "/kube-scheduler.part", to: programs + "/kube-scheduler")
       try await bench.clock.pass(seconds: 1)
       #expect(bench.machine.takeEvents() == ["start kube-scheduler"])
     }

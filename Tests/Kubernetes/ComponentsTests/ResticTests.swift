@@ -1,4 +1,4 @@
-// Backups with the real restic, and a folder as the target.
+// Backups with the real restic, and a directory as the target.
 
 import AgentAPI
 import Basics
@@ -27,7 +27,7 @@ final class ResticTests: Sendable {
     repository = try ResticRepository(
       "pvc-1", with: TargetAccess(target: target, credentials: [:], passwords: ["pvc-1": "x"]),
       program: base + "/restic", in: DataDirectory(base + "/data"))
-    try DataDirectory(base).makeFolder(base + "/data-volumes/pvc-1")
+    try DataDirectory(base).makeDirectory(base + "/data-volumes/pvc-1")
     try await shell(
       """
       echo precious >pvc-1/row; touch pvc-1/other
@@ -39,10 +39,10 @@ final class ResticTests: Sendable {
 
   deinit { try? FileManager.default.removeItem(atPath: base) }
 
-  /// Runs a script in the folder of the volumes, where `../restic` opens the repository.
+  /// Runs a script in the directory of the volumes, where `../restic` opens the repository.
   @discardableResult
   private func shell(_ script: String) async throws -> String {
-    var options = ProgramOptions.patient
+    var options = ProgramOptions.longTimeout
     options.variables = [
       "RESTIC_REPOSITORY": base + "/target/volumes/pvc-1", "RESTIC_PASSWORD": "x", "HOME": base,
     ]
@@ -65,10 +65,11 @@ final class ResticTests: Sendable {
     var cluster = Cluster()
     var outcome = RoundOutcome(after: 1, time: .now)
     outcome.saved = [SavedData("pvc-1", at: .now)]
-    outcome.saved[0].checked = days.map { Timestamp.now.adding(seconds: -86_400 * $0) }
+    outcome.saved[0].checked = days.map { Timestamp.now - .seconds(86_400 * $0) }
     cluster.setup.settings = ["backup.to": .init("/b", at: 0), "backup.keep": .init("1", at: 9)]
     if days != nil { cluster.setup.volumes.apply(.backupEnded(outcome), at: 2) }
-    return BackupJobContext(for: ["pvc-1"], round: MonotonicClock.now(), in: cluster, at: .now)
+    return BackupJobContext(
+      for: ["pvc-1"], round: MonotonicClock.now().nanoseconds, in: cluster, at: .now)
   }
 
   @discardableResult
@@ -78,7 +79,8 @@ final class ResticTests: Sendable {
     let backup = try await VerifiedBackup(in: repository, of: "c", terms(checkedBefore: days))
     var label = backup.label(at: .now)
     label.kind = kind
-    return try await backup.save(.init(paths: ["pvc-1"], folder: base + "/data-volumes"), as: label)
+    return try await backup.save(
+      .init(paths: ["pvc-1"], directory: base + "/data-volumes"), as: label)
   }
 
   private func thinOut() async throws {
@@ -105,8 +107,10 @@ final class ResticTests: Sendable {
     try await shell("echo newer >pvc-1/row; chmod 0 pvc-1/row")
     var volume = VolumeToSave(name: "pvc-1", claim: "shop/data")
     volume.mayPause = false
-    let folders = VolumeDirectories(DataDirectory(base + "/data"))
-    let result = await VolumeSaver(folders, of: "c", terms()) { _ in self.repository }.save([volume]
+    let directories = VolumeDirectories(DataDirectory(base + "/data"))
+    let result = await VolumeSaver(directories, of: "c", terms()) { _ in self.repository }.save([
+      volume
+    ]
     )
     #expect(try stored == 2 && result.saved.isEmpty)
     #expect(result.problem?.contains("row: permission denied") == true, "\(result)")
@@ -209,7 +213,8 @@ final class ResticTests: Sendable {
         lines.map { "subprocess ssh: " + $0 }
         + [#"{"message_type":"exit_error","message":"\#(verdict)"}"#]
       let script = #"printf '%s\n' "$@" >&2; exit 1"#
-      let output = await LocalMachine.outcome(of: ["sh", "-c", script, "sh"] + printed, .patient)
+      let output = await LocalMachine.outcome(
+        of: ["sh", "-c", script, "sh"] + printed, .longTimeout)
       return #expect(throws: Failure.self) { try remote.check(output) }?.message
     }
     let full = await message(ssh: ["Welcome"], restic: "sftp: no space left on device")
@@ -227,7 +232,7 @@ final class ResticTests: Sendable {
       size: "10Gi", storageClass: "kept", accessModes: ["a", "b"], reclaimPolicy: "Retain")
     label.companions = ["pvc-2"]
     label.bystanders = ["pvc-3"]
-    _ = try await backup.save(.init(paths: ["pvc-1"], folder: base + "/data-volumes"), as: label)
+    _ = try await backup.save(.init(paths: ["pvc-1"], directory: base + "/data-volumes"), as: label)
     let stored = try #require(try await repository.backups().first)
     #expect(stored.shape == label.shape)
     #expect(stored.companions == ["pvc-2"] && stored.bystanders == ["pvc-3"])

@@ -1,3 +1,4 @@
+import Basics
 import Membership
 import Platform
 import Testing
@@ -51,7 +52,8 @@ struct SearchDomainTests {
     let silent = await survey([:])
     servers.wildcards.replace(by: ["home.example": true, "lan": false])
     func found(_ survey: WildcardSurvey, after seconds: Int) async -> [String] {
-      await survey.renewed(for: facts(), by: servers, at: .seconds(seconds)).wildcards(after: [])
+      await survey.renewed(for: facts(), by: servers, at: .zero + .seconds(seconds)).wildcards(
+        after: [])
     }
     #expect(await found(silent, after: 60) == ["home.example"])
     #expect(await found(answered, after: 60) == [])

@@ -4,7 +4,7 @@ import Testing
 
 @Suite struct SettingFileTests {
   private static let login = "registry-login.docker.io"
-  private static let authority =
+  private static let ca =
     "-----BEGIN CERTIFICATE-----\nMAMCAQE=\n-----END CERTIFICATE-----\n"
 
   private func read(_ text: String, for key: String) throws -> [UInt8] {
@@ -19,7 +19,7 @@ import Testing
         login, "ann:se:cret",
         #"{"auths": {"a.io": {}, "https://index.docker.io/v1/": {"auth": "YW5uOnNlOmNyZXQ="}}}"#
       ),
-      ("registry-ca.a.io", authority, "subject=CN=ours\n\(authority)-----BEGIN PRIVATE KEY-----\n"),
+      ("registry-ca.a.io", ca, "subject=CN=ours\n\(ca)-----BEGIN PRIVATE KEY-----\n"),
       ("acme.credentials", "TOKEN=a#b", "; ours\nexport TOKEN = \"a#b\" # until May\n"),
       ("acme.credentials", "A=b\nC=d", "A=b \\\nC=\"d\" \\\nlego --dns x \\\n  -d a.example run\n"),
       ("acme.credentials", "A=b", "export A=\u{201c}b\u{201d}\n"),

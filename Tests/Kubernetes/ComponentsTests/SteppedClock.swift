@@ -8,11 +8,11 @@ import Testing
 final class SteppedClock: ServiceClock {
   private struct Sleeper {
     let id: UInt64
-    let due: UInt64
+    let due: Instant
     let wakeup: CheckedContinuation<Void, Never>
   }
   private struct State {
-    var now = Duration.seconds(1000).nanoseconds
+    var now = Instant.zero + .seconds(1000)
     var sleepers: [Sleeper] = []
     var tasks = 0
   }
@@ -21,17 +21,17 @@ final class SteppedClock: ServiceClock {
   let wakeups = Shared<VersionSignal?>(nil)
 
   /// A test fails if the fact that it waits for takes longer on this clock.
-  private static let patience = Duration.seconds(400)
+  private static let timeout = Duration.seconds(400)
 
-  var now: UInt64 { state.value.now }
-  var seconds: Int { Int(now / 1_000_000_000) }
+  var now: Instant { state.value.now }
+  var seconds: Int { Int((now - .zero).wholeSeconds) }
   var wall: Timestamp { .now }
 
   func sleep(_ duration: Duration) async -> Bool {
     let id = Random.number()
     await withTaskCancellationHandler {
       await withCheckedContinuation { wakeup in
-        let sleeper = Sleeper(id: id, due: now + duration.nanoseconds, wakeup: wakeup)
+        let sleeper = Sleeper(id: id, due: now + duration, wakeup: wakeup)
         state.withLock { $0.sleepers.append(sleeper) }
         if Task.isCancelled { wake(id) }
       }
@@ -74,7 +74,7 @@ final class SteppedClock: ServiceClock {
   /// Lets time pass, one timer after another, until a fact holds.
   func pass(at place: SourceLocation = #_sourceLocation, until holds: () async -> Bool) async throws
   {
-    let limit = now + Self.patience.nanoseconds
+    let limit = now + Self.timeout
     while true {
       try await eventually { isIdle }
       if await holds() { return }
@@ -87,7 +87,7 @@ final class SteppedClock: ServiceClock {
 
   /// Lets at least that much time pass.
   func pass(seconds: Int) async throws {
-    let end = now + Duration.seconds(seconds).nanoseconds
+    let end = now + .seconds(seconds)
     try await pass { now >= end }
   }
 }

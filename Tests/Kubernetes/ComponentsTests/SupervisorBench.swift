@@ -35,14 +35,14 @@ final class SupervisorBench {
   static func run(_ test: (SupervisorBench) async throws -> Void) async throws {
     let bench = SupervisorBench()
     let directory = bench.node.directory
-    _ = try KubernetesFiles(directory).authority()
+    _ = try KubernetesFiles(directory).ca()
     do { try await test(bench) } catch { Issue.record(error) }
     await bench.supervisor?.end()
     try directory.removeTree(directory.path)
   }
 
-  /// Returns a folder with all programs of a release.
-  func folder(_ release: String) throws -> String {
+  /// Returns a directory with all programs of a release.
+  func programDirectory(_ release: String) throws -> String {
     for component in Component.allCases {
       let path = "\(node.directory.path)/\(release)/\(component.rawValue)"
       if !node.directory.exists(path) { try node.directory.write(Array(release.utf8), to: path) }
@@ -58,13 +58,13 @@ final class SupervisorBench {
   /// Starts a supervisor, as a new agent does, and waits for a round.
   /// - Parameter settings: those of every component; nil if they do not arrive.
   func begin(_ settings: [String: String]? = [:], release: String = "1.34.0") async throws {
-    try await begin(settings, folder: folder(release))
+    try await begin(settings, directory: programDirectory(release))
   }
 
-  /// Does the same with the programs of a folder as they are.
-  func begin(_ settings: [String: String]? = [:], folder: String) async throws {
+  /// Starts the supervisor with the programs of a directory as they are.
+  func begin(_ settings: [String: String]? = [:], directory: String) async throws {
     supervisor = Supervisor(
-      node, folder: folder, prerequisites: prerequisites, host: cluster,
+      node, directory: directory, prerequisites: prerequisites, host: cluster,
       launcher: machine,
       probe: machine, clock: clock, logger: quietLogger)
     clock.wakeups.replace(by: prerequisites.wakeups)
@@ -102,11 +102,11 @@ final class SupervisorBench {
   }
 
   func take(
-    _ task: RolloutPlan.Purpose, of component: Component, folder: String = "",
+    _ task: RolloutPlan.Purpose, of component: Component, directory: String = "",
     isDrained: Bool = false
   ) async throws -> StepOutcome {
-    let turn = NodeSettings.Turn(
-      rollout: 1, index: 1, task: task, component: component, folder: folder)
+    let turn = NodeSettings.RolloutStep(
+      rollout: 1, index: 1, task: task, component: component, folder: directory)
     return try await perform { try await $0.take(turn, isDrained: isDrained) }
   }
 

@@ -149,7 +149,7 @@ struct SupervisorTests {
     let words = [false: "1.34.3,a%20b,12ab", true: "1.34.3,a%20b,12ab,detached"]
     for (isDetached, word) in words {
       let inputs = ComponentInputs(
-        release: release, folder: "a b", digest: "12ab", isDetached: isDetached)
+        release: release, directory: "a b", digest: "12ab", isDetached: isDetached)
       #expect(inputs.word == word)
       #expect(ComponentInputs(word: word) == inputs)
     }
@@ -200,7 +200,7 @@ struct SupervisorTests {
   func failedUpgrade() async throws {
     try await SupervisorBench.run { bench in
       try await bench.beginSettled()
-      let new = try bench.folder("1.35.0")
+      let new = try bench.programDirectory("1.35.0")
       bench.machine.crashes.replace { $0.program.hasPrefix(new) }
       let words = await failure { try await bench.change(.upgrade(folder: new)) }
       #expect(words.hasPrefix("the upgrade to 1.35.0 failed and was undone."))
@@ -211,7 +211,7 @@ struct SupervisorTests {
       bench.machine.crashes.replace { _ in false }
       try await bench.change(.upgrade(folder: new))
       #expect(bench.cluster.announced.value == ["1.34.0", "1.35.0"])
-      #expect(try bench.node.directory.programFolder == new)
+      #expect(try bench.node.directory.programDirectory == new)
     }
   }
 
@@ -219,17 +219,17 @@ struct SupervisorTests {
   func upgradeInTurns() async throws {
     try await SupervisorBench.run { bench in
       try await bench.beginSettled()
-      let new = try bench.folder("1.35.0")
-      #expect(try await bench.take(.upgrade, of: .apiserver, folder: new) == .done)
+      let new = try bench.programDirectory("1.35.0")
+      #expect(try await bench.take(.upgrade, of: .apiserver, directory: new) == .done)
       await bench.supervisor.end()
       try await bench.begin()
       try await bench.change(.start)
       #expect(bench.machine.takeEvents() == ["stop kube-apiserver", "start kube-apiserver"])
 
-      #expect(try await bench.take(.upgrade, of: .kubelet, folder: new) == .needsDrain)
+      #expect(try await bench.take(.upgrade, of: .kubelet, directory: new) == .needsDrain)
       bench.machine.crashes.replace { $0.program.hasPrefix(new) }
       let words = await failure {
-        _ = try await bench.take(.upgrade, of: .kubelet, folder: new, isDrained: true)
+        _ = try await bench.take(.upgrade, of: .kubelet, directory: new, isDrained: true)
       }
       #expect(words.hasPrefix("it runs 1.34.0 again."))
       #expect(bench.machine.runs(.kubelet))

@@ -22,7 +22,8 @@ struct ToolFetchTests {
     let archive = "\(mirror)/\(tool.download.address)"
     try directory.write([], to: archive)
     try directory.write(Array(tool.version.utf8), to: directory.path + "/lego")
-    try await LocalMachine.run(["tar", "-czf", archive, "-C", directory.path, "lego"], .patient)
+    try await LocalMachine.run(
+      ["tar", "-czf", archive, "-C", directory.path, "lego"], .longTimeout)
     let digest = try #require(try ChunkedFile.digest(of: archive)).description
     try directory.write(Array(digest.utf8), to: "\(mirror)/\(tool.download.checksum)")
   }
@@ -30,7 +31,7 @@ struct ToolFetchTests {
   @Test("A mirror that was filled for an earlier release still serves, with a warning")
   func olderMirror() async throws {
     defer { try? FileManager.default.removeItem(atPath: directory.path) }
-    try directory.makeFolder(mirror)
+    try directory.makeDirectory(mirror)
     let warnings = Shared<[String]>([])
     var source = try ProgramSource(mirror, into: store)
     source.warn = { text in warnings.withLock { $0.append(text) } }

@@ -10,9 +10,9 @@ import Testing
 
 @Suite final class VolumeTests: Sendable {
   private let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
-  private var folders: VolumeDirectories { VolumeDirectories(DataDirectory(base + "/data")) }
+  private var directories: VolumeDirectories { VolumeDirectories(DataDirectory(base + "/data")) }
 
-  init() throws { try DataDirectory(base).makeFolder(base + "/data") }
+  init() throws { try DataDirectory(base).makeDirectory(base + "/data") }
   deinit { try? FileManager.default.removeItem(atPath: base) }
 
   private func shell(_ script: String) async throws {
@@ -56,7 +56,7 @@ import Testing
     }
     #expect(try states == ["THAWED\n", "THAWED\n"])
 
-    var saver = VolumeSaver(folders, of: "1", BackupJobContext(at: .now)) { _ in
+    var saver = VolumeSaver(directories, of: "1", BackupJobContext(at: .now)) { _ in
       throw CancellationError()
     }
     saver.pause = pause
@@ -128,21 +128,21 @@ import Testing
   @Test(
     "What a restore replaces, and what has moved away, stays in the trash and does not come back")
   func replacing() async throws {
-    let path = try await folders.perform(.init(.make, "pvc-1"), at: .now)
+    let path = try await directories.perform(.init(.make, "pvc-1"), at: .now)
     try await shell("touch \(path)/old; mkdir new; touch new/new; ln -s /etc link")
-    #expect(throws: Failure.self) { try folders.install(base + "/link", as: "pvc-1", at: .now) }
-    try folders.install(base + "/new", as: "pvc-1", at: .now)
+    #expect(throws: Failure.self) { try directories.install(base + "/link", as: "pvc-1", at: .now) }
+    try directories.install(base + "/new", as: "pvc-1", at: .now)
     #expect(try PathReader.names(in: path) == ["new"])
-    try await folders.discard("pvc-1", because: .moved, at: .now)
-    #expect(try await folders.perform(.init(.find, "pvc-1"), at: .now) == "")
-    let trash = try await folders.inventory(of: nil, at: .now).trash
+    try await directories.discard("pvc-1", because: .moved, at: .now)
+    #expect(try await directories.perform(.init(.find, "pvc-1"), at: .now) == "")
+    let trash = try await directories.inventory(of: nil, at: .now).trash
     let found = try trash.map { "\($0.reason) \(try PathReader.names(in: $0.path).joined())" }
     #expect(found.sorted() == ["moved new", "replaced old"])
   }
 
   @Test("A copy's memory counts only in the process that wrote it")
   func memory() async throws {
-    let copies = PersistentCopies(folders)
+    let copies = PersistentCopies(directories)
     try await shell(
       "mkdir -p data-volumes/copies/pvc-1; echo old >data-volumes/copies/pvc-1/memory")
     let pass = try await copies.open("pvc-1")

@@ -33,7 +33,7 @@ package final class FakeAPIServer: APITransport {
   /// The descriptions of all requests so far.
   package var requests: [String] { log.value }
 
-  /// Those that tried to change something.
+  /// The requests that tried to change something.
   package var writes: [String] {
     requests.filter { !["get", "list", "watch"].contains(where: $0.hasPrefix) }
   }

@@ -12,19 +12,21 @@ package final class ManualClock: ServiceClock {
 
   package init() {}
 
-  package var now: UInt64 { ticks.version }
+  package var now: Instant { Instant(nanoseconds: ticks.version) }
   package var wall: Timestamp { timeOfDay.value }
   /// It stands still unless a test sets it.
   package let timeOfDay = Shared(Timestamp(milliseconds: 1_800_000_000_000))
 
   package func sleep(_ duration: Duration) async -> Bool {
-    let end = now + duration.nanoseconds
-    while case let seen = now, seen < end, !Task.isCancelled { await ticks.wait(above: seen) }
+    let end = now + duration
+    while case let seen = now, seen < end, !Task.isCancelled {
+      await ticks.wait(above: seen.nanoseconds)
+    }
     return !Task.isCancelled
   }
 
   /// Moves the clock in one leap.
-  package func advance(by duration: Duration) { ticks.advance(to: now + duration.nanoseconds) }
+  package func advance(by duration: Duration) { ticks.advance(to: (now + duration).nanoseconds) }
 
   /// Lets time pass until a fact holds, and throws if it never does.
   package func wait(for what: String, moving: Bool = true, _ holds: () throws -> Bool) async throws

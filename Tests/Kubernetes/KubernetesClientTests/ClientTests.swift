@@ -94,7 +94,7 @@ import Testing
   func lasting() throws {
     let directory = DataDirectory(FileManager.default.temporaryDirectory.path + "/\(UUID())")
     defer { try? directory.removeTree(directory.path) }
-    _ = try KubernetesFiles(directory).authority()
+    _ = try KubernetesFiles(directory).ca()
     let credentials = APICredentials(of: .administrator, in: directory)
     let connection = APIConnection(credentials, group: MultiThreadedEventLoopGroup.singleton)
     let servers = ["127.0.0.1:6443", "127.0.0.2:6443"].compactMap { Address($0) }
@@ -102,13 +102,13 @@ import Testing
     let first = try connection.session(toOneOf: servers)
     #expect(try connection.session(toOneOf: servers.reversed()) === first)
     let moved = try connection.session(toOneOf: [servers[1]])
-    #expect(moved.server == servers[1] && moved.edition == first.edition)
-    credentials.discard(first.edition)
+    #expect(moved.server == servers[1] && moved.identity == first.identity)
+    credentials.discard(first.identity)
     let renewed = try connection.session(toOneOf: servers)
-    #expect(renewed.edition != first.edition)
+    #expect(renewed.identity != first.identity)
     try KubernetesFiles(directory).remove()
-    _ = try KubernetesFiles(directory).authority()
-    #expect(try connection.session(toOneOf: servers).edition != renewed.edition)
+    _ = try KubernetesFiles(directory).ca()
+    #expect(try connection.session(toOneOf: servers).identity != renewed.identity)
   }
 
   @Test("Objects that are too large for one page come in smaller pages")

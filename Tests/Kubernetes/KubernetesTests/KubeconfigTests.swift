@@ -10,15 +10,15 @@ import Testing
 @testable import WorkerProxy
 
 @Suite struct KubeconfigTests {
-  private func folder() throws -> String {
+  private func directory() throws -> String {
     let path = NSTemporaryDirectory() + "muster-kubeconfig-\(UUID())"
     try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
     return path
   }
 
-  private func read(_ text: String, in folder: String) throws -> Kubeconfig {
-    try text.write(toFile: folder + "/config", atomically: true, encoding: .utf8)
-    return try Kubeconfig.read(folder + "/config")
+  private func read(_ text: String, in directory: String) throws -> Kubeconfig {
+    try text.write(toFile: directory + "/config", atomically: true, encoding: .utf8)
+    return try Kubeconfig.read(directory + "/config")
   }
 
   private func config(cluster: String = "{}", user: String) -> String {
@@ -38,26 +38,27 @@ import Testing
 
   @Test("certificates and keys are read from the kubeconfig or from files beside it")
   func material() throws {
-    let folder = try folder()
-    defer { try? FileManager.default.removeItem(atPath: folder) }
-    let authority = try KubernetesCA.generate()
-    let identity = try NodeIdentity.loadOrCreate(in: folder + "/identity")
-    let data = Data(authority.certificatePEM.utf8).base64EncodedString()
+    let directory = try directory()
+    defer { try? FileManager.default.removeItem(atPath: directory) }
+    let ca = try KubernetesCA.generate()
+    let identity = try NodeIdentity.loadOrCreate(in: directory + "/identity")
+    let data = Data(ca.certificatePEM.utf8).base64EncodedString()
     let given = try read(
       config(
         cluster: "{certificate-authority-data: \(data), server: \"https://127.0.0.1:16443\"}",
         user: "{client-certificate: identity/node.crt, client-key: identity/node.key}"),
-      in: folder)
-    #expect(given.authorities?.count == 1 && given.verifies)
+      in: directory)
+    #expect(given.trustRoots?.count == 1 && given.verifies)
     #expect(
       try given.credentials.certificates.map { try $0.toDERBytes() } == [identity.certificateDER])
     #expect(given.credentials.key != nil && given.credentials.token == nil)
     let token = try read(
-      config(cluster: "{insecure-skip-tls-verify: true}", user: "{token: t}"), in: folder)
+      config(cluster: "{insecure-skip-tls-verify: true}", user: "{token: t}"), in: directory)
     #expect(token.credentials.token == "t" && token.credentials.key == nil && !token.verifies)
     let empty = config(user: "{token: t}").replacing("user: u}", with: "user: \"\"}")
-    #expect(try read(empty, in: folder).credentials.token == nil)
-    let named = try read(config(cluster: "{tls-server-name: kubernetes}", user: "{}"), in: folder)
+    #expect(try read(empty, in: directory).credentials.token == nil)
+    let named = try read(
+      config(cluster: "{tls-server-name: kubernetes}", user: "{}"), in: directory)
     #expect(named.serverName == "kubernetes" && given.serverName == nil)
   }
 
@@ -68,12 +69,13 @@ import Testing
       "users: {a: b}", "current-context: a\ncontexts: [{name: a, context: {cluster: lost}}]",
     ])
   func wrong(text: String) throws {
-    let folder = try folder()
-    defer { try? FileManager.default.removeItem(atPath: folder) }
-    let failure = #expect(throws: Failure.self) { try read(text, in: folder) }
-    #expect(failure?.message.contains(folder + "/config") == true && failure?.exitCode == .damaged)
+    let directory = try directory()
+    defer { try? FileManager.default.removeItem(atPath: directory) }
+    let failure = #expect(throws: Failure.self) { try read(text, in: directory) }
+    #expect(
+      failure?.message.contains(directory + "/config") == true && failure?.exitCode == .damaged)
     let missing = #expect(throws: Failure.self) {
-      try read(config(user: "{client-certificate: nowhere.crt}"), in: folder)
+      try read(config(user: "{client-certificate: nowhere.crt}"), in: directory)
     }
     #expect(missing?.message.contains("nowhere.crt is not there") == true)
   }

@@ -23,9 +23,9 @@ enum KubernetesFixture {
   static func currentView(_ state: Cluster) -> KubernetesView {
     var health = ObservedHealth(observer: NodeID(1), hasLeader: true, healthyVoters: [])
     for id in [2, 4, 5] as [UInt64] {
-      health.observations[NodeID(id)] = .init(ready: true, contactAge: 300)
+      health.observations[NodeID(id)] = .init(ready: true, contactAge: .milliseconds(300))
     }
-    health.observations[NodeID(3)] = .init(ready: false, contactAge: 60_000)
+    health.observations[NodeID(3)] = .init(ready: false, contactAge: .seconds(60))
     return KubernetesView(state, observedHealth: health, now: state.lastTime)
   }
 

@@ -81,7 +81,7 @@ struct KubernetesRequestTests {
       "allowWatchBookmarks=true&fieldSelector=metadata.name%3Dn1&resourceVersion=12&timeout=5m"
         + "&timeoutSeconds=300&watch=1")
     #expect(watch.isWatch && watch.allowsBookmarks)
-    #expect(watch.version == 12 && watch.timeout == 300)
+    #expect(watch.version == 12 && watch.timeout == .seconds(300))
     #expect(
       watch.selection.fields == [
         FieldRequirement(field: "metadata.name", value: "n1", isEqual: true)

@@ -1,5 +1,6 @@
 // Tests of resource versions, on which informers, `kubectl wait` and continued watches rely.
 
+import Basics
 import Membership
 import Projections
 import Testing
@@ -19,7 +20,8 @@ struct KubernetesVersionTests {
     by versions: inout KubernetesVersions
   ) throws -> KubernetesVersion {
     let version = versions.assignVersion(
-      to: statuses, isExpected: statuses == ready, at: index, after: clientVersion, now: Self.now)
+      to: statuses, isExpected: statuses == ready, at: index, after: clientVersion,
+      now: Timestamp(seconds: Int64(Self.now)))
     return try #require(version)
   }
 
@@ -51,7 +53,8 @@ struct KubernetesVersionTests {
   func older() throws {
     var versions = KubernetesVersions()
     _ = try assignVersion(to: ready, at: 9, by: &versions)
-    let old = versions.assignVersion(to: ready, isExpected: true, at: 8, now: Self.now)
+    let old = versions.assignVersion(
+      to: ready, isExpected: true, at: 8, now: Timestamp(seconds: Int64(Self.now)))
     #expect(old == nil)
   }
 

@@ -14,19 +14,19 @@ import Testing
 
 @Suite("MicroK8s's requests and replies")
 struct MicroK8sMessagesTests {
-  private static let folder = URL(filePath: #filePath)
+  private static let directory = URL(filePath: #filePath)
     .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
     .deletingLastPathComponent()
     .appending(path: "Fixtures/microk8s")
 
   private func recorded(_ name: String) throws -> [UInt8] {
-    Array(try Data(contentsOf: Self.folder.appending(path: name + ".json")))
+    Array(try Data(contentsOf: Self.directory.appending(path: name + ".json")))
   }
 
   /// Compares a reply with the file of that name. `UPDATE_GOLDEN=1` rewrites the file.
   private func expect(_ document: JSONValue, is name: String) throws {
     if ProcessInfo.processInfo.environment["UPDATE_GOLDEN"] == "1" {
-      try Data(document.line.utf8).write(to: Self.folder.appending(path: name + ".json"))
+      try Data(document.line.utf8).write(to: Self.directory.appending(path: name + ".json"))
     }
     #expect(document.line == String(decoding: try recorded(name), as: UTF8.self), "\(name)")
   }
@@ -57,7 +57,7 @@ struct MicroK8sMessagesTests {
   @Test("replies equal the recorded ones, byte for byte")
   func answers() throws {
     let welcome = MicroK8sJoinReply(
-      authority: "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n",
+      ca: "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n",
       callbackToken: String(repeating: "0123456789abcdef", count: 4), apiserverPort: 16443,
       kubeletArguments: MicroK8sJoinReply.kubeletArguments, address: try Host(parsing: "192.0.2.5"),
       controlPlane: ["192.0.2.2", "192.0.2.3"])
@@ -70,7 +70,7 @@ struct MicroK8sMessagesTests {
   func newline() throws {
     for text in ["", "--a=b", "--a=b\n"] {
       var welcome = MicroK8sJoinReply(
-        authority: "", callbackToken: "", apiserverPort: 1, kubeletArguments: text,
+        ca: "", callbackToken: "", apiserverPort: 1, kubeletArguments: text,
         address: .ipv4(1),
         controlPlane: [])
       #expect(welcome.document.line.contains(#"\n","hostname_override""#))

@@ -229,14 +229,14 @@ import Testing
     ])
   func good(text: String, seconds: Int64) throws {
     let arguments = try ProxyArguments.parse(Array(text.utf8), file: "args")
-    #expect(arguments == ProxyArguments(refreshInterval: seconds))
+    #expect(arguments == ProxyArguments(refreshInterval: .seconds(seconds)))
   }
 
   @Test("the message about a misspelt option has the file and the line")
   func misspelt() throws {
     let text = "--kubeconfig x\n--refresh-intervall 0\n"
     let arguments = try ProxyArguments.parse(Array(text.utf8), file: "args")
-    #expect(arguments.refreshInterval == 30)
+    #expect(arguments.refreshInterval == .seconds(30))
     #expect(arguments.unknownFlags.map { $0.hasPrefix("args:2: \"refresh-intervall\"") } == [true])
   }
 

@@ -57,10 +57,10 @@ import Testing
     .enabled(if: program != nil, "no traefik here: tools/test fetches one"))
   func traefikAcceptsFiles() async throws {
     let program = try #require(Self.program)
-    let folder = NSTemporaryDirectory() + "muster-traefik-\(UUID().uuidString)"
-    let directory = DataDirectory(folder)
+    let root = NSTemporaryDirectory() + "muster-traefik-\(UUID().uuidString)"
+    let directory = DataDirectory(root)
     try directory.prepare()
-    defer { try? FileManager.default.removeItem(atPath: folder) }
+    defer { try? FileManager.default.removeItem(atPath: root) }
     let port = 20000 + Int(getpid()) % 10000
     let store = ProviderStore(directory)
     let lists = [
@@ -79,12 +79,12 @@ import Testing
     api: {insecure: true}
     log: {level: INFO}
     global: {checkNewVersion: false, sendAnonymousUsage: false}
-    """.write(toFile: folder + "/judge.yaml", atomically: true, encoding: .utf8)
-    let log = URL(filePath: folder + "/log")
+    """.write(toFile: root + "/judge.yaml", atomically: true, encoding: .utf8)
+    let log = URL(filePath: root + "/log")
     try Data().write(to: log)
     let traefik = Process()
     traefik.executableURL = URL(fileURLWithPath: program)
-    traefik.arguments = ["--configfile", folder + "/judge.yaml"]
+    traefik.arguments = ["--configfile", root + "/judge.yaml"]
     traefik.standardOutput = try FileHandle(forWritingTo: log)
     traefik.standardError = try FileHandle(forWritingTo: log)
     try traefik.run()
@@ -124,11 +124,11 @@ import Testing
     "provider.yaml is not written through a symbolic link",
     arguments: ["", "/traefik", "/traefik/provider.yaml"])
   func links(part: String) throws {
-    let folder = NSTemporaryDirectory() + "muster-links-\(UUID().uuidString)"
-    let directory = DataDirectory(folder + "/data")
+    let root = NSTemporaryDirectory() + "muster-links-\(UUID().uuidString)"
+    let directory = DataDirectory(root + "/data")
     try directory.prepare()
-    defer { try? FileManager.default.removeItem(atPath: folder) }
-    let outside = folder + "/outside"
+    defer { try? FileManager.default.removeItem(atPath: root) }
+    let outside = root + "/outside"
     try FileManager.default.createDirectory(
       atPath: outside, withIntermediateDirectories: true)
     let link = directory.path + "/args" + part

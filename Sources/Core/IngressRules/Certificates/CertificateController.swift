@@ -6,7 +6,7 @@ import Membership
 import PlainText
 import Projections
 
-/// Gets and renews the certificates that Ingresses name, from an authority that speaks ACME. All of
+/// Gets and renews the certificates that Ingresses name, from a CA that speaks ACME. All of
 /// its state is in Kubernetes, so it goes on after a change of the leader, a restore and an undo.
 struct CertificateController: Controller {
   static let purpose = "certificates"
@@ -44,58 +44,58 @@ struct CertificateController: Controller {
   ) -> [Ingress] {
     var unattended = ServedSecrets(ingresses, providers, &pass).names
     guard !unattended.isEmpty, let secrets = pass.list(Secret.all),
-      let wishes = DesiredCertificates(ingresses, providers, &pass)
+      let certificates = DesiredCertificates(ingresses, providers, &pass)
     else { return [] }
     var routes: [Ingress] = []
     let isInUse = pass.cluster.setup[\.acmeEmail] != nil || !own.isEmpty
-    if isInUse { plan.problems = wishes.problems }
-    for wish in wishes.all where isInUse {
-      let issued = own[wish.fullName].flatMap(DeliveredCertificate.init)
-      let earlier = wish.ingress.spec.tls.map(\.secretName).prefix { $0 != wish.secret }
-      if issued != nil, earlier.contains(where: { secrets["\(wish.namespace)/\($0)"] == nil }) {
-        routes.append(Self.loader(of: wish))
+    if isInUse { plan.problems = certificates.problems }
+    for desired in certificates.all where isInUse {
+      let issued = own[desired.fullName].flatMap(DeliveredCertificate.init)
+      let earlier = desired.ingress.spec.tls.map(\.secretName).prefix { $0 != desired.secret }
+      if issued != nil, earlier.contains(where: { secrets["\(desired.namespace)/\($0)"] == nil }) {
+        routes.append(Self.loader(of: desired))
       }
-      if issued == nil, let secret = secrets[wish.fullName], !secret.metadata.isHandedOver {
+      if issued == nil, let secret = secrets[desired.fullName], !secret.metadata.isHandedOver {
         if !providers.has(DesiredCertificates.certManager), secret.isFromCertManager {
-          plan.problems.append(Self.lackOfRenewal(of: secret, for: wish, pass))
+          plan.problems.append(Self.lackOfRenewal(of: secret, for: desired, pass))
         }
         continue
       }
-      plan.serve(wish, among: wishes, having: issued, &pass)
-      if issued != nil { unattended.remove(wish.fullName) }
+      plan.serve(desired, among: certificates, having: issued, &pass)
+      if issued != nil { unattended.remove(desired.fullName) }
     }
-    let wished = Set(wishes.all.map(\.fullName))
+    let desiredNames = Set(certificates.all.map(\.fullName))
     let named = Set(
       ingresses.unsorted.flatMap { ingress in
         ingress.spec.tls.map { "\(ingress.metadata.namespace)/\($0.secretName)" }
       })
     for secret in unattended.sorted().compactMap({ secrets[$0] }) {
-      let isWished = wished.contains(secret.fullName)
+      let isDesired = desiredNames.contains(secret.fullName)
       let advice: ServedSecrets.Handover =
         !named.contains(secret.fullName)
-        ? .needsIngress : isWished && !secret.metadata.isHandedOver ? .possible : .useless
+        ? .needsIngress : isDesired && !secret.metadata.isHandedOver ? .possible : .useless
       ServedSecrets.announceEnd(of: secret, advice, &pass)
     }
     return routes
   }
 
   private static func lackOfRenewal(
-    of secret: Secret, for wish: DesiredCertificate, _ pass: ControllerPass
+    of secret: Secret, for desired: DesiredCertificate, _ pass: ControllerPass
   ) -> IngressProblem {
     IngressProblem(
-      of: wish.ingress,
-      "has a certificate in \(wish.secret) that nothing renews, since cert-manager is not "
+      of: desired.ingress,
+      "has a certificate in \(desired.secret) that nothing renews, since cert-manager is not "
         + "installed",
       fix: ServedSecrets.handover(of: secret, pass))
   }
 
   /// Traefik reads the Secrets of an Ingress only up to the first one that is missing.
-  private static func loader(of wish: DesiredCertificate) -> Ingress {
-    let name = "muster-tls-" + JSONValue.string(wish.secret).fingerprint
-    var ingress = Ingress.managed(name, in: wish.namespace, for: purpose)
+  private static func loader(of desired: DesiredCertificate) -> Ingress {
+    let name = "muster-tls-" + JSONValue.string(desired.secret).fingerprint
+    var ingress = Ingress.managed(name, in: desired.namespace, for: purpose)
     ingress.spec.ingressClassName = IngressController.classes[0]
     ingress.spec.rules = [.init(host: "certificate.muster.invalid", paths: [])]
-    ingress.spec.tls = [.init(hosts: [], secretName: wish.secret)]
+    ingress.spec.tls = [.init(hosts: [], secretName: desired.secret)]
     return ingress
   }
 }
@@ -113,7 +113,7 @@ private enum ChallengeRoute {
 
   static func ingresses(for hosts: [String]) -> [Ingress] {
     guard !hosts.isEmpty else { return [] }
-    // The authority follows a proxy's redirect to HTTPS. That route has no host, since that would
+    // The CA follows a proxy's redirect to HTTPS. That route has no host, since that would
     // cost the host its TLS options, like client certificates.
     return [
       route(name, on: "web", hosts: hosts), route(name + "-tls", on: "websecure", hosts: [""]),
@@ -131,7 +131,7 @@ private enum ChallengeRoute {
 
   static func keepService(if isWanted: Bool, _ pass: inout ControllerPass) {
     pass.keep(Service.self, named: name, in: AddOnObjects.namespace, if: isWanted) {
-      // The authority verifies the answer, which is no secret.
+      // The CA verifies the answer, which is no secret.
       $0.metadata.annotations[Ingress.traefikPrefix + "service.serverstransport"] =
         "unverified@file"
       $0.spec.clusterIP = "None"

@@ -1,4 +1,5 @@
 import AddOnControllers
+package import Basics
 package import ControllerKit
 package import KubernetesObjects
 package import Membership
@@ -17,14 +18,16 @@ extension CertificateOrder {
 
   /// Returns an order that is never sent, for a trial of the settings.
   package static func trial(at directory: String) -> Self {
-    Self(namespace: "", secret: "", names: ["trial.muster.invalid"], directory: directory, time: 0)
+    Self(
+      namespace: "", secret: "", names: ["trial.muster.invalid"], directory: directory, time: .epoch
+    )
   }
 
   /// Finds the Secrets that muster has filled.
   package static let secrets: ObjectQuery<KeySecret> = KeySecret.allManaged(
     for: CertificateController.purpose)
 
-  /// Returns the names of those Secrets whose certificates an authority would have to replace.
+  /// Returns the names of those Secrets whose certificates a CA would have to replace.
   package static func replaced(among secrets: [KeySecret], by directory: String) -> [String] {
     secrets.filter { DeliveredCertificate($0).map { $0.directory != directory } == true }
       .map(\.fullName)
@@ -33,7 +36,7 @@ extension CertificateOrder {
   /// Returns the Secret with a new certificate; nil if the existing one is somebody else's.
   /// - Parameter data: `tls.crt` and `tls.key`, in Base64.
   package func filled(
-    _ existing: KeySecret?, with data: [String: String], valid: ClosedRange<Int64>
+    _ existing: KeySecret?, with data: [String: String], valid: ClosedRange<Timestamp>
   ) -> KeySecret? {
     guard existing.map({ DeliveredCertificate($0) != nil || $0.metadata.isHandedOver }) ?? true
     else { return nil }
@@ -45,7 +48,10 @@ extension CertificateOrder {
     new.metadata.annotations[Self.handoverAnnotation] = nil
     new.data.merge(data) { _, own in own }
     let words =
-      [DeliveredCertificate.seal(of: new), directory, "\(valid.lowerBound)", "\(valid.upperBound)"]
+      [
+        DeliveredCertificate.seal(of: new), directory, "\(valid.lowerBound.seconds)",
+        "\(valid.upperBound.seconds)",
+      ]
       + names
     new.metadata.annotations[DeliveredCertificate.annotation] = words.joined(separator: " ")
     return new
@@ -64,8 +70,8 @@ struct DeliveredCertificate {
   static let annotation = "muster/certificate"
 
   let directory: String
-  let start: Int64
-  let end: Int64
+  let start: Timestamp
+  let end: Timestamp
   let names: [String]
 
   /// Returns nil for a copy under another name, and if somebody has put another certificate there.
@@ -77,8 +83,8 @@ struct DeliveredCertificate {
       let start = UInt32(words[2]), let end = UInt32(words[3]), start < end
     else { return nil }
     directory = words[1]
-    self.start = Int64(start)
-    self.end = Int64(end)
+    self.start = Timestamp(seconds: Int64(start))
+    self.end = Timestamp(seconds: Int64(end))
     names = Array(words[4...])
   }
 
@@ -86,15 +92,17 @@ struct DeliveredCertificate {
     JSONValue.string("\(secret.fullName) \(secret.data["tls.crt"] ?? "")").fingerprint
   }
 
-  var lifetime: Int64 { end - start }
+  var lifetime: Duration { end - start }
   /// With a third of its life left. One for less than ten days is renewed at half of its life.
-  var renewal: Int64 { end - lifetime / (lifetime < 10 * 86_400 ? 2 : 3) }
+  var renewal: Timestamp {
+    end - .seconds(lifetime.wholeSeconds / (lifetime < .seconds(10 * 86_400) ? 2 : 3))
+  }
   /// Half of the time for its renewal has passed then.
-  var alarm: Int64 { (renewal + end) / 2 }
+  var alarm: Timestamp { renewal + .seconds((end - renewal).wholeSeconds / 2) }
 }
 
 extension KubernetesSetup {
-  /// The directory of the authority that gives the certificates for Ingresses.
+  /// The directory of the CA that gives the certificates for Ingresses.
   package var acmeDirectory: String {
     self[\.acmeDirectory] ?? "https://acme-v02.api.letsencrypt.org/directory"
   }

@@ -9,29 +9,30 @@ import Projections
 /// One pass of the `CertificateController`: which orders begin and end, and what is missing.
 struct CertificatePlan {
   /// The route of a challenge outlasts a failed order, since the other names follow at once.
-  private static let routeRetention: Int64 = 60
+  private static let routeRetention = Duration.seconds(60)
 
   var problems: [IngressProblem] = []
   private(set) var redirects = Redirects()
   private let setup: KubernetesSetup
-  private let now: Int64
+  /// In whole seconds, like the times in the records.
+  private let now: Timestamp
   private let stored: ObjectList<ConfigMap>
   private let records: [String: OrderRecord]
   /// The names for which each Secret has got a certificate, with the record that last says so.
   private var delivered: [String: [String: OrderRecord]] = [:]
-  private var pacing: OrderRateLimiter
+  private var rateLimiter: OrderRateLimiter
   private var needed: Set<String> = []
 
   init(_ stored: ObjectList<ConfigMap>, _ pass: ControllerPass) {
-    let now = pass.situation.wallTime.milliseconds / 1000
+    let now = Timestamp(seconds: pass.situation.wallTime.seconds)
     let all = stored.map { OrderRecord($0.data, at: now) }
     setup = pass.cluster.setup
     self.now = now
     self.stored = stored
     records = Dictionary(all.map { ($0.name, $0) }) { first, _ in first }
-    pacing = OrderRateLimiter(all.filter { $0.directory == pass.cluster.setup.acmeDirectory })
+    rateLimiter = OrderRateLimiter(all.filter { $0.directory == pass.cluster.setup.acmeDirectory })
     for record in all.filter({ $0.delivered != nil }).sorted(by: {
-      $0.delivered ?? 0 < $1.delivered ?? 0
+      $0.delivered ?? .epoch < $1.delivered ?? .epoch
     }) {
       for name in record.names {
         delivered["\(record.namespace)/\(record.secret)", default: [:]][name] = record
@@ -50,21 +51,21 @@ struct CertificatePlan {
 
   /// Plans for a Secret that is missing, muster's own, or handed over.
   mutating func serve(
-    _ wish: DesiredCertificate, among wishes: DesiredCertificates,
+    _ desired: DesiredCertificate, among certificates: DesiredCertificates,
     having issued: DeliveredCertificate?,
     _ pass: inout ControllerPass
   ) {
-    let held = (delivered[wish.fullName] ?? [:]).filter { wish.names.contains($0.key) }
+    let held = (delivered[desired.fullName] ?? [:]).filter { desired.names.contains($0.key) }
     needed.formUnion(held.values.map(\.name))
     let earlier = problems.count
-    let names = permittedNames(of: wish, among: wishes, holding: Set(held.keys), pass)
+    let names = permittedNames(of: desired, among: certificates, holding: Set(held.keys), pass)
     // A Secret may come back by an undo, long after its record has gone.
     let secured = Set(held.keys).union(names.filter { issued?.names.contains($0) == true })
     let expected = secured.union(names)
-    let redirected = wish.redirected.filter { HostName.covers(expected, $0.key) }
+    let redirected = desired.redirected.filter { HostName.covers(expected, $0.key) }
     redirects.wanted.merge(redirected) { first, _ in first }
-    redirects.secured.formUnion(wish.redirected.keys.filter { HostName.covers(secured, $0) })
-    if setup[\.acmeEmail] != nil, var record = order(names, for: wish, having: issued, &pass) {
+    redirects.secured.formUnion(desired.redirected.keys.filter { HostName.covers(secured, $0) })
+    if setup[\.acmeEmail] != nil, var record = order(names, for: desired, having: issued, &pass) {
       // The other names do not wait for a bad one.
       while record.term == nil, record.blamed.contains(where: record.names.contains) {
         let rest = record.names.filter { !record.blamed.contains($0) }
@@ -74,7 +75,7 @@ struct CertificatePlan {
         {
           break
         }
-        guard let next = order(rest, for: wish, having: issued, &pass) else { break }
+        guard let next = order(rest, for: desired, having: issued, &pass) else { break }
         record = next
       }
     }
@@ -82,42 +83,43 @@ struct CertificatePlan {
     let verb = now < issued.end ? "ends" : "has ended"
     pass.alerts.append(
       Alert(
-        "certificate-end", of: wish.fullName,
+        "certificate-end", of: desired.fullName,
         text: escapedForDisplay(
-          "the certificate in \(wish.fullName) \(verb) at \(Self.text(issued.end)), and is not "
+          "the certificate in \(desired.fullName) \(verb) at \(issued.end.rfc3339), and is not "
             + "renewed"
         ),
         fix: setup[\.acmeEmail] == nil
           ? "muster set acme.email=ADDRESS"
-          : problems[earlier...].first?.fix ?? pass.command("describe", wish.ingress)))
+          : problems[earlier...].first?.fix ?? pass.command("describe", desired.ingress)))
   }
 
   private mutating func permittedNames(
-    of wish: DesiredCertificate, among wishes: DesiredCertificates, holding held: Set<String>,
+    of desired: DesiredCertificate, among certificates: DesiredCertificates,
+    holding held: Set<String>,
     _ pass: ControllerPass
   ) -> [String] {
-    let edit = pass.command("edit", wish.ingress)
-    guard (1...DesiredCertificates.nameLimit).contains(wish.names.count) else {
+    let edit = pass.command("edit", desired.ingress)
+    guard (1...DesiredCertificates.nameLimit).contains(desired.names.count) else {
       problems.append(
-        wish.problem(
-          "a certificate needs 1 to \(DesiredCertificates.nameLimit) hosts", for: [wish.secret],
+        desired.problem(
+          "a certificate needs 1 to \(DesiredCertificates.nameLimit) hosts", for: [desired.secret],
           fix: edit))
       return []
     }
-    // An authority refuses a name beside the wildcard that covers it.
-    let wildcards = wish.names.filter { $0.hasPrefix("*") }.sorted()
+    // A CA refuses a name beside the wildcard that covers it.
+    let wildcards = desired.names.filter { $0.hasPrefix("*") }.sorted()
     var names: [String] = []
-    for name in wildcards + wish.names.subtracting(wildcards).sorted()
+    for name in wildcards + desired.names.subtracting(wildcards).sorted()
     where !HostName.covers(names, name) {
       // A later Ingress of another namespace stops no renewal. kube-system is the operator's.
       let shared = setup[\.acmeSharedHosts]
       let isEntitled =
-        held.contains(name) || wish.namespace == AddOnObjects.namespace || shared.contains(name)
+        held.contains(name) || desired.namespace == AddOnObjects.namespace || shared.contains(name)
       if !isEntitled,
-        let other = wishes.namespaces(serving: name).subtracting([wish.namespace]).min()
+        let other = certificates.namespaces(serving: name).subtracting([desired.namespace]).min()
       {
         problems.append(
-          wish.problem(
+          desired.problem(
             "the namespace \(other) serves that host", for: [name],
             fix: name.hasPrefix("*")
               ? "ask for the wildcard with an Ingress in kube-system, and take it out here: \(edit)"
@@ -125,11 +127,11 @@ struct CertificatePlan {
                 + (shared + [name]).joined(separator: ",")))
       } else if name.hasPrefix("*"), setup[\.acmeDNS] == nil {
         problems.append(
-          wish.problem(
+          desired.problem(
             "a wildcard needs DNS-01", for: [name],
             fix: "muster set acme.dns=PROVIDER acme.credentials=FILE"))
       } else if !name.contains(".") || name.allSatisfy({ $0.isNumber || $0 == "." }) {
-        problems.append(wish.problem("that is no full name in DNS", for: [name], fix: edit))
+        problems.append(desired.problem("that is no full name in DNS", for: [name], fix: edit))
       } else {
         names.append(name)
       }
@@ -139,53 +141,56 @@ struct CertificatePlan {
 
   /// Begins an order if one is due and allowed. Returns its record; nil if none is due.
   private mutating func order(
-    _ names: [String], for wish: DesiredCertificate, having issued: DeliveredCertificate?,
+    _ names: [String], for desired: DesiredCertificate, having issued: DeliveredCertificate?,
     _ pass: inout ControllerPass
   ) -> OrderRecord? {
     let fitting = issued.flatMap {
       $0.directory == setup.acmeDirectory && Set($0.names).isSuperset(of: names) ? $0 : nil
     }
-    guard !names.isEmpty, pass.hasCome(fitting?.renewal ?? 0) else { return nil }
+    guard !names.isEmpty, pass.hasCome(fitting?.renewal ?? .epoch) else { return nil }
     var record = OrderRecord(
-      namespace: wish.namespace, secret: wish.secret, names: names, directory: setup.acmeDirectory)
+      namespace: desired.namespace, secret: desired.secret, names: names,
+      directory: setup.acmeDirectory)
     record = records[record.name] ?? record
     needed.insert(record.name)
     let settings = setup.settings.filter { $0.key.hasPrefix("acme.") }.mapValues {
       JSONValue.string($0.value)
     }
     let circumstances = JSONValue.array([
-      JSONValue(fields: settings), .string(wish.ingress.metadata.uid + wish.retries),
+      JSONValue(fields: settings), .string(desired.ingress.metadata.uid + desired.retries),
     ]).fingerprint
-    let next = pacing.nextTime(
+    let next = rateLimiter.nextTime(
       of: record, circumstances: circumstances, renewing: fitting?.lifetime)
     if record.term == nil, pass.hasCome(next),
-      pacing.admit(record, isAlone: setup[\.acmeDNS] != nil)
+      rateLimiter.admit(record, isAlone: setup[\.acmeDNS] != nil)
     {
       record.begin(at: now, term: pass.cluster.term, circumstances: circumstances)
       write(record, &pass)
     }
     let isWaiting = record.term == nil && now < next
-    let outlook = isWaiting ? "muster tries again at \(Self.text(next))" : "wait for the order"
+    let outlook = isWaiting ? "muster tries again at \(next.rfc3339)" : "wait for the order"
     if !record.problem.isEmpty {
-      let retry = "\(pass.command("annotate", wish.ingress)) --overwrite muster/retry=$(date +%s)"
+      let retry =
+        "\(pass.command("annotate", desired.ingress)) --overwrite muster/retry=$(date +%s)"
       // No annotation ends the wait for a limit.
-      let soonest = pacing.nextTime(of: record, circumstances: "", renewing: fitting?.lifetime)
+      let soonest = rateLimiter.nextTime(of: record, circumstances: "", renewing: fitting?.lifetime)
       let cure =
         record.problem.contains("--eab")
         ? "put LEGO_EAB=true, LEGO_EAB_KID and LEGO_EAB_HMAC into acme.credentials"
         : "remove that cause"
       problems.append(
-        wish.problem(
+        desired.problem(
           record.problem, for: record.blamed.isEmpty ? names : record.blamed,
           fix: "\(cure); \(outlook)" + (soonest < next ? ". To try sooner: \(retry)" : "")
         ))
-    } else if isWaiting, next - now > 60 {
+    } else if isWaiting, next - now > .seconds(60) {
       problems.append(
-        wish.problem("the authority's limits allow no further order yet", for: names, fix: outlook))
-    } else if fitting == nil, pass.hasCome((record.attempts.last?.time ?? 0) + 15) {
+        desired.problem(
+          "the authority's limits allow no further order yet", for: names, fix: outlook))
+    } else if fitting == nil, pass.hasCome(record.order.time + .seconds(15)) {
       let isQueued = record.term == nil && !isWaiting
       let state = isQueued ? "it waits for other orders" : "it is being ordered"
-      problems.append(wish.problem(state, for: names, fix: outlook))
+      problems.append(desired.problem(state, for: names, fix: outlook))
     }
     return record
   }
@@ -208,7 +213,7 @@ struct CertificatePlan {
         guard case .ordered(let outcome) = reply?.result else { continue }
         record.end(with: outcome, at: now)
       } else {
-        // Its leader is gone. It counts for the authority's limits, and causes no back-off.
+        // Its leader is gone. It counts for the CA's limits, and causes no back-off.
         record.term = nil
       }
       write(record, &pass)
@@ -226,6 +231,4 @@ struct CertificatePlan {
       pass.change(action, .write(.create, new))
     }
   }
-
-  private static func text(_ time: Int64) -> String { Timestamp(milliseconds: time * 1000).rfc3339 }
 }

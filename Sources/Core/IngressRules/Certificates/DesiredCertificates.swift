@@ -41,7 +41,7 @@ struct DesiredCertificates {
     let theirs = hasCertManager ? pass.list(Manifest<Kinds.Certificate>.all) : nil
     var taken = Set(
       theirs?.map { "\($0.metadata.namespace)/\($0.body["spec"]["secretName"].text)" } ?? [])
-    var wishes: [String: DesiredCertificate] = [:]
+    var bySecret: [String: DesiredCertificate] = [:]
     for ingress in ingresses where !ingress.isOwnRoute {
       let namespace = ingress.metadata.namespace
       for rule in ingress.spec.rules where !rule.host.isEmpty { note(rule.host, in: namespace) }
@@ -53,39 +53,40 @@ struct DesiredCertificates {
         continue
       }
       for tls in ingress.spec.tls where !tls.secretName.isEmpty {
-        var wish =
-          wishes.removeValue(forKey: "\(namespace)/\(tls.secretName)")
+        var desired =
+          bySecret.removeValue(forKey: "\(namespace)/\(tls.secretName)")
           ?? DesiredCertificate(ingress: ingress, secret: tls.secretName)
         let hosts = ingress.spec.rules.map(\.host).filter { !$0.isEmpty }
-        wish.names.formUnion(tls.hosts.isEmpty ? hosts : tls.hosts)
+        desired.names.formUnion(tls.hosts.isEmpty ? hosts : tls.hosts)
         // The provider for nginx redirects by itself.
         if provider == .standard, ingress.wantsRedirect {
-          for host in hosts { wish.redirected[host] = ingress }
+          for host in hosts { desired.redirected[host] = ingress }
         }
-        wish.retries += ingress.metadata.annotations["muster/retry"] ?? ""
-        wishes[wish.fullName] = wish
+        desired.retries += ingress.metadata.annotations["muster/retry"] ?? ""
+        bySecret[desired.fullName] = desired
       }
     }
     noteOtherRoutes(providers, &pass)
     guard pass.isComplete else { return nil }
     let exempt = Set(ingresses.unsorted.filter(\.refusesRedirect).flatMap(\.spec.rules).map(\.host))
-    let wanted = wishes.filter { !taken.contains($0.key) }.sorted { $0.key < $1.key }
+    let wanted = bySecret.filter { !taken.contains($0.key) }.sorted { $0.key < $1.key }
     all = wanted.map { sparing(exempt, in: $0.value) }
   }
 
   /// An Ingress that only asks for a wildcard must not redirect the sites that refuse that. So the
   /// other hosts below it take the wildcard's place.
-  private func sparing(_ exempt: Set<String>, in wish: DesiredCertificate) -> DesiredCertificate {
-    var wish = wish
+  private func sparing(_ exempt: Set<String>, in desired: DesiredCertificate) -> DesiredCertificate
+  {
+    var desired = desired
     for wildcard in Set(exempt.map(HostName.wildcard(above:))) {
-      guard let ingress = wish.redirected[wildcard],
+      guard let ingress = desired.redirected[wildcard],
         ingress.spec.rules.allSatisfy({ $0.host != wildcard || $0.paths.isEmpty })
       else { continue }
       for host in serving.keys where HostName.wildcard(above: host) == wildcard {
-        wish.redirected[host] = exempt.contains(host) || host == wildcard ? nil : ingress
+        desired.redirected[host] = exempt.contains(host) || host == wildcard ? nil : ingress
       }
     }
-    return wish
+    return desired
   }
 
   private mutating func isLeftAlone(

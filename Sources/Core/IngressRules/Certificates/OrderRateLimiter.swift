@@ -1,22 +1,23 @@
+import Basics
 import ControllerKit
 
 /// Says when an order may be sent. The limits stay below those that Let's Encrypt publishes: 5
 /// failed validations of a name in an hour, 5 certificates for the same names in a week, and 300
 /// orders of an account in three hours.
 struct OrderRateLimiter {
-  private static let hour: Int64 = 3600
+  private static let hour = Duration.seconds(3600)
   /// Each order is a process of lego.
   private static let runningLimit = 8
   private static let runningLimitOfNamespace = 4
   /// The cache shows a new Secret within this time.
-  private static let shortestPause: Int64 = 10
+  private static let shortestPause = Duration.seconds(10)
 
-  private var failures: [String: [Int64]] = [:]
-  private var certificates: [[String]: [Int64]] = [:]
-  private var orders: [String: [Int64]] = [:]
+  private var failures: [String: [Timestamp]] = [:]
+  private var certificates: [[String]: [Timestamp]] = [:]
+  private var orders: [String: [Timestamp]] = [:]
   private var running: [OrderRecord] = []
 
-  /// - Parameter records: all for one authority.
+  /// - Parameter records: all for one CA.
   init(_ records: [OrderRecord]) {
     for record in records {
       if record.term != nil { running.append(record) }
@@ -46,15 +47,19 @@ struct OrderRateLimiter {
   }
 
   /// Returns the earliest time for the next attempt.
-  /// - Parameter lifetime: that of the certificate which the order renews; nil for a new one.
-  func nextTime(of record: OrderRecord, circumstances: String, renewing lifetime: Int64?) -> Int64 {
+  /// - Parameter lifetime: the lifetime of the certificate that the order renews; nil for a new
+  ///   one.
+  func nextTime(of record: OrderRecord, circumstances: String, renewing lifetime: Duration?)
+    -> Timestamp
+  {
     var times = record.names.map { Self.next(after: failures[$0] ?? [], 4, in: Self.hour) }
-    times.append(Self.next(after: orders[record.namespace] ?? [], 100, in: 3 * Self.hour))
-    times.append(Self.next(after: orders.values.flatMap(\.self), 280, in: 3 * Self.hour))
-    // An authority whose certificates last hours expects their renewals.
+    times.append(Self.next(after: orders[record.namespace] ?? [], 100, in: Self.hour * 3))
+    times.append(Self.next(after: orders.values.flatMap(\.self), 280, in: Self.hour * 3))
+    // A CA whose certificates last hours expects their renewals.
     times.append(
       Self.next(
-        after: certificates[record.names] ?? [], 4, in: min(OrderRecord.week, lifetime ?? .max)))
+        after: certificates[record.names] ?? [], 4,
+        in: min(OrderRecord.week, lifetime ?? OrderRecord.week)))
     if let last = record.attempts.last {
       let isChanged = circumstances != record.circumstances
       times.append(
@@ -63,18 +68,20 @@ struct OrderRateLimiter {
     return times.reduce(record.retryAfter, max)
   }
 
-  private static func pause(after record: OrderRecord, _ lifetime: Int64?) -> Int64 {
+  private static func pause(after record: OrderRecord, _ lifetime: Duration?) -> Duration {
     guard record.failures > 0 else { return shortestPause }
-    let step = Int64(min(record.failures - 1, 10))
-    // An attempt that did not reach the authority has cost nothing.
-    let pause =
+    let step = min(record.failures - 1, 10)
+    // An attempt that did not reach the CA has cost nothing.
+    let pause: Duration =
       record.attempts.last?.cost == .nothing
-      ? min(shortestPause << step, 300) : min(60 << (2 * step), 24 * hour)
-    return max(shortestPause, min(pause, lifetime.map { $0 / 30 } ?? .max))
+      ? min(shortestPause * (1 << step), .seconds(300))
+      : min(.seconds(60 << (2 * step)), hour * 24)
+    return max(shortestPause, min(pause, lifetime.map { .seconds($0.wholeSeconds / 30) } ?? pause))
   }
 
   /// Returns from when on fewer than `count` of the times lie within a window.
-  private static func next(after times: [Int64], _ count: Int, in window: Int64) -> Int64 {
-    times.count < count ? 0 : times.sorted(by: >)[count - 1] + window
+  private static func next(after times: [Timestamp], _ count: Int, in window: Duration) -> Timestamp
+  {
+    times.count < count ? .epoch : times.sorted(by: >)[count - 1] + window
   }
 }

@@ -1,3 +1,4 @@
+import Basics
 import ControllerKit
 import KubernetesObjects
 import Membership
@@ -7,12 +8,12 @@ import PlainText
 /// outlasts a leader, and the owner of the Ingress cannot reset it. An order is noted before it is
 /// sent.
 struct OrderRecord: Equatable {
-  static let week: Int64 = 7 * 86_400
+  static let week = Duration.seconds(7 * 86_400)
   /// More attempts than this matter for no limit.
   private static let attemptLimit = 60
 
   struct Attempt: Equatable {
-    var time: Int64
+    var time: Timestamp
     var cost: OrderOutcome.Cost
   }
 
@@ -29,9 +30,9 @@ struct OrderRecord: Equatable {
   var failures = 0
   var problem = ""
   var blamed: [String] = []
-  var retryAfter: Int64 = 0
+  var retryAfter = Timestamp.epoch
   /// When a certificate last reached the Secret.
-  var delivered: Int64?
+  var delivered: Timestamp?
 
   var name: String {
     "muster-acme-"
@@ -41,11 +42,11 @@ struct OrderRecord: Equatable {
   var order: CertificateOrder {
     CertificateOrder(
       namespace: namespace, secret: secret, names: names, directory: directory,
-      time: attempts.last?.time ?? 0)
+      time: attempts.last?.time ?? .epoch)
   }
 
   /// It counts as a failure until its outcome is known.
-  mutating func begin(at now: Int64, term: UInt64, circumstances: String) {
+  mutating func begin(at now: Timestamp, term: UInt64, circumstances: String) {
     attempts =
       attempts.filter { $0.cost != .nothing && $0.time > now - Self.week }.suffix(Self.attemptLimit)
       + [Attempt(time: now, cost: .failure)]
@@ -54,7 +55,7 @@ struct OrderRecord: Equatable {
     self.circumstances = circumstances
   }
 
-  mutating func end(with outcome: OrderOutcome, at now: Int64) {
+  mutating func end(with outcome: OrderOutcome, at now: Timestamp) {
     attempts = attempts.dropLast() + [Attempt(time: now, cost: outcome.cost)]
     term = nil
     failures = outcome.problem.isEmpty ? 0 : failures + 1
@@ -68,11 +69,11 @@ struct OrderRecord: Equatable {
     let fields: [String: String?] = [
       "namespace": namespace, "secret": secret, "names": names.joined(separator: " "),
       "directory": directory,
-      "attempts": attempts.map { "\($0.time):\($0.cost.rawValue)" }.joined(separator: " "),
+      "attempts": attempts.map { "\($0.time.seconds):\($0.cost.rawValue)" }.joined(separator: " "),
       "term": term?.description, "circumstances": circumstances, "failures": "\(failures)",
       "problem": problem,
-      "blamed": blamed.joined(separator: " "), "retry-after": "\(retryAfter)",
-      "delivered": delivered?.description,
+      "blamed": blamed.joined(separator: " "), "retry-after": "\(retryAfter.seconds)",
+      "delivered": delivered?.seconds.description,
     ]
     return fields.compactMapValues(\.self)
   }
@@ -80,26 +81,29 @@ struct OrderRecord: Equatable {
 
 extension OrderRecord {
   /// Leaves out the times of a clock that was far ahead, which would delay all further orders.
-  init(_ data: [String: String], at now: Int64) {
+  init(_ data: [String: String], at now: Timestamp) {
     func words(_ key: String) -> [String] {
       (data[key] ?? "").split(separator: " ").map(String.init)
     }
-    func number(_ key: String) -> Int64? { data[key].flatMap { UInt32($0) }.map(Int64.init) }
+    func timestamp(_ seconds: String?) -> Timestamp? {
+      seconds.flatMap { UInt32($0) }.map { Timestamp(seconds: Int64($0)) }
+    }
     self.init(
       namespace: data["namespace"] ?? "", secret: data["secret"] ?? "", names: words("names"),
       directory: data["directory"] ?? "")
     attempts = words("attempts").map { $0.split(separator: ":") }.compactMap { parts in
-      guard parts.count == 2, let time = UInt32(parts[0]), time < now + 3600,
+      guard parts.count == 2, let time = timestamp(String(parts[0])), time < now + .seconds(3600),
         let cost = OrderOutcome.Cost(rawValue: String(parts[1]))
       else { return nil }
-      return Attempt(time: Int64(time), cost: cost)
+      return Attempt(time: time, cost: cost)
     }
     term = data["term"].flatMap { UInt64($0) }
     circumstances = data["circumstances"] ?? ""
-    failures = Int(number("failures") ?? 0)
+    failures = Int(data["failures"].flatMap { UInt32($0) } ?? 0)
     problem = data["problem"] ?? ""
     blamed = words("blamed")
-    retryAfter = number("retry-after").flatMap { $0 <= now + Self.week ? $0 : nil } ?? 0
-    delivered = number("delivered")
+    retryAfter =
+      timestamp(data["retry-after"]).flatMap { $0 <= now + Self.week ? $0 : nil } ?? .epoch
+    delivered = timestamp(data["delivered"])
   }
 }

@@ -18,7 +18,7 @@ package struct Redirects {
 
   /// The hosts that want a redirect, with an Ingress of each.
   var wanted: [String: Ingress] = [:]
-  /// Those that have a certificate.
+  /// The hosts that have a certificate.
   var secured: Set<String> = []
 
   /// Returns the Ingresses for the redirect and the check, and keeps Traefik's file.

@@ -18,7 +18,7 @@ struct ServedSecrets {
   }
 
   /// cert-manager is often told to renew 15 days before the end.
-  private static let longestWarning: Int64 = 14 * 86_400
+  private static let longestWarning = Duration.seconds(14 * 86_400)
 
   /// Like `shop/shop-tls`.
   private(set) var names: Set<String> = []
@@ -65,10 +65,11 @@ struct ServedSecrets {
         ofSecret: metadata.name, namespace: metadata.namespace, version: metadata.resourceVersion))
     let reply = pass.ask("read the certificate in \(secret.fullName)", errand)
     guard case .validity(let valid?) = reply?.result else { return }
-    let warning = min((valid.upperBound - valid.lowerBound) / 6, longestWarning)
+    let lifetime = valid.upperBound - valid.lowerBound
+    let warning = min(.seconds(lifetime.wholeSeconds / 6), longestWarning)
     guard pass.hasCome(valid.upperBound - warning) else { return }
     let verb = pass.hasCome(valid.upperBound) ? "has ended" : "ends"
-    let end = Timestamp(milliseconds: valid.upperBound * 1000).rfc3339
+    let end = valid.upperBound.rfc3339
     let renewal = "put a new certificate into that Secret"
     let fix =
       switch advice {
@@ -97,13 +98,12 @@ struct ServedSecrets {
 
 extension ControllerPass {
   /// The time of day can jump, so no wait is longer.
-  private static let longestWait: Int64 = 300
+  private static let longestWait = Duration.seconds(300)
 
-  /// Returns whether a time of day has come, in seconds since 1970. If not, there is another pass
-  /// by then.
-  mutating func hasCome(_ time: Int64) -> Bool {
-    let present = situation.wallTime.milliseconds / 1000
-    if present < time { wake(at: now + .seconds(min(time - present, Self.longestWait))) }
+  /// Returns whether a time of day has come. If not, there is another pass by then.
+  mutating func hasCome(_ time: Timestamp) -> Bool {
+    let present = Timestamp(seconds: situation.wallTime.seconds)
+    if present < time { wake(at: now + min(time - present, Self.longestWait)) }
     return present >= time
   }
 }

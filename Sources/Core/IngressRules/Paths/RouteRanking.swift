@@ -11,7 +11,7 @@ import KubernetesObjects
 /// stands between a protected path and that rule. It answers only while the route is missing.
 package struct RouteRanking {
   /// A path that stays too low, since the provider for nginx takes no priority.
-  package struct Loser {
+  package struct OutrankedPath {
     package enum Effect {
       case losesRequests
       /// A denial keeps its requests from the winner.
@@ -32,7 +32,7 @@ package struct RouteRanking {
     package let path: IngressPath
     package let priority: Int
     /// Whether it is a denial that stands below the path's own route.
-    package var isStanding: Bool = false
+    package var isFallback: Bool = false
   }
 
   private struct Route {
@@ -52,7 +52,7 @@ package struct RouteRanking {
   package private(set) var raised: [Addition] = []
   /// The paths that get a denial.
   package private(set) var closed: [Addition] = []
-  package private(set) var losers: [Loser] = []
+  package private(set) var outrankedPaths: [OutrankedPath] = []
   /// By host. Paths are placed in the order of their ranks.
   private var placed: [String: [Route]] = [:]
 
@@ -143,19 +143,22 @@ package struct RouteRanking {
     {
       note(path, .lacksDenial, by: next)
     }
-    guard let priority = standingPriority(below: route) else { return path.isRouted ? route : nil }
-    closed.append(Addition(path: path, priority: priority, isStanding: true))
+    guard let priority = fallbackPriority(below: route) else { return path.isRouted ? route : nil }
+    closed.append(Addition(path: path, priority: priority, isFallback: true))
     return path.isRouted ? route : Route(path: path, priority: priority, isAdded: true)
   }
 
-  private mutating func note(_ path: IngressPath, _ effect: Loser.Effect, by winner: Route) {
-    if path.isRouted { losers.append(Loser(path: path, winner: winner.path, effect: effect)) }
+  private mutating func note(_ path: IngressPath, _ effect: OutrankedPath.Effect, by winner: Route)
+  {
+    if path.isRouted {
+      outrankedPaths.append(OutrankedPath(path: path, winner: winner.path, effect: effect))
+    }
   }
 
   /// Returns the priority of the denial that stands below a route; nil if it needs none.
   ///
   /// It is as low as it can be, so it closes no working site if Traefik ranks that a little lower.
-  private func standingPriority(below route: Route) -> Int? {
+  private func fallbackPriority(below route: Route) -> Int? {
     guard route.path.treatment == .guarded else { return nil }
     let next = routes(below: route.path).filter {
       Self.exposes(route.path, to: $0) && $0.priority < route.priority

@@ -22,15 +22,15 @@ struct IngressProblem {
 /// Names problems in `status` for the operator, and in Events for the owners of the Ingresses.
 struct IngressNotices {
   /// A chart creates its objects one after another.
-  private static let patience = Duration.seconds(5)
+  private static let gracePeriod = Duration.seconds(5)
   /// For each namespace.
   private static let alertLimit = 3
   private static let eventLimit = 20
 
   let condition: String
-  /// That of the Events.
+  /// The reason of the Events.
   let reason: String
-  var firstSeen: [String: Duration] = [:]
+  var firstSeen: [String: Instant] = [:]
 
   mutating func report(_ problems: [IngressProblem], _ pass: inout ControllerPass) {
     let earlier = exchange(&firstSeen, with: [:])
@@ -39,7 +39,7 @@ struct IngressNotices {
       let name = problem.ingress.fullName
       let since = earlier[name] ?? pass.now
       firstSeen[name] = since
-      guard pass.hasPassed(since + Self.patience) else { continue }
+      guard pass.hasPassed(since + Self.gracePeriod) else { continue }
       let count = counts[problem.ingress.metadata.namespace, default: 0]
       counts[problem.ingress.metadata.namespace] = count + 1
       if count < Self.alertLimit {

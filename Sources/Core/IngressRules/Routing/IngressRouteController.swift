@@ -28,7 +28,7 @@ struct IngressRouteController: Controller {
     // A denial must not go because a list is not known.
     guard pass.isComplete else { return }
     let ranking = RouteRanking(paths)
-    for loser in ranking.losers { survey.note(loser, &pass) }
+    for outranked in ranking.outrankedPaths { survey.note(outranked, &pass) }
     let denials = ranking.denials
     var routes = ranking.copies + denials
     if value == "on" {

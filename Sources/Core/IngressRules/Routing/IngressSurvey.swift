@@ -71,33 +71,33 @@ struct IngressSurvey {
   }
 
   /// Notes a path that does not get all of its requests.
-  mutating func note(_ loser: RouteRanking.Loser, _ pass: inout ControllerPass) {
-    let place = loser.path.host + loser.path.path.path
-    let rule = loser.winner.host + loser.winner.path.path
+  mutating func note(_ outranked: RouteRanking.OutrankedPath, _ pass: inout ControllerPass) {
+    let place = outranked.path.host + outranked.path.path.path
+    let rule = outranked.winner.host + outranked.winner.path.path
     let text =
-      switch loser.effect {
+      switch outranked.effect {
       case .losesRequests: "loses requests for \(place) to the rule \(rule)"
       case .isDenied:
-        "\(trial.effect(on: [loser.path], &pass)): the requests for \(place) would go to the rule "
-          + "\(rule), which lacks its protection"
+        "\(trial.effect(on: [outranked.path], &pass)): the requests for \(place) would go to the "
+          + "rule \(rule), which lacks its protection"
       case .lacksDenial:
         "can fall open: if Traefik drops \(place), the rule \(rule) may get its requests"
       case .isOutranked:
         "is not protected at \(place): by its priority, the rule \(rule) gets those requests"
       }
     let cure =
-      if loser.effect == .isOutranked {
+      if outranked.effect == .isOutranked {
         "remove router.priority from both Ingresses, or give this one the higher"
-      } else if loser.winner.hosts.count > 1 {
-        "replace the server-alias by rules: \(pass.command("edit", loser.winner.ingress))"
-      } else if loser.winner.host != loser.path.host {
+      } else if outranked.winner.hosts.count > 1 {
+        "replace the server-alias by rules: \(pass.command("edit", outranked.winner.ingress))"
+      } else if outranked.winner.host != outranked.path.host {
         "give that rule a full host"
-      } else if loser.path.shape.matcher == .exact {
-        "give this path the type Prefix: \(pass.command("edit", loser.path.ingress))"
+      } else if outranked.path.shape.matcher == .exact {
+        "give this path the type Prefix: \(pass.command("edit", outranked.path.ingress))"
       } else {
         "give both Ingresses the same class, and different paths"
       }
-    problems.append(IngressProblem(of: loser.path.ingress, text, fix: cure))
+    problems.append(IngressProblem(of: outranked.path.ingress, text, fix: cure))
   }
 
   /// Traefik's word counts. Until it has been asked, two well-known omissions are named without it.

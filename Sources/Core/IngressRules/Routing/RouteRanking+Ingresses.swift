@@ -7,7 +7,7 @@ extension RouteRanking {
 
   /// The Ingresses that answer with 403.
   var denials: [Ingress] {
-    closed.map { $0.path.denial(priority: $0.priority, isStanding: $0.isStanding) }
+    closed.map { $0.path.denial(priority: $0.priority, isFallback: $0.isFallback) }
   }
 }
 
@@ -37,8 +37,8 @@ extension IngressPath {
   }
 
   /// Returns a route that answers the same requests with 403.
-  /// - Parameter isStanding: whether it stands below the path's own route.
-  func denial(priority: Int, isStanding: Bool = false) -> Ingress {
+  /// - Parameter isFallback: whether it stands below the path's own route.
+  func denial(priority: Int, isFallback: Bool = false) -> Ingress {
     let isDenied = treatment == .denied
     var place = Ingress.Path(path.path, type: path.pathType, to: OwnRoutes.noBackend)
     if path.path.isEmpty { place = Ingress.Path("/", to: OwnRoutes.noBackend) }
@@ -54,7 +54,7 @@ extension IngressPath {
     // Traefik takes 0 for no priority.
     var denial = OwnRoutes.route(
       name(isDenied ? "deny" : "guard"), for: IngressRouteController.purpose, hosts: hosts, place,
-      priority: priority != 0 ? priority : isStanding ? -1 : 1)
+      priority: priority != 0 ? priority : isFallback ? -1 : 1)
     denial[router: "middlewares"] = "deny@file"
     if provider == .standard {
       for option in ["entrypoints", "tls", "tls.options"] {

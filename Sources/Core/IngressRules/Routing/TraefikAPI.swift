@@ -10,7 +10,7 @@ import PlainText
 /// answers only below a path that cannot be guessed: the UID of Traefik's account. muster's own
 /// route leads to nothing but the list of routes.
 package struct TraefikAPI {
-  /// That of the entry point `ping`, which no Service exposes.
+  /// The port of the entry point `ping`, which no Service exposes.
   package static let port: Int = 8080
 
   private let key: String

@@ -1,4 +1,5 @@
 import AddOnControllers
+import Basics
 import ControllerKit
 import KubernetesObjects
 import Membership
@@ -13,7 +14,7 @@ struct TraefikObservation {
   /// For so long after a change, muster asks often.
   private static let unrest = Duration.seconds(20)
   /// For so long, Traefik may give no answer without an alert.
-  private static let patience = Duration.seconds(60)
+  private static let gracePeriod = Duration.seconds(60)
   /// The pods among which a node chooses.
   private static let podLimit = 7
 
@@ -24,17 +25,17 @@ struct TraefikObservation {
   /// The routes of IngressRoutes and Gateways that serve HTTPS.
   private(set) var otherSecure: [TraefikRoute] = []
   private var lastDropped: Set<String> = []
-  private var reading: (pod: String, time: Duration)?
+  private var reading: (pod: String, time: Instant)?
   private var pods: [NodeID: String] = [:]
-  private var podsChanged = Duration.zero
-  private var versions: [String: (version: String, since: Duration)] = [:]
-  private var lastChange = Duration.zero
-  private var failingSince: Duration?
+  private var podsChanged = Instant.zero
+  private var versions: [String: (version: String, since: Instant)] = [:]
+  private var lastChange = Instant.zero
+  private var failingSince: Instant?
   private var log = TraefikLog()
 
   /// Returns how soon a question to Traefik is repeated. Changes of Secrets and middlewares show
   /// within the longer time.
-  func interval(at now: Duration) -> Duration {
+  func interval(at now: Instant) -> Duration {
     now < lastChange + Self.unrest ? .seconds(2) : .seconds(30)
   }
 
@@ -103,7 +104,7 @@ struct TraefikObservation {
   }
 
   private mutating func noteChanges(
-    of all: ObjectList<Ingress>, pods current: [NodeID: String], at now: Duration
+    of all: ObjectList<Ingress>, pods current: [NodeID: String], at now: Instant
   ) {
     if current != pods {
       pods = current
@@ -137,7 +138,7 @@ struct TraefikObservation {
   ) {
     let since = failingSince ?? pass.now
     failingSince = since
-    guard pass.hasPassed(since + Self.patience) else { return }
+    guard pass.hasPassed(since + Self.gracePeriod) else { return }
     reading = nil
     otherDropped = []
     let fix =

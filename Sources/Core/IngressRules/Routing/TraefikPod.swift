@@ -1,4 +1,5 @@
 import AddOnControllers
+import Basics
 import KubernetesObjects
 package import Membership
 import PlainText
@@ -7,16 +8,16 @@ import Projections
 /// The image, the arguments and the probes of Traefik.
 package struct TraefikPod {
   private static let service = "\(AddOnObjects.namespace)/\(IngressController.objectName)"
-  private static let folder = "/etc/muster"
+  private static let directory = "/etc/muster"
   /// Traefik's limit for a request covers its whole body.
-  private static let uploadSeconds = 6 * 3600
+  private static let uploadTimeout = Duration.seconds(6 * 3600)
 
   /// The root is read-only. Traefik buffers bodies in the first, and unpacks plugins in the second.
-  private static let writableFolders: KeyValuePairs = [
+  private static let writableDirectories: KeyValuePairs = [
     "muster-tmp": "/tmp", "muster-plugins": "/plugins-storage",
   ]
 
-  /// Those of release 0.4.0, in its order.
+  /// The flags of release 0.4.0, in its order.
   private static let firstFlags: KeyValuePairs = [
     "entrypoints.web.address": ":8000", "entrypoints.web.asdefault": "true",
     "entrypoints.websecure.address": ":8443", "entrypoints.websecure.asdefault": "true",
@@ -32,11 +33,12 @@ package struct TraefikPod {
   ]
 
   private static let furtherFlags = [
-    "entrypoints.web.transport.respondingtimeouts.readtimeout": "\(uploadSeconds)s",
-    "entrypoints.websecure.transport.respondingtimeouts.readtimeout": "\(uploadSeconds)s",
+    "entrypoints.web.transport.respondingtimeouts.readtimeout": "\(uploadTimeout.wholeSeconds)s",
+    "entrypoints.websecure.transport.respondingtimeouts.readtimeout":
+      "\(uploadTimeout.wholeSeconds)s",
     // Otherwise another application gets the requests while one has no ready pod.
     "providers.kubernetesingress.allowemptyservices": "true",
-    "providers.file.directory": folder,
+    "providers.file.directory": directory,
   ]
 
   private static let nginxFlags = [
@@ -44,7 +46,8 @@ package struct TraefikPod {
     "httpentrypoint": "web", "httpsentrypoint": "websecure",
     // Such a Service could lead into another namespace, past its NetworkPolicies.
     "disablesvcexternalname": "true",
-    "proxyreadtimeout": "\(uploadSeconds)", "proxysendtimeout": "\(uploadSeconds)",
+    "proxyreadtimeout": "\(uploadTimeout.wholeSeconds)",
+    "proxysendtimeout": "\(uploadTimeout.wholeSeconds)",
   ]
 
   /// The Service, the probes and muster's own routes depend on the flags that begin so.
@@ -122,8 +125,8 @@ package struct TraefikPod {
 
   /// Traefik reads the CA only at its start, so it restarts at each stage of a rotation.
   private var template: JSONValue {
-    let authority = cluster.rotation.map { "\($0.certificate) \($0.stage.name)" } ?? "first"
-    return ["metadata": ["annotations": ["muster/authority": .string(authority)]]]
+    let ca = cluster.rotation.map { "\($0.certificate) \($0.stage.name)" } ?? "first"
+    return ["metadata": ["annotations": ["muster/authority": .string(ca)]]]
   }
 
   private static let firstContainer: JSONValue = [
@@ -138,12 +141,12 @@ package struct TraefikPod {
     objects.daemonSet(container: Self.firstContainer, pod: template)
   }
 
-  /// Returns the folders that get an empty volume. The operator may have mounted one already.
-  private func scratchFolders(in existing: JSONValue) -> [(key: String, value: String)] {
+  /// Returns the directories that get an empty volume. The operator may have mounted one already.
+  private func scratchDirectories(in existing: JSONValue) -> [(key: String, value: String)] {
     guard !providers.hasFifthRelease else { return [] }
     let mounts = existing["spec"]["template"]["spec"]["containers"].elements.prefix(1)
       .flatMap { $0["volumeMounts"].elements }
-    return Self.writableFolders.filter { name, path in
+    return Self.writableDirectories.filter { name, path in
       !mounts.contains { $0["mountPath"].text == path && $0["name"].text != name }
     }
   }
@@ -151,9 +154,9 @@ package struct TraefikPod {
   /// - Parameter existing: the fields of the DaemonSet as it is.
   func daemonSet(_ placement: JSONValue, replacing existing: JSONValue) -> JSONValue {
     guard providers.isCurrent else { return earlierDaemonSet }
-    var mounts: [JSONValue] = [["name": "muster", "mountPath": .string(Self.folder)]]
+    var mounts: [JSONValue] = [["name": "muster", "mountPath": .string(Self.directory)]]
     var volumes: [JSONValue] = [["name": "muster", "configMap": ["name": .string(objects.name)]]]
-    for (name, path) in scratchFolders(in: existing) {
+    for (name, path) in scratchDirectories(in: existing) {
       mounts.append(["name": .string(name), "mountPath": .string(path)])
       volumes.append(["name": .string(name), "emptyDir": [:]])
     }

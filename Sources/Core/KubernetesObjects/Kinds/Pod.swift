@@ -54,11 +54,11 @@ package struct Pod: APIObject {
   }
 
   struct Affinity: Codable, Equatable, Sendable {
-    struct ToNodes: Codable, Equatable, Sendable {
+    struct NodeAffinity: Codable, Equatable, Sendable {
       var requiredDuringSchedulingIgnoredDuringExecution: NodeSelector?
     }
 
-    var nodeAffinity: ToNodes?
+    var nodeAffinity: NodeAffinity?
   }
 
   struct Volume: Codable, Equatable, Sendable {
@@ -73,9 +73,9 @@ package struct Pod: APIObject {
     var name: String
     var persistentVolumeClaim: Claim?
     var emptyDir: EmptyDir?
-    var hostPath: Unread?
-    var iscsi: Unread?
-    var fc: Unread?
+    var hostPath: OpaqueField?
+    var iscsi: OpaqueField?
+    var fc: OpaqueField?
   }
 
   struct Container: Codable, Equatable, Sendable {
@@ -143,11 +143,11 @@ package struct Pod: APIObject {
     return spec.containers.first { $0.volumeMounts.contains { names.contains($0.name) } }?.name
   }
 
-  /// Whether a container may write to a folder of the machine, by `hostPath`.
+  /// Whether a container may write to a directory of the machine, by `hostPath`.
   package var writesToMachine: Bool {
-    let folders = spec.volumes.filter { $0.hostPath != nil }.map(\.name)
+    let hostPaths = spec.volumes.filter { $0.hostPath != nil }.map(\.name)
     return spec.containers.flatMap(\.volumeMounts).contains {
-      !$0.readOnly && folders.contains($0.name)
+      !$0.readOnly && hostPaths.contains($0.name)
     }
   }
 

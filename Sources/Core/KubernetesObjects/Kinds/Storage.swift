@@ -6,8 +6,8 @@ package struct PersistentVolumeClaim: APIObject {
     package var storageClassName: String = ""
     package var volumeMode: String?
     package var volumeName: String?
-    package var selector: Unread?
-    package var dataSourceRef: Unread?
+    package var selector: OpaqueField?
+    package var dataSourceRef: OpaqueField?
 
     package init() {}
   }
@@ -40,12 +40,12 @@ package struct PersistentVolume: APIObject {
     package var accessModes: [String] = []
     package var capacity: [String: String] = [:]
     package var claimRef: ObjectReference = .init()
-    var local: Folder?
+    var local: LocalPath?
     var nodeAffinity: Affinity?
 
     package init() {}
 
-    /// The path of its folder; nil if it is no folder.
+    /// The path of its directory; nil if it is no directory.
     package var path: String? { local?.path }
 
     /// The labels by which it chooses its Node.
@@ -53,15 +53,15 @@ package struct PersistentVolume: APIObject {
       nodeAffinity?.required?.nodeSelectorTerms.flatMap(\.matchExpressions).map(\.key) ?? []
     }
 
-    /// Makes the volume a folder on the Node that has a label.
+    /// Makes the volume a directory on the Node that has a label.
     package mutating func place(at path: String, whereLabel key: String, is value: String) {
       let label = LabelCondition(key: key, operator: "In", values: [value])
       let selector = NodeSelector(nodeSelectorTerms: [.init(matchExpressions: [label])])
-      local = Folder(path: path)
+      local = LocalPath(path: path)
       nodeAffinity = Affinity(required: selector)
     }
 
-    /// Makes the volume a folder on one node, for good.
+    /// Makes the volume a directory on one node, for good.
     package mutating func place(at path: String, on node: String) {
       place(at: path, whereLabel: "kubernetes.io/hostname", is: node)
     }
@@ -73,7 +73,7 @@ package struct PersistentVolume: APIObject {
     package init() {}
   }
 
-  struct Folder: Codable, Equatable, Sendable {
+  struct LocalPath: Codable, Equatable, Sendable {
     var path: String
   }
 

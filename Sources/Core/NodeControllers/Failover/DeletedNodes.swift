@@ -1,3 +1,4 @@
+import Basics
 import ControllerKit
 import KubernetesObjects
 import Membership
@@ -10,7 +11,7 @@ struct DeletedNodes: Sendable {
 
   /// The names of the Nodes in the last pass.
   private var known: Set<String> = []
-  private var deletedAt: [String: Duration] = [:]
+  private var deletedAt: [String: Instant] = [:]
 
   mutating func plan(_ nodes: ObjectList<Node>, _ pass: inout ControllerPass) {
     let cluster = pass.cluster

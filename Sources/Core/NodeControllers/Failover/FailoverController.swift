@@ -1,3 +1,4 @@
+import Basics
 package import ControllerKit
 import KubernetesObjects
 import Membership

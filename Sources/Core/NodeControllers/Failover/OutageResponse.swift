@@ -14,19 +14,19 @@ struct OutageResponse: Sendable {
   private static let replacementInterval = Duration.seconds(10)
   private static let fenceInterval = Duration.seconds(1)
   /// How long Kubernetes may take to evict the pods of a fenced machine. It may have run there.
-  private static let evictionPatience = Duration.seconds(10)
+  private static let evictionTimeout = Duration.seconds(10)
 
   private let member: Member
-  private let graceEnd: Duration
+  private let graceEnd: Instant
   /// Whether neither a pod nor an EndpointSlice leads to the machine any more.
   private var isDiverted = false
   /// The last round of deletions, with the uids of its pods.
-  private var round: (start: Duration, pods: Set<String>)?
-  private var evictionDeadline: Duration?
+  private var round: (start: Instant, pods: Set<String>)?
+  private var evictionDeadline: Instant?
   /// The UIDs of the pods that the machine had when it came back. It has never run later ones.
   private var podsAtReturn: Set<String>?
 
-  init(to member: Member, at now: Duration) {
+  init(to member: Member, at now: Instant) {
     self.member = member
     graceEnd = now + OutageWatch.grace
   }
@@ -111,7 +111,7 @@ struct OutageResponse: Sendable {
   /// Leaves out the pods that Kubernetes is about to evict because of the taint. It deletes them by
   /// name, so if one were gone by then, it would hit a StatefulSet's next pod.
   private mutating func evicted(_ pods: [Pod], _ pass: inout ControllerPass) -> [Pod] {
-    let deadline = evictionDeadline ?? pass.now + Self.evictionPatience
+    let deadline = evictionDeadline ?? pass.now + Self.evictionTimeout
     evictionDeadline = deadline
     return pass.hasPassed(deadline) ? pods : pods.filter(\.metadata.isEnding)
   }

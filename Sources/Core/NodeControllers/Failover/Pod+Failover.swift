@@ -39,7 +39,7 @@ extension PodPlacement {
     if needsOneWriter(pod) || pod.metadata.isOwned(by: "StatefulSet") {
       return pod.endsWithFence ? .waitsForFence : .stays
     }
-    // Its successor might come to the same folder, while the old pod still writes there.
+    // Its successor might come to the same directory, while the old pod still writes there.
     guard !pod.writesToMachine else { return .stays }
     return pod.isReplica && pod.hasUsualTolerations && !pod.metadata.isEnding ? .isReplaced : .stays
   }

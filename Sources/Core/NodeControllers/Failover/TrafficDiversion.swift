@@ -16,7 +16,7 @@ struct TrafficDiversion: Sendable {
   private static let aftermath = Duration.seconds(10)
 
   /// The machines whose pods may have the mark, and until when.
-  private var watched: [NodeID: Duration] = [:]
+  private var watched: [NodeID: Instant] = [:]
 
   mutating func plan(_ pass: inout ControllerPass) {
     guard pass.situation.isLeading, pass.cluster.setup.failsOver else {
@@ -24,7 +24,7 @@ struct TrafficDiversion: Sendable {
       return
     }
     // To list them takes seconds in a large cluster, in which requests would fail.
-    if pass.cluster.activeCount > 1 { pass.keepAtHand(EndpointSlice.allOfPods) }
+    if pass.cluster.activeCount > 1 { pass.prefetch(EndpointSlice.allOfPods) }
     let outages = pass.cluster.setup.failover.outages
     let missing = pass.situation.signs.missing.all(at: pass.now)
     for id in missing { watched[id] = pass.now + Self.aftermath }

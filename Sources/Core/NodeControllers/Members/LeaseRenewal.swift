@@ -1,3 +1,4 @@
+import Basics
 import ControllerKit
 import KubernetesObjects
 import Membership
@@ -9,7 +10,7 @@ struct LeaseRenewal {
   /// a successor that has just started waits its 15 s however old that is.
   private static let successionLimit = Duration.seconds(25)
 
-  private var firstLook: (renewal: String, time: Duration)?
+  private var firstLook: (renewal: String, time: Instant)?
 
   /// Returns whether the lease was not yet seen to be renewed.
   mutating func mustWait(_ pass: inout ControllerPass) -> Bool {

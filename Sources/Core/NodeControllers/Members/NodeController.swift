@@ -13,7 +13,7 @@ struct NodeController: Controller {
   /// Marks the taint of the setting `dedicated-servers`. An operator's own one stays.
   private static let dedicatedAnnotation = "muster/dedicated"
   /// For so long after its registration, a Node can ask for role labels.
-  private static let roleSeconds: Int64 = 600
+  private static let rolePeriod = Duration.seconds(600)
 
   let name = "nodes"
   let needsLeadership = false
@@ -52,7 +52,7 @@ struct NodeController: Controller {
     let requests = node.metadata.labels.filter { $0.key.hasPrefix(prefix) }
     guard !requests.isEmpty,
       node.metadata.creationTimestamp
-        > pass.situation.wallTime.adding(seconds: -Self.roleSeconds).rfc3339
+        > (pass.situation.wallTime - Self.rolePeriod).rfc3339
     else { return }
     pass.update(node, to: "give the Node \(node.fullName) its role labels") { node in
       for (key, value) in requests {

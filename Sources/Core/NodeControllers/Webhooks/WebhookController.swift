@@ -1,3 +1,4 @@
+import Basics
 import ControllerKit
 import KubernetesObjects
 import Membership
@@ -7,7 +8,7 @@ import Projections
 /// Names the webhooks that are down and fail closed. It changes nothing: only the operator may
 /// decide that requests pass unchecked.
 struct WebhookController: Controller {
-  private static let patience = Duration.seconds(10)
+  private static let gracePeriod = Duration.seconds(10)
   /// A server may log each connection that sends nothing, so one that works gets few.
   private static let pauseAfterSuccess = Duration.seconds(300)
   private static let pauseAfterFailure = Duration.seconds(2)
@@ -16,8 +17,8 @@ struct WebhookController: Controller {
   private struct Observation {
     var endpoints: Set<String>
     /// When the endpoints last changed. Earlier connections say nothing about them.
-    var changedAt: Duration
-    var failure: (reason: String, since: Duration)?
+    var changedAt: Instant
+    var failure: (reason: String, since: Instant)?
   }
 
   let name = "webhooks"
@@ -32,7 +33,7 @@ struct WebhookController: Controller {
       let backend = group.backend
       observations[backend] = observations[backend] ?? observe(group, earlier[backend], &pass)
       guard let failure = observations[backend]?.failure,
-        pass.hasPassed(failure.since + Self.patience)
+        pass.hasPassed(failure.since + Self.gracePeriod)
       else { continue }
       pass.alerts.append(Self.alert(about: group, failure.reason, kubectl: pass.kubectl))
     }

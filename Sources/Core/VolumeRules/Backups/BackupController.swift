@@ -1,3 +1,4 @@
+import Basics
 import ControllerKit
 import KubernetesObjects
 import Membership
@@ -14,7 +15,7 @@ struct BackupController: Controller {
   private static let textLimit = 64 << 10
 
   let name = "backups"
-  /// Those whose end the log lacks. A new leader makes them anew, and the nodes recognize them.
+  /// The jobs whose end the log lacks. A new leader makes them anew, and the nodes recognize them.
   private var jobs: [BackupJob] = []
   /// The last round whose jobs are made.
   private var plannedRound: UInt64 = 0
@@ -32,18 +33,18 @@ struct BackupController: Controller {
       let claims = pass.list(PersistentVolumeClaim.all)
     else { return }
     pass.wake(at: pass.now + Self.lookInterval)
-    let duties = DueBackups(volumes, claims, in: pass.cluster, at: now)
-    pass.alerts += duties.alerts
-    guard pass.situation.isLeading, updateJobs(duties, &pass) else { return }
+    let dueBackups = DueBackups(volumes, claims, in: pass.cluster, at: now)
+    pass.alerts += dueBackups.alerts
+    guard pass.situation.isLeading, updateJobs(dueBackups, &pass) else { return }
     runVolumeJobs(&pass)
     let round = setup.volumes.openRound?.index
     let waits = isWaiting(for: jobs.filter { $0.round == round && !$0.volumes.isEmpty }, &pass)
     for place in jobs.indices where jobs[place].volumes.isEmpty && jobs[place].result == nil {
       if !waits || jobs[place].isRunning { jobs[place].ask(&pass) }
     }
-    guard let round else { return beginRoundIfDue(duties, &pass) }
+    guard let round else { return beginRoundIfDue(dueBackups, &pass) }
     if !waits, !isWaiting(for: jobs.filter { $0.round == round && $0.volumes.isEmpty }, &pass) {
-      record(outcome(of: round, duties), &pass)
+      record(outcome(of: round, dueBackups), &pass)
     }
   }
 
@@ -51,22 +52,22 @@ struct BackupController: Controller {
 
   /// Forgets the jobs whose end is recorded, and makes those that are missing.
   /// - Returns: false while the pods are not known.
-  private mutating func updateJobs(_ duties: DueBackups, _ pass: inout ControllerPass) -> Bool {
-    let open = duties.setup.volumes.openRound
-    let running = duties.unfinished.filter(\.value.isRunning)
+  private mutating func updateJobs(_ dueBackups: DueBackups, _ pass: inout ControllerPass) -> Bool {
+    let open = dueBackups.setup.volumes.openRound
+    let running = dueBackups.unfinished.filter(\.value.isRunning)
     jobs.removeAll { job in
       job.round != open?.index && !job.names.contains { running[$0]?.round == job.round }
     }
     let busy = Set(jobs.flatMap(\.names))
     var wanted = running
     if let open, open.index != plannedRound {
-      for name in duties.names
-      where running[name] == nil && (open.value.retried == nil || duties.isBehind(name)) {
-        wanted[name] = UnfinishedBackup(round: open.index, since: duties.now)
+      for name in dueBackups.names
+      where running[name] == nil && (open.value.retried == nil || dueBackups.isBehind(name)) {
+        wanted[name] = UnfinishedBackup(round: open.index, since: dueBackups.now)
       }
     }
     wanted = wanted.filter { !busy.contains($0.key) }
-    guard let groups = groups(with: Array(wanted.keys), duties, &pass) else { return false }
+    guard let groups = groups(with: Array(wanted.keys), dueBackups, &pass) else { return false }
     for (member, volumes) in groups {
       let names = BackupJob.names(of: volumes)
       guard busy.isDisjoint(with: names),
@@ -80,18 +81,18 @@ struct BackupController: Controller {
   }
 
   /// Returns the groups of the nodes that have some volumes, and an empty one for the cluster.
-  private func groups(with names: [String], _ duties: DueBackups, _ pass: inout ControllerPass)
+  private func groups(with names: [String], _ dueBackups: DueBackups, _ pass: inout ControllerPass)
     -> [(Member, [VolumeToSave])]?
   {
     let cluster = pass.cluster
-    let nodes = Set(names.map(duties.node))
+    let nodes = Set(names.map(dueBackups.node))
     let byNode = Dictionary(
-      grouping: duties.names.compactMap { duties.volumes[$0] }, by: \.member.name)
+      grouping: dueBackups.names.compactMap { dueBackups.volumes[$0] }, by: \.member.name)
     var groups: [(Member, [VolumeToSave])] = []
     for (node, own) in byNode.sorted(by: { $0.key < $1.key }) where nodes.contains(node) {
       guard let pods = pass.list(Pod.on(node: node)) else { return nil }
       let member = own[0].member
-      let found = BackupJob.groups(of: own.map(\.claim), on: member, with: pods, duties.setup)
+      let found = BackupJob.groups(of: own.map(\.claim), on: member, with: pods, dueBackups.setup)
       groups += found.map { (member, $0) }
     }
     // An arbiter has neither the programs nor the images.
@@ -103,7 +104,7 @@ struct BackupController: Controller {
 
   /// The jobs of a node take turns.
   private mutating func runVolumeJobs(_ pass: inout ControllerPass) {
-    var starts: [NodeID: [Duration]] = [:]
+    var starts: [NodeID: [Instant]] = [:]
     for place in jobs.indices where !jobs[place].volumes.isEmpty && jobs[place].result == nil {
       let node = jobs[place].member.id
       if jobs[place].started == nil, let others = starts[node], let last = others.max(),
@@ -123,44 +124,46 @@ struct BackupController: Controller {
     guard jobs.contains(where: { $0.result == nil }),
       let last = jobs.compactMap({ $0.ended ?? $0.started }).max()
     else { return false }
-    return !pass.hasPassed(last + .seconds(min(60, pass.cluster.setup[\.backupInterval] / 2)))
+    let interval = pass.cluster.setup[\.backupInterval]
+    return !pass.hasPassed(last + .seconds(min(60, interval.wholeSeconds / 2)))
   }
 
   // MARK: Rounds
 
-  private func beginRoundIfDue(_ duties: DueBackups, _ pass: inout ControllerPass) {
-    let changes = duties.setup.openRollout?.plan.changes ?? []
+  private func beginRoundIfDue(_ dueBackups: DueBackups, _ pass: inout ControllerPass) {
+    let changes = dueBackups.setup.openRollout?.plan.changes ?? []
     guard !changes.contains(where: { $0.key == SettingKey.backupTarget }) else { return }
-    var start = RoundStart(after: duties.setup.volumes.roundIndex, regular: duties.now)
-    if let regular = duties.regularTime {
-      let behind = duties.names.filter(duties.isBehind)
-      guard jobs.contains(where: { $0.result != nil }) || canBegin(behind, duties, &pass) else {
+    var start = RoundStart(after: dueBackups.setup.volumes.roundIndex, regular: dueBackups.now)
+    if let regular = dueBackups.regularTime {
+      let behind = dueBackups.names.filter(dueBackups.isBehind)
+      guard jobs.contains(where: { $0.result != nil }) || canBegin(behind, dueBackups, &pass) else {
         return
       }
       start.regular = regular
-      start.retried = Set(behind.map(duties.node)).subtracting([RoundOutcome.ofCluster]).sorted()
+      start.retried = Set(behind.map(dueBackups.node)).subtracting([RoundOutcome.ofCluster])
+        .sorted()
     }
     pass.change("begin a backup", .record(.volume(.backupBegun(start))))
   }
 
   /// A volume has to wait while another one of its group is being saved.
-  private func canBegin(_ behind: [String], _ duties: DueBackups, _ pass: inout ControllerPass)
+  private func canBegin(_ behind: [String], _ dueBackups: DueBackups, _ pass: inout ControllerPass)
     -> Bool
   {
     let busy = Set(jobs.flatMap(\.names))
-    return (groups(with: behind, duties, &pass) ?? []).contains { _, volumes in
+    return (groups(with: behind, dueBackups, &pass) ?? []).contains { _, volumes in
       let names = BackupJob.names(of: volumes)
       return busy.isDisjoint(with: names) && names.contains(where: behind.contains)
     }
   }
 
-  private func outcome(of round: UInt64, _ duties: DueBackups) -> RoundOutcome {
-    var outcome = RoundOutcome(after: round, time: duties.now)
-    outcome.gone = duties.gone
-    outcome.unfinished = duties.unfinished
-    for job in jobs { job.report(to: &outcome, duties) }
+  private func outcome(of round: UInt64, _ dueBackups: DueBackups) -> RoundOutcome {
+    var outcome = RoundOutcome(after: round, time: dueBackups.now)
+    outcome.gone = dueBackups.gone
+    outcome.unfinished = dueBackups.unfinished
+    for job in jobs { job.report(to: &outcome, dueBackups) }
     outcome.saved.sort { $0.name < $1.name }
-    let length = Self.textLimit / (duties.volumes.count + 1)
+    let length = Self.textLimit / (dueBackups.volumes.count + 1)
     func shortened(_ text: String) -> String {
       String(decoding: text.utf8.prefix(length), as: UTF8.self)
     }
@@ -170,9 +173,9 @@ struct BackupController: Controller {
     }
     for (name, backup) in outcome.unfinished.sorted(by: { $0.key > $1.key })
     where !backup.problem.isEmpty {
-      let subject = name == SavedData.cluster ? "" : "\(duties.title(of: name)): "
+      let subject = name == SavedData.cluster ? "" : "\(dueBackups.title(of: name)): "
       outcome.unfinished[name]?.problem = shortened(backup.problem)
-      outcome.problems[duties.node(of: name)] = subject + shortened(backup.problem)
+      outcome.problems[dueBackups.node(of: name)] = subject + shortened(backup.problem)
     }
     return outcome
   }

@@ -15,8 +15,8 @@ struct BackupJob {
   let round: UInt64
   let since: Timestamp
   /// When this leader first asked for it, and when it got the result.
-  var started: Duration?
-  var ended: Duration?
+  var started: Instant?
+  var ended: Instant?
   var result: VolumeJobResult?
 
   var names: [String] { Self.names(of: volumes) }
@@ -86,7 +86,7 @@ struct BackupJob {
 
   private func answer(_ pass: inout ControllerPass) -> VolumeJobResult? {
     if pass.cluster.setup.isDown(member) {
-      return VolumeJobResult(problem: DueBackups.downProblem)
+      return VolumeJobResult(problem: UnfinishedBackup.nodeWasDown)
     }
     guard member.hasVolumeJobs else {
       return VolumeJobResult(problem: "\(member.name) needs muster 0.4.0")
@@ -101,20 +101,20 @@ struct BackupJob {
   }
 
   /// Adds what has become of it to the outcome of a round.
-  func report(to outcome: inout RoundOutcome, _ duties: DueBackups) {
+  func report(to outcome: inout RoundOutcome, _ dueBackups: DueBackups) {
     for name in names {
       // A node speaks only for the volumes of its job.
       let saved = result?.saved.first { $0.name == name }
-      if let saved, !duties.gone.contains(name) {
-        let data = recordable(saved, duties)
-        outcome.saved += isPartial ? findings(of: data, duties) : [data]
+      if let saved, !dueBackups.gone.contains(name) {
+        let data = recordable(saved, dueBackups)
+        outcome.saved += isPartial ? findings(of: data, dueBackups) : [data]
       }
       // A claim that was deleted meanwhile needs no backup.
-      guard volumes.isEmpty || duties.volumes[name] != nil else { continue }
-      var backup = duties.unfinished[name] ?? UnfinishedBackup(round: round, since: since)
+      guard volumes.isEmpty || dueBackups.volumes[name] != nil else { continue }
+      var backup = dueBackups.unfinished[name] ?? UnfinishedBackup(round: round, since: since)
       backup.round = round
       backup.isRunning = result == nil
-      backup.since = result == nil ? since : duties.now
+      backup.since = result == nil ? since : dueBackups.now
       if let result {
         backup.problem = VolumeEvent.recordable(result.problem ?? "\(member.name) has left it out")
         backup.failures &+= 1
@@ -132,33 +132,33 @@ struct BackupJob {
 
   /// Returns the log's earlier backup with what the check of a later one has found; nothing if that
   /// is no news. Without the day of that check, each attempt would read more of the target.
-  private func findings(of data: SavedData, _ duties: DueBackups) -> [SavedData] {
-    guard var earlier = duties.setup.newestBackup(of: data.name) else { return [] }
-    let isCheckOld = earlier.checked.map { duties.seconds(since: $0) >= 86_400 } == true
+  private func findings(of data: SavedData, _ dueBackups: DueBackups) -> [SavedData] {
+    guard var earlier = dueBackups.setup.newestBackup(of: data.name) else { return [] }
+    let isCheckOld = earlier.checked.map { dueBackups.age(of: $0) >= .seconds(86_400) } == true
     guard isCheckOld || !data.loss.isEmpty && data.lossTime != earlier.lossTime else { return [] }
-    earlier.round = duties.setup.savedRound(of: data.name)
+    earlier.round = dueBackups.setup.savedRound(of: data.name)
     earlier.checked = data.checked
     earlier.loss = data.loss
     earlier.lossTime = data.lossTime
     return [earlier]
   }
 
-  private func recordable(_ reported: SavedData, _ duties: DueBackups) -> SavedData {
+  private func recordable(_ reported: SavedData, _ dueBackups: DueBackups) -> SavedData {
     var data = reported
     // A node of release 0.4.0 goes by its own clock.
     let earliest = member.hasVolumeGroups ? Timestamp(milliseconds: 0) : since
-    data.time = min(max(data.time, earliest), duties.now)
-    data.checked = data.checked.map { min(max($0, earliest), duties.now) }
+    data.time = min(max(data.time, earliest), dueBackups.now)
+    data.checked = data.checked.map { min(max($0, earliest), dueBackups.now) }
     data.reason = VolumeEvent.recordable(data.reason)
     data.claim = volumes.first { $0.name == data.name }?.claim ?? ""
     data.round = round
     if data.loss.isEmpty {
-      let earlier = duties.recentLoss(of: data.name)
+      let earlier = dueBackups.recentLoss(of: data.name)
       data.loss = earlier?.loss ?? ""
       data.lossTime = earlier?.lossTime
     } else {
       data.loss = VolumeEvent.recordable(data.loss)
-      data.lossTime = duties.now
+      data.lossTime = dueBackups.now
     }
     return data
   }

@@ -7,8 +7,8 @@ import PlainText
 import Projections
 
 extension DueBackups {
-  /// For this many seconds, a loss at the target is an alert.
-  static let lossMemory: Int64 = 86_400
+  /// For this long, a loss at the target is an alert.
+  static let lossAlertPeriod = Duration.seconds(86_400)
 
   var alerts: [Alert] { failures + delays + unreadable + losses + liveBackups }
 
@@ -36,12 +36,12 @@ extension DueBackups {
   }
 
   private var delays: [Alert] {
-    let limit = max(600, 2 * setup[\.backupInterval])
+    let limit = max(.seconds(600), setup[\.backupInterval] * 2)
     return alerts { name in
       let backup = unfinished[name]
       guard backup?.problem.isEmpty != false,
         [setup.newestBackup(of: name)?.time, backup?.since].contains(where: {
-          seconds(since: $0 ?? now) > limit
+          age(of: $0 ?? now) > limit
         })
       else { return nil }
       return "is overdue" + (backup.map { ": it has run since \($0.since.rfc3339)" } ?? "")
@@ -90,13 +90,13 @@ extension DueBackups {
   /// Returns the newest backup if it tells of a loss that is still an alert.
   func recentLoss(of name: String) -> SavedData? {
     guard let saved = setup.newestBackup(of: name), let found = saved.lossTime else { return nil }
-    return seconds(since: found) < Self.lossMemory ? saved : nil
+    return age(of: found) < Self.lossAlertPeriod ? saved : nil
   }
 
   private var liveBackups: [Alert] {
     alerts { name in
       guard let saved = setup.newestBackup(of: name), saved.kind == .live,
-        saved.reason != VolumeToSave.wishForLive, volumes[name]?.claim.mayPause == true
+        saved.reason != VolumeToSave.liveByClaim, volumes[name]?.claim.mayPause == true
       else { return nil }
       return saved.reason
     } _: { names, titles, reason in

@@ -12,11 +12,10 @@ struct DueBackups {
     let member: Member
   }
 
-  static let downProblem = "its node was down"
-  /// The seconds after which a backup is tried again.
-  private static let retryPause: Int64 = 120
-  /// The same for a lasting fault. Each try pauses the volume's pods.
-  private static let longRetryPause: Int64 = 1800
+  /// The pause after which a backup is tried again.
+  private static let retryPause = Duration.seconds(120)
+  /// The pause after a lasting fault. Each try pauses the volume's pods.
+  private static let longRetryPause = Duration.seconds(1800)
 
   let setup: KubernetesSetup
   let now: Timestamp
@@ -24,7 +23,7 @@ struct DueBackups {
   private(set) var unfinished: [String: UnfinishedBackup] = [:]
   /// The volumes that have a backup, and are deleted.
   let gone: [String]
-  let failedReads: [String: KubernetesSetup.Dated<String>]
+  let failedReads: [String: KubernetesSetup.Indexed<String>]
 
   init(
     _ all: ObjectList<PersistentVolume>, _ claims: ObjectList<PersistentVolumeClaim>,
@@ -44,7 +43,7 @@ struct DueBackups {
       guard let member = Member.named(volume.node(in: cluster), in: cluster),
         let claim = claims[volume.claim], claim.spec.volumeName == volume.fullName,
         !claim.isOptedOut,
-        // A restored cluster first has to find out whether the machine has the folder.
+        // A restored cluster first has to find out whether the machine has the directory.
         setup.ancestors.isEmpty || volume.isLookedFor(in: cluster)
       else { continue }
       volumes[volume.fullName] = Volume(claim: claim, member: member)
@@ -59,13 +58,14 @@ struct DueBackups {
 
   func title(of name: String) -> String { volumes[name]?.claim.fullName ?? "the cluster" }
 
+  /// Returns the whole seconds between a time and now, in either direction.
   /// The clocks of leaders differ a little, and one may have been set back by a lot.
-  func seconds(since time: Timestamp) -> Int64 { abs(now.milliseconds - time.milliseconds) / 1000 }
+  func age(of time: Timestamp) -> Duration { .seconds(abs((now - time).wholeSeconds)) }
 
   /// When the last round for all began; nil if the next one is due.
   var regularTime: Timestamp? {
     guard let last = setup.volumes.lastStart, last.index > setup.lastForeignRound,
-      seconds(since: last.value.regular) < setup[\.backupInterval]
+      age(of: last.value.regular) < setup[\.backupInterval]
     else { return nil }
     return last.value.regular
   }
@@ -83,7 +83,7 @@ struct DueBackups {
     if let member = volumes[name]?.member, setup.isDown(member) { return false }
     if let backup = unfinished[name] {
       let pause = hasLastingFault(name) ? Self.longRetryPause : Self.retryPause
-      let hasWaited = backup.problem == Self.downProblem || seconds(since: backup.since) >= pause
+      let hasWaited = backup.wasNodeDown || age(of: backup.since) >= pause
       return !backup.isRunning && hasWaited
     }
     if failedReads[name] != nil { return true }
@@ -95,8 +95,8 @@ struct DueBackups {
       if awaitsCheck || setup.isClusterBackupBehind || hasVolumeMoved(after: round) { return true }
     }
     // It was slow, or on its way, when the others had their turn.
-    return seconds(since: saved.time) >= setup[\.backupInterval] + Self.retryPause
-      && seconds(since: setup.lastRound?.time ?? now) >= Self.retryPause
+    return age(of: saved.time) >= setup[\.backupInterval] + Self.retryPause
+      && age(of: setup.lastRound?.time ?? now) >= Self.retryPause
   }
 
   /// A cluster that is restored from before a move would look for the volume on its old node.
@@ -105,4 +105,11 @@ struct DueBackups {
       $0.index > index && $0.value.problem.isEmpty && !$0.value.formerNodes.isEmpty
     }
   }
+}
+
+extension UnfinishedBackup {
+  /// The problem that the log stores for a backup whose node was down. Its spelling is frozen.
+  static let nodeWasDown = "its node was down"
+
+  fileprivate var wasNodeDown: Bool { problem == Self.nodeWasDown }
 }

@@ -27,7 +27,7 @@ extension PersistentVolumeClaim {
       && [nil, plannedVolume].contains(spec.volumeName)
   }
 
-  /// Why no folder can be its volume; nil if one can.
+  /// Why no directory can be its volume; nil if one can.
   var obstacle: String? {
     if spec.volumeMode == "Block" { return "a folder is no block device" }
     if spec.selector != nil || spec.dataSourceRef != nil {
@@ -39,10 +39,10 @@ extension PersistentVolumeClaim {
 
 extension PersistentVolume {
   static let nodeAnnotation = "muster/node"
-  /// Has the id of the member on which muster last looked for the folder.
+  /// Has the id of the member on which muster last looked for the directory.
   static let memberAnnotation = "muster/member"
   package static let lostAnnotation = "muster/lost"
-  /// Keeps the object until its folder is in the trash.
+  /// Keeps the object until its directory is in the trash.
   static let finalizer = "muster/folder"
 
   /// Kubelets cannot give their Nodes labels of this domain, so no machine can draw a pod to it.
@@ -78,7 +78,7 @@ extension PersistentVolume {
     cluster.setup.volumes.placements[fullName]?.value.node ?? node
   }
 
-  /// Returns whether its node is a member, and has been asked for the folder.
+  /// Returns whether its node is a member, and has been asked for the directory.
   package func isLookedFor(in cluster: Cluster) -> Bool {
     metadata.annotations[Self.memberAnnotation] == Member.named(node, in: cluster)?.id.description
       ?? ""

@@ -11,11 +11,11 @@ package struct TransferCheck: Sendable {
   }
 
   package let cluster: Cluster
-  /// Those that are to go to one node together.
+  /// The volumes that are to go to one node together.
   package let volumes: [PersistentVolume]
   private let nodes: [Node]
   private let all: [PersistentVolume]
-  /// Those that use one of the volumes, or wait for it.
+  /// The pods that use one of the volumes, or wait for it.
   private let pods: [Pod]
 
   /// - Parameters:
@@ -43,7 +43,7 @@ package struct TransferCheck: Sendable {
   /// The full names of the pods that a transfer ends.
   package var endingPods: [String] { ending(on: nil).map(\.fullName) }
 
-  /// Those of them whose Job takes their deletion for a failure.
+  /// The ending pods whose Job takes their deletion for a failure.
   package var endingPodsOfJobs: [String] {
     ending(on: nil).filter { $0.metadata.isOwned(by: "Job") }.map(\.fullName)
   }

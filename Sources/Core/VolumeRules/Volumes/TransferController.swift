@@ -1,16 +1,17 @@
 // A group of transfers has these steps. The log has its stage, so a new leader goes on with it.
 //
 // 1. A volume that is bound to a host name gets a new object, which is bound to its label.
-// 2. `copying`: the new node fetches the data into a folder beside its volumes. The pods run.
+// 2. `copying`: the new node fetches the data into a directory beside its volumes. The pods run.
 // 3. `stopping`: `VolumeController` takes the labels away, so that no new pod gets a node. The pods
 //    are deleted, and the new node fetches what has changed, and makes all of it durable.
-// 4. `installing`: the folders are put in place. A failure before this leaves all volumes as they
-//    were. From here on, the group waits for its nodes.
+// 4. `installing`: the directories are put in place. A failure before this leaves all volumes as
+//    they were. From here on, the group waits for its nodes.
 // 5. `arrived`: `volume.placed` ends each transfer, and its label goes to the node that it names.
-// 6. The old folders go to the trash.
+// 6. The old directories go to the trash.
 //
 // A transfer without a group deletes the pods first, and takes steps 2 to 4 as one job.
 
+import Basics
 import ControllerKit
 import KubernetesObjects
 import Membership
@@ -18,7 +19,7 @@ import Projections
 
 /// Carries out the moves and restores of volumes that the log has.
 struct TransferController: Controller {
-  private typealias Transfer = KubernetesSetup.Dated<VolumeTransfer>
+  private typealias Transfer = KubernetesSetup.Indexed<VolumeTransfer>
 
   /// What this leader has seen of a transfer.
   private struct Progress {
@@ -26,7 +27,7 @@ struct TransferController: Controller {
     var replaced: PersistentVolume?
     /// The UIDs of the pods that had a node when the label was gone.
     var users: Set<String>?
-    var firstSeen: Duration?
+    var firstSeen: Instant?
   }
 
   /// The time for a command to append all transfers of a group, and for the cache to show a new
@@ -56,7 +57,7 @@ struct TransferController: Controller {
     guard pass.situation.isLeading else { return }
     for (name, placement) in state.placements.sorted(by: { $0.key < $1.key })
     where volumes[name] != nil && state.transfers[name] == nil {
-      retireOldFolders(after: placement, &pass)
+      retireOldDirectories(after: placement, &pass)
     }
   }
 
@@ -83,7 +84,8 @@ struct TransferController: Controller {
     _ pass: inout ControllerPass
   ) {
     guard let claims = pass.list(PersistentVolumeClaim.all), let nodes = pass.list(Node.all),
-      let last = members.last, let way = TransferGroupProgress(group, members, in: pass.cluster)
+      let last = members.last,
+      let groupProgress = TransferGroupProgress(group, members, in: pass.cluster)
     else { return }
     let firstSeen = progress[last.index]?.firstSeen ?? pass.now
     progress[last.index, default: Progress()].firstSeen = firstSeen
@@ -97,25 +99,27 @@ struct TransferController: Controller {
       replace(volumes[transfer.value.volume], of: claim, for: transfer, &pass)
     }
     guard unfit.isEmpty else { return }
-    if [.arrived, .failed].contains(way.stage) {
-      for transfer in members { end(transfer, because: way.problem, &pass) }
+    if [.arrived, .failed].contains(groupProgress.stage) {
+      for transfer in members { end(transfer, because: groupProgress.problem, &pass) }
       return
     }
-    if let obstacle = way.obstacle(in: pass.cluster) { return way.fail(obstacle, &pass) }
-    if bound.count < group.size, way.stage != .installing {
+    if let obstacle = groupProgress.obstacle(in: pass.cluster) {
+      return groupProgress.fail(obstacle, &pass)
+    }
+    if bound.count < group.size, groupProgress.stage != .installing {
       guard pass.hasPassed(firstSeen + Self.gatheringLimit) else { return }
       let isWhole = members.count == group.size
-      return way.fail(
+      return groupProgress.fail(
         isWhole ? "a claim was deleted" : "its command did not get to name all claims", &pass)
     }
-    if way.stage == .stopping {
+    if groupProgress.stage == .stopping {
       let labels = members.map { PersistentVolume.labelPrefix + $0.value.volume }
       guard !nodes.contains(where: { labels.contains(where: $0.metadata.labels.keys.contains) })
       else { return }
       let areFree = bound.map { endPods(of: $1, volumes[$0.value.volume], for: $0, &pass) }
       guard !areFree.contains(false) else { return }
     }
-    if pass.situation.isLeading { way.runStage(&pass) }
+    if pass.situation.isLeading { groupProgress.runStage(&pass) }
   }
 
   // MARK: One transfer
@@ -145,7 +149,7 @@ struct TransferController: Controller {
     if case .jobEnded(let result) = reply?.result {
       end(transfer, because: result.problem, &pass)
     } else if let failure = reply?.failure, !transfer.value.isRestore {
-      // A restore waits for its node, which may have replaced the folder.
+      // A restore waits for its node, which may have replaced the directory.
       end(transfer, because: "\(failure)", &pass)
     }
   }
@@ -187,7 +191,7 @@ struct TransferController: Controller {
       return
     }
     var new = PersistentVolume.made(for: claim, named: name, on: transfer.value.from)
-    // A new claim has no folder yet.
+    // A new claim has no directory yet.
     if transfer.value.original != nil {
       new.metadata.annotations[PersistentVolume.lostAnnotation] = "true"
     }
@@ -232,8 +236,8 @@ struct TransferController: Controller {
   }
 
   /// Once for each leader, so that a machine which was off then is asked when it is back.
-  private func retireOldFolders(
-    after placement: KubernetesSetup.Dated<VolumePlacement>, _ pass: inout ControllerPass
+  private func retireOldDirectories(
+    after placement: KubernetesSetup.Indexed<VolumePlacement>, _ pass: inout ControllerPass
   ) {
     let cluster = pass.cluster
     let volume = placement.value.volume
@@ -242,11 +246,11 @@ struct TransferController: Controller {
     guard !former.isEmpty, let home = Member.named(placement.value.node, in: cluster),
       !cluster.setup.isDown(home)
     else { return }
-    // A restored log may name a node that lacks the volume. Then the old folder is the only one.
+    // A restored log may name a node that lacks the volume. Then the old directory is the only one.
     let search = pass.ask(
       "look for the volume \(volume) on \(home.name)",
-      .volume(.findFolder(volume: volume, on: home.id)))
-    guard case .folder = search?.result else { return }
+      .volume(.findDirectory(volume: volume, on: home.id)))
+    guard case .directory = search?.result else { return }
     for member in former {
       _ = pass.ask(
         "move the old folder of the volume \(volume) on \(member.name) to the trash",
@@ -262,7 +266,7 @@ extension Pod {
   }
 
   /// Returns whether it may stay while its lost volume comes back on a node. Nothing would make it
-  /// anew, and its kubelet starts it once the folder is there.
+  /// anew, and its kubelet starts it once the directory is there.
   func onlyWaits(on node: String) -> Bool { spec.nodeName == node && !hasController && !isReady }
 }
 

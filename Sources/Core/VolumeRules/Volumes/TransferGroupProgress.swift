@@ -13,7 +13,8 @@ struct TransferGroupProgress {
   private let index: UInt64
 
   init?(
-    _ group: TransferGroup, _ members: [KubernetesSetup.Dated<VolumeTransfer>], in cluster: Cluster
+    _ group: TransferGroup, _ members: [KubernetesSetup.Indexed<VolumeTransfer>],
+    in cluster: Cluster
   ) {
     guard let stage = cluster.setup.volumes.stage(of: group.id), let first = members.first else {
       return nil
@@ -36,7 +37,7 @@ struct TransferGroupProgress {
       guard let member = cluster.node(id), member.isActive, member.runs(.kubelet) else {
         return "\(cluster.name(of: id)) has left the cluster, or runs no pods"
       }
-      // A restore may have replaced folders by then. A move leaves those in use as they are.
+      // A restore may have replaced directories by then. A move leaves those in use as they are.
       let waits = stage == .installing && transfers.contains(where: \.isRestore)
       if cluster.setup.isDown(member), !waits { return "\(member.name) is down" }
     }

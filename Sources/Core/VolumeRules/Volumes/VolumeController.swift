@@ -1,12 +1,13 @@
-// The leader writes the objects, and a node only makes folders: one that could write volumes could
-// expose the files of any machine.
+// The leader writes the objects, and a node only makes directories: one that could write volumes
+// could expose the files of any machine.
 //
-// A volume has the type `local`. A kubelet never makes the folder of such a volume, so a machine
+// A volume has the type `local`. A kubelet never makes the directory of such a volume, so a machine
 // that has lost it starts no pod on an empty one.
 //
 // Kubernetes lets nobody change which Nodes a volume chooses. So each volume chooses the Node with
 // a label of its own, and that label can move.
 
+import Basics
 import ControllerKit
 import KubernetesObjects
 import Membership
@@ -16,9 +17,9 @@ import Projections
 struct VolumeController: Controller {
   static let provisioner = "muster/hostpath"
   private static let warningReason = "ProvisioningFailed"
-  /// How often a node is asked whether a lost folder is back.
+  /// How often a node is asked whether a lost directory is back.
   private static let searchInterval = Duration.seconds(10)
-  /// How often the probes ask for a folder that is in use, for every hundred volumes.
+  /// How often the probes ask for a directory that is in use, for every hundred volumes.
   private static let probeInterval = Duration.seconds(20)
 
   let name = "volumes"
@@ -80,7 +81,8 @@ struct VolumeController: Controller {
     for volume in resting { enlarge(volume, for: claims[volume.claim], &pass) }
   }
 
-  /// A folder has no size, so only its object grows. The kubelet then updates the claim's status.
+  /// A directory has no size, so only its object grows. The kubelet then updates the claim's
+  /// status.
   private func enlarge(
     _ volume: PersistentVolume, for claim: PersistentVolumeClaim?, _ pass: inout ControllerPass
   ) {
@@ -153,8 +155,8 @@ struct VolumeController: Controller {
     else { return nil }
     let reply = pass.ask(
       "make a folder for the claim \(claim.fullName) on \(member.name)",
-      .volume(.makeFolder(volume: claim.plannedVolume, on: member.id)))
-    guard case .folder(let path) = reply?.result else { return reply?.failure }
+      .volume(.makeDirectory(volume: claim.plannedVolume, on: member.id)))
+    guard case .directory(let path) = reply?.result else { return reply?.failure }
 
     var volume = PersistentVolume.made(for: claim, named: claim.plannedVolume, on: member.name)
     volume.metadata.annotations[PersistentVolume.memberAnnotation] = member.id.description
@@ -195,7 +197,7 @@ struct VolumeController: Controller {
     // The operator may just have rescued it.
     var steps: [PlannedChange.Step] = [.write(.requireUnchanged, volume)]
     if let member {
-      steps.append(.errand(.volume(.trashFolder(volume: volume.fullName, on: member.id))))
+      steps.append(.errand(.volume(.trashDirectory(volume: volume.fullName, on: member.id))))
     }
     steps.append(.write(.delete, volume))
     pass.change("delete the volume of \(volume.claim) on \(volume.node)", steps: steps)
@@ -209,7 +211,7 @@ struct VolumeController: Controller {
     var steps: [PlannedChange.Step] = []
     if volume.isToBeDeleted, let member {
       steps.append(.write(.requireUnchanged, volume))
-      steps.append(.errand(.volume(.trashFolder(volume: volume.fullName, on: member.id))))
+      steps.append(.errand(.volume(.trashDirectory(volume: volume.fullName, on: member.id))))
     }
     var free = volume
     free.hasFinalizer = false
@@ -217,27 +219,28 @@ struct VolumeController: Controller {
     pass.change("finish the deletion of the volume of \(volume.claim)", steps: steps)
   }
 
-  /// Has a member look for the folder, also in its trash: once for each leader, and again and again
-  /// while the folder is lost or probed.
+  /// Has a member look for the directory, also in its trash: once for each leader, and again and
+  /// again while the directory is lost or probed.
   private func verify(
     _ volume: PersistentVolume, on member: Member, among count: Int, _ pass: inout ControllerPass
   ) {
     guard pass.situation.isLeading, !pass.cluster.setup.isDown(member) else { return }
-    var round = Duration.zero
+    var round = Instant.zero
     if pass.cluster.setup[\.probes], volume.status.phase == "Bound" {
       // Answers cause passes over all volumes, so all are asked for together.
       let interval = Self.probeInterval * ((count + 99) / 100)
-      round = interval * Int(pass.now / interval)
+      round = .zero + interval * Int((pass.now - .zero) / interval)
       pass.wake(at: round + interval)
     }
     let reply = pass.ask(
       "look for the volume \(volume.fullName) on \(member.name)",
-      .volume(.findFolder(volume: volume.fullName, on: member.id)),
+      .volume(.findDirectory(volume: volume.fullName, on: member.id)),
       every: volume.isLost ? Self.searchInterval : nil, since: round)
     guard let result = reply?.result else { return }
     pass.update(volume, to: "note whether \(member.name) has the volume \(volume.fullName)") {
       $0.metadata.annotations[PersistentVolume.memberAnnotation] = member.id.description
-      $0.metadata.annotations[PersistentVolume.lostAnnotation] = result == .noFolder ? "true" : nil
+      $0.metadata.annotations[PersistentVolume.lostAnnotation] =
+        result == .noDirectory ? "true" : nil
     }
   }
 

@@ -9,7 +9,7 @@ extension VolumeState {
     return ![.copying, .failed].contains(stage(of: group.id))
   }
 
-  /// Returns whether a restore may have replaced some folders of a group, and not yet all.
+  /// Returns whether a restore may have replaced some directories of a group, and not yet all.
   package func isHalfway(_ group: UInt64) -> Bool {
     stage(of: group) == .installing
       && transfers.values.contains { $0.value.group?.id == group && $0.value.isRestore }
@@ -26,13 +26,13 @@ extension VolumeState {
   /// Returns the event that ends a transfer.
   /// - Parameter problem: why the volume stays where it was; nil if it has arrived.
   package func end(
-    of transfer: KubernetesSetup.Dated<VolumeTransfer>, in cluster: Cluster, problem: String?
+    of transfer: KubernetesSetup.Indexed<VolumeTransfer>, in cluster: Cluster, problem: String?
   ) -> VolumeEvent {
     let volume = transfer.value.volume
     let target = cluster.name(of: transfer.value.to)
     let node = problem == nil ? target : transfer.value.from
     let earlier = placements[volume]?.value.formerNodes ?? []
-    // A folder that the target had before a failed transfer is not that transfer's to retire.
+    // A directory that the target had before a failed transfer is not that transfer's to retire.
     let isUntouched =
       transfer.value.origin == .alreadyThere
       || transfer.value.group.map { steps[$0.id]?.value.from != .installing } == true

@@ -20,7 +20,7 @@ final class APIServerRules: ComponentRules {
   private static let orphanGrace = Duration.seconds(4)
 
   /// Until when it stays away if another one is ready.
-  fileprivate var heldUntil = Duration.zero
+  fileprivate var heldUntil = Instant.zero
   /// Whether the last round kept it from starting.
   private var isHeld = false
   /// Whether an earlier agent started the process, and it has not been ready since.

@@ -28,7 +28,7 @@ struct ComponentRuleSet {
 /// All methods run on the supervisor's actor. A command can interleave with one only where it
 /// awaits the host, the launcher, the probe or the clock.
 class ComponentRules {
-  /// Returns whether the component is to run, provided that the folder has its program.
+  /// Returns whether the component is to run, provided that the directory has its program.
   func isEnabled(on supervisor: isolated Supervisor) -> Bool { true }
 
   /// The credentials with which the component is asked whether it is ready.

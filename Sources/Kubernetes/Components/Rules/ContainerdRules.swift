@@ -32,8 +32,8 @@ final class ContainerdRules: ComponentRules {
       + "signals; see \"Ubuntu\" in the manual's Requirements.md"
   }
 
-  /// Returns the folder of its program; nil if the node uses the machine's runtime.
-  func folder(on supervisor: isolated Supervisor) -> String? {
+  /// Returns the directory of its program; nil if the node uses the machine's runtime.
+  func runtimeDirectory(on supervisor: isolated Supervisor) -> String? {
     supervisor.runs(.containerd) ? supervisor.programs[.containerd]?.path : nil
   }
 
@@ -64,9 +64,9 @@ extension Supervisor {
 
   /// Imports images into muster's own containerd; nil unless that listens.
   package var imageImporter: (any ImageImporter)? {
-    guard states[.containerd]?.process != nil, let folder = machine.ownRuntime,
+    guard states[.containerd]?.process != nil, let runtime = machine.ownRuntime,
       probe.hasRuntime(at: OwnRuntime.socket)
     else { return nil }
-    return ImageImport(node.directory, programs: folder)
+    return ImageImport(node.directory, programs: runtime)
   }
 }

@@ -49,7 +49,8 @@ final class CoreDNSRules: ComponentRules {
   /// Refuses to turn the add-on on without its program.
   func requirePossible(_ changes: [String: String], on supervisor: isolated Supervisor) throws {
     if AddOn.dns.isOn(in: changes), isMissing(on: supervisor) {
-      throw Failure("\(supervisor.folder) has no coredns. Put CoreDNS's program there", .refused)
+      throw Failure(
+        "\(supervisor.programPath) has no coredns. Put CoreDNS's program there", .refused)
     }
   }
 
@@ -61,7 +62,7 @@ final class CoreDNSRules: ComponentRules {
 
   func trouble(on supervisor: isolated Supervisor) -> String? {
     guard supervisor.records.has(.dns), isMissing(on: supervisor) else { return nil }
-    return "pods cannot resolve names, since \(supervisor.folder) has no coredns"
+    return "pods cannot resolve names, since \(supervisor.programPath) has no coredns"
   }
 
   func note(on supervisor: isolated Supervisor) -> String? {

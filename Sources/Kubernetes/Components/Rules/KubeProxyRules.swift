@@ -100,12 +100,12 @@ struct APIContact {
   static let longGap = Duration.seconds(10)
 
   /// Since when the node has reached none; nil while it does.
-  var lostAt: Duration?
+  var lostAt: Instant?
 
-  func isLongLost(at now: Duration) -> Bool { lostAt.map { now - $0 >= Self.longGap } ?? false }
+  func isLongLost(at now: Instant) -> Bool { lostAt.map { now - $0 >= Self.longGap } ?? false }
 
   /// Returns whether this observation ends a long gap.
-  mutating func observe(isInContact: Bool, at now: Duration) -> Bool {
+  mutating func observe(isInContact: Bool, at now: Instant) -> Bool {
     let endsLongGap = isInContact && isLongLost(at: now)
     lostAt = isInContact ? nil : lostAt ?? now
     return endsLongGap
@@ -117,9 +117,9 @@ extension APIContact {
   private static let crashLoopStarts = 3
 
   /// The contact of components that have outlived the last agent, whose proxy they need.
-  init(after records: ComponentRecords, at now: Duration) {
+  init(after records: ComponentRecords, at now: Instant) {
     let isCrashLoop = (records.unsteadyStarts ?? 0) >= Self.crashLoopStarts
-    lostAt = isCrashLoop ? now - Self.longGap : records.endedAt.map { .nanoseconds($0) }
+    lostAt = isCrashLoop ? now - Self.longGap : records.endedAt.map { Instant(nanoseconds: $0) }
   }
 }
 

@@ -21,7 +21,7 @@ final class KubeletRules: ComponentRules {
 
   /// Whether the process may have registered its Node, and since when that is gone.
   private var mayBeRegistered = false
-  private var unregisteredSince: Duration?
+  private var unregisteredSince: Instant?
   /// What the machine's containerd said when the kubelet last started.
   private var runtime: RuntimeFacts?
   private var survey = WildcardSurvey()

@@ -14,22 +14,22 @@ package final class APIConnection: Sendable {
     private static let checkLimit = TimeAmount.seconds(2)
 
     let server: Address
-    let edition: UInt64
+    let identity: UInt64
     let http: HTTPClient
 
-    init(to server: Address, _ credentials: APICredentials.Edition, group: any EventLoopGroup) {
+    init(to server: Address, _ credentials: APICredentials.Identity, group: any EventLoopGroup) {
       var configuration = HTTPClient.Configuration()
       configuration.tlsConfiguration = credentials.tls
       configuration.redirectConfiguration = .disallow
       configuration.timeout.connect = Self.checkLimit
-      configuration.timeout.read = .seconds(KubernetesClient.watchSeconds + 30)
+      configuration.timeout.read = .seconds(KubernetesClient.watchTimeout.wholeSeconds + 30)
       configuration.connectionPool.retryConnectionEstablishment = false
       // If a server speaks only HTTP/1.1, each watch occupies a connection.
       configuration.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = 128
       // Every API server has this name in its certificate.
       configuration.dnsOverride = ["kubernetes": server.host.description]
       self.server = server
-      edition = credentials.id
+      identity = credentials.id
       http = HTTPClient(eventLoopGroupProvider: .shared(group), configuration: configuration)
     }
 
@@ -77,13 +77,13 @@ package final class APIConnection: Sendable {
   /// Returns the open session if it leads to one of these servers, and else a new one.
   func session(toOneOf servers: [Address]) throws -> Session {
     guard let first = servers.first else { throw Failure("the cluster has no API server") }
-    let edition = try credentials.current()
+    let identity = try credentials.current()
     return state.withLock { state in
-      if let open = state.session, open.edition == edition.id, servers.contains(open.server) {
+      if let open = state.session, open.identity == identity.id, servers.contains(open.server) {
         return open
       }
       let next = servers.drop { [abandoned = state.abandoned] in $0 != abandoned }.dropFirst().first
-      let session = Session(to: next ?? first, edition, group: group)
+      let session = Session(to: next ?? first, identity, group: group)
       state.session?.close()
       state.session = session
       return session

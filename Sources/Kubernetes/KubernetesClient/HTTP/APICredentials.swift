@@ -15,8 +15,8 @@ package final class APICredentials: Sendable {
     case node(file: String)
   }
 
-  /// One certificate, with the authorities to trust.
-  struct Edition: Sendable {
+  /// One certificate, with the CAs to trust.
+  struct Identity: Sendable {
     let id = Random.number()
     let tls: TLSConfiguration
     /// The contents of the files that it was made from.
@@ -25,28 +25,28 @@ package final class APICredentials: Sendable {
 
   private let user: User
   private let directory: DataDirectory
-  private let edition = Mutex<Edition?>(nil)
+  private let identity = Mutex<Identity?>(nil)
 
   package init(of user: User, in directory: DataDirectory) {
     self.user = user
     self.directory = directory
   }
 
-  func current() throws -> Edition {
-    guard let authority = try KubernetesFiles(directory).authorityPEM() else {
+  func current() throws -> Identity {
+    guard let ca = try KubernetesFiles(directory).caPEM() else {
       throw Failure("\(directory.kubernetes)/ca.crt is missing")
     }
     let own = try nodePEM()
-    let sources = [authority.certificate, own ?? authority.key ?? ""]
-    return try edition.withLock { edition in
-      if let edition, edition.sources == sources { return edition }
+    let sources = [ca.certificate, own ?? ca.key ?? ""]
+    return try identity.withLock { identity in
+      if let identity, identity.sources == sources { return identity }
       var tls = TLSConfiguration.makeClientConfiguration()
-      let roots = try NIOSSLCertificate.fromPEMBytes(Array(authority.certificate.utf8))
+      let roots = try NIOSSLCertificate.fromPEMBytes(Array(ca.certificate.utf8))
       tls.trustRoots = .certificates(roots)
       let pem = try own ?? issueAdministratorPEM()
       try ClientCredentials(pem: Array(pem.utf8)).apply(to: &tls)
-      let new = Edition(tls: tls, sources: sources)
-      edition = new
+      let new = Identity(tls: tls, sources: sources)
+      identity = new
       return new
     }
   }
@@ -54,7 +54,7 @@ package final class APICredentials: Sendable {
   /// Forgets a certificate that a server has rejected. It may have expired, or be from a time when
   /// the clock was wrong.
   func discard(_ id: UInt64) {
-    edition.withLock { if $0?.id == id { $0 = nil } }
+    identity.withLock { if $0?.id == id { $0 = nil } }
   }
 
   private func nodePEM() throws -> String? {

@@ -66,7 +66,7 @@ package struct HTTPTransport: APITransport {
       return try await read(response.body)
     } catch let refusal as RefusedRequest {
       if refusal.status == RefusedRequest.unauthorized {
-        connection.credentials.discard(session.edition)
+        connection.credentials.discard(session.identity)
       } else if refusal.status >= RefusedRequest.serverError {
         await connection.check(session)
       }

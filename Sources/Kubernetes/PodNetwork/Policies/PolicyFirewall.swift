@@ -27,7 +27,7 @@ package protocol PolicyFirewall: Sendable {
   func forgetConnections(of address: Host) async throws
 }
 
-/// That of this machine.
+/// The firewall of this machine.
 package struct KernelPolicyFirewall: PolicyFirewall {
   private let directory: DataDirectory
 

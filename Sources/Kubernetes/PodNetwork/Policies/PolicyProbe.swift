@@ -7,13 +7,13 @@ enum PolicyProbe {
   static let sentPort: UInt16 = 8471
   static let receivedPort: UInt16 = 8472
   /// Both ends are in this kernel, which mostly answers before `connect` returns.
-  private static let patience = Duration.milliseconds(10)
+  private static let delay = Duration.milliseconds(10)
 
   /// Returns whether such a connection gets through. It does not where the probes have no place.
   static func findsLeak() async -> Bool {
     // The probe of the network reports a place that takes no socket.
     let attempts = [sentPort, receivedPort].compactMap { try? begin(at: $0) }
-    guard (try? await Task.sleep(for: patience)) != nil else { return false }
+    guard (try? await Task.sleep(for: delay)) != nil else { return false }
     // A connection that fails is what the table should bring about.
     return attempts.contains { (try? $0.client.isConnected()) == true }
   }

@@ -96,8 +96,8 @@ package struct PolicyTable: Sendable {
   private func side(_ side: Side) -> [String] {
     let used = Set(guarded.compactMap { side.profile(of: $0.rights) }).sorted()
     let profiles = used.map { number in
-      let allowances = policy.profiles.indices.contains(number) ? policy.profiles[number] : []
-      return chain("\(side.rawValue)\(number)", allowances.flatMap { rules($0, side) } + ["drop"])
+      let allowRules = policy.profiles.indices.contains(number) ? policy.profiles[number] : []
+      return chain("\(side.rawValue)\(number)", allowRules.flatMap { rules($0, side) } + ["drop"])
     }
     let probed = "\(side.rawValue)_probe"
     let outside = ProbeNamespaces.outsideAddress(isIPv6: false)
@@ -115,17 +115,17 @@ package struct PolicyTable: Sendable {
     return profiles + [chain(probed, [probe]), chain(side.rawValue, [dispatch] + unknown)]
   }
 
-  private func rules(_ allowance: AllowRule, _ side: Side) -> [String] {
-    let ports = allowance.ports.map { ports in
-      let numbers = ([ports] + (allowance.furtherPorts ?? [])).map {
+  private func rules(_ allowRule: AllowRule, _ side: Side) -> [String] {
+    let ports = allowRule.ports.map { ports in
+      let numbers = ([ports] + (allowRule.furtherPorts ?? [])).map {
         $0.first == $0.last ? "\($0.first)" : "\($0.first)-\($0.last)"
       }
       let set = numbers.count == 1 ? numbers[0] : "{ \(numbers.joined(separator: ", ")) }"
       return "meta l4proto \(Self.number(of: ports.transport)) th dport \(set) "
     }
-    let pods = allowance.pods.map { "\(side.device) @pods\($0) " }
+    let pods = allowRule.pods.map { "\(side.device) @pods\($0) " }
     let rest = (ports ?? "") + (pods ?? "") + "return"
-    guard let peers = allowance.peers else { return [rest] }
+    guard let peers = allowRule.peers else { return [rest] }
     return ranges.map(\.isIPv6).map { isIPv6 in
       "\(isIPv6 ? "ip6" : "ip") \(side.peerAddress) @\(Self.setName(peers, isIPv6: isIPv6)) \(rest)"
     }

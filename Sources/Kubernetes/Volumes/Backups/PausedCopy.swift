@@ -11,8 +11,8 @@ struct PausedCopy {
     let reason: String
   }
 
-  /// For this many seconds after a pause in vain, there is another one only if it looks short.
-  private static let slowCopyMemory: Int64 = 86_400
+  /// For this long after a pause in vain, there is another one only if it looks short.
+  private static let slowCopyPeriod = Duration.seconds(86_400)
   private static let attempts = 3
 
   let volumes: [String]
@@ -21,25 +21,25 @@ struct PausedCopy {
   /// For each volume, the shares of its copy that are compared with it.
   var doubtedShares: [String: [Int]] = [:]
 
-  private var folders: VolumeDirectories { copies.folders }
+  private var directories: VolumeDirectories { copies.directories }
   private var tooSlow: String {
-    "a copy takes more than \(pause.limit.components.seconds) s"
+    "a copy takes more than \(pause.limit.wholeSeconds) s"
       + (pause.limit < PodPause.limit ? ", and a liveness probe would fail in a longer pause" : "")
   }
-  private var slowMark: String { "\(folders.directory.resticCache)/slow-\(volumes[0])" }
+  private var slowMark: String { "\(directories.dataDirectory.resticCache)/slow-\(volumes[0])" }
 
   /// - Parameter size: the bytes that the volumes take.
-  /// - Returns: the monotonic time of the moment, and what each copy has.
-  func take(size: Int64) async throws -> (moment: UInt64, totals: [DirectoryCopy.Total]) {
+  /// - Returns: the moment that the copies show, and what each copy has.
+  func take(size: Int64) async throws -> (moment: Instant, totals: [DirectoryCopy.Total]) {
     do {
       let passes = try await open(size: size)
-      let result: Result<(UInt64, [DirectoryCopy.Total]), any Error>
+      let result: Result<(Instant, [DirectoryCopy.Total]), any Error>
       do { result = .success(try await run(passes)) } catch { result = .failure(error) }
       try await copies.close(volumes)
       return try result.get()
     } catch {
       try Task.checkCancellation()
-      if "\(error)" == DirectoryCopy.noRoom { try await tryAll(volumes, copies.remove) }
+      if error is DirectoryCopy.NoRoom { try await tryAll(volumes, copies.remove) }
       throw Obstacle(reason: "\(error)")
     }
   }
@@ -48,13 +48,13 @@ struct PausedCopy {
     var passes: [DirectoryCopy] = []
     for volume in volumes { passes.append(try await copies.open(volume)) }
     var missing = size
-    if try await folders.space().room(for: .copyInUse).bytes < size {
+    if try await directories.space().room(for: .copyInUse).bytes < size {
       missing -= try await total(of: volumes.map(copies.holder), inInodes: false)
       try await copies.makeRoom(for: missing)
     }
-    let space = try await folders.space()
+    let space = try await directories.space()
     guard !space.isFull(for: .copyInUse), try await hasInodes(in: space) else {
-      throw Failure(DirectoryCopy.noRoom)
+      throw DirectoryCopy.NoRoom()
     }
     for place in passes.indices {
       passes[place].reserve = space.reserve(for: .copyInUse)
@@ -67,16 +67,17 @@ struct PausedCopy {
   private func hasInodes(in space: DiskBudget) async throws -> Bool {
     let room = space.room(for: .copyInUse).inodes
     guard room < space.disk.inodes - space.disk.freeInodes else { return true }
-    let needed = try await total(of: volumes.map(folders.path), inInodes: true)
+    let needed = try await total(of: volumes.map(directories.path), inInodes: true)
     return try await needed - total(of: volumes.map(copies.holder), inInodes: true) < room
   }
 
   private func total(of paths: [String], inInodes: Bool) async throws -> Int64 {
-    try await folders.sizes(of: paths, inInodes: inInodes, within: VolumeDirectories.limit).values
+    try await directories.sizes(of: paths, inInodes: inInodes, within: VolumeDirectories.limit)
+      .values
       .reduce(0, +)
   }
 
-  private func run(_ passes: [DirectoryCopy]) async throws -> (UInt64, [DirectoryCopy.Total]) {
+  private func run(_ passes: [DirectoryCopy]) async throws -> (Instant, [DirectoryCopy.Total]) {
     var doubted = doubtedShares
     for _ in 1...Self.attempts {
       let estimate = try await DirectoryCopy.catchUp {
@@ -86,7 +87,7 @@ struct PausedCopy {
         }
       }
       if estimate > pause.limit / 2, let marked = FileStatus(slowMark)?.seconds,
-        abs(Timestamp.now.milliseconds / 1000 - marked) < Self.slowCopyMemory
+        .seconds(abs(Timestamp.now.seconds - marked)) < Self.slowCopyPeriod
       {
         throw Failure(tooSlow)
       }
@@ -113,7 +114,7 @@ struct PausedCopy {
         }
       }
     } catch  where !isInTime {
-      try folders.directory.write([], to: slowMark)
+      try directories.dataDirectory.write([], to: slowMark)
       throw Failure(tooSlow)
     }
     return totals

@@ -8,28 +8,28 @@ import Platform
 package struct PersistentCopies: Sendable {
   /// How often a job looks at the disk while it uses copies.
   private static let lookInterval = Duration.seconds(1)
-  /// A copy that no backup has used for this many seconds is deleted.
-  private static let idleLimit: Int64 = 8 * 86_400
+  /// A copy that no backup has used for this long is deleted.
+  private static let idleLimit = Duration.seconds(8 * 86_400)
   /// The holders of the copies that are in use.
   private static let used = Shared<Set<String>>([])
-  /// Those whose memory this process has written. After a power cut, a file may have new data and
-  /// its old ctime, so no earlier memory counts.
+  /// The copies whose manifest this process has written. After a power cut, a file may have new
+  /// data and its old ctime, so no earlier manifest counts.
   private static let trusted = Shared<Set<String>>([])
 
-  let folders: VolumeDirectories
+  let directories: VolumeDirectories
 
-  package init(_ folders: VolumeDirectories) { self.folders = folders }
+  package init(_ directories: VolumeDirectories) { self.directories = directories }
 
-  private var directory: DataDirectory { folders.directory }
-  private var root: String { directory.volumes + "/copies" }
+  private var dataDirectory: DataDirectory { directories.dataDirectory }
+  private var root: String { dataDirectory.volumes + "/copies" }
 
-  /// Returns the folder in which a volume's copy has the volume's name.
+  /// Returns the directory in which a volume's copy has the volume's name.
   func holder(of volume: String) -> String { "\(root)/\(volume)" }
   /// Returns those of all copies.
   func holders() async throws -> [String] { try await LocalMachine.names(in: root).map(holder) }
   /// Exists only while all that it lists is durable in the copy.
-  private func memory(of volume: String) -> String { holder(of: volume) + "/memory" }
-  private func draftMemory(of volume: String) -> String { memory(of: volume) + ".draft" }
+  private func manifest(of volume: String) -> String { holder(of: volume) + "/memory" }
+  private func draftManifest(of volume: String) -> String { manifest(of: volume) + ".draft" }
 
   // MARK: One user at a time
 
@@ -71,7 +71,9 @@ package struct PersistentCopies: Sendable {
     while true {
       try await Task.sleep(for: Self.lookInterval)
       do {
-        if try await folders.space().isFull(for: .copyInUse) { return DirectoryCopy.noRoom }
+        if try await directories.space().isFull(for: .copyInUse) {
+          return DirectoryCopy.NoRoom.message
+        }
       } catch {
         try Task.checkCancellation()
         return "the room for a copy is not known: \(error)"
@@ -85,25 +87,25 @@ package struct PersistentCopies: Sendable {
   /// files.
   func open(_ volume: String) async throws -> DirectoryCopy {
     try await LocalMachine.change(holder(of: volume)) {
-      try directory.makeFolder($0)
-      try folders.closeToUsers()
-      try directory.remove(draftMemory(of: volume))
+      try dataDirectory.makeDirectory($0)
+      try directories.closeToUsers()
+      try dataDirectory.remove(draftManifest(of: volume))
       if !Self.trusted.value.contains(holder(of: volume)) {
-        try directory.remove(memory(of: volume))
-      } else if try PathReader.exists(memory(of: volume)) {
-        try directory.move(memory(of: volume), to: draftMemory(of: volume))
+        try dataDirectory.remove(manifest(of: volume))
+      } else if try PathReader.exists(manifest(of: volume)) {
+        try dataDirectory.move(manifest(of: volume), to: draftManifest(of: volume))
       }
     }
     return DirectoryCopy(
-      from: try folders.path(of: volume), to: "\(holder(of: volume))/\(volume)",
-      memory: draftMemory(of: volume))
+      from: try directories.path(of: volume), to: "\(holder(of: volume))/\(volume)",
+      memory: draftManifest(of: volume))
   }
 
   func close(_ volumes: [String]) async throws {
     try await VolumeDirectories.sync(root)
     for volume in volumes {
-      try await LocalMachine.change(draftMemory(of: volume)) {
-        if try PathReader.exists($0) { try directory.move($0, to: memory(of: volume)) }
+      try await LocalMachine.change(draftManifest(of: volume)) {
+        if try PathReader.exists($0) { try dataDirectory.move($0, to: manifest(of: volume)) }
       }
       Self.trusted.withLock { _ = $0.insert(holder(of: volume)) }
     }
@@ -113,8 +115,8 @@ package struct PersistentCopies: Sendable {
 
   func remove(_ volume: String) async throws {
     guard try await LocalMachine.status(of: holder(of: volume)) != nil else { return }
-    try await LocalMachine.change(memory(of: volume)) { try directory.remove($0) }
-    try await folders.remove(holder(of: volume))
+    try await LocalMachine.change(manifest(of: volume)) { try dataDirectory.remove($0) }
+    try await directories.remove(holder(of: volume))
   }
 
   /// Returns the bytes that would give way.
@@ -124,18 +126,18 @@ package struct PersistentCopies: Sendable {
     // du also counts the blocks that a copy shares with its volume.
     let kind = try await LocalMachine.run(["stat", "--file-system", "--format=%T", "--", root])
     if ["xfs\n", "btrfs\n"].contains(where: kind.hasSuffix) { return 0 }
-    return try await folders.sizes(of: holders, within: .seconds(300), needsAll: false).values
+    return try await directories.sizes(of: holders, within: .seconds(300), needsAll: false).values
       .reduce(0, +)
   }
 
   /// Deletes other copies if that makes room for some bytes. A backup that is consistent is worth
   /// more than one that is cheap.
   func makeRoom(for bytes: Int64) async throws {
-    let room = try await folders.space().room(for: .copyInUse).bytes
+    let room = try await directories.space().room(for: .copyInUse).bytes
     guard room < bytes, try await room + spareSize() >= bytes else { return }
     for volume in try await LocalMachine.names(in: root) where take([volume]) {
       defer { release([volume]) }
-      guard try await folders.space().room(for: .copyInUse).bytes < bytes else { return }
+      guard try await directories.space().room(for: .copyInUse).bytes < bytes else { return }
       try await remove(volume)
     }
   }
@@ -165,8 +167,8 @@ package struct PersistentCopies: Sendable {
     where volume.hasPrefix("pvc-") && take([volume]) {
       defer { release([volume]) }
       let lastUse = try await LocalMachine.status(of: holder(of: volume))?.seconds ?? 0
-      if now.milliseconds / 1000 - lastUse < Self.idleLimit, try await folders.has(volume),
-        try await !folders.space().isFull(for: .idleCopy)
+      if now - Timestamp(seconds: lastUse) < Self.idleLimit, try await directories.has(volume),
+        try await !directories.space().isFull(for: .idleCopy)
       {
         continue
       }

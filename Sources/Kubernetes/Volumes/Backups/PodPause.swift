@@ -11,14 +11,15 @@ import Platform
 package struct PodPause: Sendable {
   /// The cgroup of one pod, in version 1 or 2.
   private struct Freezer {
-    let folder: String
+    let directory: String
     let isVersion2: Bool
 
-    var control: String { folder + (isVersion2 ? "/cgroup.freeze" : "/freezer.state") }
+    var control: String { directory + (isVersion2 ? "/cgroup.freeze" : "/freezer.state") }
     var thawWord: String { isVersion2 ? "0" : "THAWED" }
 
     func isFrozen() async throws -> Bool {
-      let state = try await LocalMachine.text(of: isVersion2 ? folder + "/cgroup.events" : control)
+      let state = try await LocalMachine.text(
+        of: isVersion2 ? directory + "/cgroup.events" : control)
       return (state ?? "").split(separator: "\n").contains(isVersion2 ? "frozen 1" : "FROZEN")
     }
 
@@ -113,9 +114,9 @@ package struct PodPause: Sendable {
   private static func freezers(of pods: Set<String>, in cgroups: String) throws -> [Freezer] {
     guard !pods.isEmpty else { return [] }
     let isVersion2 = try PathReader.exists(cgroups + "/cgroup.controllers")
-    func groups(in folder: String) throws -> [String] {
-      try PathReader.names(in: folder).map { "\(folder)/\($0)" }.filter {
-        try PathReader.status(of: $0)?.kind == .folder
+    func groups(in directory: String) throws -> [String] {
+      try PathReader.names(in: directory).map { "\(directory)/\($0)" }.filter {
+        try PathReader.status(of: $0)?.kind == .directory
       }
     }
     func name(_ path: String) -> String { String(path.split(separator: "/").last ?? "") }
@@ -130,7 +131,7 @@ package struct PodPause: Sendable {
       // systemd's names have underscores in place of hyphens.
       let plain = name(path).replacing("_", with: "-").replacing(".slice", with: "")
       return pods.contains { plain.hasSuffix("pod\($0)") }
-    }.map { Freezer(folder: $0, isVersion2: isVersion2) }
+    }.map { Freezer(directory: $0, isVersion2: isVersion2) }
   }
 
   /// Starts a process that thaws the pods at the limit. It has a unit of its own, which outlasts

@@ -86,8 +86,8 @@ extension ResticRepository {
   func repair(_ findings: Findings) async throws {
     try await change(["repair", "index"])
     for pack in Set(findings.brokenPacks).sorted() {
-      // restic first copies the broken file into its folder.
-      try await VolumeDirectories(directory).withWorkFolder { work in
+      // restic first copies the broken file into its directory.
+      try await VolumeDirectories(dataDirectory).withWorkDirectory { work in
         try check(
           try await run(["repair", "packs", "--", pack], in: work, limit: ProgramOptions.longest))
       }

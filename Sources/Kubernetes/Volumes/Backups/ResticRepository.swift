@@ -27,12 +27,12 @@ package struct ResticRepository: Sendable {
   let target: BackupTarget
   let name: String
   private let variables: [String: String]
-  let directory: DataDirectory
+  let dataDirectory: DataDirectory
   /// Whether it keeps copies of the repository's index on this machine.
   package var hasCache: Bool = true
 
   package init(
-    _ name: String, with access: TargetAccess, program: String, in directory: DataDirectory
+    _ name: String, with access: TargetAccess, program: String, in dataDirectory: DataDirectory
   )
     throws
   {
@@ -46,7 +46,7 @@ package struct ResticRepository: Sendable {
     self.program = program
     self.target = target
     self.name = name
-    self.directory = directory
+    self.dataDirectory = dataDirectory
     var variables = access.credentials
     let proxies = ["https_proxy", "http_proxy", "no_proxy"].flatMap { [$0, $0.uppercased()] }
     for name in proxies + ["SSL_CERT_FILE", "SSH_AUTH_SOCK"] {
@@ -84,10 +84,10 @@ package struct ResticRepository: Sendable {
   /// Returns the backups of all clusters, in no order.
   package func backups() async throws -> [StoredBackup] { try await listing() ?? [] }
 
-  /// Writes a backup into a folder. It takes no lock, so the target may be full or read-only.
+  /// Writes a backup into a directory. It takes no lock, so the target may be full or read-only.
   /// - Parameter only: the one path to restore; nil for all.
-  package func restore(_ snapshot: String, only: String? = nil, to folder: String) async throws {
-    var words = ["restore", "--no-lock", "--sparse", "--target", folder]
+  package func restore(_ snapshot: String, only: String? = nil, to directory: String) async throws {
+    var words = ["restore", "--no-lock", "--sparse", "--target", directory]
     // Otherwise restic removes them from the files of a backup from another file system.
     words += ["--exclude-xattr", OpenDirectory.aliasPrefix + "*"]
     if let only { words += ["--include", "/" + only] }
@@ -131,10 +131,10 @@ package struct ResticRepository: Sendable {
 
   // MARK: The program
 
-  private var usesSSH: Bool { !target.isBucket && !target.isFolder }
+  private var usesSSH: Bool { !target.isBucket && !target.isDirectory }
 
   func run(
-    _ words: [String], in folder: String = "/", limit: Duration, wrapper: [String] = [],
+    _ words: [String], in directory: String = "/", limit: Duration, wrapper: [String] = [],
     printsText: Bool = false
   ) async throws -> ProgramOutput {
     var options = printsText ? [] : ["--json", "--quiet"]
@@ -142,14 +142,14 @@ package struct ResticRepository: Sendable {
       options += ["--option", "s3.bucket-lookup=\(lookup)"]
     }
     options +=
-      hasCache ? ["--cleanup-cache", "--cache-dir", directory.resticCache] : ["--no-cache"]
+      hasCache ? ["--cleanup-cache", "--cache-dir", dataDirectory.resticCache] : ["--no-cache"]
     if usesSSH {
       guard LocalMachine.find("ssh") != nil else {
         throw Failure("ssh is not installed. Run: apt-get install openssh-client")
       }
       options += ["--option", "sftp.args=-oBatchMode=yes"]
     }
-    var work = ProgramOptions.bulk(in: folder, limit: limit)
+    var work = ProgramOptions.bulk(in: directory, limit: limit)
     work.variables = variables
     let output = await LocalMachine.outcome(of: wrapper + [program] + options + words, work)
     try Task.checkCancellation()

@@ -13,7 +13,7 @@ struct VerifiedBackup {
   /// What restic reads.
   struct Content {
     var paths: [String]
-    var folder: String
+    var directory: String
     var options: [String] = []
     /// Words that come before restic's.
     var wrapper: [String] = []
@@ -26,29 +26,30 @@ struct VerifiedBackup {
 
   let repository: ResticRepository
   private let cluster: String
-  private let terms: BackupJobContext
+  private let context: BackupJobContext
   /// What the repository had before.
   private let earlier: [StoredBackup]
 
   /// Creates the repository if necessary.
-  init(in repository: ResticRepository, of cluster: String, _ terms: BackupJobContext) async throws
+  init(in repository: ResticRepository, of cluster: String, _ context: BackupJobContext)
+    async throws
   {
-    try await repository.requireSharedFolder()
+    try await repository.requireSharedDirectory()
     let listed = try await repository.listing()
     if listed == nil { try await repository.create() }
     self.repository = repository
     self.cluster = cluster
-    self.terms = terms
+    self.context = context
     earlier = listed ?? []
   }
 
   private var name: String { repository.name }
-  private var now: Timestamp { Timestamp(milliseconds: terms.time) }
+  private var now: Timestamp { context.time }
 
   /// Returns the description of a new backup, for the caller to complete.
   func label(at time: Timestamp) -> StoredBackup {
     var label = StoredBackup("", of: name, by: cluster, at: time)
-    label.order = terms.order
+    label.order = context.order
     return label
   }
 
@@ -60,7 +61,7 @@ struct VerifiedBackup {
       // A damaged index may be the cause.
       draft = .failure(error)
     }
-    let findings = try await repository.findDamage(reading: terms.dueShares(of: name))
+    let findings = try await repository.findDamage(reading: context.dueShares(of: name))
     let damaged =
       findings.errors.isEmpty
       ? []
@@ -74,7 +75,7 @@ struct VerifiedBackup {
     var data = SavedData(name, at: label.time, label.kind)
     data.checked = label.time
     data.loss =
-      terms.loss(in: name, having: earlier) ?? loss(findings, damaged) ?? report.loss ?? ""
+      context.loss(in: name, having: earlier) ?? loss(findings, damaged) ?? report.loss ?? ""
     return data
   }
 
@@ -97,7 +98,7 @@ struct VerifiedBackup {
       draft = .success(try await writeAgain())
       damaged = try await repository.damagedSnapshots()
     }
-    let left = try await repository.findDamage(reading: terms.dueShares(of: name))
+    let left = try await repository.findDamage(reading: context.dueShares(of: name))
     guard isWhole, left.lostFile == nil, left.brokenPacks.isEmpty else {
       let error = escapedForDisplay(left.lostFile ?? findings.firstError ?? "")
       throw try await discard(
@@ -132,7 +133,7 @@ struct VerifiedBackup {
     words += content.options + ["--"] + content.paths
     let output = try await repository.unlocking {
       try await repository.run(
-        words, in: content.folder, limit: ProgramOptions.longest, wrapper: content.wrapper)
+        words, in: content.directory, limit: ProgramOptions.longest, wrapper: content.wrapper)
     }
     let lacksFiles = output.code == ResticRepository.Code.someFilesMissing
     if !lacksFiles { try repository.check(output) }
@@ -188,13 +189,13 @@ struct VerifiedBackup {
 
   /// The backups of other clusters stay, so a new cluster never pushes out those that are needed.
   private static func thinOut(_ group: [Self], hasFailed: Bool) async throws {
-    guard let first = group.first, first.terms.isThinningDue, first.terms.retention != nil,
+    guard let first = group.first, first.context.isThinningDue, first.context.retention != nil,
       hasFailed || group.contains(where: { !$0.earlier.isEmpty })
     else { return }
     var all: [String: [StoredBackup]] = [:]
     for member in group { all[member.name] = try await member.repository.backups() }
     let own = all.mapValues { $0.filter { $0.cluster == first.cluster || $0.damaged != nil } }
-    let surplus = first.terms.surplus(among: own)
+    let surplus = first.context.surplus(among: own)
     for member in group {
       try await member.delete(surplus[member.name] ?? [], of: all[member.name] ?? [])
     }

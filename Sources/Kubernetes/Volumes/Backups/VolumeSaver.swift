@@ -12,48 +12,48 @@ package struct VolumeSaver: Sendable {
     let volume: VolumeToSave
     let path: String
     let backup: VerifiedBackup
-    /// Tells whether a restore has replaced the folder meanwhile.
+    /// Tells whether a restore has replaced the directory meanwhile.
     let inode: UInt64
     let sharesDisk: Bool
     var size: Int64?
   }
 
-  /// The folders of the volumes that are being saved.
+  /// The directories of the volumes that are being saved.
   private static let busy = Shared<Set<String>>([])
 
-  let folders: VolumeDirectories
+  let directories: VolumeDirectories
   let cluster: String
-  let terms: BackupJobContext
+  let context: BackupJobContext
   let repository: @Sendable (String) throws -> ResticRepository
   var pause = PodPause()
   private let start = MonotonicClock.now()
 
   /// - Parameter cluster: the id that the backups get.
   package init(
-    _ folders: VolumeDirectories, of cluster: String, _ terms: BackupJobContext,
+    _ directories: VolumeDirectories, of cluster: String, _ context: BackupJobContext,
     repository: @escaping @Sendable (_ volume: String) throws -> ResticRepository
   ) {
-    self.folders = folders
+    self.directories = directories
     self.cluster = cluster
-    self.terms = terms
+    self.context = context
     self.repository = repository
   }
 
   /// Keeps pauses shorter than a time, after which the kubelet could restart a pod.
   package mutating func limitPause(to time: Duration) { pause.limit = min(pause.limit, time) }
 
-  private var copies: PersistentCopies { PersistentCopies(folders) }
+  private var copies: PersistentCopies { PersistentCopies(directories) }
 
   /// Returns the leader's time at a monotonic time of this machine.
-  private func time(at moment: UInt64) -> Timestamp {
-    Timestamp(milliseconds: terms.time &+ Int64((moment - start) / 1_000_000))
+  private func time(at moment: Instant) -> Timestamp {
+    context.time + (moment - start)
   }
 
   /// Saves one group. A leader of release 0.4.0 names all volumes of the node instead.
   package func save(_ volumes: [VolumeToSave]) async -> VolumeJobResult {
     var result = VolumeJobResult()
     do {
-      try await tryAll(terms.order == nil ? groups(of: volumes) : [volumes]) { group in
+      try await tryAll(context.order == nil ? groups(of: volumes) : [volumes]) { group in
         try await alone(with: group) { try await save(group, into: &result) }
       }
     } catch {
@@ -64,7 +64,7 @@ package struct VolumeSaver: Sendable {
 
   /// Waits for other jobs. A new leader may group the volumes in another way than the last one.
   private func alone(with group: [VolumeToSave], _ body: () async throws -> Void) async throws {
-    let paths = try group.map { try folders.path(of: $0.name) }
+    let paths = try group.map { try directories.path(of: $0.name) }
     func take(_ busy: inout Set<String>) -> Bool {
       guard busy.isDisjoint(with: paths) else { return false }
       busy.formUnion(paths)
@@ -91,7 +91,7 @@ package struct VolumeSaver: Sendable {
     // No pod is paused for a target that is away.
     var parts: [Part] = []
     for volume in group { parts.append(try await part(for: volume)) }
-    let sizes = try await folders.sizes(
+    let sizes = try await directories.sizes(
       of: parts.map(\.path), within: VolumeDirectories.limit, needsAll: false)
     for place in parts.indices { parts[place].size = sizes[parts[place].path] }
     try await VerifiedBackup.thinning(parts.map(\.backup)) {
@@ -110,19 +110,19 @@ package struct VolumeSaver: Sendable {
   }
 
   private func part(for volume: VolumeToSave) async throws -> Part {
-    let path = try folders.path(of: volume.name)
+    let path = try directories.path(of: volume.name)
     guard let status = try await LocalMachine.status(of: path, followingLinks: true),
-      status.kind == .folder
+      status.kind == .directory
     else {
       throw Failure("the folder of \(volume.claim) is missing")
     }
-    let backup = try await VerifiedBackup(in: repository(volume.name), of: cluster, terms)
+    let backup = try await VerifiedBackup(in: repository(volume.name), of: cluster, context)
     return Part(
       volume: volume, path: path, backup: backup, inode: status.inode,
       sharesDisk: try await backup.repository.sharesDisk(with: path))
   }
 
-  private func requireSameFolders(_ parts: [Part]) async throws {
+  private func requireSameDirectories(_ parts: [Part]) async throws {
     for part in parts
     where try await LocalMachine.status(of: part.path, followingLinks: true)?.inode != part.inode {
       throw Failure("the folder of \(part.volume.claim) was replaced meanwhile")
@@ -139,7 +139,7 @@ package struct VolumeSaver: Sendable {
       var label = part.backup.label(at: time)
       label.claim = part.volume.claim
       label.size = part.size
-      label.shape = terms.shapes?[part.volume.name]
+      label.shape = context.shapes?[part.volume.name]
       label.companions = names.subtracting([part.volume.name]).sorted()
       label.bystanders = mounted.subtracting(names).sorted()
       return label
@@ -157,12 +157,12 @@ package struct VolumeSaver: Sendable {
     }
     let size = parts.compactMap(\.size).reduce(0, +)
     var copy = PausedCopy(volumes: names, copies: copies, pause: pause)
-    for name in names { copy.doubtedShares[name] = terms.dueShares(of: name) }
+    for name in names { copy.doubtedShares[name] = context.dueShares(of: name) }
     let (moment, totals) = try await copy.take(size: size)
-    try await requireSameFolders(parts)
+    try await requireSameDirectories(parts)
     let labels = try await labels(for: parts, at: time(at: moment))
     for (place, name) in names.enumerated() {
-      var content = VerifiedBackup.Content(paths: [name], folder: copies.holder(of: name))
+      var content = VerifiedBackup.Content(paths: [name], directory: copies.holder(of: name))
       content.verify = { total in
         if total != totals[place] {
           throw Failure("its local copy was damaged, and is made anew", .damaged)
@@ -191,7 +191,7 @@ package struct VolumeSaver: Sendable {
     var dumped: Set<VolumeToSave.Dump> = []
     for dump in Set(parts.compactMap(\.volume.dump)) {
       do {
-        try await PodCommand(dump, in: folders.directory).run()
+        try await PodCommand(dump, in: directories.dataDirectory).run()
         dumped.insert(dump)
       } catch {
         // The files alone are better than nothing.
@@ -201,17 +201,17 @@ package struct VolumeSaver: Sendable {
     for (part, var label) in zip(parts, labels) {
       label.kind = part.volume.dump.map(dumped.contains) == true ? .dumped : .live
       var data = try await withContent(of: part) { content in
-        content.verify = { _ in try await requireSameFolders(parts) }
+        content.verify = { _ in try await requireSameDirectories(parts) }
         return try await part.backup.save(content, as: label)
       }
-      data.reason = part.volume.mayPause ? obstacle : VolumeToSave.wishForLive
+      data.reason = part.volume.mayPause ? obstacle : VolumeToSave.liveByClaim
       data.sharesDisk = part.sharesDisk
       if data.loss.isEmpty { data.loss = superseded.first { $0.name == data.name }?.loss ?? "" }
       result.saved.append(data)
     }
   }
 
-  /// A pod could swap a folder for a link while restic reads it, and so get the machine's files
+  /// A pod could swap a directory for a link while restic reads it, and so get the machine's files
   /// into its backup. So restic gets a mount that follows no links. The volume itself may be one.
   private func withContent(
     of part: Part, _ body: (inout VerifiedBackup.Content) async throws -> SavedData
@@ -220,14 +220,15 @@ package struct VolumeSaver: Sendable {
     let script =
       "mkdir -p \(name) && mount -o bind,nosymfollow \(shellQuoted(part.path)) "
       + "\(name) && exec \"$@\""
-    var content = VerifiedBackup.Content(paths: [name], folder: folders.directory.volumes)
+    var content = VerifiedBackup.Content(
+      paths: [name], directory: directories.dataDirectory.volumes)
     let isLink = try await LocalMachine.status(of: part.path)?.kind == .link
     if isLink || geteuid() == 0 {
       content.wrapper = ["unshare", "--mount", "--propagation=slave", "sh", "-c", script, "sh"]
     }
     guard isLink else { return try await body(&content) }
-    return try await folders.withWorkFolder { work in
-      content.folder = work
+    return try await directories.withWorkDirectory { work in
+      content.directory = work
       return try await body(&content)
     }
   }

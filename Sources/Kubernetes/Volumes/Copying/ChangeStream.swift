@@ -2,13 +2,13 @@ import Basics
 import Glibc
 import Platform
 
-/// The changes of a folder on their way between two nodes. Each is its kind and then its values.
+/// The changes of a directory on their way between two nodes. Each is its kind and then its values.
 /// Numbers have 64 bits, the lowest first. Bytes and lists follow their counts.
 final class ChangeStream: DirectorySink {
   private typealias Name = DirectoryChange.Name
 
   /// The numbers are part of the protocol.
-  private enum Kind: Int64 { case end = 1, folder, file, data, hole, special, hardLink, finish }
+  private enum Kind: Int64 { case end = 1, directory, file, data, hole, special, hardLink, finish }
 
   private static let malformed = Failure("the changes of the folder are cut off or malformed")
 
@@ -30,7 +30,7 @@ final class ChangeStream: DirectorySink {
 
   func apply(_ change: DirectoryChange) throws {
     switch change {
-    case .folder(let path, let names): put(.folder, lists: [path, names])
+    case .directory(let path, let names): put(.directory, lists: [path, names])
     case .file(let path, let size): put(.file, lists: [path], numbers: [size])
     case .data(let offset, let bytes):
       put(.data, numbers: [offset, Int64(bytes.count)])
@@ -91,7 +91,7 @@ final class ChangeStream: DirectorySink {
     switch Kind(rawValue: try number()) {
     case nil: throw Self.malformed
     case .end: return nil
-    case .folder: return try .folder(names(), names: names())
+    case .directory: return try .directory(names(), names: names())
     case .file: return try .file(names(), size: number())
     case .data:
       let offset = Int64(try count(upTo: .max / 2))
@@ -143,7 +143,7 @@ final class ChangeStream: DirectorySink {
     return text
   }
 
-  /// Returns only names that stay within their folder.
+  /// Returns only names that stay within their directory.
   private func names() throws -> [Name] {
     var names: [Name] = []
     for _ in 0..<(try count(upTo: 1 << 28)) {

@@ -8,7 +8,7 @@ struct CopyManifest {
 
   /// One for each entry that needs no copying unless it changes.
   var fingerprints: Set<UInt64> = []
-  /// Those of the large files in a copy on another node, by the hashes of their paths.
+  /// The blocks of the large files in a copy on another node, by the hashes of their paths.
   var blocks: [UInt64: Blocks] = [:]
 
   init() {}

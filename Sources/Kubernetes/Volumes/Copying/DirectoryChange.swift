@@ -3,7 +3,8 @@ import Membership
 import PlainText
 import Platform
 
-/// One step that makes a copy more like its folder. A path is a list of names below that folder.
+/// One step that makes a copy more like its directory. A path is a list of names below that
+/// directory.
 enum DirectoryChange {
   /// Any bytes, with a zero at the end.
   typealias Name = [CChar]
@@ -18,8 +19,8 @@ enum DirectoryChange {
     var attributes: [Name: [CChar]]
   }
 
-  /// Makes a folder, and deletes all in it that has another name.
-  case folder([Name], names: [Name])
+  /// Makes a directory, and deletes all in it that has another name.
+  case directory([Name], names: [Name])
   /// Begins a file. Its data and holes follow.
   case file([Name], size: Int64)
   case data(offset: Int64, UnsafeRawBufferPointer)
@@ -35,7 +36,7 @@ enum DirectoryChange {
   static let pageSize = 8 << 10
 }
 
-/// Takes the changes of a folder: a copy on this machine, or the way to another one.
+/// Takes the changes of a directory: a copy on this machine, or the way to another one.
 protocol DirectorySink: AnyObject {
   func apply(_ change: DirectoryChange) throws
   /// Has the file that has begun share the blocks of another one, and returns whether it can.
@@ -49,7 +50,7 @@ extension Failure {
     let bytes = path.map { $0.dropLast().map { UInt8(truncatingIfNeeded: $0) } }.joined(
       separator: "/".utf8)
     let name = escapedForDisplay(String(decoding: Array(bytes).suffix(200), as: UTF8.self))
-    if code == ENOSPC { return Failure(DirectoryCopy.noRoom) }
+    if code == ENOSPC { return Failure(DirectoryCopy.NoRoom.message) }
     return Failure("cannot \(verb) ./\(name): \(String(cString: strerror(code)))")
   }
 }

@@ -1,19 +1,27 @@
+import Basics
 import FoundationEssentials
 import Glibc
 import Platform
 
-/// One pass that brings the copy of a folder up to date. It runs as `muster copy-folder`, so that
-/// the agent's memory does not grow with the number of files.
+/// One pass that brings the copy of a directory up to date. It runs as `muster copy-folder`, so
+/// that the agent's memory does not grow with the number of files.
 package struct DirectoryCopy: Codable, Sendable {
-  /// The regular files of a folder, and their sizes.
+  /// The regular files of a directory, and their sizes.
   package struct Total: Codable, Equatable, Sendable {
     var files = 0
     var bytes: Int64 = 0
   }
 
-  /// Stands for standard input or output in place of a folder.
+  /// Stands for standard input or output in place of a directory.
   static let pipe = "-"
-  static let noRoom = "there is no room for a copy"
+
+  /// The disk has no room for the copy.
+  struct NoRoom: Error, CustomStringConvertible {
+    /// A child process reports the error with this line.
+    static let message = "there is no room for a copy"
+
+    var description: String { Self.message }
+  }
 
   var from: String
   var to: String
@@ -43,7 +51,7 @@ package struct DirectoryCopy: Codable, Sendable {
     while true {
       let start = MonotonicClock.now()
       try await pass()
-      let time = Duration.nanoseconds(MonotonicClock.now() - start)
+      let time = MonotonicClock.now() - start
       if time < .seconds(1) || previous.map({ time > $0 / 2 }) == true { return time }
       previous = time
     }
@@ -53,7 +61,10 @@ package struct DirectoryCopy: Codable, Sendable {
   func runInChild(_ options: ProgramOptions) async throws -> Total {
     let output = await LocalMachine.outcome(of: try command, options)
     try Task.checkCancellation()
-    if let complaint = DirectoryPipe.complaint(in: output.errors) { throw Failure(complaint) }
+    if let complaint = DirectoryPipe.complaint(in: output.errors) {
+      if complaint == NoRoom.message { throw NoRoom() }
+      throw Failure(complaint)
+    }
     guard output.code == 0, let line = output.lines.last else {
       throw output.failure(of: "muster copy-folder")
     }
@@ -69,7 +80,7 @@ package struct DirectoryCopy: Codable, Sendable {
     }
     let stream = to == Self.pipe ? try ChangeStream(dup(output), isWritten: true) : nil
     let reader = try DirectoryReader(
-      to: stream ?? DirectoryWriter(self), known: takeMemory(), isLast: isLast)
+      to: stream ?? DirectoryWriter(self), known: takeManifest(), isLast: isLast)
     try reader.read(from)
     try store(reader.remembered)
     try stream?.end()
@@ -85,7 +96,7 @@ package struct DirectoryCopy: Codable, Sendable {
     }
   }
 
-  private func takeMemory() throws -> CopyManifest {
+  private func takeManifest() throws -> CopyManifest {
     guard try PathReader.exists(memory) else { return CopyManifest() }
     let file = open(memory, O_RDONLY | O_CLOEXEC)
     guard file >= 0 else { throw Failure.system("read", memory) }

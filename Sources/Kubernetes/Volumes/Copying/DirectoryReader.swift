@@ -20,13 +20,13 @@ import Glibc
 import Membership
 import Platform
 
-/// Makes one pass over a folder, and gives a sink what has changed since the last one.
+/// Makes one pass over a directory, and gives a sink what has changed since the last one.
 final class DirectoryReader {
   private typealias Name = DirectoryChange.Name
 
   /// An entry on the way, with a hash of its path.
-  private struct Place {
-    let folder: OpenDirectory
+  private struct Entry {
+    let directory: OpenDirectory
     let name: Name
     let path: [Name]
     let hash: UInt64
@@ -35,24 +35,24 @@ final class DirectoryReader {
     var fingerprint: UInt64 { mixed(hash, identity) }
     /// Stands for a file that a write may still have been on its way to.
     var tentative: UInt64 { ~fingerprint }
-    /// The same for all names of a file.
+    /// A hash that all names of a file share.
     var identity: UInt64 {
       let time = status.changed_seconds &* 1_000_000_000 &+ status.changed_nanoseconds
       return mixed(
         mixed(mixed(0, status.inode), UInt64(bitPattern: time)), UInt64(bitPattern: status.size))
     }
-    /// The milliseconds since it changed. The clock may have been set back.
-    var age: UInt64 {
-      (Timestamp.now.milliseconds &- status.changed_seconds &* 1000 &- status.changed_nanoseconds
-        / 1_000_000).magnitude
+    /// The time since it changed. The clock may have been set back.
+    var age: Duration {
+      let changed = status.changed_seconds &* 1000 &+ status.changed_nanoseconds / 1_000_000
+      return .milliseconds((Timestamp.now.milliseconds &- changed).magnitude)
     }
     /// Some file systems have only whole seconds.
-    var isQuiet: Bool { age > (status.changed_nanoseconds == 0 ? 2000 : 500) }
+    var isQuiet: Bool { age > .milliseconds(status.changed_nanoseconds == 0 ? 2000 : 500) }
   }
 
   /// SEEK_DATA and SEEK_HOLE of lseek(2).
   private static let seek: (data: Int32, hole: Int32) = (3, 4)
-  private static let longestWrite: UInt64 = 30_000
+  private static let longestWrite = Duration.seconds(30)
   private static let depthLimit = 400
   /// The checksums of pages take 32 MiB for the first 32 GiB. Further blocks get one each.
   private static let checksumLimit = 4 << 20
@@ -88,103 +88,103 @@ final class DirectoryReader {
     }
     device = status.device
     datesAllWrites = clinux_dates_mapped_writes(root.number)
-    _ = try copyFolder(Place(folder: root, name: dot, path: [], hash: 0, status: status))
+    _ = try copyDirectory(Entry(directory: root, name: dot, path: [], hash: 0, status: status))
   }
 
   // Each of the next functions returns whether it has given the sink anything.
 
-  private func copyFolder(_ place: Place) throws -> Bool {
-    guard place.path.count < Self.depthLimit else {
+  private func copyDirectory(_ entry: Entry) throws -> Bool {
+    guard entry.path.count < Self.depthLimit else {
       throw Failure("it has folders that are \(Self.depthLimit) deep")
     }
-    let isQuiet = place.isQuiet
-    guard let folder = OpenDirectory(place.name, in: place.folder),
+    let isQuiet = entry.isQuiet
+    guard let directory = OpenDirectory(entry.name, in: entry.directory),
       // Another file system is left out.
-      let names = place.status.device == device ? folder.names() : []
-    else { return try skip(place.path) }
-    var hasChanged = !known.fingerprints.contains(place.fingerprint)
-    if hasChanged { try sink.apply(.folder(place.path, names: names)) }
+      let names = entry.status.device == device ? directory.names() : []
+    else { return try skip(entry.path) }
+    var hasChanged = !known.fingerprints.contains(entry.fingerprint)
+    if hasChanged { try sink.apply(.directory(entry.path, names: names)) }
     for name in names {
-      let path = place.path + [name]
-      guard let status = folder.status(of: name) else {
+      let path = entry.path + [name]
+      guard let status = directory.status(of: name) else {
         _ = try skip(path)
         continue
       }
-      let entry = Place(
-        folder: folder, name: name, path: path, hash: mixed(place.hash, name), status: status)
-      if try copy(entry) { hasChanged = true }
+      let child = Entry(
+        directory: directory, name: name, path: path, hash: mixed(entry.hash, name), status: status)
+      if try copy(child) { hasChanged = true }
     }
-    if hasChanged { try finish(place) }
-    if isQuiet { remembered.fingerprints.insert(place.fingerprint) }
+    if hasChanged { try finish(entry) }
+    if isQuiet { remembered.fingerprints.insert(entry.fingerprint) }
     return hasChanged
   }
 
-  private func copy(_ place: Place) throws -> Bool {
-    let kind = place.status.mode & S_IFMT
-    if kind == S_IFDIR { return try copyFolder(place) }
-    guard kind == S_IFREG else { return try copySpecial(place) }
+  private func copy(_ entry: Entry) throws -> Bool {
+    let kind = entry.status.mode & S_IFMT
+    if kind == S_IFDIR { return try copyDirectory(entry) }
+    guard kind == S_IFREG else { return try copySpecial(entry) }
     total.files += 1
-    total.bytes &+= place.status.size
-    guard place.status.links > 1, let first = firstNames[place.identity] else {
-      return try copyFile(place)
+    total.bytes &+= entry.status.size
+    guard entry.status.links > 1, let first = firstNames[entry.identity] else {
+      return try copyFile(entry)
     }
     // This name says nothing about the content, so it has a fingerprint of its own kind.
-    let fingerprint = first.path.reduce(place.fingerprint) { mixed($0, $1) }
+    let fingerprint = first.path.reduce(entry.fingerprint) { mixed($0, $1) }
     remembered.fingerprints.insert(fingerprint)
     guard first.isCopied || !known.fingerprints.contains(fingerprint) else { return false }
-    try sink.apply(.hardLink(place.path, to: first.path))
+    try sink.apply(.hardLink(entry.path, to: first.path))
     return true
   }
 
-  private func copySpecial(_ place: Place) throws -> Bool {
-    if known.fingerprints.contains(place.fingerprint) { return keep(place, as: place.fingerprint) }
-    let isQuiet = place.isQuiet
-    let kind = place.status.mode & S_IFMT
-    guard let target = kind == S_IFLNK ? place.folder.target(ofLink: place.name) : [0] else {
-      return try skip(place.path)
+  private func copySpecial(_ entry: Entry) throws -> Bool {
+    if known.fingerprints.contains(entry.fingerprint) { return keep(entry, as: entry.fingerprint) }
+    let isQuiet = entry.isQuiet
+    let kind = entry.status.mode & S_IFMT
+    guard let target = kind == S_IFLNK ? entry.directory.target(ofLink: entry.name) : [0] else {
+      return try skip(entry.path)
     }
     try sink.apply(
-      .special(place.path, mode: kind, device: place.status.special_device, target: target))
-    if kind != S_IFSOCK { try finish(place) }
-    if isQuiet { remembered.fingerprints.insert(place.fingerprint) }
+      .special(entry.path, mode: kind, device: entry.status.special_device, target: target))
+    if kind != S_IFSOCK { try finish(entry) }
+    if isQuiet { remembered.fingerprints.insert(entry.fingerprint) }
     return true
   }
 
-  private func copyFile(_ place: Place) throws -> Bool {
-    if known.fingerprints.contains(place.fingerprint) { return keep(place, as: place.fingerprint) }
-    let isTentative = known.fingerprints.contains(place.tentative)
-    if isTentative, !isLast { return keep(place, as: place.tentative) }
+  private func copyFile(_ entry: Entry) throws -> Bool {
+    if known.fingerprints.contains(entry.fingerprint) { return keep(entry, as: entry.fingerprint) }
+    let isTentative = known.fingerprints.contains(entry.tentative)
+    if isTentative, !isLast { return keep(entry, as: entry.tentative) }
     let file = openat(
-      place.folder.number, place.name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
-    guard file >= 0 else { return try skip(place.path) }
+      entry.directory.number, entry.name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+    guard file >= 0 else { return try skip(entry.path) }
     defer { close(file) }
-    guard FileStatus(descriptor: file)?.inode == place.status.inode else {
+    guard FileStatus(descriptor: file)?.inode == entry.status.inode else {
       errno = ENOENT
-      return try skip(place.path)
+      return try skip(entry.path)
     }
     // The question for writers could disturb a program that runs.
     let isClosed = isLast && !clinux_may_have_writer(file)
-    if isTentative, isClosed { return keep(place, as: place.fingerprint) }
-    if datesAllWrites, place.isQuiet, isClosed || !isLast {
-      let isSettled = isClosed || place.age > Self.longestWrite
+    if isTentative, isClosed { return keep(entry, as: entry.fingerprint) }
+    if datesAllWrites, entry.isQuiet, isClosed || !isLast {
+      let isSettled = isClosed || entry.age > Self.longestWrite
       if isClosed || clinux_write_back(file) == 0 {
-        remembered.fingerprints.insert(isSettled ? place.fingerprint : place.tentative)
+        remembered.fingerprints.insert(isSettled ? entry.fingerprint : entry.tentative)
       } else if ![ENOSPC, EROFS].contains(errno) {
         // A disk that takes no writes can still be read. The next pass reads that file again.
-        throw Failure.system("sync", entry: place.path)
+        throw Failure.system("sync", entry: entry.path)
       }
     }
-    try sink.apply(.file(place.path, size: place.status.size))
-    if place.status.size > 0, try !sink.clone(file) { try copyContent(of: file, place) }
-    try finish(place)
-    if place.status.links > 1 { firstNames[place.identity] = (place.path, true) }
+    try sink.apply(.file(entry.path, size: entry.status.size))
+    if entry.status.size > 0, try !sink.clone(file) { try copyContent(of: file, entry) }
+    try finish(entry)
+    if entry.status.links > 1 { firstNames[entry.identity] = (entry.path, true) }
     return true
   }
 
-  private func keep(_ place: Place, as fingerprint: UInt64) -> Bool {
+  private func keep(_ entry: Entry, as fingerprint: UInt64) -> Bool {
     remembered.fingerprints.insert(fingerprint)
-    remembered.blocks[place.hash] = known.blocks[place.hash]
-    if place.status.links > 1 { firstNames[place.identity] = (place.path, false) }
+    remembered.blocks[entry.hash] = known.blocks[entry.hash]
+    if entry.status.links > 1 { firstNames[entry.identity] = (entry.path, false) }
     return false
   }
 
@@ -200,12 +200,12 @@ final class DirectoryReader {
 
   // MARK: The parts of an entry
 
-  private func copyContent(of file: Int32, _ place: Place) throws {
-    let size = Int(place.status.size)
+  private func copyContent(of file: Int32, _ entry: Entry) throws {
+    let size = Int(entry.status.size)
     var offset = 0
     while offset < size {
       let found = lseek(file, offset, Self.seek.data)
-      guard found >= 0 || errno == ENXIO else { throw Failure.system("read", entry: place.path) }
+      guard found >= 0 || errno == ENXIO else { throw Failure.system("read", entry: entry.path) }
       let start = found < 0 ? size : min(found, size)
       if start > offset {
         try sink.apply(.hole(offset: Int64(offset), length: Int64(start - offset)))
@@ -217,9 +217,9 @@ final class DirectoryReader {
         let count = pread(file, block, min(DirectoryChange.blockSize, end - offset), offset)
         // A running program has cut it short.
         if count == 0, !isLast { return }
-        guard count > 0 else { throw Failure.system("read", entry: place.path) }
+        guard count > 0 else { throw Failure.system("read", entry: entry.path) }
         let bytes = UnsafeRawBufferPointer(start: block, count: count)
-        for part in try newParts(of: bytes, at: UInt64(offset), in: place) {
+        for part in try newParts(of: bytes, at: UInt64(offset), in: entry) {
           let data = UnsafeRawBufferPointer(rebasing: bytes[part])
           try sink.apply(.data(offset: Int64(offset + part.lowerBound), data))
         }
@@ -230,13 +230,13 @@ final class DirectoryReader {
 
   /// Returns the parts of a block that the copy lacks. A copy on this machine compares the blocks
   /// itself, and a file with several names is written anew.
-  private func newParts(of bytes: UnsafeRawBufferPointer, at offset: UInt64, in place: Place) throws
+  private func newParts(of bytes: UnsafeRawBufferPointer, at offset: UInt64, in entry: Entry) throws
     -> [Range<Int>]
   {
-    guard sink is ChangeStream, place.status.size > DirectoryChange.blockSize,
-      place.status.links == 1
+    guard sink is ChangeStream, entry.status.size > DirectoryChange.blockSize,
+      entry.status.links == 1
     else { return [bytes.indices] }
-    let old = known.blocks[place.hash]?[offset] ?? []
+    let old = known.blocks[entry.hash]?[offset] ?? []
     let hasPages = old.isEmpty ? checksumCount < Self.checksumLimit : old.count > 1
     let unit = hasPages ? DirectoryChange.pageSize : DirectoryChange.blockSize
     var sums: [UInt64] = []
@@ -251,21 +251,21 @@ final class DirectoryReader {
       parts.append(first..<end)
     }
     checksumCount += sums.count - old.count
-    remembered.blocks[place.hash, default: [:]][offset] = sums
+    remembered.blocks[entry.hash, default: [:]][offset] = sums
     return parts
   }
 
-  private func finish(_ place: Place) throws {
-    guard let attributes = place.folder.attributes(of: place.name) else {
-      _ = try skip(place.path)
+  private func finish(_ entry: Entry) throws {
+    guard let attributes = entry.directory.attributes(of: entry.name) else {
+      _ = try skip(entry.path)
       return
     }
-    let status = place.status
+    let status = entry.status
     let details = DirectoryChange.Details(
       mode: status.mode & 0o7777, owner: status.owner, group: status.group,
       seconds: status.modified_seconds, nanoseconds: status.modified_nanoseconds,
       attributes: attributes)
-    try sink.apply(.finish(place.path, details))
+    try sink.apply(.finish(entry.path, details))
   }
 }
 

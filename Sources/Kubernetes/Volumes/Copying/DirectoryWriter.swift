@@ -19,7 +19,7 @@ final class DirectoryWriter: DirectorySink {
   private let rootName: Name
   private let block = UnsafeMutableRawPointer.allocate(
     byteCount: DirectoryChange.blockSize, alignment: 64)
-  private var lastFolder: (path: ArraySlice<Name>, folder: OpenDirectory)?
+  private var lastDirectory: (path: ArraySlice<Name>, directory: OpenDirectory)?
   /// The file that has begun, and the size that it had before.
   private var file: (number: Int32, path: [Name], oldSize: Int64) = (-1, [], 0)
   private var mayClone = true
@@ -41,26 +41,27 @@ final class DirectoryWriter: DirectorySink {
 
   func apply(_ change: DirectoryChange) throws {
     switch change {
-    case .folder(let path, let names): try makeFolder(path, keeping: names)
+    case .directory(let path, let names): try makeDirectory(path, keeping: names)
     case .file(let path, let size): try begin(path, size: size)
     case .data(let offset, let bytes): try write(bytes, at: Int(offset))
     case .hole(let offset, let length):
       try require(
         offset >= file.oldSize || clinux_punch(file.number, offset, length) == 0, file.path)
     case .special(let path, let mode, let device, let target):
-      let (folder, name) = try place(of: path)
-      try require(folder.remove(name), path)
+      let (directory, name) = try place(of: path)
+      try require(directory.remove(name), path)
       try count(Self.entrySize)
       if mode == S_IFLNK {
-        try require(symlinkat(target, folder.number, name) == 0, path)
+        try require(symlinkat(target, directory.number, name) == 0, path)
       } else if mode != S_IFSOCK {
-        try require(mknodat(folder.number, name, mode, dev_t(device)) == 0, path)
+        try require(mknodat(directory.number, name, mode, dev_t(device)) == 0, path)
       }
     case .hardLink(let path, let first):
       let old = try place(of: first)
-      let (folder, name) = try place(of: path)
+      let (directory, name) = try place(of: path)
       try require(
-        folder.remove(name) && linkat(old.folder.number, old.name, folder.number, name, 0) == 0,
+        directory.remove(name)
+          && linkat(old.directory.number, old.name, directory.number, name, 0) == 0,
         path)
     case .finish(let path, let details): try finish(path, details)
     }
@@ -72,7 +73,7 @@ final class DirectoryWriter: DirectorySink {
       // Other errors concern only this file, as when it has just shrunk.
       mayClone = ![EOPNOTSUPP, EXDEV, ENOTTY].contains(errno)
     }
-    guard mayClone || !options.onlyClones else { throw Failure(DirectoryCopy.noRoom) }
+    guard mayClone || !options.onlyClones else { throw Failure(DirectoryCopy.NoRoom.message) }
     return false
   }
 
@@ -80,43 +81,45 @@ final class DirectoryWriter: DirectorySink {
     guard hasSucceeded else { throw Failure.system("write the copy of", entry: path) }
   }
 
-  private func place(of path: [Name]) throws -> (folder: OpenDirectory, name: Name) {
+  private func place(of path: [Name]) throws -> (directory: OpenDirectory, name: Name) {
     guard let name = path.last else { return (holder, rootName) }
-    if let lastFolder, lastFolder.path == path.dropLast() { return (lastFolder.folder, name) }
-    var folder = holder
+    if let lastDirectory, lastDirectory.path == path.dropLast() {
+      return (lastDirectory.directory, name)
+    }
+    var directory = holder
     for step in [rootName] + path.dropLast() {
-      guard let next = OpenDirectory(step, in: folder) else {
+      guard let next = OpenDirectory(step, in: directory) else {
         throw Failure.system("open the copy of", entry: path)
       }
-      folder = next
+      directory = next
     }
-    lastFolder = (path.dropLast(), folder)
-    return (folder, name)
+    lastDirectory = (path.dropLast(), directory)
+    return (directory, name)
   }
 
-  private func makeFolder(_ path: [Name], keeping names: [Name]) throws {
+  private func makeDirectory(_ path: [Name], keeping names: [Name]) throws {
     let (parent, name) = try place(of: path)
-    guard let folder = OpenDirectory(name, in: parent) else {
+    guard let directory = OpenDirectory(name, in: parent) else {
       try require(
         [ENOENT, ENOTDIR, ELOOP].contains(errno) && parent.remove(name)
           && mkdirat(parent.number, name, 0o700) == 0, path)
       return try count(Self.entrySize)
     }
-    let surplus = folder.names().map { Set($0).subtracting(names) }
-    try require(surplus?.allSatisfy(folder.remove) == true, path)
+    let surplus = directory.names().map { Set($0).subtracting(names) }
+    try require(surplus?.allSatisfy(directory.remove) == true, path)
   }
 
   private func begin(_ path: [Name], size: Int64) throws {
-    let (folder, name) = try place(of: path)
-    var old = folder.status(of: name)
+    let (directory, name) = try place(of: path)
+    var old = directory.status(of: name)
     // A write in place would also change its hard links, which may differ in the original.
     if let status = old, status.mode & S_IFMT != S_IFREG || status.links > 1 {
-      try require(folder.remove(name), path)
+      try require(directory.remove(name), path)
       old = nil
     }
     if file.number >= 0 { close(file.number) }
     file = (
-      openat(folder.number, name, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0o600), path,
+      openat(directory.number, name, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0o600), path,
       old?.size ?? 0
     )
     try require(
@@ -155,20 +158,22 @@ final class DirectoryWriter: DirectorySink {
     written = 0
     let disk = try LocalMachine.space(at: options.to)
     guard disk.free >= options.reserve.bytes, disk.freeInodes >= options.reserve.inodes else {
-      throw Failure(DirectoryCopy.noRoom)
+      throw Failure(DirectoryCopy.NoRoom.message)
     }
   }
 
   /// In this order, since a new owner takes setuid and capabilities away.
   private func finish(_ path: [Name], _ details: DirectoryChange.Details) throws {
-    let (folder, name) = try place(of: path)
-    guard let status = folder.status(of: name) else { return try require(false, path) }
+    let (directory, name) = try place(of: path)
+    guard let status = directory.status(of: name) else { return try require(false, path) }
     try require(
-      fchownat(folder.number, name, details.owner, details.group, AT_SYMLINK_NOFOLLOW) == 0, path)
-    try require(folder.setAttributes(details.attributes, of: name), path)
+      fchownat(directory.number, name, details.owner, details.group, AT_SYMLINK_NOFOLLOW) == 0, path
+    )
+    try require(directory.setAttributes(details.attributes, of: name), path)
     try require(
-      status.mode & S_IFMT == S_IFLNK || fchmodat(folder.number, name, details.mode, 0) == 0, path)
+      status.mode & S_IFMT == S_IFLNK || fchmodat(directory.number, name, details.mode, 0) == 0,
+      path)
     try require(
-      clinux_set_modified(folder.number, name, details.seconds, details.nanoseconds) == 0, path)
+      clinux_set_modified(directory.number, name, details.seconds, details.nanoseconds) == 0, path)
   }
 }

@@ -1,8 +1,8 @@
 import CLinux
 import Glibc
 
-/// A folder by its descriptor. Nothing here follows a link, so a pod that swaps a folder for one
-/// leads nobody out of its volume. Nil and false come with `errno`.
+/// A directory by its descriptor. Nothing here follows a link, so a pod that swaps a directory for
+/// one leads nobody out of its volume. Nil and false come with `errno`.
 final class OpenDirectory {
   typealias Name = DirectoryChange.Name
 
@@ -54,9 +54,10 @@ final class OpenDirectory {
   /// Deletes an entry with all that is in it, if it is there.
   func remove(_ name: Name) -> Bool {
     if unlinkat(number, name, 0) == 0 || errno == ENOENT { return true }
-    guard errno == EISDIR, let folder = OpenDirectory(name, in: self), let names = folder.names()
+    guard errno == EISDIR, let directory = OpenDirectory(name, in: self),
+      let names = directory.names()
     else { return false }
-    return names.allSatisfy(folder.remove) && unlinkat(number, name, AT_REMOVEDIR) == 0
+    return names.allSatisfy(directory.remove) && unlinkat(number, name, AT_REMOVEDIR) == 0
   }
 
   func target(ofLink name: Name) -> Name? {

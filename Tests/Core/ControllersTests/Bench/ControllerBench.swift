@@ -1,3 +1,4 @@
+import ControllerKit
 import ControllerLoop
 import FakeKubernetes
 import KubernetesClient

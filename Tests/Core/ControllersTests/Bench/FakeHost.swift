@@ -33,7 +33,7 @@ final class FakeHost: ControllerHost {
     /// With which the ingress answers every request.
     var pageStatus: Int?
     /// Carries out the order of a certificate.
-    var authority: @Sendable (CertificateOrder) throws -> OrderOutcome = { _ in .init(.nothing) }
+    var ca: @Sendable (CertificateOrder) throws -> OrderOutcome = { _ in .init(.nothing) }
   }
 
   let signals = [VersionSignal()]
@@ -70,9 +70,9 @@ final class FakeHost: ControllerHost {
   var signs: LastContacts {
     var signs = LastContacts(at: .zero)
     // The clock may move on before the pass reads it.
-    for id in state.alive { signs.hear(id, at: clock.time + .seconds(3600)) }
+    for id in state.alive { signs.hear(id, at: clock.now + .seconds(3600)) }
     for id in state.missing {
-      signs.missing.miss(id, since: .zero, silence: .seconds(2), at: clock.time + .seconds(3600))
+      signs.missing.miss(id, since: .zero, silence: .seconds(2), at: clock.now + .seconds(3600))
     }
     return signs
   }
@@ -117,9 +117,9 @@ final class FakeHost: ControllerHost {
     errands.withLock { $0.append(errand) }
     if let result = state.results[errand] { return try result.get() }
     return switch errand {
-    case .volume(.makeFolder(let volume, _)), .volume(.findFolder(let volume, _)):
-      .folder(path: "/volumes/" + volume)
-    case .volume(.trashFolder): .noFolder
+    case .volume(.makeDirectory(let volume, _)), .volume(.findDirectory(let volume, _)):
+      .directory(path: "/volumes/" + volume)
+    case .volume(.trashDirectory): .noDirectory
     case .volume(.volumeJob(let job, _)): .jobEnded(VolumeJobResult(saved: saved(by: job)))
     case .switchOff: .notSwitchedOff(problem: nil)
     case .site(.listKeys(let name, _, _)): .keys([name])
@@ -133,8 +133,8 @@ final class FakeHost: ControllerHost {
     case .probe: .addressIsFree(true)
     case .resolve(let host): .resolved(host)
     case .connect, .connectToService: .accepts(true)
-    case .site(.orderCertificate(let order)): .ordered(try state.authority(order))
-    case .readKubeletAuthority: .authority(certificates: "CA \(errands.value.count)", root: "root")
+    case .site(.orderCertificate(let order)): .ordered(try state.ca(order))
+    case .readKubeletCA: .ca(certificates: "CA \(errands.value.count)", root: "root")
     }
   }
 }

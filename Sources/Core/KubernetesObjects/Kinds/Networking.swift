@@ -77,7 +77,7 @@ package struct EndpointSlice: APIObject {
     "EndpointSlice", resource: "endpointslices", apiVersion: "discovery.k8s.io/v1")
   /// The label that names its Service.
   package static let serviceLabel: String = "kubernetes.io/service-name"
-  /// Those that Kubernetes makes from the pods of a Service.
+  /// The slices that Kubernetes makes from the pods of a Service.
   package static let allOfPods: ObjectQuery<Self> = .init(labels: [
     "endpointslice.kubernetes.io/managed-by": "endpointslice-controller.k8s.io"
   ])

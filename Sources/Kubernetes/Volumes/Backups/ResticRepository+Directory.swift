@@ -1,4 +1,4 @@
-// A target that is a folder may be missing, hang, or be on the very disk that it has to outlive.
+// A target that is a directory may be missing, hang, or be on the very disk that it has to outlive.
 
 import Basics
 import Membership
@@ -6,17 +6,17 @@ import PlainText
 import Platform
 
 extension ResticRepository {
-  /// Throws if the target is a folder that lacks the cluster's repository. Then its disk is not
+  /// Throws if the target is a directory that lacks the cluster's repository. Then its disk is not
   /// mounted, and a backup would land on this machine's own.
-  package func requireSharedFolder() async throws {
+  package func requireSharedDirectory() async throws {
     let sign = target.repository(of: SavedData.cluster) + "/config"
-    guard target.isFolder, try await !Self.targetHas(sign) else { return }
+    guard target.isDirectory, try await !Self.targetHas(sign) else { return }
     throw Failure(
       "\(target) lacks the cluster's backups. Mount the same shared folder there on every node. "
         + "If they are gone for good: muster unset backup.to, and set it again")
   }
 
-  /// Returns whether a path exists in a target that is a folder. A child process looks: unlike a
+  /// Returns whether a path exists in a target that is a directory. A child process looks: unlike a
   /// thread, it can be ended if the share's server is gone for good.
   package static func targetHas(_ path: String) async throws -> Bool {
     let output = await LocalMachine.outcome(of: ["stat", "--format=%i", "--", path], .init())
@@ -32,7 +32,7 @@ extension ResticRepository {
 
   /// Returns whether the target is on the same disk as a path, if only on another partition.
   func sharesDisk(with path: String) async throws -> Bool {
-    guard target.isFolder else { return false }
+    guard target.isDirectory else { return false }
     let table = try await LocalMachine.run(["df", "--output=source", "--", "\(target)", path + "/"])
     let sources = table.split(separator: "\n").suffix(2).map(String.init)
     if Set(sources).count == 1 { return true }
